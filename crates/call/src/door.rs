@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sip_message::{Request, Response};
 
-use crate::{Account, Destination, Peer};
+use crate::{Account, Destination, Heard, Notice, Peer, Question, Replied, Told};
 
 /// Everything that can happen to a call. A message stays its owner's: what is kept of it shares its
 /// bytes.
@@ -33,6 +33,10 @@ pub enum Input<'a> {
         /// Where it came from.
         source: Peer,
     },
+    /// The reply to a question. It counts if that question is still open.
+    Replied(&'a Replied),
+    /// An event from a program; answered by [`Effect::Heard`].
+    Told(&'a Told),
     /// A deadline of the call has passed, or may have.
     Due,
     /// The call's home is this site from this step on.
@@ -51,6 +55,17 @@ pub enum Effect {
     },
     /// Write this down. Behind all messages of the step.
     Account(Box<Account>),
+    /// Ask this. Like the two below it is not stored with the state: the call asks again by itself.
+    Ask(Box<Question>),
+    /// Answer the program that told an event.
+    Heard {
+        /// [`Told::ticket`].
+        ticket: u64,
+        /// What became of the event.
+        heard: Heard,
+    },
+    /// Count this, and log it.
+    Notice(Box<Notice>),
 }
 
 /// What a step decided.

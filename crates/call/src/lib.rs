@@ -35,6 +35,7 @@ mod local;
 mod named_dialog;
 mod next_hop;
 mod order;
+mod outside;
 mod peer;
 mod reach;
 mod refers;
@@ -57,9 +58,13 @@ pub use call::Call;
 pub use codec::{DecodeError, Encoded, SCHEMA};
 pub use door::{Changed, Effect, Input, Step};
 pub use named_dialog::{forget_names, named_call};
+pub use outside::{
+    Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told, Watch, Whom,
+    record_of_call,
+};
 pub use peer::{Destination, Flow, Peer, Transport};
 pub use reach::Nat;
-pub use setting::{CallLimits, Edge, SessionTimers, Setting};
+pub use setting::{CallLimits, Edge, SessionTimers, Setting, number_of};
 pub use summary::{LegSummary, Summary};
 pub use transaction::SipTimers;
 pub use veto::Veto;

@@ -6,11 +6,12 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use interface::host::Deployed;
 use servlet::Application;
 use sip_message::Host;
-use vocab::{SiteId, TokenSecret};
+use vocab::{Instant, SiteId, TokenSecret, WallTime};
 
-use crate::{Nat, SipTimers};
+use crate::{Nat, SipTimers, Watch};
 
 /// Configuration of an engine, as far as calls see it.
 #[derive(Clone)]
@@ -28,9 +29,23 @@ pub struct Setting {
     /// What activation adds to each local CSeq and to each SDP version: the dead site may have
     /// used the next ones.
     pub cseq_gap: u32,
-    /// The applications; the first one takes the initial requests.
+    /// The built-in applications, which records know by their place: the B2BUA, the registrar.
     pub applications: Vec<Arc<dyn Application>>,
-    /// The applications, by their place among them, whose calls cross while they ring.
+    /// Other applications on `servlet`, which records know by name. A request that passes the
+    /// chain goes to the servlet that names its call, else to the first of these, else to the B2BUA.
+    pub servlets: Vec<Arc<dyn Application>>,
+    /// The applications that a new request passes, in their order.
+    pub chain: Vec<Deployed>,
+    /// Applications that take no new calls, and go on with those that they have.
+    pub retired: Vec<Deployed>,
+    /// Sees each callback of `servlets`, `chain` and `retired`.
+    pub watch: Option<Arc<dyn Watch>>,
+    /// One moment by both clocks, from which applications are told the time.
+    pub wall: (Instant, WallTime),
+    /// The highest schema that all engines of all sites read. A new call that needs a higher one is
+    /// refused with 503.
+    pub schema_max: u32,
+    /// The applications, by [`number_of`] their names, whose calls cross while they ring.
     pub early: BTreeSet<u16>,
     /// Calls that end are written down.
     pub accounts: bool,
@@ -60,11 +75,34 @@ impl Setting {
             session: SessionTimers::default(),
             cseq_gap: 64,
             applications,
+            servlets: Vec::new(),
+            chain: Vec::new(),
+            retired: Vec::new(),
+            watch: None,
+            wall: (Instant(0), WallTime(0)),
+            schema_max: crate::SCHEMA,
             early: BTreeSet::new(),
             accounts: false,
             nat: Nat::default(),
             follows_routes: false,
             limits: CallLimits::default(),
+        }
+    }
+}
+
+/// The number by which replicas know an application, for its hints and its rules of spilling. The
+/// names in one configuration must have different numbers.
+#[must_use]
+pub fn number_of(name: &str) -> u16 {
+    match name {
+        "b2bua" => 0,
+        "registrar" => 1,
+        _ => {
+            // FNV-1a. Records hold the result, so it never changes.
+            let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
+                (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+            });
+            256 + u16::try_from(hash % 65_000).expect("the remainder has 16 bits")
         }
     }
 }

@@ -75,6 +75,7 @@ impl Call {
                 stepper.on_request(request, source);
             }
             Input::Response { response, source } => stepper.on_response(response, source),
+            Input::Replied(_) | Input::Told(_) => {}
             Input::Due => stepper.on_due(),
             Input::Activate => stepper.on_activate(),
         })

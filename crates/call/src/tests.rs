@@ -287,7 +287,7 @@ impl From<Effect> for Sent {
 fn is_account(effect: &Effect) -> bool {
     match effect {
         Effect::Transmit { .. } => false,
-        Effect::Account(_) => true,
+        Effect::Account(_) | Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => true,
     }
 }
 

@@ -2,9 +2,9 @@
 //! them.
 
 use bytes::Bytes;
-use call::{Account, Destination, Peer};
+use call::{Account, Destination, Heard, Notice, Peer, Question, Replied, Told};
 use tier_protocol::{Command, EngineMessage, GateMessage, PartitionView, Reply};
-use vocab::{Epoch, Instant, PartitionId, ReplicaId, SiteId, ViewNumber};
+use vocab::{CallKey, Epoch, Instant, PartitionId, ReplicaId, SiteId, ViewNumber, WallTime};
 
 /// What reaches an engine.
 #[derive(Clone, Debug)]
@@ -43,6 +43,17 @@ pub enum Input {
     NewView(PartitionView),
     /// The gate's message.
     Gate(GateMessage),
+    /// The reply to an [`Output::Ask`] of this engine or of another one.
+    Replied {
+        /// The call that asked.
+        key: CallKey,
+        /// The reply.
+        replied: Replied,
+    },
+    /// An event from a program. If no [`Output::Heard`] follows, the program has to tell it again.
+    Told(Box<Told>),
+    /// What the wall clock shows at this moment.
+    Clock(WallTime),
     /// Takes no calls that begin while `true`.
     Drain(bool),
     /// The instant of the last `WakeAt` has come.
@@ -67,6 +78,17 @@ pub enum Output {
         /// were made at two sites which did not hear each other.
         epoch: Epoch,
     },
+    /// Ask a service, or the server of an application.
+    Ask(Box<Question>),
+    /// Answer the program that told an event.
+    Heard {
+        /// [`Told::ticket`].
+        ticket: u64,
+        /// What became of the event.
+        heard: Heard,
+    },
+    /// Count this, and log it.
+    Notice(Box<Notice>),
     /// Tell a replica.
     Command {
         /// The replica.

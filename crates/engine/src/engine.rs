@@ -88,6 +88,8 @@ impl Engine {
                 }
             }
             Input::Gate(message) => self.on_gate(now, message),
+            Input::Replied { .. } | Input::Told(_) => {}
+            Input::Clock(wall) => self.config.setting.wall = (now, wall),
             Input::Drain(draining) => self.draining = draining,
             Input::Wake => self.on_wake(now),
         }

@@ -253,6 +253,9 @@ impl Engine {
         for effect in effects {
             match effect {
                 Effect::Transmit { to, bytes } => self.send(to, bytes),
+                Effect::Ask(question) => self.tier.push(Output::Ask(question)),
+                Effect::Heard { ticket, heard } => self.tier.push(Output::Heard { ticket, heard }),
+                Effect::Notice(notice) => self.tier.push(Output::Notice(notice)),
                 Effect::Account(account) => {
                     self.stats.accounts += 1;
                     self.tier.push(Output::Account { account, epoch });

@@ -258,6 +258,9 @@ impl Site {
                         ledger.write(&account, epoch, now);
                     }
                 }
+                engine::Output::Ask(_) => {}
+                engine::Output::Heard { .. } => {}
+                engine::Output::Notice(_) => {}
                 engine::Output::Bounce { source, bytes, to } => {
                     seat.door.bounce(now, source, to, bytes);
                 }

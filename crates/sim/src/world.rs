@@ -324,7 +324,10 @@ impl World {
                         EdgeFrame::Bounce { source: source.addr, to, bytes }.encode(&secret());
                     self.send(here, EDGE_INNER, &frame);
                 }
-                engine::Output::Account { .. } => {}
+                engine::Output::Account { .. }
+                | engine::Output::Ask(_)
+                | engine::Output::Heard { .. }
+                | engine::Output::Notice(_) => {}
                 engine::Output::Command { to, partition: _, command } => {
                     self.watch.commanded(self.now, (site, id), &command);
                     self.homes.commanded(&command);

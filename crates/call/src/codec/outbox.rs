@@ -106,7 +106,8 @@ pub(super) fn write_messages(local: &Local, effects: &[Effect], number: u32, out
 pub(super) fn write_accounts(effects: &[Effect], number: u32, out: &mut Writer<'_>) {
     for effect in effects {
         match effect {
-            Effect::Transmit { .. } => {}
+            Effect::Transmit { .. } | Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => {
+            }
             Effect::Account(account) => Plain::write(&**account, number, out),
         }
     }

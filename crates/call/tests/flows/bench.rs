@@ -390,6 +390,9 @@ impl Bench {
             match effect {
                 Effect::Transmit { to, bytes } => self.transmit(to, bytes),
                 Effect::Account(account) => self.out.push(account_line(account)),
+                Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => {
+                    self.out.push(format!("{effect:?}"))
+                }
             }
         }
         if self.carrying == Carrying::Encoded {

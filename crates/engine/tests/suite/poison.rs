@@ -129,6 +129,9 @@ fn effects_that_this_build_cannot_read_are_left_for_another_engine() {
             Output::WakeAt(..) => break,
             Output::Transmit { .. }
             | Output::Account { .. }
+            | Output::Ask(_)
+            | Output::Heard { .. }
+            | Output::Notice(_)
             | Output::Gate(_)
             | Output::Bounce { .. } => {}
         }

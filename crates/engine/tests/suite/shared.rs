@@ -45,7 +45,12 @@ impl Pair {
                 Output::WakeAt(..) => return (commands, sent),
                 Output::Command { to, command, .. } => commands.push((to, command)),
                 Output::Transmit { .. } => sent += 1,
-                Output::Account { .. } | Output::Gate(_) | Output::Bounce { .. } => {}
+                Output::Account { .. }
+                | Output::Ask(_)
+                | Output::Heard { .. }
+                | Output::Notice(_)
+                | Output::Gate(_)
+                | Output::Bounce { .. } => {}
             }
         }
     }

@@ -289,6 +289,9 @@ impl World {
                 engine::Output::Transmit { to, bytes } => sent.push((to, bytes)),
                 engine::Output::Command { command, .. } => commands.push(command),
                 engine::Output::Account { .. }
+                | engine::Output::Ask(_)
+                | engine::Output::Heard { .. }
+                | engine::Output::Notice(_)
                 | engine::Output::Gate(_)
                 | engine::Output::Bounce { .. } => {}
             }

@@ -14,13 +14,14 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("wire", &["vocab"]),
     ("sip-message", &[]),
     ("servlet", &["vocab", "sip-message"]),
-    ("call", &["vocab", "wire", "sip-message", "servlet"]),
+    ("interface", &["sip-message"]),
+    ("call", &["vocab", "wire", "sip-message", "servlet", "interface"]),
     ("tier-protocol", &["vocab", "wire"]),
     ("replica", &["vocab", "tier-protocol"]),
     ("site-gate", &["vocab", "tier-protocol"]),
-    ("engine", &["vocab", "sip-message", "servlet", "call", "tier-protocol"]),
+    ("engine", &["vocab", "sip-message", "servlet", "interface", "call", "tier-protocol"]),
     ("balancer", &["vocab", "sip-message"]),
-    ("applications", &["servlet", "sip-message"]),
+    ("applications", &["servlet", "interface", "sip-message"]),
     ("admin-api", &[]),
     ("user-agent", &["sip-message"]),
     ("cli", &["admin-api", "sip-message", "user-agent"]),
@@ -61,6 +62,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "vocab",
             "sip-message",
             "servlet",
+            "interface",
             "call",
             "tier-protocol",
             "replica",
@@ -82,6 +84,7 @@ pub(crate) const CORES: &[&str] = &[
     "wire",
     "sip-message",
     "servlet",
+    "interface",
     "call",
     "tier-protocol",
     "replica",
@@ -94,8 +97,18 @@ pub(crate) const CORES: &[&str] = &[
 ];
 
 /// Third-party crates that a core may name.
-const CORES_MAY_NAME: &[&str] =
-    &["bytes", "hashbrown", "memchr", "prost", "serde", "siphasher", "smallvec", "tracing", "zstd"];
+const CORES_MAY_NAME: &[&str] = &[
+    "bytes",
+    "hashbrown",
+    "memchr",
+    "prost",
+    "serde",
+    "serde_json",
+    "siphasher",
+    "smallvec",
+    "tracing",
+    "zstd",
+];
 
 /// What must not be anywhere in a core's tree.
 const NEVER_IN_CORES: &[&str] =

@@ -1,0 +1,166 @@
+//! What a call exchanges with the outside besides SIP: questions and their replies, events that
+//! programs tell, and notices for the operator.
+
+use std::fmt;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+/// Bytes of a reply, and of an event that a program tells. A larger one is rejected.
+pub const REPLY_BYTES_MAX: usize = 32 * 1024;
+
+/// Names a question at every engine and site, however often it is asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct QuestionId(pub vocab::CallKey);
+
+impl fmt::Display for QuestionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// A question, each time that it is asked. The call asks again by its own deadline, so whoever
+/// carries the question may drop it, and says nothing when there is no reply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Question {
+    /// The record that the reply is for.
+    pub key: vocab::CallKey,
+    /// Over HTTP it is the `Idempotency-Key`.
+    pub id: QuestionId,
+    /// The id of the call, as applications know it.
+    pub call: String,
+    /// The application that asks, or whose server is asked.
+    pub application: String,
+    /// Who is asked.
+    pub whom: Whom,
+    /// JSON.
+    pub body: Bytes,
+    /// For how much longer a reply counts.
+    pub within: Duration,
+}
+
+/// Who is asked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Whom {
+    /// The server of the application, for one step.
+    Server {
+        /// The version that took the step before; empty at first.
+        version: String,
+    },
+    /// A service.
+    Service {
+        /// Its name in the configuration.
+        service: String,
+        /// The name that the application gave to the question.
+        name: String,
+        /// Nobody reads the reply: it only says that the service has heard.
+        is_tell: bool,
+    },
+}
+
+/// The reply to a question.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Replied {
+    /// The question.
+    pub id: QuestionId,
+    /// JSON, or nothing for null; or why asking again would not help.
+    pub result: Result<Bytes, String>,
+}
+
+/// An event that a program tells an application.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Told {
+    /// Comes back in [`Effect::Heard`](crate::Effect::Heard).
+    pub ticket: u64,
+    /// The application.
+    pub application: String,
+    /// The id of a call, or any name: see [`Told::record`].
+    pub key: String,
+    /// An event is taken once for each of these.
+    pub idempotency_key: String,
+    /// JSON.
+    pub body: Bytes,
+}
+
+/// What became of an event that a program told.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Heard {
+    /// It is stored, now or earlier.
+    Taken {
+        /// The id of the call.
+        call: String,
+        /// Its idempotency key was known, so that nothing was done again.
+        is_repeated: bool,
+    },
+    /// The application is not configured, does not hear `told`, or takes no part in that call.
+    Nobody,
+    /// The body is no JSON, or too large.
+    Invalid,
+    /// Too many events wait, or too many idempotency keys are remembered.
+    Full,
+    /// It cannot be taken at the moment, and may be told again.
+    NotNow,
+}
+
+/// Something about an application that an operator should know.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    /// The application.
+    pub application: String,
+    /// The id of the call.
+    pub call: String,
+    /// What it is counted as.
+    pub kind: NoticeKind,
+    /// A sentence for the log; empty for [`NoticeKind::Began`].
+    pub text: String,
+}
+
+/// The kinds of notice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NoticeKind {
+    /// The application takes part in one more call.
+    Began,
+    /// An action was refused, a callback returned an error, or a server's answer was not valid.
+    Refused,
+    /// A call names an application that this engine lacks. Its state and its events are kept.
+    Missing,
+    /// This version of the application cannot read the state, which is kept with its events.
+    Unreadable,
+    /// The application's server did not answer in time.
+    Away,
+    /// A request or an event was refused, because too many wait.
+    Full,
+    /// Something that was told did not reach its service, and is given up.
+    Undelivered,
+    /// A call was refused, because an engine of an older release could not read its record.
+    OlderEngines,
+}
+
+/// Sees each callback of an application, to time it and to name the call in its log lines.
+pub trait Watch: Send + Sync {
+    /// Runs `callback` once.
+    fn around(&self, application: &str, call: &dyn fmt::Display, callback: &mut dyn FnMut());
+}
+
+/// The record that the id of a call names: the id is its key, a hyphen and eight hexadecimal digits.
+#[must_use]
+pub fn record_of_call(id: &str) -> Option<vocab::CallKey> {
+    let (key, origin) = id.split_once('-')?;
+    let is_origin = origin.len() == 8 && origin.bytes().all(|byte| byte.is_ascii_hexdigit());
+    vocab::CallKey::from_hex(key).filter(|_| is_origin)
+}
+
+impl Told {
+    /// The record that the event is for.
+    #[must_use]
+    pub fn record(&self, secret: &vocab::TokenSecret) -> vocab::CallKey {
+        let named = [&b"session"[..], self.application.as_bytes(), self.key.as_bytes()];
+        record_of_call(&self.key).unwrap_or_else(|| secret.call_key(&named))
+    }
+
+    /// Whether the event begins a call if there is none: its key is a name, not the id of a call.
+    #[must_use]
+    pub fn may_begin(&self) -> bool {
+        record_of_call(&self.key).is_none()
+    }
+}

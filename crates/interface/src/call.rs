@@ -1,0 +1,158 @@
+//! A call as a callback sees it. Each method hands one action to the container, which carries it
+//! out or refuses it at once.
+
+use std::time::{Duration, SystemTime};
+
+use serde_json::Value;
+
+use crate::host::Container;
+use crate::protocol::{Action, Step};
+use crate::{Begin, Body, LegState, Refused, Reply, Target};
+
+/// The leg of whoever began the call.
+pub const CALLER: &str = "caller";
+/// The leg of whomever the next application connects.
+pub const NEXT: &str = "next";
+/// The service that Rehome is itself: asked `{"user": "sip:bob@example.com"}`, it replies
+/// `{"contacts": ["sip:bob@192.0.2.7"]}`, the best one first.
+pub const REGISTRATIONS: &str = "registrations";
+
+/// One call. What is asked for here is stored first and done then, by whichever engine or site is
+/// left. What cannot be done returns [`Refused`] and changes nothing.
+pub struct Call<'a, S> {
+    pub(crate) step: &'a Step,
+    pub(crate) state: S,
+    pub(crate) container: &'a mut dyn Container,
+}
+
+impl<S> Call<'_, S> {
+    /// What the application remembers of the call.
+    pub fn state(&mut self) -> &mut S {
+        &mut self.state
+    }
+
+    /// The same at every site, in logs and in accounting.
+    #[must_use]
+    pub fn id(&self) -> &str {
+        &self.step.call
+    }
+
+    /// When the event happened, by the wall clock. Timers do not depend on that clock.
+    #[must_use]
+    pub fn now(&self) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_millis(self.step.now_ms)
+    }
+
+    /// Where a leg stood when this callback began; `None` if there was no such leg.
+    #[must_use]
+    pub fn leg(&self, leg: &str) -> Option<LegState> {
+        self.step.legs.get(leg).copied()
+    }
+
+    /// Decides about a caller that still waits, also after a leg has failed.
+    pub fn decide(&mut self, begin: Begin) -> Result<(), Refused> {
+        self.container.act(match begin {
+            Begin::Answer(reply) => Action::Answer { leg: CALLER.into(), reply },
+            Begin::Hold => Action::Hold {},
+            Begin::Next => Action::Next {},
+            Begin::Pass => Action::Pass {},
+            Begin::Proxy { to, stay } => Action::Proxy { to, stay },
+        })
+    }
+
+    /// Lets the next application see the request with this Request-URI.
+    pub fn retarget(&mut self, uri: &str) -> Result<(), Refused> {
+        self.container.act(Action::Retarget { uri: uri.into() })
+    }
+
+    /// Calls `to` as a new leg of this name. Without an answer within `ring` it fails with 408.
+    pub fn dial(
+        &mut self,
+        leg: &str,
+        to: impl Into<Target>,
+        ring: Duration,
+    ) -> Result<(), Refused> {
+        self.container.act(Action::Dial { leg: leg.into(), to: to.into(), ring_ms: ms(ring) })
+    }
+
+    /// Lets two legs talk. A leg may be linked with many that ring: the first one to answer wins,
+    /// and the others are cancelled. Whomever either leg talked with before is put on hold.
+    pub fn link(&mut self, one: &str, other: &str) -> Result<(), Refused> {
+        self.container.act(Action::Link { one: one.into(), other: other.into() })
+    }
+
+    /// Answers the request of [`Event::Request`](crate::Event::Request), or a caller that waits.
+    pub fn answer(&mut self, leg: &str, reply: Reply) -> Result<(), Refused> {
+        self.container.act(Action::Answer { leg: leg.into(), reply })
+    }
+
+    /// Ends one leg, by CANCEL, refusal or BYE. The leg that was linked with it stays.
+    pub fn drop_leg(&mut self, leg: &str) -> Result<(), Refused> {
+        self.container.act(Action::DropLeg { leg: leg.into() })
+    }
+
+    /// Sends INFO, MESSAGE, NOTIFY, OPTIONS or REFER within the dialog of an answered leg.
+    pub fn send(&mut self, leg: &str, method: &str, body: Body) -> Result<(), Refused> {
+        self.container.act(Action::Send { leg: leg.into(), method: method.into(), body })
+    }
+
+    /// Sets a header, or with `None` removes it, in the requests and responses that leave on a leg
+    /// from now on; the leg may be dialled later. Headers that Rehome writes itself are refused.
+    pub fn header(&mut self, leg: &str, name: &str, value: Option<&str>) -> Result<(), Refused> {
+        let value = value.map(str::to_owned);
+        self.container.act(Action::Header { leg: leg.into(), name: name.into(), value })
+    }
+
+    /// Starts or restarts a timer, counted from [`Self::now`]. It stops when the last leg ends.
+    ///
+    /// It fires wherever the call lives. **After the death of its site it waits** until that site
+    /// is routed to its backup site (`rehome route set`, `balancer.auto_failover`), until its calls
+    /// are activated there, or until a message wakes the call.
+    pub fn timer(&mut self, name: &str, after: Duration) -> Result<(), Refused> {
+        self.container.act(Action::Timer { name: name.into(), after_ms: ms(after) })
+    }
+
+    /// Stops a timer, if it runs.
+    pub fn cancel_timer(&mut self, name: &str) -> Result<(), Refused> {
+        self.container.act(Action::CancelTimer { name: name.into() })
+    }
+
+    /// `false` keeps the call from being copied to the backup site until it is taken back, for
+    /// `crossing.disregarded_max_ms` at most. All applications of a call must agree.
+    pub fn steady(&mut self, steady: bool) -> Result<(), Refused> {
+        self.container.act(Action::Steady { steady })
+    }
+
+    /// Asks a service. Whoever has the call asks again under the same id, until the service replies
+    /// or `within` is over; then [`Event::Replied`](crate::Event::Replied) has this name.
+    pub fn ask(
+        &mut self,
+        name: &str,
+        service: &str,
+        body: Value,
+        within: Duration,
+    ) -> Result<(), Refused> {
+        let (name, service) = (name.into(), service.into());
+        self.container.act(Action::Ask { name, service, body, within_ms: ms(within) })
+    }
+
+    /// Tells a service, again and again for up to a day, also after the call has ended. The id is
+    /// made of the call and `name`, so each name can be told once in a call.
+    pub fn tell(&mut self, name: &str, service: &str, body: Value) -> Result<(), Refused> {
+        self.container.act(Action::Tell { name: name.into(), service: service.into(), body })
+    }
+
+    /// Names who pays in the accounting record; it is the caller otherwise.
+    pub fn charge_to(&mut self, payer: &str) -> Result<(), Refused> {
+        self.container.act(Action::ChargeTo { payer: payer.into() })
+    }
+
+    /// Ends all legs of the application, and stops its timers.
+    pub fn end(&mut self) -> Result<(), Refused> {
+        self.container.act(Action::End {})
+    }
+}
+
+fn ms(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

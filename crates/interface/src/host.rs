@@ -1,0 +1,187 @@
+//! What a container needs to run applications, whether they are in its process or behind HTTP.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::protocol::{Action, Happened, Step};
+use crate::{Application, Call, Event, EventKind, Key, Refused, RefusedKind, Request};
+
+/// An application as it is configured.
+#[derive(Clone)]
+pub struct Deployed {
+    /// Its name.
+    pub name: String,
+    /// The version of an application in this process.
+    pub version: String,
+    /// The methods of the requests that begin something with it.
+    pub methods: Vec<String>,
+    /// The events that it hears.
+    pub events: BTreeSet<EventKind>,
+    /// The services that it may ask and tell.
+    pub services: BTreeSet<String>,
+    /// Where it runs.
+    pub runs: Runs,
+}
+
+/// Where an application runs.
+#[derive(Clone)]
+pub enum Runs {
+    /// In the engine.
+    Here(Arc<dyn Hosted>),
+    /// On a server of its own.
+    Remote(Remote),
+}
+
+/// How long the server of an application is waited for, and what happens then.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Remote {
+    /// For `begin` and `request`, where a phone waits for an answer.
+    pub within: Duration,
+    /// For all other events. Once the application has no leg left, it is an hour at least.
+    pub patience: Duration,
+    /// What happens when the time is over.
+    pub when_away: WhenAway,
+}
+
+/// What becomes of a call whose application does not answer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WhenAway {
+    /// A new call goes on without the application; a later event passes as if it were not heard.
+    GoOn,
+    /// A request gets 503; after any other event the call is ended.
+    #[default]
+    Refuse,
+}
+
+impl Default for Remote {
+    fn default() -> Self {
+        let (within, patience) = (Duration::from_secs(2), Duration::from_secs(60));
+        Self { within, patience, when_away: WhenAway::default() }
+    }
+}
+
+impl Deployed {
+    /// An application in Rust.
+    pub fn of<A: Application>(application: A) -> Self {
+        let events = A::EVENTS.iter().copied().filter(|kind| *kind != EventKind::Refused);
+        Self {
+            name: A::NAME.into(),
+            version: A::VERSION.into(),
+            methods: A::METHODS.iter().map(|method| method.to_ascii_uppercase()).collect(),
+            events: events.chain([EventKind::Begin]).collect(),
+            services: A::SERVICES.iter().map(|&service| service.into()).collect(),
+            runs: Runs::Here(Arc::new(application)),
+        }
+    }
+}
+
+/// Carries out the actions of a callback.
+pub trait Container {
+    /// Carries out one action.
+    ///
+    /// # Errors
+    /// When it cannot be done; nothing has changed then.
+    fn act(&mut self, action: Action) -> Result<(), Refused>;
+}
+
+/// What came of a callback.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Ran {
+    /// It ran, and left this state and result.
+    Through(Value, Result<(), Refused>),
+    /// It did not run, because this version cannot read the state.
+    Unreadable(String),
+}
+
+/// An [`Application`] without its types.
+pub trait Hosted: Send + Sync {
+    /// The name of the shared state that a request meets, if any.
+    fn shared_key(&self, request: &Request) -> Option<String>;
+    /// Runs the callback for one step.
+    fn run(&self, step: &Step, container: &mut dyn Container) -> Ran;
+}
+
+impl<A: Application> Hosted for A {
+    fn shared_key(&self, request: &Request) -> Option<String> {
+        match self.key(request) {
+            Key::Own => None,
+            Key::Shared(name) => Some(name),
+        }
+    }
+
+    fn run(&self, step: &Step, container: &mut dyn Container) -> Ran {
+        let (state, unknown) = match read_state(&step.state) {
+            Ok(read) => read,
+            Err(error) => return Ran::Unreadable(error.to_string()),
+        };
+        let mut call = Call { step, state, container };
+        let result = call_back(self, &mut call, &step.event);
+        match serde_json::to_value(&call.state) {
+            Ok(Value::Object(fields)) => {
+                Ran::Through(Value::Object(unknown.into_iter().chain(fields).collect()), result)
+            }
+            Ok(state) => Ran::Through(state, result),
+            Err(error) => {
+                let reason = format!("the state cannot be written as JSON: {error}");
+                Ran::Through(step.state.clone(), Err(Refused::new(RefusedKind::Invalid, reason)))
+            }
+        }
+    }
+}
+
+fn call_back<A: Application>(
+    application: &A,
+    call: &mut Call<A::State>,
+    happened: &Happened,
+) -> Result<(), Refused> {
+    let event = match happened {
+        Happened::Begin { request } => {
+            let begin = application.on_begin(call, request)?;
+            return call.decide(begin);
+        }
+        Happened::Ringing { leg } => Event::Ringing(leg),
+        Happened::Answered { leg } => Event::Answered(leg),
+        Happened::Failed { leg, status } => Event::Failed(leg, *status),
+        Happened::Request { leg, request } => Event::Request(leg, request),
+        Happened::Responded { leg, method, status } => Event::Responded(leg, method, *status),
+        Happened::Ended { leg, why } => Event::Ended(leg, *why),
+        Happened::Timer { name } => Event::Timer(name),
+        Happened::Replied { name, body, error } => {
+            Event::Replied(name, error.as_ref().map_or(Ok(body), Err))
+        }
+        Happened::Told { body } => Event::Told(body),
+        Happened::TakenOver {} => Event::TakenOver,
+        Happened::Refused { refused, .. } => return Err(refused.clone()),
+    };
+    application.on_event(call, event)
+}
+
+/// A stored state, and those of its top-level fields that this version does not know.
+fn read_state<S>(stored: &Value) -> serde_json::Result<(S, Map<String, Value>)>
+where
+    S: Serialize + DeserializeOwned + Default,
+{
+    let fields = match stored {
+        Value::Null => return Ok((S::default(), Map::new())),
+        Value::Object(fields) => fields,
+        _ => return Ok((S::deserialize(stored)?, Map::new())),
+    };
+    let state = S::deserialize(stored).or_else(|error| {
+        // An older version may have written it, without the fields that were added since.
+        let Value::Object(mut filled) = serde_json::to_value(S::default())? else {
+            return Err(error);
+        };
+        filled.extend(fields.clone());
+        S::deserialize(Value::Object(filled))
+    })?;
+    let known = serde_json::to_value(&state)?;
+    let mut unknown = fields.clone();
+    unknown.retain(|name, _| known.get(name).is_none());
+    Ok((state, unknown))
+}

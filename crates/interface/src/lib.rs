@@ -1,0 +1,22 @@
+//! What applications are written against. The crate `rehome` exports it to authors.
+//!
+//! An application is a function from its state and an event to a new state and actions. In Rust
+//! that function is an [`Application`]; over HTTP it takes a [`protocol::Step`] and gives a
+//! [`protocol::Outcome`]. The same container carries out the actions of both, and refuses the same.
+//!
+//! Deliberately absent: the rules for what can be done when. They are in the crate `call` alone.
+
+mod application;
+mod call;
+mod event;
+pub mod host;
+mod message;
+pub mod protocol;
+mod refused;
+
+pub use application::{Application, Begin, Key, NoSettings};
+pub use call::{CALLER, Call, NEXT, REGISTRATIONS};
+pub use event::{Event, EventKind, LegState, Unanswered, Why};
+pub use message::{Body, Caller, Reply, Request, Target};
+pub use refused::{Refused, RefusedKind};
+pub use serde_json::{Value, json};

@@ -1,0 +1,189 @@
+//! SIP messages as applications read and write them: text. Bytes that are no UTF-8 are shown as
+//! U+FFFD; a message that is passed on keeps its own bytes.
+
+use serde::{Deserialize, Serialize};
+use sip_message::{HeaderName, Uri};
+
+/// A request of a phone.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Request {
+    /// Such as `INVITE`.
+    pub method: String,
+    /// The Request-URI.
+    pub uri: String,
+    /// The user or number of the Request-URI, without escapes.
+    pub callee: String,
+    /// Who sent it.
+    pub caller: Caller,
+    /// Name and value of each header line, in their order.
+    pub headers: Vec<(String, String)>,
+    /// The body.
+    pub body: String,
+}
+
+/// Who sent a request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Caller {
+    /// The user or number of the From header, without escapes.
+    pub user: String,
+    /// The URI of the From header.
+    pub uri: String,
+    /// Whether the name was proven. If not, it is only what the sender claims. Rehome
+    /// authenticates no users yet, so this is always false.
+    pub proven: bool,
+}
+
+impl Request {
+    /// Who sent it, and whether that was proven or is only claimed.
+    #[must_use]
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    /// The first header of this name, in any case and also by its compact form.
+    #[must_use]
+    pub fn header(&self, name: &str) -> Option<&str> {
+        let name = HeaderName::parse(name.as_bytes());
+        let mut headers = self.headers.iter();
+        let (_, value) =
+            headers.find(|(its, _)| its.as_bytes().eq_ignore_ascii_case(name.as_bytes()))?;
+        Some(value)
+    }
+}
+
+impl From<&sip_message::Request> for Request {
+    fn from(request: &sip_message::Request) -> Self {
+        let caller = request.headers.from().map(|from| Caller {
+            user: user_of(&from.uri),
+            uri: text(from.uri.as_bytes()),
+            proven: false,
+        });
+        let headers = request.headers.iter();
+        Self {
+            method: request.method.as_str().into_owned(),
+            uri: text(request.uri.as_bytes()),
+            callee: user_of(&request.uri),
+            caller: caller.unwrap_or_default(),
+            headers: headers.map(|(name, value)| (text(name.as_bytes()), text(value))).collect(),
+            body: text(&request.body),
+        }
+    }
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// A telephone number loses its parameters and visual separators (RFC 3966 §5.1.1), so that a list
+/// of numbers cannot be passed by with another spelling.
+fn user_of(uri: &Uri) -> String {
+    let digits = |number: String| {
+        number.chars().take_while(|c| *c != ';').filter(|c| !"-.()".contains(*c)).collect()
+    };
+    if uri.scheme().eq_ignore_ascii_case(b"tel") {
+        return digits(text(&uri.as_bytes()["tel:".len()..]));
+    }
+    let user = text(&uri.decoded_user().unwrap_or_default());
+    let is_number = uri.param("user").flatten().is_some_and(|it| it.eq_ignore_ascii_case(b"phone"));
+    if is_number { digits(user) } else { user }
+}
+
+/// What an application puts into a message: headers, and perhaps a text.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Body {
+    /// Name and value of each header line. A text needs a `Content-Type` among them.
+    pub headers: Vec<(String, String)>,
+    /// The body itself.
+    pub text: String,
+}
+
+impl Body {
+    /// A text of this content type.
+    pub fn new(content_type: &str, text: impl Into<String>) -> Self {
+        Self { headers: Vec::new(), text: text.into() }.header("Content-Type", content_type)
+    }
+
+    /// Adds a header line.
+    #[must_use]
+    pub fn header(mut self, name: &str, value: &str) -> Self {
+        self.headers.push((name.into(), value.into()));
+        self
+    }
+}
+
+/// A response of an application.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Reply {
+    /// From 101 to 699. A 2xx to an INVITE without a text accepts the call without sound.
+    pub status: u16,
+    /// Its headers and text.
+    #[serde(default)]
+    pub body: Body,
+}
+
+impl Reply {
+    /// A response with this status and nothing else.
+    #[must_use]
+    pub fn new(status: u16) -> Self {
+        Self { status, body: Body::default() }
+    }
+
+    /// Adds a header line.
+    #[must_use]
+    pub fn header(self, name: &str, value: &str) -> Self {
+        Self { body: self.body.header(name, value), ..self }
+    }
+
+    /// Gives it a text of this content type.
+    #[must_use]
+    pub fn text(mut self, content_type: &str, text: impl Into<String>) -> Self {
+        self.body.text = text.into();
+        self.header("Content-Type", content_type)
+    }
+}
+
+/// Whom a request is sent to. A URI alone converts into it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Target {
+    /// The Request-URI.
+    pub uri: String,
+    /// The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's host.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub via: Option<String>,
+    /// The From header of a dialled leg. Without it, the address of the leg that it is linked with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caller_id: Option<String>,
+}
+
+impl Target {
+    /// This URI, at its own host.
+    pub fn new(uri: impl Into<String>) -> Self {
+        Self { uri: uri.into(), via: None, caller_id: None }
+    }
+
+    /// Sends the request to this next hop.
+    #[must_use]
+    pub fn via(self, next_hop: &str) -> Self {
+        Self { via: Some(next_hop.into()), ..self }
+    }
+
+    /// Shows this address to the callee.
+    #[must_use]
+    pub fn caller_id(self, address: &str) -> Self {
+        Self { caller_id: Some(address.into()), ..self }
+    }
+}
+
+impl<T: Into<String>> From<T> for Target {
+    fn from(uri: T) -> Self {
+        Self::new(uri)
+    }
+}

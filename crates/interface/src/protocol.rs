@@ -1,0 +1,257 @@
+//! One step of an application as JSON: what Rehome posts to its server, and what that answers.
+//!
+//! Later releases add fields and events to a [`Step`], which servers pass over. An [`Outcome`] with
+//! a field that Rehome does not know is refused, so that no decision is dropped in silence.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{Body, EventKind, LegState, Refused, Reply, Request, Target, Unanswered, Why};
+
+/// Everything that an application needs to take one step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Step {
+    /// The name of the application.
+    pub application: String,
+    /// The version that took the step before; empty at first.
+    pub version: String,
+    /// The id of the call: the same at every site, in logs and in accounting.
+    pub call: String,
+    /// When the event happened, in milliseconds since 1970. Timers count from this moment.
+    pub now_ms: u64,
+    /// The state that the step before gave; null at first.
+    pub state: Value,
+    /// The legs of the application that exist, by name.
+    pub legs: BTreeMap<String, LegState>,
+    /// What happened.
+    pub event: Happened,
+}
+
+/// What an application made of a step.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Outcome {
+    /// The version of the application that took the step.
+    pub version: String,
+    /// The new state. If it is absent or null, the state stays as it was.
+    pub state: Value,
+    /// Carried out in their order, up to the first one that is refused. After `begin`, a caller
+    /// goes to the next application unless an action decides about it, dials, asks or holds.
+    pub actions: Vec<Action>,
+}
+
+/// An event.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum Happened {
+    /// A request begins something. Its sender is the leg `caller`.
+    Begin {
+        /// The request.
+        request: Request,
+    },
+    /// A leg rings.
+    Ringing {
+        /// The name of the leg.
+        leg: String,
+    },
+    /// A leg that was dialled has answered.
+    Answered {
+        /// The name of the leg.
+        leg: String,
+    },
+    /// A leg was not answered. Unless another one is tried, the caller gets the best failure.
+    Failed {
+        /// The name of the leg.
+        leg: String,
+        /// Its final status; 408 if it rang too long.
+        status: u16,
+    },
+    /// A request within a dialog. Unless it is answered in this step, it is passed on.
+    Request {
+        /// The name of the leg.
+        leg: String,
+        /// The request.
+        request: Request,
+    },
+    /// The final response to a request of `send`.
+    Responded {
+        /// The name of the leg.
+        leg: String,
+        /// The method of the request.
+        method: String,
+        /// The status; 408 if no response came.
+        status: u16,
+    },
+    /// A leg has ended.
+    Ended {
+        /// The name of the leg.
+        leg: String,
+        /// The reason.
+        why: Why,
+    },
+    /// A timer fired.
+    Timer {
+        /// The name of the timer.
+        name: String,
+    },
+    /// What came of a question.
+    Replied {
+        /// The name of the question.
+        name: String,
+        /// The reply; null after an error.
+        body: Value,
+        /// Why there is no reply.
+        error: Option<Unanswered>,
+    },
+    /// A program posted to `/v1/applications/NAME/KEY`.
+    Told {
+        /// What it posted.
+        body: Value,
+    },
+    /// Another site has the call now.
+    TakenOver {},
+    /// An action was refused. Unless the application hears this event, a mistake ends the call.
+    Refused {
+        /// The action. Those after it were not carried out, unless it only came too late.
+        action: Action,
+        /// Why.
+        refused: Refused,
+    },
+}
+
+/// Something that an application wants done.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
+pub enum Action {
+    /// Gives the waiting caller to the next application, which becomes the leg `next`.
+    Next {},
+    /// The same, but this application leaves the call.
+    Pass {},
+    /// Lets the legs wait, where they would go on or end by themselves after this step.
+    Hold {},
+    /// Forwards the request of the waiting caller to all targets, as a proxy does.
+    Proxy {
+        /// The targets.
+        to: Vec<Target>,
+        /// Later requests of the dialog pass through Rehome, too.
+        stay: bool,
+    },
+    /// Lets the next application see the request with another Request-URI.
+    Retarget {
+        /// The URI.
+        uri: String,
+    },
+    /// Calls somebody as a new leg.
+    Dial {
+        /// The name of the leg.
+        leg: String,
+        /// Whom.
+        to: Target,
+        /// How long it may ring.
+        ring_ms: u64,
+    },
+    /// Lets two legs talk. Of many that ring, the first one to answer wins.
+    Link {
+        /// The name of a leg.
+        one: String,
+        /// The name of another leg.
+        other: String,
+    },
+    /// Answers the request of this step, or the waiting caller.
+    Answer {
+        /// The name of the leg.
+        leg: String,
+        /// The response.
+        reply: Reply,
+    },
+    /// Ends one leg. The leg that was linked with it stays.
+    DropLeg {
+        /// The name of the leg.
+        leg: String,
+    },
+    /// Sends a request within the dialog of an answered leg.
+    Send {
+        /// The name of the leg.
+        leg: String,
+        /// INFO, MESSAGE, NOTIFY, OPTIONS or REFER.
+        method: String,
+        /// Its headers and text.
+        body: Body,
+    },
+    /// Sets a header in what leaves on a leg from now on.
+    Header {
+        /// The name of the leg.
+        leg: String,
+        /// The name of the header.
+        name: String,
+        /// Its value; null removes the header.
+        value: Option<String>,
+    },
+    /// Starts or restarts a timer. It stops when the last leg ends.
+    Timer {
+        /// The name of the timer.
+        name: String,
+        /// Counted from the moment of the event.
+        after_ms: u64,
+    },
+    /// Stops a timer, if it runs.
+    CancelTimer {
+        /// The name of the timer.
+        name: String,
+    },
+    /// Says whether the call may be copied to the backup site.
+    Steady {
+        /// False keeps it back, for a limited time.
+        steady: bool,
+    },
+    /// Asks a service, under one id, until it replies or the time is over.
+    Ask {
+        /// The name of the question.
+        name: String,
+        /// The name of the service.
+        service: String,
+        /// The question.
+        body: Value,
+        /// How long to ask.
+        within_ms: u64,
+    },
+    /// Tells a service, under one id, until it has heard; also after the call has ended.
+    Tell {
+        /// Each name can be told once in a call.
+        name: String,
+        /// The name of the service.
+        service: String,
+        /// What is told.
+        body: Value,
+    },
+    /// Names who pays in the accounting record.
+    ChargeTo {
+        /// Any name.
+        payer: String,
+    },
+    /// Ends all legs of the application, and stops its timers.
+    End {},
+}
+
+impl Happened {
+    /// Its kind.
+    #[must_use]
+    pub fn kind(&self) -> EventKind {
+        match self {
+            Self::Begin { .. } => EventKind::Begin,
+            Self::Ringing { .. } => EventKind::Ringing,
+            Self::Answered { .. } => EventKind::Answered,
+            Self::Failed { .. } => EventKind::Failed,
+            Self::Request { .. } => EventKind::Request,
+            Self::Responded { .. } => EventKind::Responded,
+            Self::Ended { .. } => EventKind::Ended,
+            Self::Timer { .. } => EventKind::Timer,
+            Self::Replied { .. } => EventKind::Replied,
+            Self::Told { .. } => EventKind::Told,
+            Self::TakenOver { .. } => EventKind::TakenOver,
+            Self::Refused { .. } => EventKind::Refused,
+        }
+    }
+}
