@@ -15,14 +15,14 @@ mod accounting;
 mod admin;
 mod balancer_shell;
 #[cfg(test)]
-#[path = "../tests/e2e/harness/certificates.rs"]
+#[path = "../../rehome/tests/e2e/harness/certificates.rs"]
 mod certificates;
 mod clock;
 pub mod config;
 mod coordination;
 mod database;
 #[cfg(test)]
-#[path = "../tests/e2e/harness/disk.rs"]
+#[path = "../../rehome/tests/e2e/harness/disk.rs"]
 mod disk;
 mod disk_room;
 mod edge;
@@ -38,7 +38,7 @@ mod scratch;
 mod secret_file;
 pub mod serve;
 #[cfg(test)]
-#[path = "../tests/e2e/harness/servers.rs"]
+#[path = "../../rehome/tests/e2e/harness/servers.rs"]
 mod servers;
 mod setting;
 mod site;

@@ -100,7 +100,7 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
         return run::cargo(root, &again, arguments);
     }
     install::ensure(install::BENCH)?;
-    run::cargo(root, &["build", "--release", "--quiet", "-p", "node"], &[])?;
+    run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
     bench::run(root, arguments)
 }
 
@@ -108,7 +108,7 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
 fn dictionary(root: &Path, options: &dictionary::Options) -> Result<(), String> {
     if options.needs_servers() {
         install::ensure(install::TEST)?;
-        run::cargo(root, &["build", "--release", "--quiet", "-p", "node"], &[])?;
+        run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
     }
     if cfg!(debug_assertions) && options.measure {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "dictionary", "--measure"];

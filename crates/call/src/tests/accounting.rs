@@ -10,7 +10,9 @@ use crate::Account;
 fn accounts(world: &World) -> Vec<Account> {
     let each = world.accounts.iter().map(|effect| match effect {
         Effect::Account(account) => (**account).clone(),
-        Effect::Transmit { .. } => panic!("a message was kept as a record"),
+        Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) | Effect::Transmit { .. } => {
+            panic!("a message was kept as a record")
+        }
     });
     each.collect()
 }

@@ -243,7 +243,10 @@ impl World {
             engine::Output::Bounce { bytes, to, .. } => self.bounced.push((to, bytes)),
             engine::Output::Account { account, epoch } => self.accounts.push((*account, epoch)),
             engine::Output::Command { command, .. } => self.command(id, command),
-            engine::Output::WakeAt(..) => {}
+            engine::Output::Ask(_)
+            | engine::Output::Heard { .. }
+            | engine::Output::Notice(_)
+            | engine::Output::WakeAt(..) => {}
         }
     }
 

@@ -1,4 +1,4 @@
-//! What crosses between two sites, and taking over: `crates/node/benches/crossing`, which stands on
+//! What crosses between two sites, and taking over: `crates/rehome/benches/crossing`, which stands on
 //! what the end-to-end tests stand on.
 
 use std::path::Path;
@@ -42,7 +42,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command
         .current_dir(root)
-        .args(["bench", "--quiet", "-p", "node", "--bench", "crossing", "--"])
+        .args(["bench", "--quiet", "-p", "rehome", "--bench", "crossing", "--"])
         .env("REHOME_XTASK", own)
         .args(options.short.then_some("--short"))
         .args(options.json.then_some("--json"));

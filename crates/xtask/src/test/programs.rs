@@ -23,7 +23,7 @@ pub(super) struct Test {
 impl Test {
     /// It drives real processes of the whole system.
     pub(super) fn is_end_to_end(&self) -> bool {
-        self.is_integration && self.package == "node"
+        self.is_integration && self.package == "rehome"
     }
 
     /// Its package, and what cargo calls it.
@@ -46,7 +46,7 @@ pub(super) fn build(root: &Path) -> Result<Vec<Test>, String> {
 
 /// Builds the end-to-end tests of the full form, which measure what is released.
 pub(super) fn build_released(root: &Path) -> Result<Vec<Test>, String> {
-    build_some(root, &["--release", "--package", "node", "--test", "*"])
+    build_some(root, &["--release", "--package", "rehome", "--test", "*"])
 }
 
 fn build_some(root: &Path, which: &[&str]) -> Result<Vec<Test>, String> {

@@ -45,7 +45,7 @@ fn build() -> PathBuf {
     );
     let built = Command::new(env!("CARGO"))
         .current_dir(&source)
-        .args(["build", "--locked", "--package", "node", "--bin", "rehome", "--profile"])
+        .args(["build", "--locked", "--bin", "rehome", "--profile"])
         .arg(if profile == "debug" { "dev" } else { profile })
         .arg("--target-dir")
         .arg(&target)

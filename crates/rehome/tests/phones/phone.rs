@@ -277,7 +277,7 @@ fn watch(screen: BufReader<impl std::io::Read>, tell: &Sender<Shown>) {
 
 /// The folder to which `cargo xtask test` installs the libraries of the phones.
 fn libraries() -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("crates/node");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("crates/rehome");
     let folder = root.join("target/tools/phones");
     assert!(folder.is_dir(), "no phones: run `cargo xtask test --only install`");
     folder

@@ -186,7 +186,8 @@ impl Disk {
 
 /// Compiles a file of the harness to what `LD_PRELOAD` loads.
 pub(crate) fn compile_shim(source: &str, shim: &Path) {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/e2e/harness").join(source);
+    let source =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../rehome/tests/e2e/harness").join(source);
     let compiler = std::env::var_os("CC").unwrap_or_else(|| "cc".into());
     let built = Command::new(compiler)
         .args(["-O2", "-Wall", "-Werror", "-shared", "-fPIC", "-o"])
