@@ -6,6 +6,7 @@
 //! bound. Host names are looked up only by [`examine`], for `rehome check`, because a start must
 //! not wait for the DNS.
 
+pub mod applications;
 pub mod check;
 pub mod database;
 pub mod file;
@@ -24,6 +25,7 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use applications::Compiled;
 pub use check::Warning;
 pub use file::{Config, Role};
 pub use mistake::Mistake;
@@ -38,25 +40,26 @@ const LOOK_UP_MAX: Duration = Duration::from_secs(3);
 pub type Checked = Result<(Config, Vec<Warning>), Vec<Mistake>>;
 
 /// Reads and checks a configuration file. `role` overrides the one in the file.
-pub fn load(path: &Path, role: Option<Role>) -> Checked {
+pub fn load(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
     let (name, text) = read(path)?;
-    parse(&name, &text, role)
+    parse_with(&name, &text, role, compiled)
 }
 
 /// The same for a person who asks: names are looked up, too, and a node whose calls would come back
 /// to it is a mistake.
-pub fn examine(path: &Path, role: Option<Role>) -> Checked {
+pub fn examine(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
     let (name, text) = read(path)?;
-    examine_text(&name, &text, role, &look_up())
+    examine_text(&name, &text, role, compiled, &look_up())
 }
 
 fn examine_text(
     name: &str,
     text: &str,
     role: Option<Role>,
+    compiled: &Compiled,
     look_up: &dyn Fn(&str, u16) -> Vec<SocketAddr>,
 ) -> Checked {
-    let (config, warnings) = parse(name, text, role)?;
+    let (config, warnings) = parse_with(name, text, role, compiled)?;
     let lines = mistake::Lines::new(name, text);
     let mut findings = check::Findings::new(&lines);
     for own in next_hops::itself(&config, look_up) {
@@ -103,6 +106,11 @@ fn read(path: &Path) -> Result<(String, String), Vec<Mistake>> {
 
 /// Checks the text of a configuration file that is called `name` in messages.
 pub fn parse(name: &str, text: &str, role: Option<Role>) -> Checked {
+    parse_with(name, text, role, &Compiled::default())
+}
+
+/// The same for a program that was built with applications.
+fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -> Checked {
     let mut config: Config =
         toml::from_str(text).map_err(|error| vec![Mistake::of_toml(name, text, &error)])?;
     if let Some(role) = role {
@@ -114,7 +122,9 @@ pub fn parse(name: &str, text: &str, role: Option<Role>) -> Checked {
     resolve::password(&mut config, &mut findings);
     resolve::database_password(&mut config, &mut findings);
     resolve::queue_secrets(&mut config, &mut findings);
+    config.installed = applications::install(&config, compiled, &mut findings);
     check::check(&config, &mut findings);
+    spill::check_names(&config, compiled, &mut findings);
     tls::check(&config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))
 }

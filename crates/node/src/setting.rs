@@ -17,9 +17,10 @@ use site_gate::{ActivationMode, GateConfig};
 use tier_protocol::PartitionView;
 use vocab::{EngineId, PartitionId, ReplicaId, SiteId, TokenSecret, ViewNumber};
 
+use crate::config::applications::Kind;
 use crate::config::check::split_host_port;
 use crate::config::file::{self, Activation, Balancer, BalancerSite, Crossing, Limits, Sender};
-use crate::config::spill::{Never, Rest, application_number};
+use crate::config::spill::{Never, Rest};
 use crate::config::witness::{Target, Witness};
 use crate::config::{self, Config};
 use crate::hops::{Group, Hop};
@@ -141,9 +142,8 @@ fn spill(config: &Config) -> Option<replica::Spill> {
     set(&mut spill.calls_max, told.calls_max);
     set(&mut spill.wait_max, told.wait_ms.map(Duration::from_millis));
     let by_application = told.application.iter();
-    spill.after_by_application = by_application
-        .filter_map(|(name, rest)| Some((application_number(name)?, after(*rest))))
-        .collect();
+    spill.after_by_application =
+        by_application.map(|(name, rest)| (call::number_of(name), after(*rest))).collect();
     Some(spill)
 }
 
@@ -187,9 +187,9 @@ pub(crate) fn engine(
     let (name, port) = split_host_port(advertise).unwrap_or(("localhost", 5060));
     let edge = Edge { host: host(name), port };
     let mut setting = Setting::new(here(config), secret(config), edge, applications(config));
-    // The first application.
     let is_early = config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early);
-    setting.early = is_early.then_some(0).into_iter().collect();
+    setting.early = is_early.then(|| call::number_of("b2bua")).into_iter().collect();
+    install(config, &mut setting);
     setting.accounts = config.accounting.is_some();
     if let Some(sip) = &config.sip {
         setting.nat = match sip.nat {
@@ -240,13 +240,28 @@ fn redirects(config: &Config) -> BTreeMap<SiteId, Edge> {
     peers.filter_map(redirect).collect()
 }
 
-/// Each has its place among them as its number in every record (`config::spill`).
+/// Adds the applications of the program and of the file.
+fn install(config: &Config, setting: &mut Setting) {
+    for entry in &config.installed.0 {
+        match &entry.kind {
+            Kind::Servlet(servlet) => setting.servlets.push(servlet.clone()),
+            Kind::Rust(deployed) | Kind::Http(deployed, _) => match entry.is_retired {
+                true => setting.retired.push(deployed.clone()),
+                false => setting.chain.push(deployed.clone()),
+            },
+        }
+        setting.early.extend(entry.common.early.then(|| call::number_of(&entry.name)));
+    }
+}
+
+/// The built-in applications. Each has its place among them as its number in every record.
 fn applications(config: &Config) -> Vec<Arc<dyn Application>> {
     let registrar = config.registrar.as_ref();
     let b2bua = config.b2bua.as_ref().map(b2bua_config);
-    // Where there is only a registrar, calls to others are refused.
+    // Without routes, calls that no other application takes are refused.
+    let has_others = registrar.is_some() || !config.installed.0.is_empty();
     let closed = || applications::b2bua::Config { is_closed: true, ..Default::default() };
-    let Some(b2bua) = b2bua.or(registrar.map(|_| closed())) else { return Vec::new() };
+    let Some(b2bua) = b2bua.or(has_others.then(closed)) else { return Vec::new() };
     let mut all: Vec<Arc<dyn Application>> = vec![Arc::new(B2bua::new(b2bua))];
     all.extend(
         registrar.map(|section| -> Arc<dyn Application> {

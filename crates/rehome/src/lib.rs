@@ -1,7 +1,52 @@
 //! A SIP application server whose calls survive the loss of a data centre, as a library.
+//!
+//! Write an [`Application`], and [`program()`] makes a whole server of it, with `serve`, `check`,
+//! `status` and all other commands of `rehome`:
+//!
+//! ```no_run
+//! use rehome::{Application, Begin, Call, NoSettings, Refused, Reply, Request};
+//!
+//! struct Screening;
+//!
+//! impl Application for Screening {
+//!     const NAME: &'static str = "screening";
+//!     type Settings = NoSettings;
+//!     type State = ();
+//!
+//!     fn new(_: NoSettings) -> Result<Self, String> {
+//!         Ok(Self)
+//!     }
+//!
+//!     fn on_begin(&self, _: &mut Call<()>, request: &Request) -> Result<Begin, Refused> {
+//!         Ok(match request.header("Privacy") {
+//!             Some("id") => Begin::Answer(Reply::new(433)),
+//!             _ => Begin::Pass,
+//!         })
+//!     }
+//! }
+//!
+//! fn main() -> std::process::ExitCode {
+//!     rehome::program().with::<Screening>().run()
+//! }
+//! ```
+//!
+//! Every type in these signatures is exported here, so that no other dependency is needed. To
+//! derive `Serialize` and `Deserialize`, either depend on `serde`, or take them from
+//! [`rehome::serde`](serde) and add `#[serde(crate = "rehome::serde")]`.
 
+mod command_line;
+mod program;
+
+pub use bytes::{self, Bytes};
 pub use interface::{
     Application, Begin, Body, CALLER, Call, Caller, Event, EventKind, Key, LegState, NEXT,
     NoSettings, REGISTRATIONS, Refused, RefusedKind, Reply, Request, Target, Unanswered, Value,
     Why, json,
 };
+/// The allocator of the program `rehome`. A turn allocates many small things and frees them soon,
+/// which with the system's allocator is a tenth of a call's cost. A program chooses it with
+/// `#[global_allocator] static ALLOCATOR: rehome::Allocator = rehome::Allocator;`.
+#[doc(inline)]
+pub use mimalloc::MiMalloc as Allocator;
+pub use program::{Program, program};
+pub use {serde, serde_json, servlet, sip_message, tracing, vocab};

@@ -58,6 +58,15 @@ impl<'a> Findings<'a> {
         self.mistakes.push(Mistake { file, line, what, remedy: remedy.into() });
     }
 
+    /// A mistake in a section that is read after the rest of the file.
+    pub(super) fn wrong_type(&mut self, error: &toml::de::Error) {
+        self.mistakes.push(Mistake::of_toml(self.lines.file, self.lines.text, error));
+    }
+
+    pub(super) fn lines(&self) -> &'a Lines<'a> {
+        self.lines
+    }
+
     pub(super) fn warning(&mut self, path: &[&str], what: &str) {
         self.warnings.push(Warning { line: self.lines.of(path), what: what.into() });
     }

@@ -6,7 +6,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
+use super::applications::{Applications, Installed};
 use super::database::Database;
 use super::next_hops::{Group, NextHop};
 use super::queue::Queue;
@@ -83,6 +85,15 @@ pub struct Config {
     pub session_timer: SessionTimer,
     /// The back-to-back user agent application.
     pub b2bua: Option<B2bua>,
+    /// Which applications run, and in what order.
+    #[serde(default)]
+    pub applications: Applications,
+    /// The sections of applications, which are read into `installed`.
+    #[serde(default)]
+    pub application: BTreeMap<String, IgnoredAny>,
+    /// The applications that this process runs.
+    #[serde(skip)]
+    pub installed: Installed,
     /// The link between engines and the state tier.
     pub tier: Option<Tier>,
     /// Where the state processes of the site agree; without it, one is alone.

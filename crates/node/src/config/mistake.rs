@@ -68,7 +68,7 @@ fn remedy_of(message: &str) -> String {
 }
 
 /// The known word that is at most a third of its letters away.
-fn nearest<'a>(wrong: &str, known: &[&'a str]) -> Option<&'a str> {
+pub(super) fn nearest<'a>(wrong: &str, known: &[&'a str]) -> Option<&'a str> {
     known
         .iter()
         .map(|word| (distance(wrong, word), *word))
@@ -100,7 +100,7 @@ fn line_of_offset(text: &str, offset: usize) -> usize {
 /// Finds the line of a word in the file.
 pub struct Lines<'a> {
     pub(super) file: &'a str,
-    text: &'a str,
+    pub(super) text: &'a str,
     table: Option<toml::Spanned<DeTable<'a>>>,
 }
 
@@ -109,6 +109,17 @@ impl<'a> Lines<'a> {
     #[must_use]
     pub fn new(file: &'a str, text: &'a str) -> Self {
         Self { file, text, table: DeTable::parse(text).ok() }
+    }
+
+    /// The table at `path`, in which each key and value knows its place in the file.
+    pub(super) fn table(&self, path: &[&str]) -> Option<toml::Spanned<DeTable<'a>>> {
+        let top = self.table.as_ref()?;
+        let (mut span, mut table) = (top.span(), top.get_ref());
+        for word in path {
+            let (key, value) = table.get_key_value(*word)?;
+            (span, table) = (key.span(), value.get_ref().as_table()?);
+        }
+        Some(toml::Spanned::new(span, table.clone()))
     }
 
     /// The line of the word at `path`, or of the last table on the way that exists; 0 if none

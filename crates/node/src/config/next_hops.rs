@@ -116,7 +116,10 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
         );
     }
     let Some(b2bua) = &config.b2bua else {
-        return findings.warning(&["sip"], "no [b2bua] section: calls that begin are refused");
+        if config.installed.taking_calls().is_empty() {
+            findings.warning(&["sip"], "no [b2bua] section: calls that begin are refused");
+        }
+        return;
     };
     if let Some(hop) = &b2bua.next_hop {
         check_hop(config, &["b2bua", "next_hop"], hop, findings);

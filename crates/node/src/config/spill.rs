@@ -1,9 +1,10 @@
 //! The `[spill]` section: when a call that nobody uses leaves memory for the database.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
+use super::applications::Compiled;
 use super::check::Findings;
 use super::file::{Config, Role};
 
@@ -11,8 +12,8 @@ const REST_S_MAX: u64 = 30 * 86_400;
 const WAIT_MS_MIN: u64 = 100;
 /// A transaction without an answer ends after 32 s (RFC 3261 §17.1.1.2, Timer B).
 const WAIT_MS_MAX: u64 = 30_000;
-/// Applications by name; each has its place in this list as its number in every record.
-const APPLICATIONS: [&str; 2] = ["b2bua", "registrar"];
+/// The applications that every program has.
+const BUILT_IN: [&str; 2] = ["b2bua", "registrar"];
 
 /// `[spill]`.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -50,10 +51,23 @@ pub enum Never {
     Never,
 }
 
-/// The application's number in records.
-pub(crate) fn application_number(name: &str) -> Option<u16> {
-    let place = APPLICATIONS.iter().position(|known| *known == name)?;
-    u16::try_from(place).ok()
+/// Checks that `spill.application` names applications.
+pub(super) fn check_names(config: &Config, compiled: &Compiled, findings: &mut Findings<'_>) {
+    let sections = config.application.keys().map(String::as_str);
+    let known: BTreeSet<&str> = compiled.names().chain(sections).chain(BUILT_IN).collect();
+    let known = Vec::from_iter(known);
+    let named = config.spill.iter().flat_map(|spill| spill.application.keys());
+    for name in named.filter(|name| !known.contains(&name.as_str())) {
+        let path = ["spill", "application", name];
+        if config.role.has_engine() {
+            let remedy = format!("write one of: {}", known.join(", "));
+            findings.mistake(&path, format!("there is no application `{name}`"), &remedy);
+        } else {
+            // The engines may be another program, with another file.
+            let what = format!("`{name}` is not known here: the rule holds if the engines have it");
+            findings.warning(&path, &what);
+        }
+    }
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
@@ -82,13 +96,6 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
                 "write 1 to 2591999 seconds, or \"never\"; 60 is the default",
             );
         }
-    }
-    for name in spill.application.keys().filter(|name| application_number(name).is_none()) {
-        findings.mistake(
-            &["spill", "application", name],
-            format!("there is no application `{name}`"),
-            &format!("write one of: {}", APPLICATIONS.join(", ")),
-        );
     }
     let wait = spill.wait_ms.filter(|wait| !(WAIT_MS_MIN..=WAIT_MS_MAX).contains(wait));
     if let Some(wait) = wait {

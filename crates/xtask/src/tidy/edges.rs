@@ -74,7 +74,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "cli",
         ],
     ),
-    ("rehome", &["node", "cli", "interface"]),
+    ("rehome", &["vocab", "sip-message", "servlet", "node", "cli", "interface"]),
     // Its loads and benches speak to state processes as an engine does.
     ("xtask", &["vocab", "tier-protocol"]),
 ];

@@ -82,10 +82,11 @@ fn a_node_that_is_its_own_next_hop_is_found() {
         "edge.example" => vec![([127, 0, 0, 1], port).into()],
         _ => crate::config::next_hops::literal(host, port),
     };
-    let found = |text: &str| match examine_text("site.toml", text, None, &look_up) {
-        Ok(_) => Vec::new(),
-        Err(mistakes) => mistakes.into_iter().map(|mistake| mistake.line).collect(),
-    };
+    let found =
+        |text: &str| match examine_text("site.toml", text, None, &Compiled::default(), &look_up) {
+            Ok(_) => Vec::new(),
+            Err(mistakes) => mistakes.into_iter().map(|mistake| mistake.line).collect(),
+        };
     let group = "[[next_hops]]\nname = \"g\"\nto = [\"10.0.0.7:5060\", \"edge.example:5060\"]\n";
     let registrar = "[registrar]\ndomains = [\"home.example\"]\n";
     for (b2bua, more, lines) in [
