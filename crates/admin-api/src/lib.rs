@@ -5,6 +5,7 @@
 //! same types for other languages. Sites are named by their number, so a map with one entry for
 //! each site has numbers as JSON strings.
 
+pub mod application;
 pub mod backup;
 pub mod call;
 pub mod health;
@@ -16,6 +17,7 @@ pub mod statistics;
 pub mod status;
 pub mod steer;
 
+pub use application::{Application, ApplicationState, ApplicationsReply, ToldReply};
 pub use backup::{
     ActivateOrder, BackupOrder, BackupReply, DormantOfSite, OrderReply, ReplicationOrder, StopOrder,
 };
@@ -48,6 +50,8 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/sites"),
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
+    ("get", "/v1/applications"),
+    ("post", "/v1/applications/{name}/{key}"),
     ("get", "/v1/quarantine"),
     ("delete", "/v1/quarantine"),
     ("get", "/v1/quarantine/{key}"),

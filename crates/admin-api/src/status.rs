@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::application::Application;
 use crate::health::{SiteHealth, WitnessStatus};
 use crate::next_hop::NextHop;
 use crate::partitions::ViewStatus;
@@ -92,6 +93,8 @@ pub struct StatusReply {
     pub engine: Option<EngineStatus>,
     /// The next hops of this engine that stand in a group or in a list.
     pub next_hops: Vec<NextHop>,
+    /// The applications of this engine.
+    pub applications: Vec<Application>,
     /// What this balancer sees.
     pub balancer: Option<BalancerStatus>,
     /// What this witness sees.

@@ -49,6 +49,9 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("DatabaseStatus", &DatabaseStatus::default());
     check("QueueStatus", &QueueStatus::default());
     check("EngineStatus", &EngineStatus::default());
+    check("Application", &Application::default());
+    check("ApplicationsReply", &ApplicationsReply::default());
+    check("ToldReply", &ToldReply::default());
     check("NextHop", &NextHop::default());
     check("BalancerStatus", &BalancerStatus::default());
     check("EdgeEngine", &EdgeEngine::default());

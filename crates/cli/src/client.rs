@@ -18,6 +18,7 @@ const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
 pub struct Client {
     host: String,
     token: Option<String>,
+    idempotency_key: Option<String>,
     wait: Duration,
 }
 
@@ -82,13 +83,19 @@ impl Client {
         if is_bad {
             return Err(ClientError::BadUrl(url.into()));
         }
-        Ok(Self { host: host.into(), token, wait: Duration::from_secs(10) })
+        Ok(Self { host: host.into(), token, idempotency_key: None, wait: Duration::from_secs(10) })
     }
 
     /// The same client that waits this long for a connection and for each part of an answer.
     #[must_use]
     pub fn waiting(self, wait: Duration) -> Self {
         Self { wait, ..self }
+    }
+
+    /// The same client that sends this `Idempotency-Key`.
+    #[must_use]
+    pub fn with_idempotency_key(self, idempotency_key: Option<String>) -> Self {
+        Self { idempotency_key, ..self }
     }
 
     /// Asks.
@@ -154,9 +161,11 @@ impl Client {
             Some(token) => format!("Authorization: Bearer {token}\r\n"),
             None => String::new(),
         };
+        let once = self.idempotency_key.as_ref();
+        let once = once.map_or_else(String::new, |key| format!("Idempotency-Key: {key}\r\n"));
         // HTTP/1.0: the answer ends with the connection and is never chunked.
         let request = format!(
-            "{method} {path} HTTP/1.0\r\nHost: {}\r\n{authorization}\
+            "{method} {path} HTTP/1.0\r\nHost: {}\r\n{authorization}{once}\
              Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             self.host,
             body.len()

@@ -1,9 +1,11 @@
 //! The commands for operators: their arguments, what they ask for, and what they print.
 
+mod applications;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
 mod statistics;
 pub(crate) mod steer;
+mod tell;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,10 +20,12 @@ use serde::de::DeserializeOwned;
 use crate::client::{Client, ClientError};
 use crate::demo::DemoOptions;
 use crate::print;
+use applications::ApplicationsArguments;
 use partitions::PartitionsArguments;
 use quarantine::QuarantineCommand;
 use statistics::StatisticsArguments;
 use steer::{EvacuateArguments, ReplicationCommand, ReturnCommand};
+use tell::TellArguments;
 
 /// Which node, and for whom to print.
 #[derive(Clone, Debug, Args)]
@@ -73,6 +77,15 @@ pub enum Command {
         #[command(flatten)]
         target: Target,
     },
+    /// The applications of an engine, with versions, calls and errors; where several differ.
+    #[command(after_help = "Examples:\n  rehome applications\n  \
+        rehome applications --admin http://10.0.0.5:8080,http://10.1.0.5:8080 --json")]
+    Applications(ApplicationsArguments),
+    /// Tells an application an event, which may begin a call. Any engine of any site takes it.
+    #[command(after_help = "Examples:\n  \
+        rehome tell click order-17 '{\"a\": \"sip:ann@10.0.0.7\", \"b\": \"sip:bob@10.0.0.8\"}'\n  \
+        rehome tell click order-17 '{\"hang_up\": true}' --idempotency-key end-17 --json")]
+    Tell(TellArguments),
     /// Calls that broke whoever worked them, set aside to be looked at.
     #[command(subcommand)]
     Quarantine(QuarantineCommand),
@@ -261,6 +274,8 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
             let path = format!("/v1/calls?limit={limit}{cursor}{marked}");
             target.get::<CallsReply>(&path, print::calls)
         }
+        Command::Applications(arguments) => applications::run(arguments),
+        Command::Tell(arguments) => tell::run(arguments),
         Command::Quarantine(command) => quarantine::run(command),
         Command::Backup(BackupCommand::Stats(target)) => {
             target.get::<BackupReply>("/v1/backup", print::backup)

@@ -1,5 +1,6 @@
 //! Prints answers of the admin API for people.
 
+pub(crate) mod applications;
 mod health;
 mod next_hops;
 pub(crate) mod partitions;
@@ -84,6 +85,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
         lines.add("refused, dropped", format!("{}, {}", engine.refused, engine.dropped));
         lines.add("forwarded", engine.forwarded);
     }
+    applications::add(&mut lines, &status.applications);
     next_hops::add(&mut lines, &status.next_hops);
     if let Some(balancer) = &status.balancer {
         lines.add("policy version", balancer.policy_version);

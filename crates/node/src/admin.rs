@@ -6,7 +6,10 @@
 
 mod bounded;
 pub(crate) mod metrics;
+mod tell;
+mod tokens;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use admin_api::{
@@ -18,7 +21,7 @@ use axum::body::Body as HttpBody;
 use axum::extract::rejection::{JsonRejection, QueryRejection};
 use axum::extract::{DefaultBodyLimit, Json, Path, Query, Request, State};
 use axum::http::{StatusCode, header};
-use axum::middleware::{self, Next};
+use axum::middleware;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde::{Deserialize, Serialize};
@@ -27,6 +30,8 @@ use tokio::sync::{mpsc, oneshot};
 use vocab::{CallKey, SiteId};
 
 use crate::event::Event;
+pub(crate) use tell::{Posted, Tell};
+pub(crate) use tokens::Tokens;
 
 /// Bytes of a request body.
 const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -44,6 +49,8 @@ pub(crate) enum Ask {
     Sites,
     Calls { cursor: Option<CallKey>, limit: usize, marked: bool },
     Call(CallKey),
+    Applications,
+    Tell(Box<Tell>),
     Quarantine,
     Quarantined(CallKey),
     DropQuarantined(Option<CallKey>),
@@ -124,8 +131,8 @@ impl IntoResponse for Refusal {
 type Owner = mpsc::Sender<Event>;
 
 /// Serves the admin API on `listener` for ever.
-pub(crate) fn start(listener: TcpListener, owner: Owner, token: Option<String>) {
-    let router = router(owner, token);
+pub(crate) fn start(listener: TcpListener, owner: Owner, tokens: Tokens) {
+    let router = router(owner, Arc::new(tokens));
     tokio::spawn(async move {
         if let Err(error) = axum::serve(bounded::Bounded::new(listener), router).await {
             tracing::error!(%error, "the admin server ended");
@@ -133,12 +140,13 @@ pub(crate) fn start(listener: TcpListener, owner: Owner, token: Option<String>) 
     });
 }
 
-fn router(owner: Owner, token: Option<String>) -> Router {
+fn router(owner: Owner, tokens: Arc<Tokens>) -> Router {
     Router::new()
         .route("/v1/status", get(status))
         .route("/v1/sites", get(sites))
         .route("/v1/calls", get(calls))
         .route("/v1/calls/{key}", get(call))
+        .route("/v1/applications", get(applications))
         .route("/v1/quarantine", get(quarantine).delete(drop_all_quarantined))
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
         .route("/v1/statistics", get(statistics))
@@ -161,24 +169,13 @@ fn router(owner: Owner, token: Option<String>) -> Router {
         .route("/metrics", get(metrics))
         .fallback(unknown)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .layer(middleware::from_fn_with_state(token, want_token))
+        .layer(middleware::from_fn_with_state(tokens.clone(), tokens::want_operator))
+        // The layers above do not hold for this route, which checks tokens and sizes itself.
+        .route(
+            "/v1/applications/{name}/{key}",
+            post(tell::tell).with_state((owner.clone(), tokens)),
+        )
         .with_state(owner)
-}
-
-/// Compares without saying by its time how much of a guess was right.
-fn is_same(one: &str, other: &str) -> bool {
-    let differences = one.bytes().zip(other.bytes()).fold(0, |sum, (a, b)| sum | (a ^ b));
-    one.len() == other.len() && differences == 0
-}
-
-async fn want_token(State(token): State<Option<String>>, request: Request, next: Next) -> Response {
-    let given = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let given = given.and_then(|value| value.strip_prefix("Bearer ")).unwrap_or_default();
-    if token.is_none_or(|token| is_same(&token, given)) {
-        return next.run(request).await;
-    }
-    Refusal { status: 401, error: "give the token as `Authorization: Bearer`".into() }
-        .into_response()
 }
 
 async fn ask(owner: &Owner, ask: Ask) -> Response {
@@ -233,6 +230,10 @@ async fn calls(
 
 async fn call(State(owner): State<Owner>, Path(text): Path<String>) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::Call(key(&text)?)).await)
+}
+
+async fn applications(State(owner): State<Owner>) -> Response {
+    ask(&owner, Ask::Applications).await
 }
 
 async fn quarantine(State(owner): State<Owner>) -> Response {

@@ -166,6 +166,9 @@ impl BalancerShell {
             }
             Ask::Route => Body::json(&self.route(now)),
             Ask::SetRoute(order) => self.set_route(now, order),
+            Ask::Applications | Ask::Tell(_) => {
+                Err(Refusal::wrong_role("a balancer runs no applications; ask an engine"))
+            }
             Ask::Partitions
             | Ask::MoveSlots(_)
             | Ask::CancelMove(_)

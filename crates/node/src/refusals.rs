@@ -5,11 +5,12 @@
 //! many were left out. Text from a peer is escaped and shortened.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use engine::Refusal;
 use tracing::Level;
 use vocab::Instant;
+
+use crate::log_budget::LogBudget;
 
 /// Lines in one second.
 const LINES_PER_S: u32 = 50;
@@ -18,10 +19,7 @@ const TEXT_MAX: usize = 128;
 
 #[derive(Debug, Default)]
 pub(crate) struct RefusalLog {
-    opened_at: Instant,
-    lines: u32,
-    /// Since the last line, and since the start.
-    left_out: u64,
+    budget: LogBudget<LINES_PER_S>,
     all_left_out: u64,
 }
 
@@ -47,17 +45,9 @@ impl RefusalLog {
 
     /// Whether there is room for a line; with how many were left out before it.
     fn admit(&mut self, now: Instant) -> Option<u64> {
-        if now.since(self.opened_at) >= Duration::from_secs(1) {
-            self.opened_at = now;
-            self.lines = 0;
-        }
-        if self.lines == LINES_PER_S {
-            self.left_out += 1;
-            self.all_left_out += 1;
-            return None;
-        }
-        self.lines += 1;
-        Some(std::mem::take(&mut self.left_out))
+        let left_out = self.budget.admit(now);
+        self.all_left_out += u64::from(left_out.is_none());
+        left_out
     }
 }
 

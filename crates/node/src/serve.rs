@@ -460,7 +460,7 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
     let Some(admin) = &config.admin else { return Ok(()) };
     let listener = bind_tcp("admin.listen", admin.listen).await?;
-    admin::start(listener, sender.clone(), admin.token.as_ref().map(|token| token.0.clone()));
+    admin::start(listener, sender.clone(), admin::Tokens::of(config));
     Ok(())
 }
 

@@ -16,6 +16,7 @@ mod site_links;
 pub(crate) mod steer;
 mod tier_seat;
 mod uplinks;
+mod way_in;
 
 use std::collections::VecDeque;
 
@@ -26,6 +27,7 @@ use tier_protocol::{GateMessage, SiteState, dictionary};
 use vocab::{EngineId, Instant, SiteId};
 
 use crate::accounting::Ledger;
+use crate::admin::Ask;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::edge::SipDoor;
@@ -33,6 +35,7 @@ use crate::event::Event;
 use crate::hops::Hops;
 use crate::link::LinkId;
 use crate::names::Names;
+use crate::notices::Notices;
 use crate::refusals::RefusalLog;
 
 pub(crate) use peers::{Myself, Peers};
@@ -124,6 +127,8 @@ pub(crate) struct Site {
     pub(crate) tier: Option<TierSeat>,
     /// The links to the state tier, where that is other processes.
     pub(crate) uplinks: Option<Uplinks>,
+    pub(crate) way_in: way_in::WayIn,
+    pub(crate) notices: Notices,
     messages: VecDeque<CoreInput>,
     was_serving: bool,
     is_draining: bool,
@@ -139,6 +144,8 @@ impl Site {
         uplinks: Option<Uplinks>,
     ) -> Self {
         Self {
+            way_in: way_in::WayIn::new(&config),
+            notices: Notices::default(),
             config,
             clock,
             start,
@@ -259,8 +266,8 @@ impl Site {
                     }
                 }
                 engine::Output::Ask(_) => {}
-                engine::Output::Heard { .. } => {}
-                engine::Output::Notice(_) => {}
+                engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
+                engine::Output::Notice(notice) => self.notices.note(now, *notice),
                 engine::Output::Bounce { source, bytes, to } => {
                     seat.door.bounce(now, source, to, bytes);
                 }
@@ -331,6 +338,9 @@ impl Site {
                 self.messages.extend(heard.into_iter().flatten().map(CoreInput::Engine));
             }
             Event::Ordered { .. } => debug_assert!(false, "a site gives no orders"),
+            Event::Admin(Ask::Tell(tell), answer) if self.engine.is_some() => {
+                self.messages.extend(self.way_in.tell(now, *tell, answer).map(CoreInput::Engine));
+            }
             Event::Admin(ask, answer) => {
                 let said = self.answer(now, ask);
                 // A client that went away needs no answer.

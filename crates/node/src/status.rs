@@ -1,5 +1,6 @@
 //! Translates the numbers of the cores into the types of the admin API.
 
+pub(crate) mod applications;
 pub(crate) mod health;
 mod hint;
 mod next_hops;
@@ -52,6 +53,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
             seat,
             site.tier.is_some() || site.uplinks.as_ref().is_some_and(Uplinks::any_up),
         ));
+        status.applications = applications::of(site);
         status.next_hops = next_hops::of(&seat.hops, now);
         engine_counters(seat, &mut status.counters);
         next_hops::counters(seat, &mut status.counters);

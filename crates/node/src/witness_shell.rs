@@ -84,6 +84,8 @@ impl WitnessShell {
             | Ask::Refound
             | Ask::Calls { .. }
             | Ask::Call(_)
+            | Ask::Applications
+            | Ask::Tell(_)
             | Ask::Quarantine
             | Ask::Quarantined(_)
             | Ask::DropQuarantined(_)

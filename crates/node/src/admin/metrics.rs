@@ -1,6 +1,8 @@
 //! Prints a status as metrics, in OpenMetrics text, anew for each request. Every name begins with
 //! `rehome_`.
 
+mod applications;
+
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -54,6 +56,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
         self::crossing(&mut page, statistics);
     }
     next_hops(&mut page, status);
+    applications::print(&mut page, &status.applications);
     if let Some(balancer) = &status.balancer {
         page.gauge("policy_version", "Version of the routing policy.", balancer.policy_version);
         page.family("edge_engine_up", "gauge", "Whether an engine answers and takes traffic.");

@@ -9,7 +9,7 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (owner, mut events) = crate::event::channel();
-    start(listener, owner, token.map(str::to_owned));
+    start(listener, owner, Tokens { operator: token.map(str::to_owned), ..Tokens::default() });
     tokio::spawn(async move {
         while let Some(event) = events.recv().await {
             if let Event::Admin(_, answer) = event {
@@ -45,7 +45,9 @@ async fn ask_http(
 async fn every_route_of_the_document_is_served() {
     let address = server(None).await;
     for (method, path) in admin_api::ROUTES {
-        let path = path.replace("{key}", "000102030405060708090a0b0c0d0e0f");
+        let success = if path.contains("{name}") { 202 } else { 200 };
+        let path =
+            path.replace("{name}", "click").replace("{key}", "000102030405060708090a0b0c0d0e0f");
         let body = if path.ends_with("/retarget") {
             r#"{"to":2}"#
         } else if path.ends_with("/evacuate") {
@@ -64,7 +66,7 @@ async fn every_route_of_the_document_is_served() {
             "{}"
         };
         let status = ask_http(address, &method.to_uppercase(), &path, None, body).await;
-        assert_eq!(status, 200, "{method} {path}");
+        assert_eq!(status, success, "{method} {path}");
     }
     assert_eq!(ask_http(address, "GET", "/v1/nothing", None, "").await, 404);
 }

@@ -1,5 +1,7 @@
 //! What a line says of a refusal, and how many lines there are.
 
+use std::time::Duration;
+
 use super::*;
 
 #[test]

@@ -1,6 +1,8 @@
 //! The answers to requests of the admin API.
 
-use admin_api::{BackupOrder, BackupReply, CallsReply, DormantOfSite, OrderReply, SitesReply};
+use admin_api::{
+    ApplicationsReply, BackupOrder, BackupReply, CallsReply, DormantOfSite, OrderReply, SitesReply,
+};
 use replica::SiteOrder;
 use site_gate::GateInput;
 use tier_protocol::{Command, Tombstone};
@@ -26,6 +28,7 @@ pub(super) fn keeps_gate(seat: &TierSeat) -> Result<(), Refusal> {
 
 impl Site {
     pub(super) fn answer(&mut self, now: Instant, ask: Ask) -> Answer {
+        self.way_in.forget_those_gone();
         match ask {
             Ask::Status => Body::json(&status::of_site(self, now)),
             Ask::Metrics => {
@@ -36,6 +39,14 @@ impl Site {
             Ask::Sites => self.sites(now),
             Ask::Calls { cursor, limit, marked } => self.calls(now, cursor, limit, marked),
             Ask::Call(key) => self.call(now, key),
+            Ask::Applications if self.engine.is_some() => Body::json(&ApplicationsReply {
+                site: self.config.site.id,
+                applications: status::applications::of(self),
+            }),
+            // With an engine, `Tell` is answered later, by `way_in`.
+            Ask::Applications | Ask::Tell(_) => {
+                Err(Refusal::wrong_role("a state process runs no applications; ask an engine"))
+            }
             Ask::Quarantine => self.quarantine(now),
             Ask::Quarantined(key) => self.quarantined(now, key),
             Ask::DropQuarantined(key) => self.drop_quarantined(now, key),

@@ -1,0 +1,100 @@
+//! Counts what calls have to say about their applications, and logs what went wrong.
+//!
+//! Each application has a few lines a second for each kind of error, so that one that fails in
+//! every call neither fills a disk nor hides the others. The next line tells how many were left
+//! out.
+
+use std::collections::BTreeMap;
+
+use call::{Notice, NoticeKind};
+use vocab::Instant;
+
+use crate::log_budget::LogBudget;
+
+/// Lines in one second, for one application and kind.
+const LINES_PER_S: u32 = 5;
+/// Characters of a text, which may quote what a peer or a server sent.
+const TEXT_MAX: usize = 512;
+
+/// By the name of the application. Names come from the configurations of the sites alone.
+#[derive(Debug, Default)]
+pub(crate) struct Notices(BTreeMap<String, Noticed>);
+
+/// What was noticed of one application.
+#[derive(Debug, Default)]
+pub(crate) struct Noticed {
+    pub(crate) calls: u64,
+    pub(crate) last_error: Option<String>,
+    errors: BTreeMap<NoticeKind, Errors>,
+}
+
+#[derive(Debug, Default)]
+struct Errors {
+    count: u64,
+    log: LogBudget<LINES_PER_S>,
+}
+
+impl Notices {
+    pub(crate) fn note(&mut self, now: Instant, notice: Notice) {
+        let Notice { application, call, kind, text } = notice;
+        if kind == NoticeKind::Began {
+            self.0.entry(application).or_default().calls += 1;
+            return;
+        }
+        let noticed = self.0.entry(application.clone()).or_default();
+        let errors = noticed.errors.entry(kind).or_default();
+        errors.count += 1;
+        let Some(left_out) = errors.log.admit(now) else { return };
+        // Control characters could write a line of their own, or steer a terminal.
+        let text = text.chars().take(TEXT_MAX).collect::<String>().replace(char::is_control, " ");
+        tracing::warn!(%application, %call, kind = %word(kind), left_out, "{text}");
+        noticed.last_error = Some(format!("call {call}: {text}"));
+    }
+
+    pub(crate) fn by_name(&self) -> &BTreeMap<String, Noticed> {
+        &self.0
+    }
+}
+
+impl Noticed {
+    pub(crate) fn errors(&self) -> BTreeMap<String, u64> {
+        self.errors.iter().map(|(kind, errors)| (word(*kind).into(), errors.count)).collect()
+    }
+
+    pub(crate) fn is_missing(&self) -> bool {
+        self.errors.contains_key(&NoticeKind::Missing)
+    }
+}
+
+/// The name of a kind in logs, metrics and the admin API.
+fn word(kind: NoticeKind) -> &'static str {
+    match kind {
+        NoticeKind::Began => "began",
+        NoticeKind::Refused => "refused",
+        NoticeKind::Missing => "missing",
+        NoticeKind::Unreadable => "unreadable",
+        NoticeKind::Away => "away",
+        NoticeKind::Full => "full",
+        NoticeKind::Undelivered => "undelivered",
+        NoticeKind::OlderEngines => "older_engines",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_of_errors_is_counted_whole_and_hides_no_other_kind() {
+        let mut notices = Notices::default();
+        let mut note = |kind, text: String| {
+            let notice = Notice { application: "a".into(), call: "c".into(), kind, text };
+            notices.note(Instant::default(), notice);
+            notices.0["a"].last_error.clone().unwrap()
+        };
+        let logged: Vec<_> = (1..=100).map(|n| note(NoticeKind::Away, n.to_string())).collect();
+        assert_eq!(logged[99], "call c: 5");
+        assert_eq!(note(NoticeKind::Refused, "two\nlines".into()), "call c: two lines");
+        assert_eq!(notices.0["a"].errors(), [("away".into(), 100), ("refused".into(), 1)].into());
+    }
+}
