@@ -314,15 +314,27 @@ impl Balancer {
         }
         if now >= self.ping_at {
             self.ping_at = now + self.config.ping_every;
-            // The nonce is the moment of sending: the answer proves the engine alive since then.
-            let ping = EdgeFrame::Ping { nonce: now.0 }.encode(&self.config.secret);
-            let pings = self.engines.addrs().map(|addr| (addr, ping.clone()));
-            self.outputs.extend(pings.map(|(addr, bytes)| Output::ToEngine { addr, bytes }));
+            for (site, addr) in self.engines.addrs() {
+                // The nonce is the moment of sending: the answer proves the engine alive since.
+                let ping = EdgeFrame::Ping { nonce: now.0, routed: self.lost_to(site) };
+                let bytes = ping.encode(&self.config.secret);
+                self.outputs.push_back(Output::ToEngine { addr, bytes });
+            }
             self.observe_engines(now);
         }
         if now >= self.judge_at {
             self.judge(now, health::Input::Wake);
         }
+    }
+
+    /// The homes that `site` stands in for. A home that this balancer hears keeps its deadlines
+    /// itself. One of which it knows no engine is always routed elsewhere, which says nothing.
+    fn lost_to(&self, site: SiteId) -> Vec<SiteId> {
+        let mut homes = self.policy.routed_to(site);
+        homes.retain(|home| {
+            self.engines.addrs().any(|(of, _)| of == *home) && !self.engines.is_healthy(*home)
+        });
+        homes
     }
 
     fn set_policy(&mut self, now: Instant, policy: Policy) {

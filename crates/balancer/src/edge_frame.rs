@@ -37,7 +37,7 @@ const REPORT: u8 = 6;
 
 /// Bytes of a witness's name.
 pub const WITNESS_NAME_MAX: usize = 32;
-/// Sites that a pong or a report tells of; further ones are left out.
+/// Sites that a ping, a pong or a report tells of; further ones are left out.
 const SITES_MAX: usize = 256;
 /// Bytes of a pong before its sites.
 const PONG_BYTES: usize = 16;
@@ -71,6 +71,9 @@ pub enum EdgeFrame {
     Ping {
         /// Comes back in the pong.
         nonce: u64,
+        /// Other sites that the balancer has lost, and whose calls it sends to the engine's site.
+        /// An older release neither writes nor reads them.
+        routed: Vec<SiteId>,
     },
     /// Engine to balancer.
     Pong {
@@ -146,8 +149,9 @@ impl EdgeFrame {
                 (header(INBOUND, flags, site, Some(*source)), bytes)
             }
             Self::Outbound { to, bytes } => (header(OUTBOUND, 0, SiteId(0), Some(*to)), bytes),
-            Self::Ping { nonce } => {
+            Self::Ping { nonce, routed } => {
                 words.put_u64(*nonce);
+                routed.iter().take(SITES_MAX).for_each(|home| words.put_u16(home.0));
                 (header(PING, 0, SiteId(0), None), &words)
             }
             Self::Pong { nonce, engine, serving, peers } => {
@@ -209,7 +213,9 @@ impl EdgeFrame {
             BOUNCE => Ok(Self::Bounce { source: peer()?, to: site, bytes: message() }),
             PING => {
                 let nonce = word(payload, 0).ok_or(FrameError::Unknown)?;
-                Ok(Self::Ping { nonce })
+                let homes = payload[8..].as_chunks::<2>().0.iter().take(SITES_MAX);
+                let routed = homes.map(|home| SiteId(u16::from_be_bytes(*home))).collect();
+                Ok(Self::Ping { nonce, routed })
             }
             PONG => {
                 let nonce = word(payload, 0).ok_or(FrameError::Unknown)?;

@@ -196,8 +196,8 @@ impl Engines {
             .min()
     }
 
-    pub(crate) fn addrs(&self) -> impl Iterator<Item = SocketAddr> + '_ {
-        self.table.iter().map(|engine| engine.addr)
+    pub(crate) fn addrs(&self) -> impl Iterator<Item = (SiteId, SocketAddr)> + '_ {
+        self.table.iter().map(|engine| (engine.site, engine.addr))
     }
 
     pub(crate) fn sites(&self) -> impl Iterator<Item = SiteId> + '_ {

@@ -24,6 +24,13 @@ impl Policy {
         Self { version: 1, serves, weights }
     }
 
+    /// The other sites whose calls `site` serves.
+    #[must_use]
+    pub fn routed_to(&self, site: SiteId) -> Vec<SiteId> {
+        let routed = self.serves.iter().filter(|(home, serves)| **serves == site && **home != site);
+        routed.map(|(home, _)| *home).collect()
+    }
+
     /// The site that serves the calls of `home`.
     #[must_use]
     pub fn serves(&self, home: SiteId) -> SiteId {

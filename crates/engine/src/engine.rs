@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use call::{Destination, Flow, Peer};
 use sip_message::{Message, StatusCode};
-use tier_protocol::{Cause, Command, ForwardedMessage, GateMessage, Reply};
+use tier_protocol::{Cause, Command, ForwardedMessage, GateMessage, Reply, SCHEMA_FIRST};
 use vocab::{CallKey, Instant, ReplicaId, SiteId, ViewNumber};
 
 use crate::arrival::{Arrival, Kind, Origin};
@@ -125,7 +125,10 @@ impl Engine {
 
     fn on_gate(&mut self, now: Instant, message: GateMessage) {
         match message {
-            GateMessage::Sites { .. } => self.sites.note(message),
+            GateMessage::Sites { schema, .. } => {
+                self.config.setting.schema_max = schema.clamp(SCHEMA_FIRST, call::SCHEMA);
+                self.sites.note(message);
+            }
             GateMessage::Pulled { key, turn, answer } => {
                 if let Some(answer) = self.on_read_elsewhere(now, key, turn, answer) {
                     self.on_pulled(now, key, turn, answer);

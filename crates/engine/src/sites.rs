@@ -34,7 +34,8 @@ impl Sites {
 
     /// Takes over `GateMessage::Sites`; other messages say nothing of the sites.
     pub(crate) fn note(&mut self, message: GateMessage) {
-        if let GateMessage::Sites { here, start, alive, wakes_on_message, inbox, waiting } = message
+        if let GateMessage::Sites { here, start, alive, wakes_on_message, inbox, waiting, .. } =
+            message
         {
             self.state = here;
             self.start = start;

@@ -115,7 +115,11 @@ impl<E: EngineCore> Site<E> {
         self.engines.insert(id, engine);
         self.busy.insert(Core::Engine(id));
         self.to_replica(replica::Input::EngineUp { engine: id });
-        self.to_gate(GateInput::EngineUp { engine: id, dictionary: dictionary::NEWEST });
+        self.to_gate(GateInput::EngineUp {
+            engine: id,
+            dictionary: dictionary::NEWEST,
+            schema: call::SCHEMA,
+        });
     }
 
     /// An engine dies: replica and gate notice its broken links.

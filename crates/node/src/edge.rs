@@ -6,6 +6,7 @@
 //! other one in. If that balancer is silent or not known, another one that was heard recently is
 //! used.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -24,6 +25,8 @@ pub(crate) struct SipDoor {
     mode: Mode,
     /// Frames that were not a balancer's.
     bad_frames: u64,
+    /// Homes that pings have named since [`Self::take_routed`].
+    routed: BTreeSet<SiteId>,
 }
 
 enum Mode {
@@ -38,7 +41,7 @@ struct BalancerSeen {
 
 impl SipDoor {
     pub(crate) fn direct(udp: Udp) -> Self {
-        Self { udp, mode: Mode::Direct, bad_frames: 0 }
+        Self { udp, mode: Mode::Direct, bad_frames: 0, routed: BTreeSet::new() }
     }
 
     pub(crate) fn framed(
@@ -49,7 +52,12 @@ impl SipDoor {
     ) -> Self {
         let seen = |address: &SocketAddr| BalancerSeen { address: *address, heard_at: None };
         let balancers = balancers.iter().map(seen).collect();
-        Self { udp, mode: Mode::Framed { secret, engine, balancers }, bad_frames: 0 }
+        Self {
+            udp,
+            mode: Mode::Framed { secret, engine, balancers },
+            bad_frames: 0,
+            routed: BTreeSet::new(),
+        }
     }
 
     /// Whether balancers are in front, who can be told where not to send.
@@ -110,9 +118,10 @@ impl SipDoor {
                 let source = Peer { flow: Some(Flow { edge: from }), ..Peer::from(source) };
                 take(engine::Input::Datagram { source, bytes, offered_by });
             }
-            Ok(EdgeFrame::Ping { nonce }) => {
+            Ok(EdgeFrame::Ping { nonce, routed }) => {
                 if let Some(seen) = balancers.iter_mut().find(|seen| seen.address == from) {
                     seen.heard_at = Some(now);
+                    self.routed.extend(routed);
                     let (engine, peers) = (*engine, peers.to_vec());
                     let pong = EdgeFrame::Pong { nonce, engine, serving, peers };
                     pongs.push((from, pong.encode(secret)));
@@ -133,6 +142,11 @@ impl SipDoor {
             self.udp.send(to, pong);
         }
         count
+    }
+
+    /// The other sites whose calls a balancer has routed here since this was last asked, if any.
+    pub(crate) fn take_routed(&mut self) -> Option<Vec<SiteId>> {
+        (!self.routed.is_empty()).then(|| std::mem::take(&mut self.routed).into_iter().collect())
     }
 
     /// Sends a SIP message outside.

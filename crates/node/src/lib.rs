@@ -35,6 +35,7 @@ mod notices;
 mod order;
 mod queue;
 mod refusals;
+mod schema_file;
 #[cfg(test)]
 mod scratch;
 mod secret_file;

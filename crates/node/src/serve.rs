@@ -31,6 +31,7 @@ use crate::link::{LINK_BYTES_MAX, LinkId, Links};
 use crate::names::Names;
 use crate::order::Orders;
 use crate::queue::{self, Queue};
+use crate::schema_file::SchemaFile;
 use crate::site::{
     EngineSeat, Myself, Peers, Shared, Site, SiteLinks, TierSeat, Uplinks, new_replica_id,
 };
@@ -423,7 +424,9 @@ fn tier_seat(
     shared: Option<Shared>,
 ) -> TierSeat {
     let now = clock.now();
-    let gate = setting::gate(config, start);
+    let mut gate = setting::gate(config, start);
+    let schema_file = config.site.data_dir.as_deref().map(SchemaFile::open);
+    gate.schemas = schema_file.iter().flat_map(SchemaFile::known).collect();
     let settings = queue::Settings::of(config).expect("a process with a disk keeps calls");
     let answers = sender.clone();
     let open_queue = move |opening| {
@@ -439,6 +442,7 @@ fn tier_seat(
         engine.map(|seat| seat.id),
         SiteLinks::new(config, Some(links.clone())),
     )
+    .with_schema_file(schema_file)
 }
 
 /// Listens to engines, replicas and sites.

@@ -10,6 +10,7 @@ mod database;
 pub(crate) mod partitions;
 mod peers;
 mod quarantine;
+mod routed;
 mod sending;
 mod shared;
 mod site_links;
@@ -167,8 +168,11 @@ impl Site {
             if let Some(engine) = engine {
                 let dictionary = dictionary::NEWEST;
                 self.messages.push_back(CoreInput::Replica(replica::Input::EngineUp { engine }));
-                self.messages
-                    .push_back(CoreInput::Gate(GateInput::EngineUp { engine, dictionary }));
+                self.messages.push_back(CoreInput::Gate(GateInput::EngineUp {
+                    engine,
+                    dictionary,
+                    schema: call::SCHEMA,
+                }));
             }
         }
         let now = self.clock.now();
@@ -221,6 +225,7 @@ impl Site {
         if let Some(seat) = &mut self.engine {
             seat.watch_hops(now);
         }
+        self.pass_routes_on();
         if let Some(seat) = &self.tier {
             seat.wake(now, &mut self.messages);
         }
@@ -388,6 +393,7 @@ impl Site {
                 | TierFrame::Engine(_)
                 | TierFrame::Replica { .. }
                 | TierFrame::Peer(_)
+                | TierFrame::Routed { .. }
                 | TierFrame::Ping
                 | TierFrame::Pong
                 | TierFrame::ToPartition(_)

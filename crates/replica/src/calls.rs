@@ -5,6 +5,7 @@
 //! call concerns other parts of the replica, too: `partition` puts the steps together.
 
 pub(crate) mod agenda;
+pub(crate) mod alarms;
 pub(crate) mod call;
 mod hand;
 mod lock;
@@ -21,6 +22,7 @@ use tier_protocol::Record;
 use vocab::{CallKey, EngineId, Instant, SLOTS, SiteId, Slot, Stamp};
 
 use crate::calls::agenda::Agenda;
+use crate::calls::alarms::Alarms;
 use crate::calls::call::{Call, Place};
 use crate::calls::lock::Handed;
 use crate::calls::table::Table;
@@ -47,6 +49,7 @@ pub(crate) struct Calls {
     stubs_len: usize,
     bytes: usize,
     agenda: Agenda,
+    alarms: Alarms,
     /// Every lock, once, by when its lease is to be looked at.
     leases: BTreeSet<(Instant, CallKey)>,
     engines: BTreeSet<EngineId>,
@@ -72,6 +75,7 @@ impl Calls {
             stubs_len: 0,
             bytes: 0,
             agenda: Agenda::default(),
+            alarms: Alarms::default(),
             leases: BTreeSet::new(),
             engines: BTreeSet::new(),
             last_engine: None,
@@ -170,6 +174,7 @@ impl Calls {
     fn remove(&mut self, key: CallKey) {
         let Some(call) = self.held.get_mut(&key) else { return };
         self.agenda.clear_all(&mut call.armed, key);
+        self.alarms.clear(key);
         call.record = None;
         self.reindex(key);
         self.held.remove(&key);

@@ -6,7 +6,7 @@
 
 use tier_protocol::{Command, PeerMessage, Reply, SiteMap, SlotMove};
 pub use tier_protocol::{GateBound, Progress, SiteInput, SiteOrder, SiteStatus, Steering};
-use vocab::{CallKey, EngineId, Instant, PartitionId, ReplicaId, ViewNumber};
+use vocab::{CallKey, EngineId, Instant, PartitionId, ReplicaId, SiteId, ViewNumber};
 
 use crate::database::{DatabaseAsk, DatabaseMessage};
 
@@ -22,6 +22,12 @@ pub enum Input {
     EngineDown {
         /// The engine.
         engine: EngineId,
+    },
+    /// A balancer's ping has said that it routes the calls of these homes to this site. It counts
+    /// for two seconds: while such a home is silent, its applications' calls wake for deadlines.
+    Routed {
+        /// Other sites, whose calls may wake here without an order.
+        homes: Vec<SiteId>,
     },
     /// An engine's messages.
     Command {

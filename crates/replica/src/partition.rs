@@ -13,6 +13,7 @@ mod lock;
 mod peers;
 mod put;
 mod remote;
+mod routed;
 mod spilled;
 mod told;
 
@@ -156,6 +157,7 @@ impl Partition {
         while let Some(key) = self.calls.next_expired(self.cx.now) {
             self.end_lock(key, Ending::LeaseOver);
         }
+        self.ring_alarms();
         self.run_bulks();
         self.hand();
         let Self { cx, calls, outbound, homes, .. } = self;
@@ -172,6 +174,7 @@ impl Partition {
         let own = [
             (calls.first_lease(), Reason::Lease),
             (self.hand_at(), Reason::Hand),
+            (self.next_alarm().map(|(at, _, _)| at), Reason::Hand),
             (homes.bulk_at(cx, calls, outbound, may_fetch), Reason::Pace),
             (homes.refill_at(), Reason::Pace),
         ];

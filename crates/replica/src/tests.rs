@@ -14,6 +14,7 @@ mod ordered;
 mod quarantine;
 mod random;
 mod rng;
+mod routed;
 mod seats;
 mod shared;
 mod ship;
@@ -315,7 +316,14 @@ impl Bench {
             .collect();
         let (here, waiting, steering) =
             (SiteState::Serving, Vec::new(), self.replica.partition.steering().clone());
-        self.site(SiteInput::Status { view: ViewNumber::default(), here, alive, waiting, steering })
+        self.site(SiteInput::Status {
+            view: ViewNumber::default(),
+            here,
+            alive,
+            waiting,
+            steering,
+            schemas: Vec::new(),
+        })
     }
 
     /// An operator orders something, and the gate tells it.

@@ -221,6 +221,7 @@ impl Inbound {
             state: SiteState::Serving,
             dictionary: dictionary::NEWEST,
             course: tier_protocol::Course::default(),
+            schema: call::SCHEMA,
         };
         self.gate(GateInput::FromSite { site, message });
     }

@@ -163,10 +163,10 @@ impl World {
     /// Takes a message of the gate to the replica of a process.
     pub(crate) fn take_from_gate(&mut self, place: usize, input: SiteInput) {
         self.note_site_input(place, &input);
-        if let SiteInput::Status { view, steering, .. } = &input {
+        if let SiteInput::Status { view, steering, schemas, .. } = &input {
             // If the gate comes to this process it goes on with that.
-            let (view, steering) = (*view, steering.clone());
-            self.inner(place, Inner::Gate(GateInput::Steered { view, steering }));
+            let (view, steering, schemas) = (*view, steering.clone(), schemas.clone());
+            self.inner(place, Inner::Gate(GateInput::Steered { view, steering, schemas }));
         }
         self.replica(place, replica::Input::Site(input));
     }

@@ -149,6 +149,7 @@ impl StateProcess {
             let start = if sizes.has_fixed_views() { place.starts } else { 1 };
             let mut config = GateConfig::new(place.site, start, vec![place.partition], vec![other]);
             config.is_shared = !sizes.has_fixed_views();
+            config.schemas = vec![(place.site, call::SCHEMA), (other, call::SCHEMA)];
             config.return_wait = Duration::from_secs(10);
             config.inbox_batches_max = sizes.inbox_batches_max;
             let mut gate = Gate::new(now, config);
@@ -231,6 +232,7 @@ pub(crate) fn no_other_site() -> GateMessage {
         wakes_on_message: Vec::new(),
         inbox: 0,
         waiting: Vec::new(),
+        schema: call::SCHEMA,
     }
 }
 

@@ -1,12 +1,11 @@
 //! What all simulated sites share: addresses, a secret, and the settings of their engines.
 
-use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use applications::b2bua::B2bua;
-use call::{CallLimits, Edge, Nat, SessionTimers, Setting, SipTimers};
+use call::{Edge, SessionTimers, Setting};
 use servlet::NextHop;
 use sip_message::Host;
 use vocab::{SiteId, TokenSecret};
@@ -42,18 +41,12 @@ pub(crate) fn setting(here: SiteId, session_expires: Duration) -> Setting {
         ..applications::b2bua::Config::default()
     };
     let application = B2bua::new(routes);
+    let edge = Edge { host: Host::Ip(EDGE.ip()), port: EDGE.port() };
     Setting {
-        here,
-        secret: secret(),
-        edge: Edge { host: Host::Ip(EDGE.ip()), port: EDGE.port() },
-        timers: SipTimers::default(),
         session: SessionTimers { session_expires, min_se: Duration::from_secs(2) },
         cseq_gap: 64,
-        early: BTreeSet::new(),
         accounts: true,
-        nat: Nat::default(),
         follows_routes: false,
-        applications: vec![Arc::new(application)],
-        limits: CallLimits::default(),
+        ..Setting::new(here, secret(), edge, vec![Arc::new(application)])
     }
 }

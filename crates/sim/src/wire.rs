@@ -95,7 +95,7 @@ impl World {
                 self.send_views_on(place, link, end);
                 self.replica(place, replica::Input::EngineUp { engine });
                 let dictionary = dictionary::NEWEST;
-                self.gate(place, GateInput::EngineUp { engine, dictionary });
+                self.gate(place, GateInput::EngineUp { engine, dictionary, schema: call::SCHEMA });
             }
             (Message::ReplicaHello { me: replica, wanted }, _) if wanted == me => {
                 self.close_others(link, place, other);

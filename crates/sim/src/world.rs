@@ -281,7 +281,8 @@ impl World {
                     engine::Input::Datagram { source: source.into(), bytes, offered_by },
                 );
             }
-            Ok(EdgeFrame::Ping { nonce }) => {
+            // Routes concern the calls of applications, of which these worlds have none.
+            Ok(EdgeFrame::Ping { nonce, routed: _ }) => {
                 let serving = self.watch.is_serving(engine);
                 let peers = Vec::new();
                 let pong = EdgeFrame::Pong { nonce, engine, serving, peers }.encode(&secret());

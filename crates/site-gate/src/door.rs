@@ -37,6 +37,8 @@ pub struct GateConfig {
     pub peers: Vec<SiteId>,
     /// When calls of each other site wake here; a site that is not named: `OnMessage`.
     pub activation: BTreeMap<SiteId, ActivationMode>,
+    /// What [`Gate::schemas`](crate::Gate::schemas) said when this process last ran.
+    pub schemas: Vec<(SiteId, u32)>,
     /// Pause between two greetings.
     pub heartbeat_every: Duration,
     /// A site that says nothing for this long does not answer.
@@ -76,6 +78,7 @@ impl GateConfig {
             partitions,
             peers,
             activation: BTreeMap::new(),
+            schemas: Vec::new(),
             heartbeat_every: Duration::from_millis(500),
             silent_after: Duration::from_secs(2),
             return_wait: Duration::from_secs(30),
@@ -153,6 +156,8 @@ pub enum GateInput {
         engine: EngineId,
         /// The newest dictionary of batches that it reads; 0 for none.
         dictionary: u16,
+        /// The newest schema of records that it reads; 0 if it does not say.
+        schema: u32,
     },
     /// An engine's link broke.
     EngineDown {
@@ -201,6 +206,8 @@ pub enum GateInput {
         view: ViewNumber,
         /// What operators ordered.
         steering: Steering,
+        /// The newest schema of records that each site was last known to read.
+        schemas: Vec<(SiteId, u32)>,
     },
     /// What the queue held, even when that is nothing. Until it comes, batches are refused and
     /// nobody is told that a call does not exist. Also the answer to [`GateOutput::Open`]; and

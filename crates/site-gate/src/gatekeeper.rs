@@ -40,8 +40,8 @@ impl Gate {
                 self.open(now, map);
                 true
             }
-            GateInput::EngineUp { engine, dictionary } => {
-                self.engines.add(*engine, *dictionary);
+            GateInput::EngineUp { engine, dictionary, schema } => {
+                self.engines.add(*engine, *dictionary, *schema);
                 false
             }
             GateInput::EngineDown { engine } => {
@@ -56,9 +56,10 @@ impl Gate {
                 self.reachable.remove(replica);
                 false
             }
-            GateInput::Steered { view, steering } => {
+            GateInput::Steered { view, steering, schemas } => {
                 if self.gatekeeper.believes(*view) {
                     self.steering = steering.clone().heard_after(&self.steering);
+                    self.note_schemas(schemas);
                 }
                 false
             }
@@ -96,7 +97,7 @@ impl Gate {
         self.progress.clear();
         self.is_backed_up = false;
         self.told = Told::default();
-        self.note_dictionary();
+        self.note_engines();
         self.out.push_back(GateOutput::Open);
     }
 

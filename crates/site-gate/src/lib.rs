@@ -25,6 +25,7 @@ mod peers;
 mod planted;
 mod pulls;
 mod roster;
+mod schemas;
 mod steer;
 mod sweep;
 
@@ -60,6 +61,7 @@ struct Told {
     waiting: Vec<SiteId>,
     has_inbox: bool,
     steering: Steering,
+    schemas: Vec<(SiteId, u32)>,
 }
 
 /// One site's gate.
@@ -87,6 +89,8 @@ pub struct Gate {
     is_loaded: bool,
     engines: Roster,
     peers: Peers,
+    /// The newest schema of records that each site was last known to read.
+    schemas: BTreeMap<SiteId, u32>,
     inbox: Inbox,
     pulls: Pulls,
     keyset: Keyset,
@@ -115,7 +119,8 @@ impl Gate {
         let knows = config.start <= 1;
         let returns = !knows && config.with_keyset && !config.peers.is_empty();
         let state = if returns { SiteState::Returning } else { SiteState::Serving };
-        Self {
+        let remembered = config.schemas.clone();
+        let mut gate = Self {
             now,
             state,
             is_open: !config.is_shared,
@@ -142,8 +147,11 @@ impl Gate {
             planted: None,
             out: VecDeque::new(),
             stats: GateStats::default(),
+            schemas: BTreeMap::new(),
             config,
-        }
+        };
+        gate.note_schemas(&remembered);
+        gate
     }
 
     /// Puts a bug back, for the simulator's proof of itself.
@@ -156,6 +164,13 @@ impl Gate {
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.is_open
+    }
+
+    /// Whether `site` is a peer whose calls may wake here without an operator's order.
+    #[must_use]
+    pub fn wakes_unordered(&self, site: SiteId) -> bool {
+        let mode = self.config.activation.get(&site).copied().unwrap_or(ActivationMode::OnMessage);
+        mode == ActivationMode::OnMessage && self.config.peers.contains(&site)
     }
 
     /// Takes one input; drain [`Self::poll_output`] after it.
@@ -194,14 +209,14 @@ impl Gate {
             GateInput::LinkUp { site } => self.link_up(now, site),
             GateInput::LinkDown { site } => self.link_down(now, site),
             GateInput::FromSite { site, message } => self.hear_site(now, site, message),
-            GateInput::EngineUp { engine, dictionary } => {
-                self.engines.add(engine, dictionary);
-                self.note_dictionary();
+            GateInput::EngineUp { engine, dictionary, schema } => {
+                self.engines.add(engine, dictionary, schema);
+                self.note_engines();
                 self.told_engine(engine);
             }
             GateInput::EngineDown { engine } => {
                 self.engines.remove(engine);
-                self.note_dictionary();
+                self.note_engines();
                 self.stats.batches_again += self.inbox.take_back(engine);
                 self.pulls.forget_engine(engine);
             }
@@ -268,12 +283,13 @@ impl Gate {
         }
         self.peers.hear(now, site);
         match message {
-            SiteMessage::Hello { site: speaker, start, state, dictionary, course }
+            SiteMessage::Hello { site: speaker, start, state, dictionary, course, schema }
                 if speaker == site =>
             {
                 if self.peers.greeted(site, Greeting { start, state, dictionary, course }) {
                     self.keyset.forget(now, site);
                 }
+                self.note_schemas(&[(site, schema)]);
                 self.ask_sweeps();
             }
             SiteMessage::Hello { .. } => self.stats.words_dropped += 1,
@@ -397,6 +413,7 @@ impl Gate {
             waiting: self.inbox.senders(),
             has_inbox: self.has_inbox(),
             steering: self.steering.clone(),
+            schemas: self.schemas.iter().map(|(site, schema)| (*site, *schema)).collect(),
         };
         if told == self.told {
             return;
@@ -404,8 +421,8 @@ impl Gate {
         if (Told { has_inbox: self.told.has_inbox, ..told.clone() }) != self.told {
             let (here, steering) = (self.state, self.steering.clone());
             let (alive, waiting) = (told.alive.clone(), told.waiting.clone());
-            let view = self.view;
-            let status = SiteInput::Status { view, here, alive, waiting, steering };
+            let (view, schemas) = (self.view, told.schemas.clone());
+            let status = SiteInput::Status { view, here, alive, waiting, steering, schemas };
             self.out.push_back(GateOutput::ToReplicas(status));
         }
         self.told = told;
@@ -416,11 +433,7 @@ impl Gate {
 
     fn told_engine(&mut self, engine: EngineId) {
         let alive = self.peers.alive(self.now, self.config.silent_after);
-        let activation = &self.config.activation;
-        let wakes = self.config.peers.iter().filter(|site| {
-            let mode = activation.get(site).copied().unwrap_or(ActivationMode::OnMessage);
-            mode == ActivationMode::OnMessage
-        });
+        let wakes = self.config.peers.iter().filter(|site| self.wakes_unordered(**site));
         let message = GateMessage::Sites {
             here: self.state,
             start: self.config.start,
@@ -428,6 +441,7 @@ impl Gate {
             wakes_on_message: wakes.copied().collect(),
             inbox: if self.is_loaded { self.inbox.len() as u64 } else { 1 },
             waiting: self.inbox.senders(),
+            schema: self.schema_everywhere(),
         };
         self.tell_engine(engine, message);
     }

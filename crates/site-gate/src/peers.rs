@@ -154,15 +154,23 @@ impl Gate {
 
     fn say_hello(&mut self, site: SiteId) {
         let (here, start, state) = (self.config.here, self.config.start, self.state);
-        let (dictionary, course) = (self.peers.said, self.course());
-        self.tell_site(site, SiteMessage::Hello { site: here, start, state, dictionary, course });
+        let (dictionary, course, schema) = (self.peers.said, self.course(), self.schema_here());
+        self.tell_site(
+            site,
+            SiteMessage::Hello { site: here, start, state, dictionary, course, schema },
+        );
     }
 
-    /// Takes note of which dictionaries all engines read: any of them may be offered a batch. What
-    /// they do not read any more is said at once.
-    pub(super) fn note_dictionary(&mut self) {
+    /// Takes note of which dictionaries and schemas all engines read: any of them may be offered a
+    /// batch, or a call. What they do not read any more is said at once.
+    pub(super) fn note_engines(&mut self) {
+        let before = self.schema_here();
+        if let Some(schema) = self.engines.schema() {
+            self.note_schemas(&[(self.config.here, schema)]);
+        }
         let dictionary = self.engines.all_read();
-        if dictionary != std::mem::replace(&mut self.peers.said, dictionary) {
+        let said = std::mem::replace(&mut self.peers.said, dictionary);
+        if (dictionary, self.schema_here()) != (said, before) {
             self.greet_all();
         }
     }

@@ -5,16 +5,22 @@ use std::ops::Bound;
 
 use vocab::EngineId;
 
+/// The newest dictionary of batches, and the newest schema of records, that an engine reads.
+#[derive(Debug)]
+struct Reads {
+    dictionary: u16,
+    schema: u32,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Roster {
-    /// With the newest dictionary of batches that each reads.
-    engines: BTreeMap<EngineId, u16>,
+    engines: BTreeMap<EngineId, Reads>,
     last: Option<EngineId>,
 }
 
 impl Roster {
-    pub(super) fn add(&mut self, engine: EngineId, dictionary: u16) {
-        self.engines.insert(engine, dictionary);
+    pub(super) fn add(&mut self, engine: EngineId, dictionary: u16, schema: u32) {
+        self.engines.insert(engine, Reads { dictionary, schema });
     }
 
     pub(super) fn remove(&mut self, engine: EngineId) {
@@ -27,7 +33,12 @@ impl Roster {
 
     /// The newest dictionary that every engine reads; 0 without engines.
     pub(super) fn all_read(&self) -> u16 {
-        self.engines.values().copied().min().unwrap_or(0)
+        self.engines.values().map(|reads| reads.dictionary).min().unwrap_or(0)
+    }
+
+    /// The newest schema that every engine reads.
+    pub(super) fn schema(&self) -> Option<u32> {
+        self.engines.values().map(|reads| reads.schema).min()
     }
 
     /// The next engine in turn that `is_free` and reads `dictionary`. What no engine reads goes to
@@ -37,12 +48,13 @@ impl Roster {
         dictionary: u16,
         is_free: impl Fn(EngineId) -> bool,
     ) -> Option<EngineId> {
-        let is_read = self.engines.values().any(|newest| *newest >= dictionary);
+        let is_read = self.engines.values().any(|newest| newest.dictionary >= dictionary);
         let from = self.last.map_or(Bound::Unbounded, Bound::Excluded);
         let after = self.engines.range((from, Bound::Unbounded));
         let mut in_turn = after.chain(&self.engines);
-        let (engine, _) = in_turn
-            .find(|(engine, newest)| is_free(**engine) && (!is_read || **newest >= dictionary))?;
+        let (engine, _) = in_turn.find(|(engine, newest)| {
+            is_free(**engine) && (!is_read || newest.dictionary >= dictionary)
+        })?;
         self.last = Some(*engine);
         self.last
     }

@@ -4,6 +4,7 @@ mod confirm;
 mod gatekeeper;
 mod inbox;
 mod returning;
+mod schemas;
 mod steer;
 mod sweep;
 
@@ -57,7 +58,7 @@ fn record(number: u8, epoch: Epoch) -> Record {
 
 /// An engine of this version comes.
 fn up(engine: EngineId) -> GateInput {
-    GateInput::EngineUp { engine, dictionary: dictionary::NEWEST }
+    GateInput::EngineUp { engine, dictionary: dictionary::NEWEST, schema: 2 }
 }
 
 /// What a site that was ordered nothing says it does.
@@ -124,7 +125,14 @@ impl Bench {
     fn hello(&mut self, site: SiteId, start: u64, state: SiteState) -> Vec<GateOutput> {
         self.message(
             site,
-            SiteMessage::Hello { site, start, state, dictionary: 1, course: Course::default() },
+            SiteMessage::Hello {
+                site,
+                start,
+                state,
+                dictionary: 1,
+                course: Course::default(),
+                schema: 2,
+            },
         )
     }
 
@@ -211,6 +219,7 @@ fn a_site_answers_from_its_greeting_until_it_falls_silent() {
         state: SiteState::Serving,
         dictionary: dictionary::NEWEST,
         course: SWEEPS,
+        schema: 2,
     };
     assert_eq!(said, [GateOutput::ToSite { site: THERE, message: hello }]);
     let said = bench.hello(THERE, 1, SiteState::Serving);
@@ -270,7 +279,7 @@ fn a_site_says_which_dictionary_all_its_engines_read() {
         });
         messages.collect::<Vec<_>>()
     };
-    let engine = |engine, dictionary| GateInput::EngineUp { engine, dictionary };
+    let engine = |engine, dictionary| GateInput::EngineUp { engine, dictionary, schema: 2 };
     let mut bench = Bench::new();
     assert_eq!(said(&bench.input(GateInput::LinkUp { site: THERE })), [0], "nobody reads");
     // Each change is said at once.
@@ -295,7 +304,14 @@ fn replicas_are_told_which_dictionary_a_site_reads() {
     bench.input(GateInput::LinkUp { site: THERE });
     let hello = |dictionary| {
         let (start, state) = (1, SiteState::Serving);
-        SiteMessage::Hello { site: THERE, start, state, dictionary, course: Course::default() }
+        SiteMessage::Hello {
+            site: THERE,
+            start,
+            state,
+            dictionary,
+            course: Course::default(),
+            schema: 2,
+        }
     };
     assert_eq!(told(&bench.message(THERE, hello(0))), Some(0));
     assert_eq!(told(&bench.message(THERE, hello(0))), None, "nothing new");
@@ -313,6 +329,7 @@ fn strangers_are_not_heard() {
         state: SiteState::Serving,
         dictionary: 0,
         course: Course::default(),
+        schema: 2,
     };
     assert!(bench.message(SiteId(9), message).is_empty());
     let forged = SiteMessage::Hello {
@@ -321,6 +338,7 @@ fn strangers_are_not_heard() {
         state: SiteState::Serving,
         dictionary: 0,
         course: Course::default(),
+        schema: 2,
     };
     bench.input(GateInput::LinkUp { site: THERE });
     assert!(bench.message(THERE, forged).is_empty());

@@ -12,9 +12,10 @@ use std::fmt;
 use std::marker::PhantomData;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use vocab::{EngineId, PartitionId, ReplicaId, ViewNumber};
+use vocab::{EngineId, PartitionId, ReplicaId, SiteId, ViewNumber};
 use wire::{
-    DecodeError, Form, Message, Needed, Parts, Plain, Reader, Value, Variants, Writer, message,
+    DecodeError, Form, Message, Needed, Numbers, Parts, Plain, Reader, Value, Variants, Writer,
+    message,
 };
 
 use crate::command::Command;
@@ -48,6 +49,8 @@ message! {
             version: u32 = 3,
             /// The newest dictionary of batches that it reads, and each one before it; 0 for none.
             dictionary: u16 = 5,
+            /// The newest schema of records that it reads; 0 from an older release.
+            schema: u32 = 6,
         },
         /// To a replica.
         Command = 2 {
@@ -87,6 +90,12 @@ message! {
         Seats(seats: Vec<Seat> = 1) = 8,
         /// From one replica to another.
         Peer(message: PeerMessage = 1 as Parts) = 9,
+        /// From an engine: a balancer has just said that it routes the calls of these homes to this
+        /// site. An older release takes it for [`Self::Ping`].
+        Routed = 10 with 1 {
+            /// Other sites.
+            homes: Vec<SiteId> = 2 as Numbers,
+        },
         /// Are you there? Answered by `Pong`, by the process and not by the replica in it.
         Ping = 10,
         /// I am.

@@ -133,6 +133,8 @@ message! {
         pub activated_from: Option<Epoch> = 7,
         /// Sites that miss its newest state.
         pub marks: Vec<SiteId> = 8 as Numbers,
+        /// Time to the deadline for which a dormant call wakes if its silent home is routed here.
+        pub wakes_in: Option<Duration> = 9,
     }
 }
 

@@ -9,6 +9,12 @@ use wire::{
     message,
 };
 
+/// The schema of records that every version reads, also one that does not say what it reads. Calls
+/// of the B2BUA alone and registrations are written with it.
+pub const SCHEMA_FIRST: u32 = 1;
+/// Said in place of the newest schema that is read, by one who has no reason to hold any back.
+pub const SCHEMA_ANY: u32 = u32::MAX;
+
 choice! {
     /// What an application last said of a call; advice, never a command.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

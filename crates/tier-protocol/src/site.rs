@@ -179,6 +179,8 @@ message! {
             dictionary: u16 = 15,
             /// What it does with its calls.
             course: Course = 16 as Parts,
+            /// The newest schema of records that all its engines read; 0 from an older release.
+            schema: u32 = 21,
         },
         /// A batch for the receiver's durable queue.
         Batch = 2 {
@@ -326,6 +328,9 @@ message! {
             inbox: u64 = 6,
             /// The sites that sent them.
             waiting: Vec<SiteId> = 15 as Numbers,
+            /// The newest schema of records that all engines of all sites read; 0 from an older
+            /// release.
+            schema: u32 = 16,
         },
         /// Answer to `EngineMessage::Pull`, after all asked sites answered or fell silent.
         Pulled = 2 {

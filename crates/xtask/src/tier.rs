@@ -63,7 +63,13 @@ impl Client {
     pub(crate) fn new(secret: TokenSecret, addresses: &[SocketAddr], name: &str) -> Self {
         // It gives batches back unread, and is not to change how they are written for engines.
         let (version, dictionary) = (PROTOCOL_VERSION, dictionary::NEWEST);
-        let hello = TierFrame::Hello { role: engine_id(), name: name.into(), version, dictionary };
+        let hello = TierFrame::Hello {
+            role: engine_id(),
+            name: name.into(),
+            version,
+            dictionary,
+            schema: tier_protocol::SCHEMA_ANY,
+        };
         let mut client = Self {
             secret,
             hello,

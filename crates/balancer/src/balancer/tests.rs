@@ -19,6 +19,8 @@ struct World {
     hears: Vec<(SiteId, bool)>,
     /// Orders to wake calls of the first at the second.
     ordered: Vec<(SiteId, SiteId)>,
+    /// The homes in the last ping to each site.
+    routed: BTreeMap<SiteId, Vec<SiteId>>,
 }
 
 fn secret() -> TokenSecret {
@@ -70,6 +72,7 @@ impl World {
             not_serving: Vec::new(),
             hears: Vec::new(),
             ordered: Vec::new(),
+            routed: BTreeMap::new(),
         };
         world.drain();
         world
@@ -82,7 +85,10 @@ impl World {
             match self.balancer.poll_output() {
                 Output::ToEngine { addr, bytes } => {
                     match EdgeFrame::decode(&bytes, &secret()).expect("a frame of ours") {
-                        EdgeFrame::Ping { nonce } => self.answer_ping(addr, nonce),
+                        EdgeFrame::Ping { nonce, routed } => {
+                            self.routed.insert(site_of(addr), routed);
+                            self.answer_ping(addr, nonce);
+                        }
                         EdgeFrame::Inbound { offered_by, source, .. } => {
                             assert_eq!(source, caller());
                             sent.push((Sent::In(site_of(addr), offered_by), addr));
@@ -601,4 +607,23 @@ fn a_witness_is_heard_from_anywhere_and_an_old_report_is_not() {
         world.pass(1_000);
     }
     assert_eq!(standing(&world, SITE1), health::Standing::Suspected, "witnesses kill nobody");
+}
+
+#[test]
+fn a_ping_names_the_lost_homes_that_are_routed_to_its_site() {
+    let mut world = World::new();
+    let mut of_a_stranger = own(5);
+    of_a_stranger.serves.insert(SiteId(3), SITE2);
+    for (policy, dead, homes) in [
+        (all_to(2, SITE2), 1, Vec::new()),
+        (all_to(3, SITE2), 2, vec![SITE1]),
+        (own(4), 2, Vec::new()),
+        (of_a_stranger, 2, Vec::new()),
+    ] {
+        world.dead = (0..dead).map(|ordinal| engine(SITE1, ordinal)).collect();
+        world.balancer.handle_input(world.now, Input::SetPolicy(policy));
+        world.drain();
+        world.pass(500);
+        assert_eq!(world.routed, [(SITE1, Vec::new()), (SITE2, homes)].into());
+    }
 }

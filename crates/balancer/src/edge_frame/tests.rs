@@ -26,7 +26,8 @@ fn frames() -> Vec<EdgeFrame> {
             bytes: bytes.clone(),
         },
         EdgeFrame::Outbound { to: addr("192.0.2.1:1"), bytes: Bytes::new() },
-        EdgeFrame::Ping { nonce: u64::MAX },
+        EdgeFrame::Ping { nonce: u64::MAX, routed: Vec::new() },
+        EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)] },
         EdgeFrame::Pong {
             nonce: 7,
             engine: EngineId(9),

@@ -62,6 +62,7 @@ fn sites(alive: &[SiteId], wakes: &[SiteId]) -> Sites {
         wakes_on_message: wakes.to_vec(),
         inbox: 0,
         waiting: Vec::new(),
+        schema: call::SCHEMA,
     });
     sites
 }

@@ -176,6 +176,7 @@ fn a_returning_home_pulls_the_call_of_a_forwarded_message() {
             wakes_on_message: vec![SiteId(2)],
             inbox: 0,
             waiting: Vec::new(),
+            schema: call::SCHEMA,
         },
     );
     let mut alice = call.alice.clone();
@@ -271,6 +272,7 @@ fn a_call_goes_home_when_it_is_at_rest() {
         alive: vec![serving],
         waiting: Vec::new(),
         steering: tier_protocol::Steering::default(),
+        schemas: Vec::new(),
     }));
     backup.advance(Duration::from_secs(5));
     assert_eq!(backup.count(|stats| stats.handed_back), 1);

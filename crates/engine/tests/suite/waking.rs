@@ -77,6 +77,7 @@ pub(crate) fn order_all(world: &mut World, site: SiteId, number: u64) {
         alive: Vec::new(),
         waiting: Vec::new(),
         steering: tier_protocol::Steering { standing, ..Default::default() },
+        schemas: Vec::new(),
     }));
     world.advance(Duration::from_secs(1));
 }
@@ -113,6 +114,7 @@ fn the_old_home_runs_on_activate_when_the_call_comes_back() {
         alive: vec![serving],
         waiting: Vec::new(),
         steering: tier_protocol::Steering::default(),
+        schemas: Vec::new(),
     }));
     sites.backup.advance(Duration::from_secs(5));
     assert_eq!(sites.backup.count(|stats| stats.handed_back), 1);

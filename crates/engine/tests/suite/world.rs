@@ -354,6 +354,7 @@ pub(crate) fn sites(here: SiteState, alive: &[u16], wakes: &[u16], inbox: u64) -
         wakes_on_message: wakes.iter().map(|site| SiteId(*site)).collect(),
         inbox,
         waiting: Vec::new(),
+        schema: call::SCHEMA,
     }
 }
 

@@ -36,6 +36,7 @@ fn hello(start: u64) -> SiteFrame {
         state: SiteState::Serving,
         dictionary: 0,
         course: Course::default(),
+        schema: call::SCHEMA,
     })
 }
 

@@ -199,6 +199,7 @@ impl SiteLinks {
                 state,
                 dictionary: 0,
                 course: Course::default(),
+                schema: 0,
             };
             SiteFrame(message).encode_into(outbox.buffer());
         }

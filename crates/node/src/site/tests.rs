@@ -67,6 +67,7 @@ fn greet_of(site: &mut Site, peer: SiteId) -> Instant {
         state: SiteState::Serving,
         dictionary: 1,
         course: Course::default(),
+        schema: call::SCHEMA,
     };
     site.messages.push_back(CoreInput::Gate(GateInput::LinkUp { site: peer }));
     site.messages.push_back(CoreInput::Gate(GateInput::FromSite { site: peer, message }));

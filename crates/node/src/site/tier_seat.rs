@@ -22,6 +22,7 @@ use crate::coordination::Told;
 use crate::database::Database;
 use crate::link::{LinkMessage, Outbox};
 use crate::queue::{self, Order, Queue};
+use crate::schema_file::SchemaFile;
 use crate::setting::PARTITION;
 
 /// Opens the queue of batches from other sites, for the how manieth time.
@@ -42,6 +43,8 @@ pub(crate) struct TierSeat {
     queue_damage: QueueDamage,
     /// Where calls go that are steady for long.
     database: Option<Database>,
+    /// Keeps over restarts what the gate knows of the schemas that sites read.
+    schema_file: Option<SchemaFile>,
     /// Of a state process among several.
     shared: Option<Shared>,
     /// The engine of this very process, to which messages go by function call.
@@ -117,6 +120,7 @@ impl TierSeat {
             queue_away: None,
             queue_damage: QueueDamage::default(),
             database: None,
+            schema_file: None,
             shared,
             own_engine,
             engines: BTreeMap::new(),
@@ -142,6 +146,10 @@ impl TierSeat {
     /// Where the replica's calls go that are steady for long.
     pub(crate) fn with_database(self, database: Option<Database>) -> Self {
         Self { database, ..self }
+    }
+
+    pub(crate) fn with_schema_file(self, schema_file: Option<SchemaFile>) -> Self {
+        Self { schema_file, ..self }
     }
 
     /// Why the queue cannot be used, while it cannot.
@@ -320,6 +328,9 @@ impl TierSeat {
         messages: &mut VecDeque<CoreInput>,
     ) {
         self.gate.handle_input(now, input);
+        if let Some(file) = &mut self.schema_file {
+            file.keep(self.gate.schemas());
+        }
         loop {
             match self.gate.poll_output() {
                 GateOutput::ToSite { site, message } => self.sites.send(site, message),
@@ -394,12 +405,19 @@ impl TierSeat {
 
     /// Takes a message of the gate to this process's replica.
     fn take_from_gate(&mut self, input: SiteInput, messages: &mut VecDeque<CoreInput>) {
-        if let (SiteInput::Status { view, steering, .. }, Some(_)) = (&input, &self.shared) {
+        if let (SiteInput::Status { view, steering, schemas, .. }, Some(_)) = (&input, &self.shared)
+        {
             // If the gate comes to this process it goes on with that.
-            let (view, steering) = (*view, steering.clone());
-            messages.push_back(CoreInput::Gate(GateInput::Steered { view, steering }));
+            let (view, steering, schemas) = (*view, steering.clone(), schemas.clone());
+            messages.push_back(CoreInput::Gate(GateInput::Steered { view, steering, schemas }));
         }
         messages.push_back(CoreInput::Replica(replica::Input::Site(input)));
+    }
+
+    /// A balancer routes the calls of these homes here.
+    pub(super) fn take_routed(&self, mut homes: Vec<SiteId>, messages: &mut VecDeque<CoreInput>) {
+        homes.retain(|home| self.gate.wakes_unordered(*home));
+        messages.push_back(CoreInput::Replica(replica::Input::Routed { homes }));
     }
 
     /// Whether it is one process of several.
@@ -535,13 +553,16 @@ impl TierSeat {
             (Some(Dialler::Replica(_)), TierFrame::ToGate { partition, message: output }) => {
                 messages.push_back(CoreInput::Gate(GateInput::FromReplica { partition, output }));
             }
-            (None, TierFrame::Hello { role, name, version, dictionary })
+            (None, TierFrame::Hello { role, name, version, dictionary, schema })
                 if version == PROTOCOL_VERSION =>
             {
-                self.admit_engine(link, (role, dictionary), &name, messages);
+                self.admit_engine(link, (role, dictionary, schema), &name, messages);
             }
             (Some(Dialler::Engine(engine)), TierFrame::Command { partition: _, command }) => {
                 messages.push_back(CoreInput::Replica(replica::Input::Command { engine, command }));
+            }
+            (Some(Dialler::Engine(_)), TierFrame::Routed { homes }) => {
+                self.take_routed(homes, messages);
             }
             (Some(Dialler::Engine(engine)), TierFrame::Engine(message)) => {
                 messages.push_back(CoreInput::Gate(GateInput::FromEngine { engine, message }));
@@ -560,7 +581,7 @@ impl TierSeat {
     fn admit_engine(
         &mut self,
         link: u64,
-        (engine, dictionary): (EngineId, u16),
+        (engine, dictionary, schema): (EngineId, u16, u32),
         name: &str,
         messages: &mut VecDeque<CoreInput>,
     ) {
@@ -580,7 +601,7 @@ impl TierSeat {
         self.engine_links.insert(engine, link);
         tracing::info!(%engine, name, "an engine is linked");
         messages.push_back(CoreInput::Replica(replica::Input::EngineUp { engine }));
-        messages.push_back(CoreInput::Gate(GateInput::EngineUp { engine, dictionary }));
+        messages.push_back(CoreInput::Gate(GateInput::EngineUp { engine, dictionary, schema }));
     }
 
     fn link_buffer(&mut self, link: u64) -> &mut BytesMut {

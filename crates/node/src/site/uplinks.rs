@@ -141,7 +141,8 @@ impl Uplinks {
             LinkMessage::Up(mut outbox) => {
                 let (role, name) = (self.engine, self.name.clone());
                 let (version, dictionary) = (PROTOCOL_VERSION, dictionary::NEWEST);
-                let hello = TierFrame::Hello { role, name, version, dictionary };
+                let hello =
+                    TierFrame::Hello { role, name, version, dictionary, schema: call::SCHEMA };
                 hello.encode_into(outbox.buffer());
                 // A link that stood up just as its address was given up is one too many.
                 if self.dialled.values().any(|(number, _)| *number == link) {
@@ -200,6 +201,13 @@ impl Uplinks {
     pub(crate) fn tell(&mut self, replica: ReplicaId, frame: &TierFrame) {
         let link = self.by_replica.get(&replica).and_then(|link| self.up.get_mut(link));
         if let Some(uplink) = link {
+            frame.encode_into(uplink.outbox.buffer());
+        }
+    }
+
+    /// Says something to every replica that can be reached.
+    pub(crate) fn tell_all(&mut self, frame: &TierFrame) {
+        for uplink in self.up.values_mut().filter(|uplink| uplink.replica.is_some()) {
             frame.encode_into(uplink.outbox.buffer());
         }
     }

@@ -18,6 +18,7 @@ impl Calls {
     /// Puts a free call into the queues that it belongs into, by its record. `goes_away`: it is to
     /// be given to another site.
     pub(crate) fn rearm(&mut self, cx: &Context, key: CallKey, goes_away: bool) {
+        self.reset_alarm(key);
         let Some(call) = self.held.get_mut(&key) else {
             return;
         };

@@ -3,6 +3,7 @@
 use tier_protocol::{CopiedState, PutFlags, Record, RecordHeader, Refusal, Tombstone, Veto};
 use vocab::{CallKey, Epoch, Instant, SiteId, Stamp, Version};
 
+use crate::calls::alarms::Line;
 use crate::calls::call::{Boundary, Call, HOLLOW_SCHEMA, Life, Row, Sentence, Standing};
 use crate::calls::{Calls, Spilled};
 use crate::context::Context;
@@ -329,7 +330,11 @@ impl Calls {
 
     /// Puts what stays in memory of a spilled call in the place of the call.
     pub(crate) fn pack(&mut self, key: CallKey, parts: &Parts) {
+        let alarm = self.alarms.of(key);
         self.remove(key);
+        if let Some(at) = alarm {
+            self.alarms.set(key, Line { home: parts.stamp.epoch.site, is_spilled: true }, at);
+        }
         self.spilled.insert(self.here, key, Spilled::new(parts));
     }
 

@@ -4,7 +4,7 @@
 //! pass in both cases, and in the second it keeps them itself: woken here, each call would live
 //! twice. What tells the cases apart is where the messages go. A dead site's are routed here and
 //! wake its calls, as does an operator's order; of one that is only cut off, no more than strays
-//! come.
+//! come. The calls of applications need not wait for this count: see `routed`.
 //!
 //! ```text
 //!              silent                    one in ten woken here

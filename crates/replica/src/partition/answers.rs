@@ -22,7 +22,7 @@ impl Partition {
             {
                 cx.counts.old_keeper += 1;
             }
-            SiteInput::Status { view: _, here, alive, waiting, steering } => {
+            SiteInput::Status { view: _, here, alive, waiting, steering, schemas: _ } => {
                 homes.status(cx, calls, outbound, here, &alive, &waiting);
                 homes.steer(cx, calls, outbound, steering);
             }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tier_protocol::{CopiedCall, CopiedRun, KeyRange, PeerMessage, SpilledCall, Tombstone};
 use vocab::{CallKey, LockToken, ReplicaId, SiteId, Stamp};
 
+use crate::calls::alarms::Line;
 use crate::calls::call::Call;
 use crate::calls::{Removals, Spilled, merged};
 use crate::digest::digest_of;
@@ -49,6 +50,7 @@ impl Told<'_> {
             origin: spilled.origin(),
             activated_from: spilled.activated_from(),
             marks: self.0.outbound.record_marks(key),
+            wakes_in: self.0.calls.alarms().of(key).map(|at| at.since(self.0.cx.now)),
         })
     }
 
@@ -238,11 +240,24 @@ impl Partition {
     }
 
     fn install_spilled(&mut self, copied: SpilledCall) {
-        let SpilledCall { key, stamp, due_in, digest, state, origin, activated_from, marks } =
-            copied;
+        let SpilledCall {
+            key,
+            stamp,
+            due_in,
+            digest,
+            state,
+            origin,
+            activated_from,
+            marks,
+            wakes_in,
+        } = copied;
         self.forget(key);
         let due_at = due_in.map(|after| self.cx.now + after);
         self.calls.pack(key, &Parts { stamp, digest, due_at, origin, activated_from, state });
+        if let Some(after) = wakes_in {
+            let line = Line { home: stamp.epoch.site, is_spilled: true };
+            self.calls.alarms_mut().set(key, line, self.cx.now + after);
+        }
         self.cx.counts.copied_in += 1;
         for site in marks {
             let boundaries = (state.at_boundary, state.was_at_boundary);

@@ -67,7 +67,14 @@ fn an_activation_waits_until_the_site_s_last_words_are_applied() {
     let status = |waiting| {
         let steering = steering.clone();
         let (here, alive) = (SiteState::Serving, vec![]);
-        SiteInput::Status { view: ViewNumber::default(), here, alive, waiting, steering }
+        SiteInput::Status {
+            view: ViewNumber::default(),
+            here,
+            alive,
+            waiting,
+            steering,
+            schemas: Vec::new(),
+        }
     };
     bench.site(status(vec![THERE]));
     assert!(bench.pass(ms(10_000)).is_empty());

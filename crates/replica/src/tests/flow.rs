@@ -225,6 +225,7 @@ impl Script {
                     alive,
                     waiting,
                     steering: bench.replica.partition.steering().clone(),
+                    schemas: Vec::new(),
                 });
             }
             ("linkdown", []) => {

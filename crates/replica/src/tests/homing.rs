@@ -205,7 +205,7 @@ fn a_given_call_wakes_when_its_returning_site_has_heard_where_it_lives() {
     let status = |bench: &mut Bench, here| {
         let (view, alive, waiting) = (ViewNumber::default(), Vec::new(), Vec::new());
         let steering = bench.replica.partition.steering().clone();
-        bench.site(SiteInput::Status { view, here, alive, waiting, steering })
+        bench.site(SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() })
     };
     status(&mut bench, SiteState::Returning);
     // Both were on the queue while the site was dead.

@@ -257,8 +257,14 @@ impl Site {
         for number in self.everybody() {
             let (here, steering) = (SiteState::Serving, Steering::default());
             let (alive, waiting) = (vec![status], Vec::new());
-            let input =
-                SiteInput::Status { view: ViewNumber::default(), here, alive, waiting, steering };
+            let input = SiteInput::Status {
+                view: ViewNumber::default(),
+                here,
+                alive,
+                waiting,
+                steering,
+                schemas: Vec::new(),
+            };
             self.input(number, Input::Site(input));
         }
     }

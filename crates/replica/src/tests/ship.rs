@@ -28,6 +28,7 @@ fn site(sender: Sender) -> Site {
             alive: alive.clone(),
             waiting,
             steering,
+            schemas: Vec::new(),
         };
         site.input(number, Input::Site(status));
     }

@@ -10,7 +10,14 @@ const AWAY: Course = Course { evacuates: true, backup_to: None, sweeps: false };
 pub(super) fn steer(bench: &mut Bench, steering: Steering) -> Vec<Output> {
     let alive = bench.replica.partition.cx().sites.values().copied().collect();
     let (here, waiting) = (SiteState::Serving, Vec::new());
-    bench.site(SiteInput::Status { view: ViewNumber::default(), here, alive, waiting, steering })
+    bench.site(SiteInput::Status {
+        view: ViewNumber::default(),
+        here,
+        alive,
+        waiting,
+        steering,
+        schemas: Vec::new(),
+    })
 }
 
 fn evacuate(bench: &mut Bench, to: Option<SiteId>) -> Vec<Output> {
@@ -322,6 +329,7 @@ fn a_keeper_that_was_replaced_is_not_believed() {
             alive: sites.iter().map(status).collect(),
             waiting: Vec::new(),
             steering: steering(to),
+            schemas: Vec::new(),
         });
     };
     let knows = |bench: &Bench| {

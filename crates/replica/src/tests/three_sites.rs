@@ -70,6 +70,7 @@ impl World {
                 alive,
                 waiting,
                 steering,
+                schemas: Vec::new(),
             });
             self.work(*site, said);
         }

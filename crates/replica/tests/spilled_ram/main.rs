@@ -66,6 +66,7 @@ fn call(key: u64) -> SpilledCall {
         origin: HERE,
         activated_from: None,
         marks: Vec::new(),
+        wakes_in: None,
     }
 }
 

@@ -301,8 +301,8 @@ fn take_with(bench: &mut Bench, id: u64, dictionary: u8) -> (u64, Vec<GateOutput
 #[test]
 fn a_batch_goes_to_an_engine_that_reads_its_dictionary() {
     let mut bench = Bench::new();
-    bench.input(GateInput::EngineUp { engine: A, dictionary: 0 });
-    bench.input(GateInput::EngineUp { engine: B, dictionary: 1 });
+    bench.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
+    bench.input(GateInput::EngineUp { engine: B, dictionary: 1, schema: 2 });
     bench.up(THERE);
     let (first, said) = take_with(&mut bench, 1, 1);
     assert_eq!(offered(&said), [(B, first)]);

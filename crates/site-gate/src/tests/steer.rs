@@ -52,7 +52,8 @@ fn the_partitions_hear_of_a_site_that_evacuates() {
     bench.up(THERE);
     let (site, start, state, dictionary) = (THERE, 1, SiteState::Serving, 1);
     let course = Course { evacuates: true, backup_to: Some(THIRD), sweeps: true };
-    let said = bench.message(THERE, SiteMessage::Hello { site, start, state, dictionary, course });
+    let said = bench
+        .message(THERE, SiteMessage::Hello { site, start, state, dictionary, course, schema: 2 });
     let told = said.iter().find_map(|output| match output {
         GateOutput::ToReplicas(SiteInput::Status { alive, .. }) => alive.first().copied(),
         _ => None,
@@ -143,7 +144,11 @@ fn a_new_keeper_of_the_gate_goes_on_with_what_its_replica_was_told() {
     bench.input(GateInput::Map { replica: me, map: map(other) });
     let steering = Steering { evacuate_to: Some(THERE), ..Steering::default() };
     assert_eq!(
-        bench.input(GateInput::Steered { view: ViewNumber(6), steering: steering.clone() }),
+        bench.input(GateInput::Steered {
+            view: ViewNumber(6),
+            steering: steering.clone(),
+            schemas: Vec::new()
+        }),
         []
     );
     let said = bench.input(GateInput::Map { replica: me, map: map(me) });
@@ -153,7 +158,11 @@ fn a_new_keeper_of_the_gate_goes_on_with_what_its_replica_was_told() {
         Some(true)
     );
     // What it says itself it does not learn from itself.
-    bench.input(GateInput::Steered { view: ViewNumber(7), steering: Steering::default() });
+    bench.input(GateInput::Steered {
+        view: ViewNumber(7),
+        steering: Steering::default(),
+        schemas: Vec::new(),
+    });
     assert_eq!(bench.gate.stats(bench.now).steering, steering);
 }
 

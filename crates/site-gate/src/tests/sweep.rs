@@ -16,7 +16,8 @@ impl Bench {
     fn up_sweeping(&mut self) -> Vec<GateOutput> {
         let mut said = self.input(GateInput::LinkUp { site: THERE });
         let (start, state, dictionary) = (1, SiteState::Serving, 1);
-        let hello = SiteMessage::Hello { site: THERE, start, state, dictionary, course: SWEEPS };
+        let hello =
+            SiteMessage::Hello { site: THERE, start, state, dictionary, course: SWEEPS, schema: 2 };
         said.extend(self.message(THERE, hello));
         said
     }

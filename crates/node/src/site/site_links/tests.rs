@@ -48,7 +48,14 @@ async fn taken(inbox: &mut Inbox) -> Outbox {
 
 fn hello(site: SiteId) -> SiteFrame {
     let (state, course) = (SiteState::Serving, Course::default());
-    SiteFrame(SiteMessage::Hello { site, start: 1, state, dictionary: 0, course })
+    SiteFrame(SiteMessage::Hello {
+        site,
+        start: 1,
+        state,
+        dictionary: 0,
+        course,
+        schema: call::SCHEMA,
+    })
 }
 
 fn message() -> SiteFrame {

@@ -47,6 +47,7 @@ impl Site {
                     standing: standing.clone(),
                     ..Steering::default()
                 },
+                schemas: Vec::new(),
             };
             self.input(number, Input::Site(input));
         }

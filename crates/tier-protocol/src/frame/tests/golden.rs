@@ -189,9 +189,9 @@ fn message(source: &str) -> ForwardedMessage {
 fn links() -> Vec<(&'static str, TierFrame)> {
     let (key, turn, id, from) = (KEY, 9, 6, SiteId(2));
     let (none, superseded) = (Vec::new(), vec![Superseded { key, epoch: EPOCH }]);
-    let hello = |dictionary| {
+    let hello = |dictionary, schema| {
         let (role, name) = (EngineId(8), "engine-1".into());
-        TierFrame::Hello { role, name, version: 1, dictionary }
+        TierFrame::Hello { role, name, version: 1, dictionary, schema }
     };
     let in_part = EngineMessage::BatchPoison { id, superseded: superseded.clone() };
     let sites = GateMessage::Sites {
@@ -201,6 +201,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         wakes_on_message: vec![SiteId(2)],
         inbox: 4,
         waiting: Vec::new(),
+        schema: 0,
     };
     let engine = EngineMessage::ForwardTo { site: SiteId(2), message: message("192.0.2.1:5060") };
     let bytes = Bytes::from_static(b"batch");
@@ -217,8 +218,9 @@ fn links() -> Vec<(&'static str, TierFrame)> {
     let half = PartitionView { led_since, slots, ..view.clone() };
     vec![
         ("view_of_half", TierFrame::View(half)),
-        ("hello", hello(0)),
-        ("hello_dictionary", hello(1)),
+        ("hello", hello(0, 0)),
+        ("hello_dictionary", hello(1, 0)),
+        ("hello_schema", hello(1, 2)),
         ("engine_forward_to", TierFrame::Engine(engine)),
         ("engine_pull", TierFrame::Engine(EngineMessage::Pull { key, turn })),
         ("engine_read", TierFrame::Engine(EngineMessage::Read { key, turn })),
@@ -247,6 +249,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         ("seats", TierFrame::Seats(vec![seat()])),
         ("seats_told", TierFrame::Seats(vec![Seat { partitions: 2, replicas: 3, ..seat() }])),
         ("ping", TierFrame::Ping),
+        ("routed", TierFrame::Routed { homes: vec![SiteId(1), SiteId(3)] }),
         ("pong", TierFrame::Pong),
     ]
 }
@@ -290,6 +293,7 @@ fn spilled() -> SpilledCall {
         origin: SiteId(1),
         activated_from: Some(EPOCH),
         marks: vec![SiteId(1)],
+        wakes_in: None,
     }
 }
 
@@ -371,7 +375,7 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
     };
     let status_of = |alive, steering| {
         let (view, here, waiting) = (NO_VIEW, SiteState::Serving, vec![SiteId(3)]);
-        SiteInput::Status { view, here, alive, waiting, steering }
+        SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() }
     };
     let (steering, steered) = (Steering::default(), steered(site));
     let course = Course { evacuates: true, backup_to: Some(SiteId(3)), sweeps: false };
@@ -442,6 +446,7 @@ fn of_keepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
         alive: Vec::new(),
         waiting: Vec::new(),
         steering: Steering::default(),
+        schemas: Vec::new(),
     };
     let standing = Standing {
         number: 7,
@@ -456,6 +461,7 @@ fn of_keepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
         alive: Vec::new(),
         waiting: Vec::new(),
         steering: Steering { standing, ..Steering::default() },
+        schemas: Vec::new(),
     };
     let going = Progress {
         heard: Some(7),
@@ -506,6 +512,7 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         state,
         dictionary,
         course,
+        schema: 0,
     };
     let greeting = |state, dictionary| on_course(state, dictionary, Course::default());
     let hello = |state| greeting(state, 0);

@@ -1,0 +1,18 @@
+//! Carries the routes that balancers name in their pings from the engine to every replica.
+
+use tier_protocol::frame::TierFrame;
+
+use super::Site;
+
+impl Site {
+    pub(super) fn pass_routes_on(&mut self) {
+        let Some(homes) = self.engine.as_mut().and_then(|seat| seat.door.take_routed()) else {
+            return;
+        };
+        if let Some(seat) = &self.tier {
+            seat.take_routed(homes, &mut self.messages);
+        } else if let Some(uplinks) = &mut self.uplinks {
+            uplinks.tell_all(&TierFrame::Routed { homes });
+        }
+    }
+}

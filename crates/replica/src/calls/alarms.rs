@@ -1,0 +1,80 @@
+//! The deadlines for which dormant calls wake when their silent home is routed here.
+//!
+//! Only the calls of applications have such an alarm: their timers are promises to the second. The
+//! alarms are ordered by home, so a change of route touches no call, and they stay in memory while
+//! a record is in the database. Whether a home is routed here is for `homes` to say.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hashbrown::HashMap;
+use tier_protocol::SCHEMA_FIRST;
+use vocab::{CallKey, Instant, SiteId};
+
+use crate::calls::Calls;
+
+/// Calls that wait in one line. Spilled calls have their own, so that a database that is away
+/// delays no call in memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Line {
+    pub(crate) home: SiteId,
+    pub(crate) is_spilled: bool,
+}
+
+/// At most one alarm for each call.
+#[derive(Debug, Default)]
+pub(crate) struct Alarms {
+    lines: BTreeMap<Line, BTreeSet<(Instant, CallKey)>>,
+    by_key: HashMap<CallKey, (Line, Instant)>,
+}
+
+impl Alarms {
+    pub(crate) fn set(&mut self, key: CallKey, line: Line, at: Instant) {
+        self.clear(key);
+        self.by_key.insert(key, (line, at));
+        self.lines.entry(line).or_default().insert((at, key));
+    }
+
+    pub(super) fn clear(&mut self, key: CallKey) {
+        if !self.by_key.is_empty()
+            && let Some((line, at)) = self.by_key.remove(&key)
+            && let Some(calls) = self.lines.get_mut(&line)
+        {
+            calls.remove(&(at, key));
+        }
+    }
+
+    pub(crate) fn of(&self, key: CallKey) -> Option<Instant> {
+        self.by_key.get(&key).map(|(_, at)| *at)
+    }
+
+    /// The earliest alarm of each line.
+    pub(crate) fn firsts(&self) -> impl Iterator<Item = (Instant, CallKey, Line)> {
+        let lines = self.lines.iter();
+        lines.filter_map(|(line, calls)| calls.first().map(|(at, key)| (*at, *key, *line)))
+    }
+}
+
+impl Calls {
+    pub(crate) fn alarms(&self) -> &Alarms {
+        &self.alarms
+    }
+
+    pub(crate) fn alarms_mut(&mut self) -> &mut Alarms {
+        &mut self.alarms
+    }
+
+    /// Sets the alarm of a free call by its record. One without its record keeps what it has.
+    pub(super) fn reset_alarm(&mut self, key: CallKey) {
+        let Some(call) = self.get(key).filter(|call| !call.is_hollow()) else { return };
+        let header = call.header().filter(|header| {
+            header.schema > SCHEMA_FIRST && call.is_dormant() && header.home() != self.here
+        });
+        match header.and_then(|header| Some((header.home(), header.crossing_deadline?))) {
+            Some((home, after)) => {
+                let at = call.after_put(after).max(call.not_before);
+                self.alarms.set(key, Line { home, is_spilled: false }, at);
+            }
+            None => self.alarms.clear(key),
+        }
+    }
+}
