@@ -10,6 +10,7 @@ pub(crate) mod certificates;
 pub(crate) mod config;
 pub(crate) mod direct_site;
 pub(crate) mod disk;
+pub(crate) mod example;
 pub(crate) mod figures;
 pub(crate) mod ground;
 pub(crate) mod judged;

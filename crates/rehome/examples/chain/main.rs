@@ -1,0 +1,27 @@
+//! A whole server with six applications, each in a file of its own. The configuration chooses
+//! those that a call passes:
+//!
+//! ```toml
+//! [applications]
+//! order = ["screening", "prepaid", "follow-me"]
+//! ```
+//!
+//! Start it with `cargo run --example chain -- serve --config site.toml`.
+
+mod click;
+mod consent;
+mod follow_me;
+mod prepaid;
+mod ring;
+mod screening;
+
+fn main() -> std::process::ExitCode {
+    rehome::program()
+        .with::<screening::Screening>()
+        .with::<prepaid::Prepaid>()
+        .with::<consent::Consent>()
+        .with::<follow_me::FollowMe>()
+        .with::<ring::Ring>()
+        .with::<click::Click>()
+        .run()
+}
