@@ -1,0 +1,67 @@
+"""The service that prepaid.py asks: seconds of credit, in billing.db of the current folder.
+
+python3 billing.py alice=600 bob=30     # opens these accounts, unless they exist
+curl http://127.0.0.1:9000/             # shows what is left of each
+
+Rehome may send a question more than once, and a charge may overtake a slow reservation. So each
+call has one row, which is written once by each of the two.
+"""
+
+import json
+import os
+import sqlite3
+import sys
+import threading
+from collections.abc import Mapping
+
+from rehome import Response, Server, is_signed
+
+SECRET = os.environ.get("BILLING_SECRET")
+TABLES = """
+    PRAGMA journal_mode = WAL;
+    CREATE TABLE IF NOT EXISTS accounts (account TEXT PRIMARY KEY, bought INTEGER);
+    CREATE TABLE IF NOT EXISTS calls (
+        call TEXT PRIMARY KEY, account TEXT, reserved INTEGER, charged INTEGER);
+    CREATE INDEX IF NOT EXISTS calls_of_account ON calls (account);
+    CREATE VIEW IF NOT EXISTS credit AS
+        SELECT account, bought - sum(coalesce(charged, reserved, 0)) AS seconds
+        FROM accounts LEFT JOIN calls USING (account) GROUP BY account;
+"""
+STATEMENTS = {
+    # A call gets an hour at most, which leaves the rest for other calls of the account.
+    "reserve": """
+        INSERT OR IGNORE INTO calls VALUES (:call, :account,
+            coalesce((SELECT min(seconds, 3600) FROM credit WHERE account = :account), 0), NULL)""",
+    "charge": """
+        INSERT INTO calls VALUES (:call, :account, 0, 0) ON CONFLICT (call)
+        DO UPDATE SET charged = max(0, min(reserved, :seconds)) WHERE charged IS NULL""",
+}
+
+
+class Billing:
+    def __init__(self, file: str, accounts: Mapping[str, int]) -> None:
+        self.lock = threading.Lock()
+        self.db = sqlite3.connect(file, isolation_level=None, check_same_thread=False)
+        self.db.executescript(TABLES)
+        self.db.executemany("INSERT OR IGNORE INTO accounts VALUES (?, ?)", accounts.items())
+
+    def handle(self, method: str, headers: Mapping[str, str], body: bytes) -> Response:
+        if SECRET and not is_signed(SECRET, headers, body):
+            return Response.text("the signature is missing or wrong", 401)
+        with self.lock:
+            if method == "GET":
+                return Response.json(dict(self.db.execute("SELECT * FROM credit")))
+            try:
+                values = json.loads(body) | {"call": headers["rehome-call"]}
+                self.db.execute(STATEMENTS[headers["rehome-question"]], values)
+            except (KeyError, TypeError, ValueError, sqlite3.ProgrammingError) as error:
+                return Response.text(f"this is no question for billing: {error!r}", 400)
+            row = self.db.execute("SELECT reserved FROM calls WHERE call = :call", values)
+            return Response.json({"seconds": row.fetchone()[0]})
+
+
+if __name__ == "__main__":
+    opened = {name: int(seconds) for name, seconds in (it.split("=") for it in sys.argv[1:])}
+    server = Server(Billing("billing.db", opened).handle, int(os.environ.get("PORT", "9000")))
+    print(f"listening at {server.url}", file=sys.stderr)
+    server.serve_forever()

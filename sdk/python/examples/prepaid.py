@@ -1,0 +1,67 @@
+"""Reserves credit at billing.py, ends the call when that is used up, and charges what was used.
+
+The account is the name that the caller claims, so let only a proxy that has checked it call here.
+
+[application.prepaid]
+url = "http://127.0.0.1:8000/"
+events = ["begin", "replied", "answered", "timer", "ended"]
+
+[service.billing]
+url = "http://127.0.0.1:9000/"
+"""
+
+import math
+from dataclasses import dataclass
+
+from rehome import CALLER, NEXT, Answered, Application, Begin, Call, Ended, Replied, Timer
+
+
+@dataclass
+class Credit:
+    account: str = ""
+    seconds: int = 0
+    answered_at: float | None = None
+
+
+app = Application(Credit, version="1")
+
+
+@app.on(Begin)
+def begin(call: Call[Credit], event: Begin) -> None:
+    call.state.account = event.request.caller.user
+    call.ask("reserve", "billing", {"account": call.state.account}, within=10)
+
+
+@app.on(Replied, "reserve")
+def reserved(call: Call[Credit], event: Replied) -> None:
+    if CALLER not in call.legs:
+        return
+    if event.error:
+        call.answer(CALLER, 503)
+    elif event.body["seconds"] == 0:
+        call.answer(CALLER, 402)
+    else:
+        call.state.seconds = event.body["seconds"]
+        call.next()
+
+
+@app.on(Answered, NEXT)
+def answered(call: Call[Credit], event: Answered) -> None:
+    call.state.answered_at = call.now
+    call.timer("credit", call.state.seconds)
+
+
+@app.on(Timer, "credit")
+def used_up(call: Call[Credit], event: Timer) -> None:
+    call.end()
+
+
+@app.on(Ended, CALLER)
+def ended(call: Call[Credit], event: Ended) -> None:
+    # A call that was never answered is charged 0 seconds, which frees what was reserved for it.
+    used = math.ceil(call.now - (call.state.answered_at or call.now))
+    call.tell("charge", "billing", {"account": call.state.account, "seconds": used})
+
+
+if __name__ == "__main__":
+    app.serve()

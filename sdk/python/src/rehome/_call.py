@@ -1,0 +1,143 @@
+"""A call as a handler sees it."""
+
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any, Final, Generic
+
+from .protocol import Action, Body, Reply, Step, Target
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeVar
+
+    State = TypeVar("State", default=dict[str, Any])
+else:
+    from typing import TypeVar
+
+    State = TypeVar("State")
+
+CALLER: Final = "caller"
+"""The leg of whoever began the call."""
+NEXT: Final = "next"
+"""The leg of whomever the next application, or the configured route, connects."""
+
+Headers = Mapping[str, str] | Iterable[tuple[str, str]]
+
+
+class Call(Generic[State]):
+    """One call, during one event. All times are in seconds.
+
+    The methods only collect actions. When the handler has returned, Rehome stores them together
+    with the state, and carries them out in their order.
+    """
+
+    def __init__(self, step: Step, state: State) -> None:
+        self.state = state
+        """What the application remembers of the call: values of JSON, at most 8 KiB."""
+        self.id: Final = step.call
+        """The same at every site, in logs and in accounting."""
+        self.now: Final = step.now_ms / 1000
+        """When the event happened, since 1970. It stays the same when a step is repeated."""
+        self.legs: Final = step.legs
+        """Where each leg stood when this step began."""
+        self.previous_version: Final = step.version
+        """The version of the application that took the step before; empty at first."""
+        self.actions: Final[list[Action]] = []
+
+    def next(self) -> None:
+        """Gives the waiting caller to the next application, which becomes the leg `NEXT`."""
+        self.actions.append({"type": "next"})
+
+    def pass_on(self) -> None:
+        """Like `next`, but this application leaves the call and hears nothing more of it."""
+        self.actions.append({"type": "pass"})
+
+    def hold(self) -> None:
+        """Lets the legs wait, where they would go on or end by themselves after this step."""
+        self.actions.append({"type": "hold"})
+
+    def proxy(self, *to: str | Target, stay: bool = False) -> None:
+        """Forwards the caller's request to all targets; with `stay`, Rehome stays in the path."""
+        self.actions.append({"type": "proxy", "to": [_target(one) for one in to], "stay": stay})
+
+    def retarget(self, uri: str) -> None:
+        """Lets the next application see the request with this Request-URI."""
+        self.actions.append({"type": "retarget", "uri": uri})
+
+    def dial(self, leg: str, to: str | Target, *, ring: float = 30) -> None:
+        """Calls `to` as a new leg. Without an answer within `ring` seconds it fails with 408."""
+        self.actions.append({"type": "dial", "leg": leg, "to": _target(to), "ring_ms": _ms(ring)})
+
+    def link(self, one: str, other: str) -> None:
+        """Lets two legs talk. Of many that ring, the first one to answer wins."""
+        self.actions.append({"type": "link", "one": one, "other": other})
+
+    def answer(self, leg: str, status: int, *, headers: Headers = (), text: str = "") -> None:
+        """Answers the request of this event, or the waiting caller."""
+        reply: Reply = {"status": status, "body": _body(headers, text)}
+        self.actions.append({"type": "answer", "leg": leg, "reply": reply})
+
+    def drop_leg(self, leg: str) -> None:
+        """Ends one leg. The leg that was linked with it stays."""
+        self.actions.append({"type": "drop_leg", "leg": leg})
+
+    def send(self, leg: str, method: str, *, headers: Headers = (), text: str = "") -> None:
+        """Sends INFO, MESSAGE, NOTIFY, OPTIONS or REFER. A text needs a Content-Type header."""
+        body = _body(headers, text)
+        self.actions.append({"type": "send", "leg": leg, "method": method, "body": body})
+
+    def header(self, leg: str, name: str, value: str | None) -> None:
+        """Sets a header, or with `None` removes it, in what leaves on a leg from now on."""
+        self.actions.append({"type": "header", "leg": leg, "name": name, "value": value})
+
+    def timer(self, name: str, after: float) -> None:
+        """Starts or restarts a timer, counted from `now`. It stops when the last leg ends.
+
+        After the death of its site it waits until that site is routed to its backup site, until
+        its calls are activated there, or until a message wakes the call.
+        """
+        self.actions.append({"type": "timer", "name": name, "after_ms": _ms(after)})
+
+    def cancel_timer(self, name: str) -> None:
+        """Stops a timer, if it runs."""
+        self.actions.append({"type": "cancel_timer", "name": name})
+
+    def steady(self, steady: bool) -> None:
+        """`False` keeps the call from being copied to the backup site, for a limited time."""
+        self.actions.append({"type": "steady", "steady": steady})
+
+    def ask(self, name: str, service: str, body: object, *, within: float = 2) -> None:
+        """Asks a service until it replies or the time is over; then `Replied` has this name."""
+        self.actions.append(
+            {
+                "type": "ask",
+                "name": name,
+                "service": service,
+                "body": body,
+                "within_ms": _ms(within),
+            }
+        )
+
+    def tell(self, name: str, service: str, body: object) -> None:
+        """Tells a service until it has heard, also after the call. Each name can be told once."""
+        self.actions.append({"type": "tell", "name": name, "service": service, "body": body})
+
+    def charge_to(self, payer: str) -> None:
+        """Names who pays in the accounting record; it is the caller otherwise."""
+        self.actions.append({"type": "charge_to", "payer": payer})
+
+    def end(self) -> None:
+        """Ends all legs of the application, and stops its timers."""
+        self.actions.append({"type": "end"})
+
+
+def _ms(seconds: float) -> int:
+    # A moment that has passed is due at once.
+    return max(0, round(seconds * 1000))
+
+
+def _target(to: str | Target) -> Target:
+    return {"uri": to} if isinstance(to, str) else to
+
+
+def _body(headers: Headers, text: str) -> Body:
+    lines = headers.items() if isinstance(headers, Mapping) else headers
+    return {"headers": list(lines), "text": text}

@@ -1,0 +1,88 @@
+"""The way in: tells an application something from outside a call."""
+
+import contextlib
+import json
+import time
+import uuid
+from collections.abc import Sequence
+from dataclasses import dataclass
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from urllib.parse import SplitResult, quote, urlsplit
+
+
+@dataclass(frozen=True)
+class Taken:
+    """Rehome has stored the event."""
+
+    call: str
+    """The id of the call, which is a key for further events."""
+    repeated: bool
+    """The idempotency key was known, so that nothing was done again."""
+
+
+class NotTaken(Exception):
+    """Rehome has refused the event with `status`, or has not confirmed it in time (`None`).
+
+    An event that was not confirmed may be stored all the same. It is safe to tell it again with
+    the same `idempotency_key`.
+    """
+
+    def __init__(self, reason: str, status: int | None, idempotency_key: str) -> None:
+        super().__init__(reason)
+        self.status = status
+        self.idempotency_key = idempotency_key
+
+
+class Client:
+    """Posts events to one application, at the admin addresses of one or more engines."""
+
+    def __init__(
+        self, url: str | Sequence[str], application: str, *, token: str | None = None
+    ) -> None:
+        self._urls = [urlsplit(one) for one in ([url] if isinstance(url, str) else url)]
+        if not self._urls or any(one.scheme not in ("http", "https") for one in self._urls):
+            raise ValueError(f"{url!r} is no address like http://127.0.0.1:8080")
+        self._path = f"/v1/applications/{quote(application, safe='')}/"
+        self._headers = {"Content-Type": "application/json"}
+        if token:
+            self._headers["Authorization"] = f"Bearer {token.strip()}"
+
+    def tell(
+        self, key: str, body: object, *, idempotency_key: str | None = None, within: float = 10
+    ) -> Taken:
+        """Makes `body` the event `Told` of a call: `key` is its id, or a name that may begin one.
+
+        Blocks for up to `within` seconds, trying the addresses in turn under one idempotency key.
+        """
+        once = idempotency_key or uuid.uuid4().hex
+        data = json.dumps(body, allow_nan=False, ensure_ascii=False).encode()
+        deadline, reason, attempt = time.monotonic() + within, "no time to try", 0
+        while (left := deadline - time.monotonic()) > 0:
+            url = self._urls[attempt % len(self._urls)]
+            try:
+                status, answer = self._post(
+                    url, key, once, data, min(left, within / len(self._urls))
+                )
+            except (OSError, HTTPException) as error:
+                reason = f"{url.netloc}: {error}"
+            else:
+                if status == 202:
+                    taken = json.loads(answer)
+                    return Taken(taken["call"], taken["repeated"])
+                reason = f"{url.netloc} answered {status}: {answer}"
+                if status < 500 and status not in (408, 429):
+                    raise NotTaken(reason, status, once)
+            attempt += 1
+            if attempt % len(self._urls) == 0:
+                time.sleep(max(0, min(0.25, deadline - time.monotonic())))
+        raise NotTaken(reason, None, once)
+
+    def _post(
+        self, url: SplitResult, key: str, once: str, data: bytes, timeout: float
+    ) -> tuple[int, str]:
+        connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
+        with contextlib.closing(connect(url.netloc, timeout=timeout)) as connection:
+            path = url.path.rstrip("/") + self._path + quote(key, safe="")
+            connection.request("POST", path, data, self._headers | {"Idempotency-Key": once})
+            response = connection.getresponse()
+            return response.status, response.read().decode(errors="replace")

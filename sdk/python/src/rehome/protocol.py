@@ -1,0 +1,661 @@
+"""What Rehome sends, as dataclasses, and what it is answered, as typed dictionaries.
+
+Written by sdk/generate.py from sdk/schema.json; do not edit.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypedDict
+
+from ._base import HasHeaders, Newer
+
+if TYPE_CHECKING:
+    from typing_extensions import NotRequired
+
+
+class Target(TypedDict):
+    """Whom a request is sent to. A URI alone converts into it."""
+
+    uri: str
+    """The Request-URI."""
+    caller_id: NotRequired[str | None]
+    """The From header of a dialled leg. Without it, the address of the leg that it is linked
+    with."""
+    via: NotRequired[str | None]
+    """The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's
+    host."""
+
+
+class Body(TypedDict):
+    """What an application puts into a message: headers, and perhaps a text."""
+
+    headers: NotRequired[list[tuple[str, str]]]
+    """Name and value of each header line. A text needs a `Content-Type` among them."""
+    text: NotRequired[str]
+    """The body itself."""
+
+
+class Reply(TypedDict):
+    """A response of an application."""
+
+    status: int
+    """From 101 to 699. A 2xx to an INVITE without a text accepts the call without sound."""
+    body: NotRequired[Body]
+    """Its headers and text."""
+
+
+class NextAction(TypedDict):
+    """Gives the waiting caller to the next application, which becomes the leg `next`."""
+
+    type: Literal["next"]
+
+
+class PassAction(TypedDict):
+    """The same, but this application leaves the call."""
+
+    type: Literal["pass"]
+
+
+class HoldAction(TypedDict):
+    """Lets the legs wait, where they would go on or end by themselves after this step."""
+
+    type: Literal["hold"]
+
+
+class ProxyAction(TypedDict):
+    """Forwards the request of the waiting caller to all targets, as a proxy does."""
+
+    type: Literal["proxy"]
+    to: list[Target]
+    """The targets."""
+    stay: bool
+    """Later requests of the dialog pass through Rehome, too."""
+
+
+class RetargetAction(TypedDict):
+    """Lets the next application see the request with another Request-URI."""
+
+    type: Literal["retarget"]
+    uri: str
+    """The URI."""
+
+
+class DialAction(TypedDict):
+    """Calls somebody as a new leg."""
+
+    type: Literal["dial"]
+    leg: str
+    """The name of the leg."""
+    to: Target
+    """Whom."""
+    ring_ms: int
+    """How long it may ring."""
+
+
+class LinkAction(TypedDict):
+    """Lets two legs talk. Of many that ring, the first one to answer wins."""
+
+    type: Literal["link"]
+    one: str
+    """The name of a leg."""
+    other: str
+    """The name of another leg."""
+
+
+class AnswerAction(TypedDict):
+    """Answers the request of this step, or the waiting caller."""
+
+    type: Literal["answer"]
+    leg: str
+    """The name of the leg."""
+    reply: Reply
+    """The response."""
+
+
+class DropLegAction(TypedDict):
+    """Ends one leg. The leg that was linked with it stays."""
+
+    type: Literal["drop_leg"]
+    leg: str
+    """The name of the leg."""
+
+
+class SendAction(TypedDict):
+    """Sends a request within the dialog of an answered leg."""
+
+    type: Literal["send"]
+    leg: str
+    """The name of the leg."""
+    method: str
+    """INFO, MESSAGE, NOTIFY, OPTIONS or REFER."""
+    body: Body
+    """Its headers and text."""
+
+
+class HeaderAction(TypedDict):
+    """Sets a header in what leaves on a leg from now on."""
+
+    type: Literal["header"]
+    leg: str
+    """The name of the leg."""
+    name: str
+    """The name of the header."""
+    value: NotRequired[str | None]
+    """Its value; null removes the header."""
+
+
+class TimerAction(TypedDict):
+    """Starts or restarts a timer. It stops when the last leg ends."""
+
+    type: Literal["timer"]
+    name: str
+    """The name of the timer."""
+    after_ms: int
+    """Counted from the moment of the event."""
+
+
+class CancelTimerAction(TypedDict):
+    """Stops a timer, if it runs."""
+
+    type: Literal["cancel_timer"]
+    name: str
+    """The name of the timer."""
+
+
+class SteadyAction(TypedDict):
+    """Says whether the call may be copied to the backup site."""
+
+    type: Literal["steady"]
+    steady: bool
+    """False keeps it back, for a limited time."""
+
+
+class AskAction(TypedDict):
+    """Asks a service, under one id, until it replies or the time is over."""
+
+    type: Literal["ask"]
+    name: str
+    """The name of the question."""
+    service: str
+    """The name of the service."""
+    body: Any
+    """The question."""
+    within_ms: int
+    """How long to ask."""
+
+
+class TellAction(TypedDict):
+    """Tells a service, under one id, until it has heard; also after the call has ended."""
+
+    type: Literal["tell"]
+    name: str
+    """Each name can be told once in a call."""
+    service: str
+    """The name of the service."""
+    body: Any
+    """What is told."""
+
+
+class ChargeToAction(TypedDict):
+    """Names who pays in the accounting record."""
+
+    type: Literal["charge_to"]
+    payer: str
+    """Any name."""
+
+
+class EndAction(TypedDict):
+    """Ends all legs of the application, and stops its timers."""
+
+    type: Literal["end"]
+
+
+Action = (
+    NextAction
+    | PassAction
+    | HoldAction
+    | ProxyAction
+    | RetargetAction
+    | DialAction
+    | LinkAction
+    | AnswerAction
+    | DropLegAction
+    | SendAction
+    | HeaderAction
+    | TimerAction
+    | CancelTimerAction
+    | SteadyAction
+    | AskAction
+    | TellAction
+    | ChargeToAction
+    | EndAction
+)
+"""Something that an application wants done."""
+
+
+class Outcome(TypedDict):
+    """What an application made of a step."""
+
+    actions: NotRequired[list[Action]]
+    """Carried out in their order, up to the first one that is refused. After `begin`, a caller goes
+    to the next application unless an action decides about it, dials, asks or holds."""
+    state: NotRequired[Any]
+    """The new state. If it is absent or null, the state stays as it was."""
+    version: NotRequired[str]
+    """The version of the application that took the step."""
+
+
+@dataclass(frozen=True)
+class Caller:
+    """Who sent a request."""
+
+    user: str
+    """The user or number of the From header, without escapes."""
+    uri: str
+    """The URI of the From header."""
+    proven: bool
+    """Whether the name was proven. If not, it is only what the sender claims. Rehome authenticates
+    no users yet, so this is always false."""
+
+    @classmethod
+    def read(cls, data: Any) -> Caller:
+        return cls(
+            user=data["user"],
+            uri=data["uri"],
+            proven=data["proven"],
+        )
+
+
+@dataclass(frozen=True)
+class Request(HasHeaders):
+    """A request of a phone."""
+
+    method: str
+    """Such as `INVITE`."""
+    uri: str
+    """The Request-URI."""
+    callee: str
+    """The user or number of the Request-URI, without escapes."""
+    caller: Caller
+    """Who sent it."""
+    headers: list[tuple[str, str]]
+    """Name and value of each header line, in their order."""
+    body: str
+    """The body."""
+
+    @classmethod
+    def read(cls, data: Any) -> Request:
+        return cls(
+            method=data["method"],
+            uri=data["uri"],
+            callee=data["callee"],
+            caller=Caller.read(data["caller"]),
+            headers=[tuple(item) for item in data["headers"]],
+            body=data["body"],
+        )
+
+
+Why = Literal[
+    "hung_up",
+    "other_hung_up",
+    "cancelled",
+    "failed",
+    "expired",
+    "lost",
+    "application",
+]
+"""Why a leg ended."""
+
+
+@dataclass(frozen=True)
+class Silent:
+    """The service did not reply in time."""
+
+    type: ClassVar[str] = "silent"
+
+    @classmethod
+    def read(cls, data: Any) -> Silent:
+        return cls()
+
+
+@dataclass(frozen=True)
+class Rejected:
+    """The service refused the question, or its reply cannot be used."""
+
+    type: ClassVar[str] = "rejected"
+    reason: str
+    """A sentence for the log."""
+
+    @classmethod
+    def read(cls, data: Any) -> Rejected:
+        return cls(
+            reason=data["reason"],
+        )
+
+
+Unanswered = Silent | Rejected | Newer
+"""Why a question has no reply."""
+
+
+def read_unanswered(data: Any) -> Unanswered:
+    match data["type"]:
+        case "silent":
+            return Silent.read(data)
+        case "rejected":
+            return Rejected.read(data)
+    return Newer(data["type"])
+
+
+RefusedKind = Literal[
+    "too_late",
+    "unknown",
+    "not_now",
+    "invalid",
+    "full",
+]
+"""The kinds of refusal."""
+
+
+@dataclass(frozen=True)
+class Refused:
+    """An action that was not carried out."""
+
+    kind: RefusedKind
+    """What a program can tell it by."""
+    reason: str
+    """A sentence that says what is wrong."""
+
+    @classmethod
+    def read(cls, data: Any) -> Refused:
+        return cls(
+            kind=data["kind"],
+            reason=data["reason"],
+        )
+
+
+@dataclass(frozen=True)
+class Begin:
+    """A request begins something. Its sender is the leg `caller`."""
+
+    type: ClassVar[str] = "begin"
+    request: Request
+    """The request."""
+
+    @classmethod
+    def read(cls, data: Any) -> Begin:
+        return cls(
+            request=Request.read(data["request"]),
+        )
+
+
+@dataclass(frozen=True)
+class Ringing:
+    """A leg rings."""
+
+    type: ClassVar[str] = "ringing"
+    leg: str
+    """The name of the leg."""
+
+    @classmethod
+    def read(cls, data: Any) -> Ringing:
+        return cls(
+            leg=data["leg"],
+        )
+
+
+@dataclass(frozen=True)
+class Answered:
+    """A leg that was dialled has answered."""
+
+    type: ClassVar[str] = "answered"
+    leg: str
+    """The name of the leg."""
+
+    @classmethod
+    def read(cls, data: Any) -> Answered:
+        return cls(
+            leg=data["leg"],
+        )
+
+
+@dataclass(frozen=True)
+class Failed:
+    """A leg was not answered. Unless another one is tried, the caller gets the best failure."""
+
+    type: ClassVar[str] = "failed"
+    leg: str
+    """The name of the leg."""
+    status: int
+    """Its final status; 408 if it rang too long."""
+
+    @classmethod
+    def read(cls, data: Any) -> Failed:
+        return cls(
+            leg=data["leg"],
+            status=data["status"],
+        )
+
+
+@dataclass(frozen=True)
+class RequestEvent:
+    """A request within a dialog. Unless it is answered in this step, it is passed on."""
+
+    type: ClassVar[str] = "request"
+    leg: str
+    """The name of the leg."""
+    request: Request
+    """The request."""
+
+    @classmethod
+    def read(cls, data: Any) -> RequestEvent:
+        return cls(
+            leg=data["leg"],
+            request=Request.read(data["request"]),
+        )
+
+
+@dataclass(frozen=True)
+class Responded:
+    """The final response to a request of `send`."""
+
+    type: ClassVar[str] = "responded"
+    leg: str
+    """The name of the leg."""
+    method: str
+    """The method of the request."""
+    status: int
+    """The status; 408 if no response came."""
+
+    @classmethod
+    def read(cls, data: Any) -> Responded:
+        return cls(
+            leg=data["leg"],
+            method=data["method"],
+            status=data["status"],
+        )
+
+
+@dataclass(frozen=True)
+class Ended:
+    """A leg has ended."""
+
+    type: ClassVar[str] = "ended"
+    leg: str
+    """The name of the leg."""
+    why: Why
+    """The reason."""
+
+    @classmethod
+    def read(cls, data: Any) -> Ended:
+        return cls(
+            leg=data["leg"],
+            why=data["why"],
+        )
+
+
+@dataclass(frozen=True)
+class Timer:
+    """A timer fired."""
+
+    type: ClassVar[str] = "timer"
+    name: str
+    """The name of the timer."""
+
+    @classmethod
+    def read(cls, data: Any) -> Timer:
+        return cls(
+            name=data["name"],
+        )
+
+
+@dataclass(frozen=True)
+class Replied:
+    """What came of a question."""
+
+    type: ClassVar[str] = "replied"
+    name: str
+    """The name of the question."""
+    body: Any
+    """The reply; null after an error."""
+    error: Unanswered | None
+    """Why there is no reply."""
+
+    @classmethod
+    def read(cls, data: Any) -> Replied:
+        return cls(
+            name=data["name"],
+            body=data["body"],
+            error=data.get("error") and read_unanswered(data.get("error")),
+        )
+
+
+@dataclass(frozen=True)
+class Told:
+    """A program posted to `/v1/applications/NAME/KEY`."""
+
+    type: ClassVar[str] = "told"
+    body: Any
+    """What it posted."""
+
+    @classmethod
+    def read(cls, data: Any) -> Told:
+        return cls(
+            body=data["body"],
+        )
+
+
+@dataclass(frozen=True)
+class TakenOver:
+    """Another site has the call now."""
+
+    type: ClassVar[str] = "taken_over"
+
+    @classmethod
+    def read(cls, data: Any) -> TakenOver:
+        return cls()
+
+
+@dataclass(frozen=True)
+class RefusedEvent:
+    """An action was refused. Unless the application hears this event, a mistake ends the call."""
+
+    type: ClassVar[str] = "refused"
+    action: Action
+    """The action. Those after it were not carried out, unless it only came too late."""
+    refused: Refused
+    """Why."""
+
+    @classmethod
+    def read(cls, data: Any) -> RefusedEvent:
+        return cls(
+            action=data["action"],
+            refused=Refused.read(data["refused"]),
+        )
+
+
+Happened = (
+    Begin
+    | Ringing
+    | Answered
+    | Failed
+    | RequestEvent
+    | Responded
+    | Ended
+    | Timer
+    | Replied
+    | Told
+    | TakenOver
+    | RefusedEvent
+    | Newer
+)
+"""An event."""
+
+
+def read_happened(data: Any) -> Happened:
+    match data["type"]:
+        case "begin":
+            return Begin.read(data)
+        case "ringing":
+            return Ringing.read(data)
+        case "answered":
+            return Answered.read(data)
+        case "failed":
+            return Failed.read(data)
+        case "request":
+            return RequestEvent.read(data)
+        case "responded":
+            return Responded.read(data)
+        case "ended":
+            return Ended.read(data)
+        case "timer":
+            return Timer.read(data)
+        case "replied":
+            return Replied.read(data)
+        case "told":
+            return Told.read(data)
+        case "taken_over":
+            return TakenOver.read(data)
+        case "refused":
+            return RefusedEvent.read(data)
+    return Newer(data["type"])
+
+
+LegState = Literal[
+    "calling",
+    "ringing",
+    "answered",
+]
+"""Where a leg stands."""
+
+
+@dataclass(frozen=True)
+class Step:
+    """Everything that an application needs to take one step."""
+
+    application: str
+    """The name of the application."""
+    version: str
+    """The version that took the step before; empty at first."""
+    call: str
+    """The id of the call: the same at every site, in logs and in accounting."""
+    now_ms: int
+    """When the event happened, in milliseconds since 1970. Timers count from this moment."""
+    state: Any
+    """The state that the step before gave; null at first."""
+    legs: dict[str, LegState]
+    """The legs of the application that exist, by name."""
+    event: Happened
+    """What happened."""
+
+    @classmethod
+    def read(cls, data: Any) -> Step:
+        return cls(
+            application=data["application"],
+            version=data["version"],
+            call=data["call"],
+            now_ms=data["now_ms"],
+            state=data["state"],
+            legs=data["legs"],
+            event=read_happened(data["event"]),
+        )

@@ -1,0 +1,155 @@
+// A call as a handler sees it.
+
+import type { Action, Body, LegState, Request, Step, Target } from "./protocol.js";
+
+/** The leg of whoever began the call. */
+export const CALLER = "caller";
+/** The leg of whomever the next application, or the configured route, connects. */
+export const NEXT = "next";
+
+/** What goes into a SIP message. A text needs a Content-Type among the headers. */
+export interface Content {
+  headers?: Record<string, string> | [string, string][];
+  text?: string;
+}
+
+/** The first header of this name, in upper or lower case. */
+export function header(request: Request, name: string): string | undefined {
+  return request.headers.find(([its]) => its.toLowerCase() === name.toLowerCase())?.[1];
+}
+
+/**
+ * One call, during one event. All times are in milliseconds.
+ *
+ * The methods only collect actions. When the handler has returned, Rehome stores them together
+ * with the state, and carries them out in their order.
+ */
+export class Call<State = Record<string, unknown>> {
+  /** What the application remembers of the call: values of JSON, at most 8 KiB. */
+  state: State;
+  /** The same at every site, in logs and in accounting. */
+  readonly id: string;
+  /** When the event happened, since 1970. It stays the same when a step is repeated. */
+  readonly now: number;
+  /** Where each leg stood when this step began. */
+  readonly legs: Readonly<Record<string, LegState>>;
+  /** The version of the application that took the step before; empty at first. */
+  readonly previousVersion: string;
+  readonly actions: Action[] = [];
+
+  constructor(step: Step, state: State) {
+    this.state = state;
+    this.id = step.call;
+    this.now = step.now_ms;
+    this.legs = step.legs;
+    this.previousVersion = step.version;
+  }
+
+  /** Gives the waiting caller to the next application, which becomes the leg `NEXT`. */
+  next(): void {
+    this.actions.push({ type: "next" });
+  }
+
+  /** Like `next`, but this application leaves the call and hears nothing more of it. */
+  passOn(): void {
+    this.actions.push({ type: "pass" });
+  }
+
+  /** Lets the legs wait, where they would go on or end by themselves after this step. */
+  hold(): void {
+    this.actions.push({ type: "hold" });
+  }
+
+  /** Forwards the caller's request to all targets; with `stay`, Rehome stays in the path. */
+  proxy(to: (string | Target)[], { stay = false } = {}): void {
+    this.actions.push({ type: "proxy", to: to.map(target), stay });
+  }
+
+  /** Lets the next application see the request with this Request-URI. */
+  retarget(uri: string): void {
+    this.actions.push({ type: "retarget", uri });
+  }
+
+  /** Calls `to` as a new leg. Without an answer within `ringMs` it fails with 408. */
+  dial(leg: string, to: string | Target, { ringMs = 30_000 } = {}): void {
+    this.actions.push({ type: "dial", leg, to: target(to), ring_ms: whole(ringMs) });
+  }
+
+  /** Lets two legs talk. Of many that ring, the first one to answer wins. */
+  link(one: string, other: string): void {
+    this.actions.push({ type: "link", one, other });
+  }
+
+  /** Answers the request of this event, or the waiting caller. */
+  answer(leg: string, status: number, content: Content = {}): void {
+    this.actions.push({ type: "answer", leg, reply: { status, body: bodyOf(content) } });
+  }
+
+  /** Ends one leg. The leg that was linked with it stays. */
+  dropLeg(leg: string): void {
+    this.actions.push({ type: "drop_leg", leg });
+  }
+
+  /** Sends INFO, MESSAGE, NOTIFY, OPTIONS or REFER within the dialog of an answered leg. */
+  send(leg: string, method: string, content: Content = {}): void {
+    this.actions.push({ type: "send", leg, method, body: bodyOf(content) });
+  }
+
+  /** Sets a header, or with `null` removes it, in what leaves on a leg from now on. */
+  header(leg: string, name: string, value: string | null): void {
+    this.actions.push({ type: "header", leg, name, value });
+  }
+
+  /**
+   * Starts or restarts a timer, counted from `now`. It stops when the last leg ends.
+   *
+   * After the death of its site it waits until that site is routed to its backup site, until its
+   * calls are activated there, or until a message wakes the call.
+   */
+  timer(name: string, afterMs: number): void {
+    this.actions.push({ type: "timer", name, after_ms: whole(afterMs) });
+  }
+
+  /** Stops a timer, if it runs. */
+  cancelTimer(name: string): void {
+    this.actions.push({ type: "cancel_timer", name });
+  }
+
+  /** `false` keeps the call from being copied to the backup site, for a limited time. */
+  steady(steady: boolean): void {
+    this.actions.push({ type: "steady", steady });
+  }
+
+  /** Asks a service until it replies or the time is over; then "replied" has this name. */
+  ask(name: string, service: string, body: unknown = null, { withinMs = 2000 } = {}): void {
+    this.actions.push({ type: "ask", name, service, body, within_ms: whole(withinMs) });
+  }
+
+  /** Tells a service until it has heard, also after the call. Each name can be told once. */
+  tell(name: string, service: string, body: unknown = null): void {
+    this.actions.push({ type: "tell", name, service, body });
+  }
+
+  /** Names who pays in the accounting record; it is the caller otherwise. */
+  chargeTo(payer: string): void {
+    this.actions.push({ type: "charge_to", payer });
+  }
+
+  /** Ends all legs of the application, and stops its timers. */
+  end(): void {
+    this.actions.push({ type: "end" });
+  }
+}
+
+function whole(ms: number): number {
+  // A moment that has passed is due at once.
+  return Math.max(0, Math.round(ms));
+}
+
+function target(to: string | Target): Target {
+  return typeof to === "string" ? { uri: to } : to;
+}
+
+function bodyOf({ headers = [], text = "" }: Content): Body {
+  return { headers: Array.isArray(headers) ? headers : Object.entries(headers), text };
+}

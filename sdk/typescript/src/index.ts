@@ -1,0 +1,7 @@
+// SIP applications for Rehome: functions from a stored state and an event to actions.
+
+export { Application, type Handler, type Options, TryAgain } from "./application.js";
+export { CALLER, Call, type Content, header, NEXT } from "./call.js";
+export { Client, NotTaken, type Taken } from "./client.js";
+export { type HttpHeaders, type HttpResponse, isSigned, sign } from "./http.js";
+export type * from "./protocol.js";

@@ -1,0 +1,423 @@
+// Written by sdk/generate.py from sdk/schema.json; do not edit.
+
+/** Whom a request is sent to. A URI alone converts into it. */
+export interface Target {
+  /** The Request-URI. */
+  uri: string;
+  /**
+   * The From header of a dialled leg. Without it, the address of the leg that it is linked
+   * with.
+   */
+  caller_id?: string | null;
+  /**
+   * The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's
+   * host.
+   */
+  via?: string | null;
+}
+
+/** What an application puts into a message: headers, and perhaps a text. */
+export interface Body {
+  /** Name and value of each header line. A text needs a `Content-Type` among them. */
+  headers?: [string, string][];
+  /** The body itself. */
+  text?: string;
+}
+
+/** A response of an application. */
+export interface Reply {
+  /** From 101 to 699. A 2xx to an INVITE without a text accepts the call without sound. */
+  status: number;
+  /** Its headers and text. */
+  body?: Body;
+}
+
+/** Gives the waiting caller to the next application, which becomes the leg `next`. */
+export interface NextAction {
+  type: "next";
+}
+
+/** The same, but this application leaves the call. */
+export interface PassAction {
+  type: "pass";
+}
+
+/** Lets the legs wait, where they would go on or end by themselves after this step. */
+export interface HoldAction {
+  type: "hold";
+}
+
+/** Forwards the request of the waiting caller to all targets, as a proxy does. */
+export interface ProxyAction {
+  type: "proxy";
+  /** The targets. */
+  to: Target[];
+  /** Later requests of the dialog pass through Rehome, too. */
+  stay: boolean;
+}
+
+/** Lets the next application see the request with another Request-URI. */
+export interface RetargetAction {
+  type: "retarget";
+  /** The URI. */
+  uri: string;
+}
+
+/** Calls somebody as a new leg. */
+export interface DialAction {
+  type: "dial";
+  /** The name of the leg. */
+  leg: string;
+  /** Whom. */
+  to: Target;
+  /** How long it may ring. */
+  ring_ms: number;
+}
+
+/** Lets two legs talk. Of many that ring, the first one to answer wins. */
+export interface LinkAction {
+  type: "link";
+  /** The name of a leg. */
+  one: string;
+  /** The name of another leg. */
+  other: string;
+}
+
+/** Answers the request of this step, or the waiting caller. */
+export interface AnswerAction {
+  type: "answer";
+  /** The name of the leg. */
+  leg: string;
+  /** The response. */
+  reply: Reply;
+}
+
+/** Ends one leg. The leg that was linked with it stays. */
+export interface DropLegAction {
+  type: "drop_leg";
+  /** The name of the leg. */
+  leg: string;
+}
+
+/** Sends a request within the dialog of an answered leg. */
+export interface SendAction {
+  type: "send";
+  /** The name of the leg. */
+  leg: string;
+  /** INFO, MESSAGE, NOTIFY, OPTIONS or REFER. */
+  method: string;
+  /** Its headers and text. */
+  body: Body;
+}
+
+/** Sets a header in what leaves on a leg from now on. */
+export interface HeaderAction {
+  type: "header";
+  /** The name of the leg. */
+  leg: string;
+  /** The name of the header. */
+  name: string;
+  /** Its value; null removes the header. */
+  value?: string | null;
+}
+
+/** Starts or restarts a timer. It stops when the last leg ends. */
+export interface TimerAction {
+  type: "timer";
+  /** The name of the timer. */
+  name: string;
+  /** Counted from the moment of the event. */
+  after_ms: number;
+}
+
+/** Stops a timer, if it runs. */
+export interface CancelTimerAction {
+  type: "cancel_timer";
+  /** The name of the timer. */
+  name: string;
+}
+
+/** Says whether the call may be copied to the backup site. */
+export interface SteadyAction {
+  type: "steady";
+  /** False keeps it back, for a limited time. */
+  steady: boolean;
+}
+
+/** Asks a service, under one id, until it replies or the time is over. */
+export interface AskAction {
+  type: "ask";
+  /** The name of the question. */
+  name: string;
+  /** The name of the service. */
+  service: string;
+  /** The question. */
+  body: unknown;
+  /** How long to ask. */
+  within_ms: number;
+}
+
+/** Tells a service, under one id, until it has heard; also after the call has ended. */
+export interface TellAction {
+  type: "tell";
+  /** Each name can be told once in a call. */
+  name: string;
+  /** The name of the service. */
+  service: string;
+  /** What is told. */
+  body: unknown;
+}
+
+/** Names who pays in the accounting record. */
+export interface ChargeToAction {
+  type: "charge_to";
+  /** Any name. */
+  payer: string;
+}
+
+/** Ends all legs of the application, and stops its timers. */
+export interface EndAction {
+  type: "end";
+}
+
+/** Something that an application wants done. */
+export type Action =
+  | NextAction
+  | PassAction
+  | HoldAction
+  | ProxyAction
+  | RetargetAction
+  | DialAction
+  | LinkAction
+  | AnswerAction
+  | DropLegAction
+  | SendAction
+  | HeaderAction
+  | TimerAction
+  | CancelTimerAction
+  | SteadyAction
+  | AskAction
+  | TellAction
+  | ChargeToAction
+  | EndAction;
+
+/** What an application made of a step. */
+export interface Outcome {
+  /**
+   * Carried out in their order, up to the first one that is refused. After `begin`, a caller
+   * goes to the next application unless an action decides about it, dials, asks or holds.
+   */
+  actions?: Action[];
+  /** The new state. If it is absent or null, the state stays as it was. */
+  state?: unknown;
+  /** The version of the application that took the step. */
+  version?: string;
+}
+
+/** Who sent a request. */
+export interface Caller {
+  /** The user or number of the From header, without escapes. */
+  user: string;
+  /** The URI of the From header. */
+  uri: string;
+  /**
+   * Whether the name was proven. If not, it is only what the sender claims. Rehome
+   * authenticates no users yet, so this is always false.
+   */
+  proven: boolean;
+}
+
+/** A request of a phone. */
+export interface Request {
+  /** Such as `INVITE`. */
+  method: string;
+  /** The Request-URI. */
+  uri: string;
+  /** The user or number of the Request-URI, without escapes. */
+  callee: string;
+  /** Who sent it. */
+  caller: Caller;
+  /** Name and value of each header line, in their order. */
+  headers: [string, string][];
+  /** The body. */
+  body: string;
+}
+
+/** Why a leg ended. */
+export type Why =
+  "hung_up" | "other_hung_up" | "cancelled" | "failed" | "expired" | "lost" | "application";
+
+/** The service did not reply in time. */
+export interface Silent {
+  type: "silent";
+}
+
+/** The service refused the question, or its reply cannot be used. */
+export interface Rejected {
+  type: "rejected";
+  /** A sentence for the log. */
+  reason: string;
+}
+
+/** Why a question has no reply. */
+export type Unanswered = Silent | Rejected;
+
+/** The kinds of refusal. */
+export type RefusedKind = "too_late" | "unknown" | "not_now" | "invalid" | "full";
+
+/** An action that was not carried out. */
+export interface Refused {
+  /** What a program can tell it by. */
+  kind: RefusedKind;
+  /** A sentence that says what is wrong. */
+  reason: string;
+}
+
+/** A request begins something. Its sender is the leg `caller`. */
+export interface Begin {
+  type: "begin";
+  /** The request. */
+  request: Request;
+}
+
+/** A leg rings. */
+export interface Ringing {
+  type: "ringing";
+  /** The name of the leg. */
+  leg: string;
+}
+
+/** A leg that was dialled has answered. */
+export interface Answered {
+  type: "answered";
+  /** The name of the leg. */
+  leg: string;
+}
+
+/** A leg was not answered. Unless another one is tried, the caller gets the best failure. */
+export interface Failed {
+  type: "failed";
+  /** The name of the leg. */
+  leg: string;
+  /** Its final status; 408 if it rang too long. */
+  status: number;
+}
+
+/** A request within a dialog. Unless it is answered in this step, it is passed on. */
+export interface RequestEvent {
+  type: "request";
+  /** The name of the leg. */
+  leg: string;
+  /** The request. */
+  request: Request;
+}
+
+/** The final response to a request of `send`. */
+export interface Responded {
+  type: "responded";
+  /** The name of the leg. */
+  leg: string;
+  /** The method of the request. */
+  method: string;
+  /** The status; 408 if no response came. */
+  status: number;
+}
+
+/** A leg has ended. */
+export interface Ended {
+  type: "ended";
+  /** The name of the leg. */
+  leg: string;
+  /** The reason. */
+  why: Why;
+}
+
+/** A timer fired. */
+export interface Timer {
+  type: "timer";
+  /** The name of the timer. */
+  name: string;
+}
+
+/** What came of a question. */
+export interface Replied {
+  type: "replied";
+  /** The name of the question. */
+  name: string;
+  /** The reply; null after an error. */
+  body: unknown;
+  /** Why there is no reply. */
+  error?: Unanswered | null;
+}
+
+/** A program posted to `/v1/applications/NAME/KEY`. */
+export interface Told {
+  type: "told";
+  /** What it posted. */
+  body: unknown;
+}
+
+/** Another site has the call now. */
+export interface TakenOver {
+  type: "taken_over";
+}
+
+/** An action was refused. Unless the application hears this event, a mistake ends the call. */
+export interface RefusedEvent {
+  type: "refused";
+  /** The action. Those after it were not carried out, unless it only came too late. */
+  action: Action;
+  /** Why. */
+  refused: Refused;
+}
+
+/** An event. */
+export type Happened =
+  | Begin
+  | Ringing
+  | Answered
+  | Failed
+  | RequestEvent
+  | Responded
+  | Ended
+  | Timer
+  | Replied
+  | Told
+  | TakenOver
+  | RefusedEvent;
+
+/** Where a leg stands. */
+export type LegState = "calling" | "ringing" | "answered";
+
+/** Everything that an application needs to take one step. */
+export interface Step {
+  /** The name of the application. */
+  application: string;
+  /** The version that took the step before; empty at first. */
+  version: string;
+  /** The id of the call: the same at every site, in logs and in accounting. */
+  call: string;
+  /** When the event happened, in milliseconds since 1970. Timers count from this moment. */
+  now_ms: number;
+  /** The state that the step before gave; null at first. */
+  state: unknown;
+  /** The legs of the application that exist, by name. */
+  legs: Record<string, LegState>;
+  /** What happened. */
+  event: Happened;
+}
+
+export const EVENTS: readonly Happened["type"][] = [
+  "begin",
+  "ringing",
+  "answered",
+  "failed",
+  "request",
+  "responded",
+  "ended",
+  "timer",
+  "replied",
+  "told",
+  "taken_over",
+  "refused",
+];
