@@ -1,9 +1,10 @@
-//! A message on its way to its call, with what the engine has to remember about how it arrived.
+//! A message, a reply or an event on its way to its call, with what the engine has to remember
+//! about how it arrived.
 
 use bytes::Bytes;
-use call::{Destination, Peer};
-use sip_message::{Message, Method};
-use vocab::{CallKey, Instant, SiteId};
+use call::{Destination, Peer, Replied, Told};
+use sip_message::{Message, Method, Request};
+use vocab::{CallKey, Instant, SiteId, TokenSecret};
 
 /// The way a message took to this engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,28 +21,39 @@ pub(crate) enum Origin {
 /// What kind of message it is, as far as the engine cares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// A request that begins a call when there is none.
+    /// A request or an event that begins a call when there is none.
     Begins,
-    /// Any other request but ACK.
+    /// Any other event, or request but ACK.
     Request,
     /// ACK: never answered.
     Ack,
     /// 2xx to an INVITE.
     Answer,
-    /// Any other response.
+    /// Any other response, or a reply.
     Response,
+}
+
+/// What has arrived.
+#[derive(Clone, Debug)]
+pub(crate) enum Content {
+    /// A SIP message, and who sent it.
+    Sip(Message, Peer),
+    /// The reply to a question of the call.
+    Replied(Replied),
+    /// An event from a program.
+    Told(Told),
 }
 
 /// One message on its way to its call.
 #[derive(Clone, Debug)]
 pub(crate) struct Arrival {
-    pub(crate) message: Message,
-    pub(crate) source: Peer,
-    /// The datagram as it came, for another site or the edge.
+    pub(crate) content: Content,
+    /// The datagram as it came, for another site or the edge; the body of a reply or an event.
     pub(crate) raw: Bytes,
     pub(crate) origin: Origin,
     pub(crate) kind: Kind,
-    /// A token of ours names the call, so that some site held it once.
+    /// A token of ours names the call, so that some site held it once. Of an event: it names the
+    /// call by its id, or there was another sign that some site holds the record.
     pub(crate) has_token: bool,
     /// It goes under the second key of its Call-ID and From tag, as the first is another user's
     /// call.
@@ -59,10 +71,74 @@ pub(crate) struct Arrival {
 }
 
 impl Arrival {
+    /// An arrival of which nothing more is known.
+    pub(crate) fn new(content: Content, raw: Bytes, kind: Kind, identity: u64) -> Self {
+        Self {
+            content,
+            raw,
+            origin: Origin::Outside,
+            kind,
+            has_token: false,
+            is_second: false,
+            names: None,
+            is_aimed: false,
+            aimed_at: None,
+            identity,
+            waits_until: None,
+        }
+    }
+
+    /// Replies to one question are repetitions of each other.
+    pub(crate) fn of_reply(replied: Replied, secret: &TokenSecret) -> Self {
+        let identity = secret.authenticate(&[b"reply", replied.id.to_string().as_bytes()]);
+        let raw = replied.result.clone().unwrap_or_else(Bytes::from);
+        Self::new(Content::Replied(replied), raw, Kind::Response, identity)
+    }
+
+    /// No event is a repetition to the engine, because each needs its own answer.
+    pub(crate) fn of_told(told: Told, origin: Origin, secret: &TokenSecret) -> Self {
+        let identity = secret.authenticate(&[b"told", &told.ticket.to_be_bytes()]);
+        let kind = if told.may_begin() { Kind::Begins } else { Kind::Request };
+        let has_token = kind != Kind::Begins || origin != Origin::Outside;
+        let raw = told.body.clone();
+        Self { origin, has_token, ..Self::new(Content::Told(told), raw, kind, identity) }
+    }
+
+    /// The SIP message, and who sent it.
+    pub(crate) fn sip(&self) -> Option<(&Message, Peer)> {
+        match &self.content {
+            Content::Sip(message, source) => Some((message, *source)),
+            Content::Replied(_) | Content::Told(_) => None,
+        }
+    }
+
+    pub(crate) fn request(&self) -> Option<&Request> {
+        match self.sip()?.0 {
+            Message::Request(request) => Some(request),
+            Message::Response(_) => None,
+        }
+    }
+
+    pub(crate) fn told(&self) -> Option<&Told> {
+        match &self.content {
+            Content::Told(told) => Some(told),
+            Content::Sip(..) | Content::Replied(_) => None,
+        }
+    }
+
+    pub(crate) fn is_reply(&self) -> bool {
+        matches!(self.content, Content::Replied(_))
+    }
+
+    /// Whether it is an event that names its record by a name, and begins it if no site has it.
+    pub(crate) fn is_named_event(&self) -> bool {
+        self.kind == Kind::Begins && self.told().is_some()
+    }
+
     /// Whether the call is sought at other sites when it is not here: one of ours was named, or
     /// the site that forwarded the message knows of it.
     pub(crate) fn is_sought(&self) -> bool {
-        self.has_token || self.was_forwarded()
+        self.has_token || (self.was_forwarded() && self.told().is_none())
     }
 
     pub(crate) fn was_forwarded(&self) -> bool {
@@ -93,25 +169,20 @@ impl Arrival {
     /// Whether it is a CANCEL that only its Call-ID and From tag lead to a call, and whose INVITE
     /// may be under their second key.
     pub(crate) fn cancels_unnamed(&self) -> bool {
-        let is_cancel = match &self.message {
-            Message::Request(request) => request.method == Method::Cancel,
-            Message::Response(_) => false,
-        };
+        let is_cancel = self.request().is_some_and(|request| request.method == Method::Cancel);
         is_cancel && !self.has_token && !self.is_second
     }
 
     /// Whether it asks for a registration that is not sought elsewhere.
     pub(crate) fn registers(&self) -> bool {
-        let is_register = match &self.message {
-            Message::Request(request) => request.method == Method::Register,
-            Message::Response(_) => false,
-        };
-        is_register && self.begins()
+        self.request().is_some_and(|request| request.method == Method::Register) && self.begins()
     }
 
     /// Bytes that it counts for against the engine's bound.
     pub(crate) fn bytes(&self) -> usize {
-        self.raw.len()
+        let names =
+            |told: &Told| told.application.len() + told.key.len() + told.idempotency_key.len();
+        self.raw.len() + self.told().map_or(0, names)
     }
 }
 

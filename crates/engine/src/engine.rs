@@ -4,24 +4,27 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::{Destination, Flow, Peer};
-use sip_message::{Message, StatusCode};
+use call::{Destination, Flow, Heard, Peer};
+use sip_message::StatusCode;
 use tier_protocol::{Cause, Command, ForwardedMessage, GateMessage, Reply, SCHEMA_FIRST};
 use vocab::{CallKey, Instant, ReplicaId, SiteId, ViewNumber};
 
 use crate::arrival::{Arrival, Kind, Origin};
 use crate::cache::Cache;
 use crate::config::Config;
-use crate::door::{Input, Output};
+use crate::door::{Input, Output, Reason};
 use crate::find_call::second_key;
 use crate::held::Grant;
 use crate::ingress::{self, Ingress};
+use crate::lookups::Lookups;
 use crate::planted::Planted;
+use crate::reader::Answer;
 use crate::registrations::Registrations;
 use crate::site_inbox::{SiteInbox, ToTier};
 use crate::sites::Sites;
 use crate::stateless;
 use crate::stats::{Refusals, Stats};
+use crate::tellers::Tellers;
 use crate::tier::Tier;
 use crate::turn::{State, Turn};
 use crate::turns::Turns;
@@ -37,6 +40,8 @@ pub struct Engine {
     pub(crate) stats: Stats,
     refusals: Refusals,
     pub(crate) turns: Turns,
+    pub(crate) tellers: Tellers,
+    pub(crate) lookups: Lookups,
     registrations: Registrations,
     draining: bool,
     pub(crate) planted: Option<Planted>,
@@ -54,6 +59,8 @@ impl Engine {
             stats: Stats::default(),
             refusals: Refusals::default(),
             turns: Turns::default(),
+            tellers: Tellers::default(),
+            lookups: Lookups::default(),
             registrations: Registrations::new(config.limits.registrations_per_s),
             draining: false,
             planted: None,
@@ -88,18 +95,22 @@ impl Engine {
                 }
             }
             Input::Gate(message) => self.on_gate(now, message),
-            Input::Replied { .. } | Input::Told(_) => {}
+            Input::Replied { key, replied } => {
+                self.admit(now, key, Arrival::of_reply(replied, &self.config.setting.secret));
+            }
+            Input::Told(told) => self.on_told(now, *told, None),
             Input::Clock(wall) => self.config.setting.wall = (now, wall),
             Input::Drain(draining) => self.draining = draining,
             Input::Wake => self.on_wake(now),
         }
+        self.serve_lookups(now);
     }
 
     /// Gives the next output; [`Output::WakeAt`] ends the drain.
     #[must_use]
     pub fn poll_output(&mut self) -> Output {
         self.tier.out.pop_front().unwrap_or_else(|| {
-            let (at, reason) = self.turns.next_wake();
+            let (at, reason) = self.turns.next_wake().min((self.lookups.wake_at(), Reason::Read));
             Output::WakeAt(at, reason)
         })
     }
@@ -129,13 +140,15 @@ impl Engine {
                 self.config.setting.schema_max = schema.clamp(SCHEMA_FIRST, call::SCHEMA);
                 self.sites.note(message);
             }
-            GateMessage::Pulled { key, turn, answer } => {
-                if let Some(answer) = self.on_read_elsewhere(now, key, turn, answer) {
-                    self.on_pulled(now, key, turn, answer);
-                }
+            GateMessage::Pulled { key, turn, answer } if self.is_read(key, turn) => {
+                self.on_read(now, key, turn, Answer::Sites(answer));
             }
+            GateMessage::Pulled { key, turn, answer } => self.on_pulled(now, key, turn, answer),
             GateMessage::Forwarded { from, message } => {
-                let ForwardedMessage { source, edge, bytes, key: _ } = message;
+                let ForwardedMessage { source, edge, bytes, key: _, telling } = message;
+                if let Some(telling) = telling {
+                    return self.on_telling(now, from, telling);
+                }
                 let flow = edge.map(|edge| Flow { edge });
                 let source = Peer { flow, ..Peer::from(source) };
                 self.stats.forwarded_in += 1;
@@ -171,7 +184,7 @@ impl Engine {
     }
 
     /// Lets a message wait for its call, within the bounds.
-    fn admit(&mut self, now: Instant, key: CallKey, arrival: Arrival) {
+    pub(crate) fn admit(&mut self, now: Instant, key: CallKey, arrival: Arrival) {
         if !self.tier.map.is_up(key, now) {
             return self.refuse_closed(&arrival);
         }
@@ -190,6 +203,7 @@ impl Engine {
         if turn.has(arrival.identity) {
             self.stats.repeated += 1;
         } else if turn.all().count() >= self.config.limits.inputs_per_call_max {
+            self.turn_away([&arrival], &Heard::Full);
             self.refuse_overload(&arrival);
         } else {
             turn.arrivals.push(arrival);
@@ -205,11 +219,7 @@ impl Engine {
     /// [`call::Call::is_for_another`].
     pub(crate) fn admit_second(&mut self, now: Instant, mut arrival: Arrival) {
         arrival.is_second = true;
-        let key = match &arrival.message {
-            Message::Request(request) => second_key(request, &self.config.setting),
-            Message::Response(_) => None,
-        };
-        match key {
+        match arrival.request().and_then(|request| second_key(request, &self.config.setting)) {
             Some(key) => self.admit(now, key, arrival),
             None => self.reject(now, arrival),
         }
@@ -314,20 +324,20 @@ impl Engine {
                 let grant = Grant { token, cause, dormant, resume, base, floor };
                 self.on_unchanged(now, key, grant);
             }
-            Reply::Got { key, turn, record, dormant: _ } => self.on_got(now, key, turn, record),
-            Reply::Busy { key, turn } => {
-                if !self.on_read_busy(now, key, turn) {
-                    self.on_busy(key, turn);
-                }
+            Reply::Got { key, turn, record, dormant: _ } => {
+                self.on_read(now, key, turn, Answer::Got(record));
             }
+            Reply::Busy { key, turn } if self.is_read(key, turn) => {
+                self.on_read(now, key, turn, Answer::Busy);
+            }
+            Reply::Busy { key, turn } => self.on_busy(key, turn),
             Reply::Quarantined { key, turn } => self.on_quarantined(key, turn),
             Reply::NotHere { key, turn } => self.on_not_here(now, key, turn),
             Reply::StaleView { key, current } => self.on_stale_view(now, from, key, current),
-            Reply::Confirmed { key, turn } => {
-                if !self.on_nothing_confirmed(now, from, key, turn) {
-                    self.on_confirmed(now, from, key, turn);
-                }
+            Reply::Confirmed { key, turn } if self.is_read(key, turn) => {
+                self.on_read(now, key, turn, Answer::Confirmed(from));
             }
+            Reply::Confirmed { key, turn } => self.on_confirmed(now, from, key, turn),
             Reply::Stored { key, stamp } => self.on_stored(now, from, key, stamp),
             Reply::Refused { key, stamp, why } => {
                 self.on_refused(now, key, stamp, why, is_primary);
@@ -358,6 +368,7 @@ impl Engine {
             for key in self.turns.keys_of(&self.tier.map, partition) {
                 if let Some(turn) = self.turns.take(key) {
                     self.stats.dropped_tier += turn.all().count() as u64;
+                    self.turn_away(turn.all(), &Heard::NotNow);
                 }
             }
             self.with_inbox(|inbox, site| inbox.defer(site, partition));
@@ -377,6 +388,7 @@ impl Engine {
             self.refuse(arrival, StatusCode::SERVICE_UNAVAILABLE);
         } else {
             self.stats.dropped_overload += 1;
+            self.turn_away([arrival], &Heard::NotNow);
         }
     }
 
@@ -388,6 +400,7 @@ impl Engine {
             self.refuse(arrival, StatusCode::SERVICE_UNAVAILABLE);
         } else {
             self.stats.dropped_tier += 1;
+            self.turn_away([arrival], &Heard::NotNow);
         }
     }
 
@@ -404,22 +417,24 @@ impl Engine {
         status: StatusCode,
         away: RangeInclusive<Duration>,
     ) {
+        let Some((message, source)) = arrival.sip() else {
+            return self.turn_away([arrival], &Heard::NotNow);
+        };
         match arrival.kind {
             Kind::Begins | Kind::Request => {}
             Kind::Ack | Kind::Answer | Kind::Response => return,
         }
         let retry_after = (status == StatusCode::SERVICE_UNAVAILABLE).then_some(away);
         let secret = &self.config.setting.secret;
-        let Arrival { message, source, .. } = arrival;
-        if let Some((to, bytes)) = stateless::refuse(message, *source, status, retry_after, secret)
-        {
+        if let Some((to, bytes)) = stateless::refuse(message, source, status, retry_after, secret) {
             self.send(to, bytes);
         }
     }
 
     pub(crate) fn bounce(&mut self, arrival: Arrival, to: SiteId) {
+        let Some((_, source)) = arrival.sip() else { return };
         self.stats.bounced += 1;
-        self.tier.push(Output::Bounce { source: arrival.source, bytes: arrival.raw, to });
+        self.tier.push(Output::Bounce { source, bytes: arrival.raw, to });
     }
 
     pub(crate) fn send(&mut self, to: Destination, bytes: Bytes) {

@@ -12,7 +12,6 @@ use sip_message::{HeaderName, Host, Message, Method, Request, Response, StatusCo
 use tier_protocol::ForwardedMessage;
 use vocab::{CallKey, Token, TokenKind, TokenSecret};
 
-use crate::arrival::Arrival;
 use crate::find_call::{is_within, read_branch};
 use crate::stateless::return_path;
 
@@ -20,14 +19,16 @@ use crate::stateless::return_path;
 /// one with a field value, which SHOULD be 70."
 const MAX_FORWARDS: u8 = 70;
 
-/// `arrival` as it is forwarded; the status that refuses it when it went too far.
+/// `message`, which came as `raw`, as it is forwarded; the status that refuses it when it went too far.
 pub(crate) fn outgoing(
-    arrival: &Arrival,
+    message: &Message,
+    source: Peer,
+    raw: &Bytes,
     key: CallKey,
     setting: &call::Setting,
 ) -> Result<ForwardedMessage, StatusCode> {
-    let bytes = match &arrival.message {
-        Message::Response(_) => arrival.raw.clone(),
+    let bytes = match message {
+        Message::Response(_) => raw.clone(),
         Message::Request(request) => {
             let mut copy = request.clone();
             let hops = request.headers.max_forwards().ok().flatten().unwrap_or(MAX_FORWARDS + 1);
@@ -39,9 +40,9 @@ pub(crate) fn outgoing(
             copy.print()
         }
     };
-    let Peer { addr: source, flow, transport: Transport::Udp } = arrival.source;
+    let Peer { addr: source, flow, transport: Transport::Udp } = source;
     let edge = flow.map(|flow| flow.edge);
-    Ok(ForwardedMessage { key, source, edge, bytes })
+    Ok(ForwardedMessage { key, source, edge, bytes, telling: None })
 }
 
 /// The answer that sends a phone to the edge of the site where its call lives (RFC 3261 §8.3);

@@ -11,7 +11,7 @@ use call::{Destination, Peer};
 use sip_message::{HeaderName, Headers, Host, Message, Request, Response, Via, parse_datagram};
 use vocab::{CallKey, TokenSecret};
 
-use crate::arrival::{Arrival, Origin, kind_of};
+use crate::arrival::{Arrival, Content, Origin, kind_of};
 use crate::find_call::{Nameless, Returning, find_by_request, find_by_response};
 use crate::forward;
 
@@ -79,23 +79,8 @@ fn take_request(
     let names = call::named_call(&request, &setting.secret);
     let message = Message::Request(request);
     let kind = kind_of(&message, named.by_token);
-    let (has_token, is_second, waits_until) = (named.by_token, false, None);
-    let is_aimed = false;
-    let arrival = Arrival {
-        message,
-        source,
-        raw,
-        origin,
-        kind,
-        has_token,
-        is_second,
-        names,
-        is_aimed,
-        aimed_at: None,
-        identity,
-        waits_until,
-    };
-    Ingress::For(named.key, arrival)
+    let arrival = Arrival::new(Content::Sip(message, source), raw, kind, identity);
+    Ingress::For(named.key, Arrival { origin, has_token: named.by_token, names, ..arrival })
 }
 
 fn take_response(
@@ -111,23 +96,8 @@ fn take_response(
             let identity = setting.secret.authenticate(&[b"response", &raw]);
             let message = Message::Response(response);
             let kind = kind_of(&message, true);
-            let (has_token, is_second, waits_until) = (true, false, None);
-            let (names, is_aimed) = (None, false);
-            let arrival = Arrival {
-                message,
-                source,
-                raw,
-                origin,
-                kind,
-                has_token,
-                is_second,
-                names,
-                is_aimed,
-                aimed_at: None,
-                identity,
-                waits_until,
-            };
-            Ingress::For(key, arrival)
+            let arrival = Arrival::new(Content::Sip(message, source), raw, kind, identity);
+            Ingress::For(key, Arrival { origin, has_token: true, ..arrival })
         }
         Returning::Through => match forward::pass_back(response) {
             Some((to, bytes)) => Ingress::Through(to, bytes),

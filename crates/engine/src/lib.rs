@@ -10,6 +10,7 @@
 //! datagram ─ ingress ─ find_call ─ turn ───────────────────────────────► effects
 //!              │                    │  lock, homing, step, put, release
 //!              └ stateless answer   └ seek (other sites), forward
+//! replies, events ─ outside ─────── turn
 //! gate ────── site_inbox ─────────────────────────────────► dormant records
 //! ```
 
@@ -26,10 +27,13 @@ mod forward;
 mod held;
 mod homing;
 mod ingress;
+mod lookups;
 mod order;
+mod outside;
 mod partition_map;
 mod planted;
 mod quarantine;
+mod reader;
 mod reading;
 mod registrations;
 mod seek;
@@ -39,6 +43,7 @@ mod stateless;
 mod stats;
 mod step;
 mod store;
+mod tellers;
 mod tier;
 mod turn;
 mod turns;

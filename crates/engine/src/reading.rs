@@ -1,200 +1,122 @@
-//! Reads the record of another call, without its lock, for a request that names a dialog of that
-//! call (`Replaces`, `Join`, `Target-Dialog`). The record tells for which phone the request is
-//! meant (`call::Call::aim`).
+//! Turns that read a record while they hold the lock of their own call. There are two reasons.
 //!
-//! The turn has the lock of its own call by then, because only the engine that steps the request
-//! needs to know. The primary of the other call answers. If it has no record, the engine has that
-//! confirmed like any "no such call", and then asks the other sites. A dormant copy is good enough:
-//! the phone knows its own dialogs better, and refuses a request for a dialog that it does not
-//! have.
+//! A request names a dialog of another call (`Replaces`, `Join`, `Target-Dialog`), whose record
+//! tells for which phone the request is meant (`call::Call::aim`). A dormant copy is good enough:
+//! the phone knows its own dialogs better, and refuses a request for a dialog that it does not have.
 //!
-//! Deliberately absent: any stored state about the question. If this engine dies, the phone repeats
-//! its request.
+//! Or an event of a program is about to begin a record, which another site may have or be beginning.
+//! The turn *claims* the key: it holds the empty lock here while it asks the other sites, and a site
+//! where the key is locked answers "ask later". So of two sites that claim a key at once, at least
+//! one sees the other. The site with the lowest number keeps its lock; any other lets go, and seeks
+//! the record.
+//!
+//! Deliberately absent: any stored state about the question. If this engine dies, the phone or the
+//! program repeats its request.
 
-use std::collections::BTreeSet;
-
+use call::Heard;
 use sip_message::Message;
-use tier_protocol::{Command, EngineMessage, PullAnswer, Record};
-use vocab::{CallKey, Instant, PartitionId, ReplicaId, ViewNumber};
+use vocab::{CallKey, Instant, PartitionId};
 
-use crate::door::Output;
+use crate::arrival::{Arrival, Content};
 use crate::engine::Engine;
-use crate::homing::is_stub;
-use crate::step::{self, Aim};
+use crate::reader::{Answer, Asking, Found, Reader, Scope};
+use crate::sites::Sites;
+use crate::step::{self, Aim, Start};
 use crate::turn::{Believed, State, Turn};
 use crate::work::Work;
 
-/// Another call's record that a turn waits for.
+/// A record that a turn waits for.
 #[derive(Debug)]
 pub(crate) struct Reading {
-    /// The other call.
-    pub(crate) of: CallKey,
-    /// The engine's number for the question.
-    pub(crate) number: u64,
-    stage: Stage,
+    pub(crate) reader: Reader,
+    purpose: Purpose,
     /// What the turn's own lock brought, to be worked when the answer is there.
     pub(crate) believed: Believed,
     /// When that was put aside.
     since: Instant,
 }
 
-/// Who is asked.
-#[derive(Debug)]
-enum Stage {
-    /// The primary of the other call.
-    Primary,
-    /// The others of its view, whether the primary that found nothing still leads.
-    Members { by: BTreeSet<ReplicaId>, led_since: ViewNumber },
-    /// The other sites.
-    Sites,
-    /// Nobody for a while: an answer was "not now".
-    Pause,
+/// Why a turn reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// A request names a dialog of this call.
+    Aim(CallKey),
+    /// The turn's own record is to begin, unless another site has it.
+    Claim,
 }
 
-/// What came of a question.
-enum Found {
-    Record(Box<Record>),
-    /// No site has such a call.
-    Nothing,
-    /// It was not to be found out in time.
-    Unknown,
+impl Purpose {
+    /// What the turn has yet to read before its call is stepped.
+    pub(crate) fn of(turn: &Turn, work: &Work<'_>, sites: &Sites) -> Option<Self> {
+        let claims = matches!(work.start, Start::Begin { .. })
+            && turn.arrivals.first().is_some_and(Arrival::is_named_event)
+            && turn.seek.claimed != Some(work.grant.token)
+            && sites.has_gate();
+        match claims {
+            true => Some(Self::Claim),
+            false => turn.arrivals.iter().find_map(|arrival| arrival.names).map(Self::Aim),
+        }
+    }
 }
 
 impl Engine {
-    /// Puts the turn's work aside until the record of `of` is read.
-    pub(crate) fn read(&mut self, now: Instant, mut turn: Turn, work: &Work<'_>, of: CallKey) {
-        self.stats.read += 1;
+    /// Puts the turn's work aside until a record is read.
+    pub(crate) fn read(&mut self, now: Instant, mut turn: Turn, work: &Work<'_>, purpose: Purpose) {
+        self.stats.read += u64::from(purpose != Purpose::Claim);
         let believed = self.put_aside(now, &mut turn, work);
-        let (number, stage) = (self.tier.next_number(), Stage::Primary);
-        let reading = Reading { of, number, stage, believed, since: now };
+        let (of, scope) = match purpose {
+            Purpose::Aim(of) => (of, Scope::Anywhere),
+            Purpose::Claim => (work.key, Scope::Elsewhere),
+        };
+        let reader = Reader::start(&mut self.asking(), of, scope);
+        let reading = Reading { reader, purpose, believed, since: now };
         turn.until = now + self.config.limits.seek_wait;
-        self.ask_primary(now, work.key, turn, Box::new(reading));
+        self.await_answer(now, work.key, turn, Box::new(reading));
     }
 
-    fn ask_primary(&mut self, now: Instant, key: CallKey, turn: Turn, mut reading: Box<Reading>) {
-        let (of, number) = (reading.of, reading.number);
-        reading.stage = Stage::Primary;
-        self.tier.tell_primary(of, |view| Command::Get { view, key: of, turn: number });
-        self.await_answer(now, key, turn, reading);
+    fn asking(&mut self) -> Asking<'_> {
+        Asking { tier: &mut self.tier, sites: &self.sites, stats: &mut self.stats }
     }
 
     fn await_answer(&mut self, now: Instant, key: CallKey, mut turn: Turn, reading: Box<Reading>) {
-        turn.wake_at = turn.until.min(now + self.renew_after());
+        let pause = match reading.reader.is_paused() {
+            true => self.config.limits.seek_every,
+            false => self.renew_after(),
+        };
+        turn.wake_at = turn.until.min(now + pause);
         turn.state = State::Read(reading);
         self.turns.keep(key, turn);
     }
 
-    /// The turn that asked this question about `of`.
-    fn take_reading(&mut self, of: CallKey, number: u64) -> Option<(CallKey, Turn, Box<Reading>)> {
-        let key = self.turns.reader(of, number)?;
-        let mut turn = self.turns.take(key)?;
-        let State::Read(reading) = std::mem::replace(&mut turn.state, State::Lock) else {
-            return None;
-        };
-        Some((key, turn, reading))
+    /// Whether a turn or a lookup reads `of` under this number.
+    pub(crate) fn is_read(&self, of: CallKey, number: u64) -> bool {
+        self.turns.reader(of, number).is_some() || self.lookups.reads(of, number)
     }
 
-    /// The primary's answer.
-    pub(crate) fn on_got(&mut self, now: Instant, of: CallKey, number: u64, got: Option<Record>) {
-        let Some((key, turn, mut reading)) = self.take_reading(of, number) else { return };
-        if let Some(record) = got {
-            // A stub says that another site has the call.
-            return match is_stub(&record) {
-                true => self.ask_sites(now, key, turn, reading),
-                false => self.found(now, key, turn, *reading, Found::Record(Box::new(record))),
-            };
-        }
-        let view = self.tier.map.view(of);
-        let witnesses: Vec<_> = view.into_iter().flat_map(|view| view.witnesses()).collect();
-        let Some(view) = view.filter(|_| !witnesses.is_empty()) else {
-            return self.ask_sites(now, key, turn, reading);
+    /// An answer to whoever reads `of` under this number.
+    pub(crate) fn on_read(&mut self, now: Instant, of: CallKey, number: u64, answer: Answer) {
+        let Some(key) = self.turns.reader(of, number) else {
+            let Self { tier, sites, stats, lookups, config, .. } = self;
+            let to = &mut Asking { tier, sites, stats };
+            return lookups.hear(now, to, config, (of, number), answer);
         };
-        let (partition, view, led_since) = (view.partition, view.number, view.led_since);
-        reading.stage = Stage::Members { by: BTreeSet::new(), led_since };
-        for to in witnesses {
-            let command = Command::Confirm { view, key: of, turn: number };
-            self.tier.push(Output::Command { to, partition, command });
-        }
-        self.await_answer(now, key, turn, reading);
-    }
-
-    /// One of the others serves the view in which the primary found nothing. `false` if nobody
-    /// reads under this number.
-    pub(crate) fn on_nothing_confirmed(
-        &mut self,
-        now: Instant,
-        from: ReplicaId,
-        of: CallKey,
-        number: u64,
-    ) -> bool {
-        let Some((key, turn, mut reading)) = self.take_reading(of, number) else { return false };
-        let view = self.tier.map.view(of);
-        let is_sure = match (&mut reading.stage, view) {
-            (Stage::Members { by, led_since }, Some(view)) if *led_since == view.led_since => {
-                by.insert(from);
-                view.witnesses().all(|witness| by.contains(&witness))
+        let Some(mut turn) = self.turns.take(key) else { return };
+        let State::Read(mut reading) = std::mem::replace(&mut turn.state, State::Lock) else {
+            return;
+        };
+        let found = reading.reader.hear(&mut self.asking(), answer);
+        let is_taken = matches!(found, Some(Found::Record(_)));
+        let yields = reading.reader.is_paused() && !self.sites.is_lowest();
+        if reading.purpose == Purpose::Claim && (is_taken || yields) {
+            if let Some(token) = reading.believed.token() {
+                self.unlock(key, token);
             }
-            (Stage::Members { .. } | Stage::Primary | Stage::Sites | Stage::Pause, _) => false,
-        };
-        match is_sure {
-            true => self.ask_sites(now, key, turn, reading),
-            false => self.await_answer(now, key, turn, reading),
+            return self.seek(now, key, turn);
         }
-        true
-    }
-
-    fn ask_sites(&mut self, now: Instant, key: CallKey, turn: Turn, mut reading: Box<Reading>) {
-        if !self.sites.has_gate() {
-            return self.found(now, key, turn, *reading, Found::Nothing);
+        match found {
+            Some(found) => self.found(now, key, turn, *reading, found),
+            None => self.await_answer(now, key, turn, reading),
         }
-        reading.stage = Stage::Sites;
-        self.stats.pulls += 1;
-        let (of, number) = (reading.of, reading.number);
-        self.tier.push(Output::Gate(EngineMessage::Read { key: of, turn: number }));
-        self.await_answer(now, key, turn, reading);
-    }
-
-    /// The other sites' best answer; given back if nobody reads under this number.
-    pub(crate) fn on_read_elsewhere(
-        &mut self,
-        now: Instant,
-        of: CallKey,
-        number: u64,
-        answer: PullAnswer,
-    ) -> Option<PullAnswer> {
-        let Some((key, turn, reading)) = self.take_reading(of, number) else {
-            return Some(answer);
-        };
-        match answer {
-            PullAnswer::Copy(record) | PullAnswer::Yours(record) => {
-                self.found(now, key, turn, *reading, Found::Record(Box::new(record)));
-            }
-            PullAnswer::NoSuch => self.found(now, key, turn, *reading, Found::Nothing),
-            // A site of an older release says where the call is, and lets nobody read it.
-            PullAnswer::Lives(_) => self.found(now, key, turn, *reading, Found::Unknown),
-            PullAnswer::AskLater => self.read_later(now, key, turn, reading),
-        }
-        None
-    }
-
-    /// The primary cannot read the record now. `false` if nobody reads under this number.
-    pub(crate) fn on_read_busy(&mut self, now: Instant, of: CallKey, number: u64) -> bool {
-        let Some((key, turn, reading)) = self.take_reading(of, number) else { return false };
-        self.read_later(now, key, turn, reading);
-        true
-    }
-
-    fn read_later(
-        &mut self,
-        now: Instant,
-        key: CallKey,
-        mut turn: Turn,
-        mut reading: Box<Reading>,
-    ) {
-        reading.stage = Stage::Pause;
-        turn.wake_at = turn.until.min(now + self.config.limits.seek_every);
-        turn.state = State::Read(reading);
-        self.turns.keep(key, turn);
     }
 
     /// Has the primaries of this partition asked again: the view is another, or they did not take
@@ -216,14 +138,8 @@ impl Engine {
             return self.found(now, key, turn, *reading, Found::Unknown);
         }
         self.renew(key, &reading.believed);
-        match reading.stage {
-            // The gate answers each question once.
-            Stage::Sites => self.await_answer(now, key, turn, reading),
-            Stage::Primary | Stage::Members { .. } | Stage::Pause => {
-                reading.number = self.tier.next_number();
-                self.ask_primary(now, key, turn, reading);
-            }
-        }
+        reading.reader.ask_again(&mut self.asking());
+        self.await_answer(now, key, turn, reading);
     }
 
     /// Goes on with what was put aside.
@@ -235,39 +151,47 @@ impl Engine {
         reading: Reading,
         found: Found,
     ) {
-        let Reading { of, number: _, stage: _, mut believed, since } = reading;
-        let at = turn.arrivals.iter().position(|arrival| arrival.names == Some(of));
-        if let Some((at, arrival)) = at.and_then(|at| Some((at, turn.arrivals.get_mut(at)?))) {
-            arrival.names = None;
-            let secret = &self.config.setting.secret;
-            let aim = match (found, &arrival.message) {
-                (Found::Record(record), Message::Request(request)) => {
-                    step::aim(of, &record, request, now, secret)
-                }
-                (Found::Nothing, _) | (_, Message::Response(_)) => Aim::Nobody,
-                (Found::Unknown, _) => Aim::Unreadable,
-            };
-            match aim {
-                Aim::At(aimed, to) => {
-                    arrival.message = Message::Request(*aimed);
-                    arrival.aimed_at = to;
-                    arrival.is_aimed = true;
-                }
-                // The call refuses it, unless it repeats one that was served before.
-                Aim::Nobody => {
-                    self.stats.read_nothing += 1;
-                    if let Message::Request(request) = &mut arrival.message {
-                        call::forget_names(request, secret);
-                    }
-                }
-                // Nothing is answered: over UDP it comes again.
-                Aim::Unreadable => {
-                    self.stats.dropped_unread += 1;
-                    turn.arrivals.remove(at);
-                }
+        let Reading { reader: _, purpose, mut believed, since } = reading;
+        match (purpose, found) {
+            (Purpose::Aim(of), found) => self.aim(now, &mut turn, of, found),
+            (Purpose::Claim, Found::Nothing) => turn.seek.claimed = believed.token(),
+            (Purpose::Claim, Found::Record(_) | Found::Unknown) => {
+                self.turn_away(&turn.arrivals, &Heard::NotNow);
+                turn.arrivals.retain(|arrival| arrival.told().is_none());
             }
         }
         believed.grow_older(now.since(since));
         self.work_again(now, key, turn, believed);
+    }
+
+    /// Writes the request that names a dialog of `of` for the phone that has it.
+    fn aim(&mut self, now: Instant, turn: &mut Turn, of: CallKey, found: Found) {
+        let Some(at) = turn.arrivals.iter().position(|it| it.names == Some(of)) else { return };
+        let arrival = &mut turn.arrivals[at];
+        arrival.names = None;
+        let Content::Sip(Message::Request(request), _) = &mut arrival.content else { return };
+        let secret = &self.config.setting.secret;
+        let aim = match found {
+            Found::Record(record) => step::aim(of, &record, request, now, secret),
+            Found::Nothing => Aim::Nobody,
+            Found::Unknown => Aim::Unreadable,
+        };
+        match aim {
+            Aim::At(aimed, to) => {
+                *request = *aimed;
+                arrival.aimed_at = to;
+                arrival.is_aimed = true;
+            }
+            // The call refuses it, unless it repeats one that was served before.
+            Aim::Nobody => {
+                self.stats.read_nothing += 1;
+                call::forget_names(request, secret);
+            }
+            // Nothing is answered: over UDP it comes again.
+            Aim::Unreadable => {
+                self.stats.dropped_unread += 1;
+                turn.arrivals.remove(at);
+            }
+        }
     }
 }

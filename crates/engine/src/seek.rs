@@ -5,12 +5,13 @@
 //! the request proves that the dialog did exist. So the engine answers 481 only after every site
 //! that can be reached has denied the call.
 
+use call::Heard;
 use tier_protocol::{EngineMessage, PullAnswer, Record};
 use vocab::{CallKey, Instant, SiteId};
 
 use sip_message::StatusCode;
 
-use crate::arrival::{Arrival, Kind};
+use crate::arrival::{Arrival, Content, Kind};
 use crate::door::Output;
 use crate::engine::Engine;
 use crate::forward;
@@ -73,6 +74,7 @@ impl Engine {
     /// Goes on with a call that is not here, by what the other sites, if asked, said of it.
     pub(crate) fn seek(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
         let since = *turn.seek.since.get_or_insert(now);
+        turn.let_events_seek(true);
         turn.seek.tries += 1;
         if turn.seek.tries > TRIES_MAX {
             return self.give_up(now, key, turn);
@@ -166,16 +168,24 @@ impl Engine {
     fn give_up(&mut self, now: Instant, key: CallKey, turn: Turn) {
         let (sought, others) = split(turn.arrivals, Arrival::is_sought);
         self.stats.dropped_homeless += sought.len() as u64;
+        self.turn_away(&sought, &Heard::NotNow);
         self.go_on(now, key, others);
     }
 
     /// No site that answers holds the call.
     fn no_such(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
+        turn.let_events_seek(turn.seek.is_known);
         let (mut sought, others) = split(std::mem::take(&mut turn.arrivals), Arrival::is_sought);
         let ghost = sought.iter().position(|arrival| arrival.kind == Kind::Answer);
         let ghost = ghost.map(|index| sought.remove(index));
         for arrival in sought {
             self.reject(now, arrival);
+        }
+        if ghost.is_none() && others.iter().any(Arrival::is_named_event) {
+            // The turn goes on, so that its bounds hold however often its claim fails.
+            turn.arrivals = others;
+            turn.seek.is_denied = false;
+            return self.ask(now, key, turn);
         }
         let Some(ghost) = ghost else {
             return self.go_on(now, key, others);
@@ -200,6 +210,9 @@ impl Engine {
             return self.refuse_closed(&arrival);
         }
         match arrival.kind {
+            Kind::Begins if arrival.told().is_some() => self.turn_away([&arrival], &Heard::NotNow),
+            Kind::Request if arrival.told().is_some() => self.turn_away([&arrival], &Heard::Nobody),
+            Kind::Response if arrival.is_reply() => self.stats.dropped_replies += 1,
             Kind::Begins | Kind::Request => {
                 self.stats.no_such_call += 1;
                 self.refuse(&arrival, StatusCode::CALL_DOES_NOT_EXIST);
@@ -225,6 +238,7 @@ impl Engine {
         }
         if !forwarded.is_empty() {
             turn.arrivals = forwarded;
+            turn.seek.is_known = true;
             turn.seek.is_given = !is_stub(record);
             self.seek(now, key, turn);
         }
@@ -232,6 +246,8 @@ impl Engine {
 
     /// The call lived at a site that does not answer, and only that is known here.
     pub(crate) fn seek_beyond_stub(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
+        turn.seek.is_known = true;
+        turn.let_events_seek(true);
         let (sought, others) = split(std::mem::take(&mut turn.arrivals), Arrival::is_sought);
         for arrival in others {
             self.reject(now, arrival);
@@ -245,17 +261,24 @@ impl Engine {
     fn forward(&mut self, key: CallKey, arrival: &Arrival, site: SiteId) {
         if arrival.was_forwarded() || !self.sites.is_alive(site) {
             self.stats.dropped_homeless += 1;
-            return;
+            return self.turn_away([arrival], &Heard::NotNow);
         }
+        let (message, source) = match &arrival.content {
+            Content::Sip(message, source) => (message, *source),
+            Content::Replied(_) => return,
+            Content::Told(told) => {
+                self.stats.forwarded_out += 1;
+                return self.tier.out.extend(self.tellers.forward(told, self.config.engine, site));
+            }
+        };
         let edge = self.config.redirects.get(&site);
-        let redirected = edge.and_then(|edge| {
-            forward::redirect(&arrival.message, arrival.source, edge, &self.config.setting.secret)
-        });
+        let redirected = edge
+            .and_then(|edge| forward::redirect(message, source, edge, &self.config.setting.secret));
         if let Some((to, bytes)) = redirected {
             self.stats.redirected += 1;
             return self.send(to, bytes);
         }
-        match forward::outgoing(arrival, key, &self.config.setting) {
+        match forward::outgoing(message, source, &arrival.raw, key, &self.config.setting) {
             Ok(message) => {
                 self.stats.forwarded_out += 1;
                 self.tier.push(Output::Gate(EngineMessage::ForwardTo { site, message }));

@@ -67,6 +67,11 @@ impl Sites {
         self.alive.contains(&site)
     }
 
+    /// Whether no site that answers has a lower number than this one.
+    pub(crate) fn is_lowest(&self) -> bool {
+        self.alive.iter().all(|site| *site > self.here)
+    }
+
     /// Whether there is a gate that can ask other sites.
     pub(crate) fn has_gate(&self) -> bool {
         self.has_gate

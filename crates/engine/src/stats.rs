@@ -91,6 +91,16 @@ pub struct Stats {
     pub read_nothing: u64,
     /// Of them, those dropped because the record could not be read in time.
     pub dropped_unread: u64,
+    /// Events that programs told, here or at a site that forwarded them.
+    pub told: u64,
+    /// Of them, those that the engine refused or gave up itself.
+    pub told_refused: u64,
+    /// Replies dropped because their call is not active here.
+    pub dropped_replies: u64,
+    /// Questions to the service `registrations`.
+    pub lookups: u64,
+    /// Of them, those left without a reply because the record could not be read.
+    pub lookups_unread: u64,
     /// Asks to other sites for a call.
     pub pulls: u64,
     /// Calls that another site gave us on such an ask.

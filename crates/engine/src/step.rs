@@ -7,13 +7,13 @@ use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use call::{Call, Changed, DecodeError, Destination, Effect, Encoded, Setting};
+use call::{Call, Changed, DecodeError, Destination, Effect, Encoded, Question, Replied, Setting};
 use sip_message::{Message, Request};
 use tier_protocol::quarantine::shortened;
 use tier_protocol::{Hint, Record, RecordHeader, Veto};
 use vocab::{CallKey, Instant, TokenSecret};
 
-use crate::arrival::Arrival;
+use crate::arrival::{Arrival, Content};
 use crate::cache::Cached;
 
 /// A deadline is never nearer than this: a call that stays due cannot keep an engine busy without
@@ -169,6 +169,21 @@ pub(crate) fn aim(
     }
 }
 
+/// The reply of the service `registrations`; `None` when the user's record cannot be decoded.
+pub(crate) fn look_up(
+    question: &Question,
+    record: Option<&Record>,
+    now: Instant,
+    setting: &Setting,
+) -> Option<Replied> {
+    let replied = catch_unwind(AssertUnwindSafe(|| {
+        let decoded = record.map(|record| decode(record.header.key, record, now));
+        let user = decoded.transpose().ok()?.map(|(call, _)| call);
+        Some(call::registrations::reply(question, user.as_ref(), now, setting))
+    }));
+    replied.ok().flatten()
+}
+
 /// Whether the record is of a call that rings. One that cannot be read does not.
 pub(crate) fn rings(key: CallKey, record: &Record, now: Instant) -> bool {
     let rings = catch_unwind(AssertUnwindSafe(|| {
@@ -281,18 +296,17 @@ impl Job<'_> {
     /// the call's old home may have seen what seems to be missing.
     fn is_ahead(&self, call: &Call, index: usize) -> bool {
         let arrival = &self.arrivals[index];
-        let misses = match &arrival.message {
-            Message::Request(request) => self.start.is_active() && call.misses_before(request),
-            Message::Response(_) => false,
-        };
-        misses && arrival.may_wait(self.now)
+        let misses = |request| call.misses_before(request);
+        self.start.is_active()
+            && arrival.request().is_some_and(misses)
+            && arrival.may_wait(self.now)
     }
 
     fn ghost(&self) -> Option<(Call, call::Step)> {
-        let first = self.arrivals.first()?;
-        match &first.message {
+        let (first, source) = self.arrivals.first()?.sip()?;
+        match first {
             Message::Response(response) => {
-                Call::ghost(self.key, response, first.source, self.now, self.setting)
+                Call::ghost(self.key, response, source, self.now, self.setting)
             }
             Message::Request(_) => None,
         }
@@ -341,21 +355,22 @@ fn hint_word(hint: servlet::Hint) -> Hint {
 
 /// Whether a request that names its call by no token came to the wrong one.
 fn is_for_another(call: &Call, arrival: &Arrival, setting: &Setting) -> bool {
-    match &arrival.message {
-        Message::Request(request) => {
-            !arrival.has_token && !arrival.is_second && call.is_for_another(request, setting)
-        }
-        Message::Response(_) => false,
-    }
+    let is_misled = |request| call.is_for_another(request, setting);
+    !arrival.has_token && !arrival.is_second && arrival.request().is_some_and(is_misled)
 }
 
 fn input(arrival: &Arrival) -> call::Input<'_> {
-    let source = arrival.source;
-    match &arrival.message {
-        Message::Request(request) if arrival.is_aimed => {
-            call::Input::Aimed { request, source, to: arrival.aimed_at.as_ref() }
+    match &arrival.content {
+        Content::Sip(Message::Request(request), source) if arrival.is_aimed => {
+            call::Input::Aimed { request, source: *source, to: arrival.aimed_at.as_ref() }
         }
-        Message::Request(request) => call::Input::Request { request, source },
-        Message::Response(response) => call::Input::Response { response, source },
+        Content::Sip(Message::Request(request), source) => {
+            call::Input::Request { request, source: *source }
+        }
+        Content::Sip(Message::Response(response), source) => {
+            call::Input::Response { response, source: *source }
+        }
+        Content::Replied(replied) => call::Input::Replied(replied),
+        Content::Told(told) => call::Input::Told(told),
     }
 }

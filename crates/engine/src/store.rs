@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use call::Effect;
+use call::{Effect, Heard};
 use tier_protocol::{Command, Refusal};
 use vocab::{CallKey, Epoch, Instant, PartitionId, ReplicaId, Stamp, ViewNumber};
 
@@ -11,6 +11,7 @@ use crate::cache::Cached;
 use crate::door::Output;
 use crate::engine::Engine;
 use crate::held::Stored;
+use crate::lookups::is_lookup;
 use crate::planted::Planted;
 use crate::turn::{Became, State, Storing, Turn, What};
 
@@ -137,11 +138,16 @@ impl Engine {
             Refusal::OldToken => {}
         }
         if turn.refusals > REFUSALS_MAX {
-            self.stats.dropped_late += turn.arrivals.len() as u64;
+            self.drop_late(&turn.arrivals);
         } else if !turn.arrivals.is_empty() {
             // A grant that was handed without a message comes again by itself.
             self.ask(now, key, turn);
         }
+    }
+
+    fn drop_late(&mut self, arrivals: &[Arrival]) {
+        self.stats.dropped_late += arrivals.len() as u64;
+        self.turn_away(arrivals, &Heard::NotNow);
     }
 
     /// Asks again for what came in the meantime.
@@ -156,7 +162,7 @@ impl Engine {
         let over = now >= turn.until;
         match &mut turn.state {
             State::Lock | State::Pull if over => {
-                self.stats.dropped_late += turn.arrivals.len() as u64;
+                self.drop_late(&turn.arrivals);
             }
             State::Lock => {
                 self.command_lock(key, &turn);
@@ -168,7 +174,7 @@ impl Engine {
                 self.turns.keep(key, turn);
             }
             State::Pause => self.ask(now, key, turn),
-            State::Confirm(_) if over => self.stats.dropped_late += turn.arrivals.len() as u64,
+            State::Confirm(_) if over => self.drop_late(&turn.arrivals),
             State::Read(_) => self.on_reading_wake(now, key, turn),
             State::Confirm(confirming) => {
                 self.renew(key, &confirming.believed);
@@ -177,7 +183,7 @@ impl Engine {
             State::Store(storing) if over => {
                 // No `Unlock`: if the put is stored after all, the lease hands it to another
                 // engine, which sends its effects.
-                self.stats.dropped_late += storing.held.arrivals().len() as u64;
+                self.drop_late(storing.held.arrivals());
                 self.go_on(now, key, turn.arrivals);
             }
             State::Store(storing) => {
@@ -253,8 +259,11 @@ impl Engine {
         for effect in effects {
             match effect {
                 Effect::Transmit { to, bytes } => self.send(to, bytes),
+                Effect::Ask(question) if is_lookup(&question) => self.lookups.ask(*question),
                 Effect::Ask(question) => self.tier.push(Output::Ask(question)),
-                Effect::Heard { ticket, heard } => self.tier.push(Output::Heard { ticket, heard }),
+                Effect::Heard { ticket, heard } => {
+                    self.tier.out.extend(self.tellers.answer(ticket, heard));
+                }
                 Effect::Notice(notice) => self.tier.push(Output::Notice(notice)),
                 Effect::Account(account) => {
                     self.stats.accounts += 1;

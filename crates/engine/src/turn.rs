@@ -65,7 +65,7 @@ pub(crate) enum State {
     Pull,
     /// The other members' answer that the view in which the primary spoke is not over.
     Confirm(Box<Confirming>),
-    /// Another call's record, which says whom a request is for.
+    /// Another call's record, which says whom a request is for; or the answer to a claim.
     Read(Box<Reading>),
     /// Everybody's answer that the put is stored.
     Store(Box<Storing>),
@@ -130,6 +130,10 @@ pub(crate) struct Seek {
     pub(crate) early_since: Option<Instant>,
     /// No site holds it; the first arrival is a 2xx that must not be left without ACK and BYE.
     pub(crate) ghost: bool,
+    /// A record or a stub here says that the call lives elsewhere, so no event begins it.
+    pub(crate) is_known: bool,
+    /// The empty lock under which the other sites denied the call: an event may begin it.
+    pub(crate) claimed: Option<LockToken>,
 }
 
 /// A put or removal on its way.
@@ -197,6 +201,13 @@ impl Turn {
             State::Lock | State::Pause | State::Pull | State::Confirm(_) | State::Read(_) => &[],
         };
         held.iter().chain(&self.arrivals)
+    }
+
+    /// Has the events that name their record seek it at other sites, or lets them begin it.
+    pub(crate) fn let_events_seek(&mut self, seeks: bool) {
+        for arrival in self.arrivals.iter_mut().filter(|arrival| arrival.is_named_event()) {
+            arrival.has_token = seeks;
+        }
     }
 
     /// Why the turn is to be woken.

@@ -116,7 +116,7 @@ impl Turns {
         let turn = self.turns.remove(&key)?;
         self.wakes.remove(&(turn.wake_at, key));
         if let State::Read(reading) = &turn.state {
-            self.readers.remove(&(reading.of, reading.number));
+            self.readers.remove(&(reading.reader.of, reading.reader.number));
         }
         for arrival in turn.all() {
             self.room.inputs -= 1;
@@ -134,7 +134,7 @@ impl Turns {
         }
         self.wakes.insert((turn.wake_at, key));
         if let State::Read(reading) = &turn.state {
-            self.readers.insert((reading.of, reading.number), key);
+            self.readers.insert((reading.reader.of, reading.reader.number), key);
         }
         self.turns.insert(key, turn);
     }

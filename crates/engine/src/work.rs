@@ -17,6 +17,7 @@ use crate::engine::Engine;
 use crate::held::{Grant, Held, Stored};
 use crate::homing::{Homing, find_home, is_stub};
 use crate::order;
+use crate::reading::Purpose;
 use crate::step::{self, Failure, Form, Job, Next, Outcome, Start};
 use crate::turn::{Became, Believed, State, Storing, Turn, What};
 
@@ -114,8 +115,13 @@ impl Engine {
         if grant.cause == Cause::Quarantined {
             return self.tear_down(now, key, turn, grant, record);
         }
+        let homing = find_home(record, grant.dormant, grant.cause, &self.sites);
+        if homing != Homing::Ours {
+            let replies = turn.arrivals.extract_if(.., |arrival| arrival.is_reply());
+            self.stats.dropped_replies += replies.count() as u64;
+        }
         let idle = turn.arrivals.is_empty();
-        match find_home(record, grant.dormant, grant.cause, &self.sites) {
+        match homing {
             Homing::Ours => match grant.cause {
                 Cause::HandBack { to } if idle => self.hand_back(now, key, turn, grant, record, to),
                 Cause::Activate if idle => self.unlock(key, grant.token),
@@ -223,8 +229,9 @@ impl Engine {
         let active = start.is_active();
         let due = active && grant.cause == Cause::Due;
         let resume = active && (grant.resume || grant.cause == Cause::Resume);
-        if let Some(of) = turn.arrivals.iter().find_map(|arrival| arrival.names) {
-            return self.read(now, turn, &Work { key, grant, start, due, resume }, of);
+        let work = Work { key, grant, start, due, resume };
+        if let Some(purpose) = Purpose::of(&turn, &work, &self.sites) {
+            return self.read(now, turn, &work, purpose);
         }
         loop {
             if active && turn.arrivals.is_empty() && !due && !resume {
@@ -236,7 +243,6 @@ impl Engine {
             let job = Job { key, now, setting, start, due, restores, arrivals };
             match step::work(&job, resume) {
                 Ok(outcome) => {
-                    let work = Work { key, grant, start, due, resume };
                     let ahead = order::take_out(&mut turn.arrivals, &outcome.ahead);
                     self.conclude(now, turn, &work, outcome, restores);
                     return self.put_off(now, key, ahead);

@@ -4,7 +4,7 @@
 //! it would be to queue what a stranger sent.
 
 use tier_protocol::site::ForwardedMessage;
-use tier_protocol::{GateMessage, SiteMessage};
+use tier_protocol::{GateMessage, SiteMessage, Telling};
 use vocab::{Instant, SiteId};
 
 use crate::Gate;
@@ -20,7 +20,12 @@ impl Gate {
     }
 
     pub(super) fn forwarded(&mut self, from: SiteId, message: ForwardedMessage) {
-        match self.engines.next(0, |_| true) {
+        let engine = match &message.telling {
+            // The program waits at the engine that forwarded its event.
+            Some(Telling::Heard { engine, .. }) => self.engines.next(0, |linked| linked == *engine),
+            Some(Telling::Told { .. }) | None => self.engines.next(0, |_| true),
+        };
+        match engine {
             Some(engine) => {
                 self.stats.forwarded_in += 1;
                 self.tell_engine(engine, GateMessage::Forwarded { from, message });

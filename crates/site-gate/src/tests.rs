@@ -368,6 +368,7 @@ fn messages_are_passed_on_in_turn_and_dropped_when_nobody_is_there() {
         key: key(1),
         source: "192.0.2.1:5060".parse().expect("an address"),
         edge: None,
+        telling: None,
         bytes: Bytes::from_static(b"BYE"),
     };
     let forward = EngineMessage::ForwardTo { site: THERE, message: message.clone() };

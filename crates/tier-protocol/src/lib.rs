@@ -16,6 +16,7 @@ pub mod reply;
 pub mod site;
 mod standing;
 pub mod sweep;
+pub mod telling;
 #[cfg(test)]
 mod tests;
 pub mod view;
@@ -36,6 +37,7 @@ pub use site::{
     SiteMessage, SiteState, Superseded,
 };
 pub use sweep::SweepMessage;
+pub use telling::{Hearing, Telling};
 pub use view::{PartitionView, Seat, SiteMap, SlotMove, SlotSet};
 pub use wire::DecodeError;
 

@@ -14,6 +14,7 @@ use wire::{
 
 use crate::record::Record;
 use crate::sweep::SweepMessage;
+use crate::telling::Telling;
 
 choice! {
     /// What a site says of itself.
@@ -159,6 +160,8 @@ message! {
         pub bytes: Bytes = 4,
         /// The balancer that it came through, if one is in front of the forwarder's engines.
         pub edge: Option<SocketAddr> = 5,
+        /// An event from a program, or its answer, in place of a SIP message.
+        pub telling: Option<Telling> = 6,
     }
 }
 

@@ -51,7 +51,7 @@ fn what_the_sender_claims_of_its_source_does_not_count() {
 fn only_the_topmost_via_is_touched() {
     let two = "a.example;branch=z9hG4bK1\r\nVia: SIP/2.0/UDP b.example;branch=z9hG4bK0";
     let arrival = arrival(&options(two), Origin::Outside);
-    let vias = arrival.message.headers().vias().expect("both are well formed");
+    let vias = arrival.sip().expect("it is SIP").0.headers().vias().expect("both are well formed");
     assert_eq!(vias.len(), 2);
     assert!(vias[0].received().is_some());
     assert!(vias[1].received().is_none());
@@ -105,20 +105,27 @@ fn malformed_requests_are_answered_and_other_noise_is_not() {
 #[test]
 fn a_forwarded_request_comes_out_as_the_forwarder_got_it() {
     let first = arrival(&options("a.example;branch=z9hG4bK1"), Origin::Outside);
-    let message = forward::outgoing(&first, KEY, &setting()).expect("hops are left");
+    let message = outgoing(&first).expect("hops are left");
     let again = arrival(&message.bytes, Origin::Forwarded(SiteId(2)));
     assert_eq!(again.identity, first.identity);
-    let via = again.message.headers().via_top().expect("well formed").expect("one is left");
+    let via = again
+        .sip()
+        .expect("it is SIP")
+        .0
+        .headers()
+        .via_top()
+        .expect("well formed")
+        .expect("one is left");
     assert_eq!(via.received(), Some("192.0.2.9".parse().expect("an address")));
-    assert_eq!(again.message.headers().max_forwards(), Ok(Some(69)));
+    assert_eq!(again.sip().expect("it is SIP").0.headers().max_forwards(), Ok(Some(69)));
     assert!(again.is_sought() && !again.begins());
 }
 
 #[test]
 fn a_repetition_is_forwarded_with_the_same_branch() {
     let first = arrival(&options("a.example;branch=z9hG4bK1"), Origin::Outside);
-    let one = forward::outgoing(&first, KEY, &setting()).expect("hops are left");
-    let two = forward::outgoing(&first, KEY, &setting()).expect("hops are left");
+    let one = outgoing(&first).expect("hops are left");
+    let two = outgoing(&first).expect("hops are left");
     assert_eq!(one, two);
 }
 
@@ -126,7 +133,7 @@ fn a_repetition_is_forwarded_with_the_same_branch() {
 fn a_request_without_hops_is_not_forwarded() {
     let spent = request("OPTIONS", "").replace("Max-Forwards: 70", "Max-Forwards: 0");
     let spent = arrival(&Bytes::from(spent), Origin::Outside);
-    let refused = forward::outgoing(&spent, KEY, &setting());
+    let refused = outgoing(&spent);
     assert_eq!(refused.err(), Some(sip_message::StatusCode::TOO_MANY_HOPS));
 }
 
@@ -152,7 +159,14 @@ const KEY: CallKey = CallKey([9; 16]);
 
 fn check_via(via: &str, expect: &str) {
     let arrival = arrival(&options(via), Origin::Outside);
-    let line = arrival.message.headers().via_top().expect("well formed").expect("present");
+    let line = arrival
+        .sip()
+        .expect("it is SIP")
+        .0
+        .headers()
+        .via_top()
+        .expect("well formed")
+        .expect("present");
     let text = line.to_string();
     let (_, params) = text.split_once(';').expect("it has parameters");
     let sorted = |text: &str| {
@@ -184,6 +198,11 @@ fn response(status: u16, method: &str) -> String {
          Call-ID: c1\r\nCSeq: 1 {method}\r\n\r\n",
         token(TokenKind::Branch)
     )
+}
+
+fn outgoing(arrival: &Arrival) -> Result<tier_protocol::ForwardedMessage, sip_message::StatusCode> {
+    let (message, source) = arrival.sip().expect("it is SIP");
+    forward::outgoing(message, source, &arrival.raw, KEY, &setting())
 }
 
 fn arrival(bytes: &Bytes, origin: Origin) -> Arrival {

@@ -11,6 +11,12 @@ use crate::homes::{Homes, keyset, pull};
 use crate::partition::Partition;
 use crate::spill::Why;
 
+/// Whether an engine here may be about to put the first record of the call. Another site must not
+/// hear that there is none, or it could begin the same one.
+fn is_beginning(call: &Call) -> bool {
+    call.is_locked() && call.record().is_none()
+}
+
 impl Partition {
     /// The gate sends something. An answer is returned that counts only when the other replicas of
     /// the view have confirmed it.
@@ -75,6 +81,7 @@ impl Partition {
     fn pull(&mut self, site: SiteId, key: CallKey, ask: u64) -> Option<GateBound> {
         let answer = match self.calls.get(key) {
             _ if !self.cx.leads() => PullAnswer::AskLater,
+            Some(call) if is_beginning(call) => PullAnswer::AskLater,
             Some(call) => pull(self.cx.now, site, call),
             None => self.pull_spilled(site, key),
         };
@@ -111,6 +118,7 @@ impl Partition {
         let answer = match self.calls.get(key) {
             _ if !self.cx.leads() => PullAnswer::AskLater,
             None if self.calls.is_spilled(key) => self.fetch_for_later(key),
+            Some(call) if is_beginning(call) => PullAnswer::AskLater,
             Some(call) if !call.is_set_aside() && !call.is_stub() => {
                 let record = call.aged(self.cx.now);
                 record.map_or(PullAnswer::NoSuch, |aged| PullAnswer::Copy(aged.trimmed()))

@@ -183,7 +183,7 @@ fn stored_in_view() -> TierFrame {
 fn message(source: &str) -> ForwardedMessage {
     let source = source.parse().expect("an address");
     let bytes = Bytes::from_static(b"BYE sip:b@example.net SIP/2.0\r\n\r\n");
-    ForwardedMessage { key: KEY, source, edge: None, bytes }
+    ForwardedMessage { key: KEY, source, edge: None, bytes, telling: None }
 }
 
 fn links() -> Vec<(&'static str, TierFrame)> {

@@ -1,0 +1,61 @@
+//! An event from a program on its way to the site where its call lives, and the answer on its way
+//! back.
+//!
+//! Both travel in a field of a forwarded message whose SIP bytes are empty. A release that does not
+//! know the field passes over it, and takes what is left for a keep-alive.
+
+use bytes::Bytes;
+use vocab::EngineId;
+use wire::{choice, message};
+
+choice! {
+    /// What became of an event.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Hearing {
+        /// It is stored.
+        Taken = 1,
+        /// It had been stored before.
+        Repeated = 2,
+        /// No application hears it.
+        Nobody = 3,
+        /// Its body is no JSON, or too large.
+        Invalid = 4,
+        /// Its call has no room for it.
+        Full = 5,
+        /// It may be told again.
+        NotNow = 6,
+    }
+}
+
+message! {
+    /// What engines of two sites say to each other about an event.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub enum Telling {
+        /// The event, for any engine of the site.
+        Told = 1 {
+            /// The engine at which the program waits.
+            engine: EngineId = 2,
+            /// That engine's name for the program's request.
+            ticket: u64 = 3,
+            /// The application.
+            application: String = 4,
+            /// The id of a call, or any name.
+            key: String = 5,
+            /// An event is taken once for each of these.
+            idempotency_key: String = 6,
+            /// JSON.
+            body: Bytes = 7,
+        },
+        /// The answer, for one engine.
+        Heard = 2 {
+            /// The engine at which the program waits.
+            engine: EngineId = 2,
+            /// That engine's name for the program's request.
+            ticket: u64 = 3,
+            /// What became of the event.
+            hearing: Hearing = 4,
+            /// The id of the call that took it; otherwise empty.
+            call: String = 5,
+        },
+    }
+}
