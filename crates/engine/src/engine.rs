@@ -29,6 +29,9 @@ use crate::tier::Tier;
 use crate::turn::{State, Turn};
 use crate::turns::Turns;
 
+/// Hears which call is about to be stepped and under which lock, and `None` when the step is over.
+pub type OnStep = Box<dyn Fn(Option<(CallKey, vocab::LockToken)>) + Send + Sync>;
+
 /// One engine. After each [`handle_input`](Self::handle_input) its outputs are drained with
 /// [`poll_output`](Self::poll_output) until [`Output::WakeAt`].
 pub struct Engine {
@@ -38,12 +41,13 @@ pub struct Engine {
     pub(crate) inbox: SiteInbox,
     pub(crate) cache: Cache,
     pub(crate) stats: Stats,
-    refusals: Refusals,
+    pub(crate) refusals: Refusals,
     pub(crate) turns: Turns,
     pub(crate) tellers: Tellers,
     pub(crate) lookups: Lookups,
-    registrations: Registrations,
-    draining: bool,
+    pub(crate) registrations: Registrations,
+    pub(crate) draining: bool,
+    pub(crate) on_step: Option<OnStep>,
     pub(crate) planted: Option<Planted>,
 }
 
@@ -63,6 +67,7 @@ impl Engine {
             lookups: Lookups::default(),
             registrations: Registrations::new(config.limits.registrations_per_s),
             draining: false,
+            on_step: None,
             planted: None,
             config,
         }

@@ -39,6 +39,7 @@ mod registrations;
 mod seek;
 mod site_inbox;
 mod sites;
+mod standby;
 mod stateless;
 mod stats;
 mod step;
@@ -52,8 +53,9 @@ mod work;
 
 pub use config::{Config, Limits};
 pub use door::{Input, Output, Reason};
-pub use engine::Engine;
+pub use engine::{Engine, OnStep};
 #[doc(hidden)]
 pub use planted::Planted;
+pub use standby::Standby;
 pub use stats::{Refusal, Refusals, Stats};
 pub use unreachable::{refused, unreachable};

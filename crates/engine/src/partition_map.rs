@@ -11,6 +11,7 @@ use tier_protocol::PartitionView;
 use vocab::{CallKey, Instant, PartitionId, ReplicaId, ViewNumber};
 
 /// The site's partitions as the engine believes them to be.
+#[derive(Clone)]
 pub(crate) struct PartitionMap {
     views: Vec<PartitionView>,
     /// Replicas whose links are down, and since when.

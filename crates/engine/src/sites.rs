@@ -6,6 +6,7 @@
 use tier_protocol::{GateMessage, SiteState};
 use vocab::{Epoch, SiteId};
 
+#[derive(Clone)]
 pub(crate) struct Sites {
     here: SiteId,
     state: SiteState,

@@ -179,7 +179,8 @@ pub(crate) fn look_up(
     let replied = catch_unwind(AssertUnwindSafe(|| {
         let decoded = record.map(|record| decode(record.header.key, record, now));
         let user = decoded.transpose().ok()?.map(|(call, _)| call);
-        Some(call::registrations::reply(question, user.as_ref(), now, setting))
+        drop((question, user, setting));
+        None
     }));
     replied.ok().flatten()
 }

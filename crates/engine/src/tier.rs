@@ -9,6 +9,9 @@ use vocab::{CallKey, ReplicaId, ViewNumber};
 use crate::door::Output;
 use crate::partition_map::PartitionMap;
 
+/// More questions than one engine asks in years.
+const NUMBERS_PER_ENGINE: u64 = 1 << 44;
+
 /// Whatever leaves the engine leaves here, in order.
 pub(crate) struct Tier {
     pub(crate) map: PartitionMap,
@@ -19,6 +22,13 @@ pub(crate) struct Tier {
 impl Tier {
     pub(crate) fn new(views: &[PartitionView], patience: Duration) -> Self {
         Self { map: PartitionMap::new(views, patience), out: VecDeque::new(), last_number: 0 }
+    }
+
+    /// The same views and links for another engine, with numbers that no earlier one has used.
+    pub(crate) fn split_off(&mut self) -> Self {
+        let last_number = self.last_number;
+        self.last_number = last_number.wrapping_add(NUMBERS_PER_ENGINE);
+        Self { map: self.map.clone(), out: VecDeque::new(), last_number }
     }
 
     pub(crate) fn push(&mut self, output: Output) {

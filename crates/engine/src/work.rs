@@ -241,7 +241,10 @@ impl Engine {
             let restores = resume && !self.tier.map.is_alone(key);
             let arrivals = &turn.arrivals;
             let job = Job { key, now, setting, start, due, restores, arrivals };
-            match step::work(&job, resume) {
+            self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
+            let worked = step::work(&job, resume);
+            self.on_step.iter().for_each(|tell| tell(None));
+            match worked {
                 Ok(outcome) => {
                     let ahead = order::take_out(&mut turn.arrivals, &outcome.ahead);
                     self.conclude(now, turn, &work, outcome, restores);

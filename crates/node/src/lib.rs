@@ -14,6 +14,7 @@
 mod accounting;
 mod admin;
 mod balancer_shell;
+mod callbacks;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/certificates.rs"]
 mod certificates;
@@ -26,6 +27,7 @@ mod database;
 mod disk;
 mod disk_room;
 mod edge;
+mod engine_core;
 mod event;
 mod hops;
 mod link;

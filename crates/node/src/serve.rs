@@ -9,7 +9,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::Engine;
 use replica::Replica;
 use site_gate::Gate;
 use tier_protocol::frame::{SiteFrame, TierFrame};
@@ -20,11 +19,13 @@ use vocab::{EngineId, Instant};
 
 use crate::accounting::Ledger;
 use crate::balancer_shell::BalancerShell;
+use crate::callbacks::Callbacks;
 use crate::clock::{self, Clock};
 use crate::config::{Config, Role};
 use crate::coordination::{Coordination, EtcdSetting};
 use crate::database::{self, Database};
 use crate::edge::SipDoor;
+use crate::engine_core::EngineCore;
 use crate::event::{self, Event};
 use crate::hops::{Asker, Hops};
 use crate::link::{LINK_BYTES_MAX, LinkId, Links};
@@ -382,7 +383,10 @@ fn engine_seat(
         door.hear_refusals().named(|| "`sip.listen`: refusals cannot be heard".into())?;
     }
     let view = setting::view(config, start);
-    let core = Engine::new(clock.now(), setting::engine(config, id, start, view));
+    let (engine, callbacks) = (setting::engine(config, id, start, view), Callbacks::default());
+    let callback_max = config.limits.callback_ms.map(|ms| Duration::from_millis(ms.get()));
+    let core = EngineCore::start(clock, engine, &callbacks, callback_max)
+        .named(|| "the thread of the engine cannot be started".into())?;
     let name = config.tier.as_ref().map_or_else(String::new, |tier| tier.name.clone());
     let ledger = config.accounting.as_ref().map(|accounting| {
         let opened = Ledger::open(&accounting.file, accounting.rotate_bytes);
@@ -396,7 +400,7 @@ fn engine_seat(
         edge: sip.advertise.clone(),
     };
     let hops = Hops::new(clock.now(), asker, setting::hops(config));
-    Ok(EngineSeat::new(core, id, name, door, (names, hops), ledger.transpose()?))
+    Ok(EngineSeat::new((core, callbacks), id, name, door, (names, hops), ledger.transpose()?))
 }
 
 /// What a site keeps on its disk beside the queue.

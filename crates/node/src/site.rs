@@ -21,7 +21,6 @@ mod way_in;
 
 use std::collections::VecDeque;
 
-use engine::Engine;
 use site_gate::GateInput;
 use tier_protocol::frame::TierFrame;
 use tier_protocol::{GateMessage, SiteState, dictionary};
@@ -29,9 +28,11 @@ use vocab::{EngineId, Instant, SiteId};
 
 use crate::accounting::Ledger;
 use crate::admin::Ask;
+use crate::callbacks::Callbacks;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::edge::SipDoor;
+use crate::engine_core::EngineCore;
 use crate::event::Event;
 use crate::hops::Hops;
 use crate::link::LinkId;
@@ -55,7 +56,8 @@ pub(crate) enum CoreInput {
 
 /// An engine of this process.
 pub(crate) struct EngineSeat {
-    pub(crate) core: Engine,
+    pub(crate) core: EngineCore,
+    pub(crate) callbacks: Callbacks,
     pub(crate) id: EngineId,
     pub(crate) name: String,
     pub(crate) door: SipDoor,
@@ -76,7 +78,7 @@ pub(crate) struct EngineSeat {
 
 impl EngineSeat {
     pub(crate) fn new(
-        core: Engine,
+        (core, callbacks): (EngineCore, Callbacks),
         id: EngineId,
         name: String,
         door: SipDoor,
@@ -85,6 +87,7 @@ impl EngineSeat {
     ) -> Self {
         Self {
             core,
+            callbacks,
             id,
             name,
             door,
@@ -180,10 +183,14 @@ impl Site {
         self.flush();
     }
 
-    /// Completes when datagrams wait; never for a process without SIP.
+    /// Completes when datagrams or outputs of the engine wait; never for a process without SIP.
     pub(crate) async fn datagrams(&self) {
         match &self.engine {
-            Some(seat) => seat.door.ready().await,
+            Some(seat) => tokio::select! {
+                biased;
+                () = seat.door.ready() => {}
+                () = seat.core.ready() => {}
+            },
             None => std::future::pending().await,
         }
     }
@@ -219,7 +226,7 @@ impl Site {
     pub(crate) fn turn(&mut self, now: Instant) {
         let silent = self.uplinks.as_mut().map(|uplinks| uplinks.ping(now)).unwrap_or_default();
         silent.into_iter().for_each(|news| self.take_uplink_news(news));
-        if self.engine.as_ref().is_some_and(|seat| seat.wake_at <= now) {
+        if self.engine.as_ref().is_some_and(|seat| seat.wake_at <= now || seat.core.has_outputs()) {
             self.messages.push_back(CoreInput::Engine(engine::Input::Wake));
         }
         if let Some(seat) = &mut self.engine {
@@ -409,6 +416,7 @@ impl Site {
     fn flush(&mut self) {
         if let Some(seat) = &mut self.engine {
             seat.door.flush();
+            seat.core.flush();
         }
         let lost = self.uplinks.as_mut().map(Uplinks::flush).unwrap_or_default();
         lost.into_iter().for_each(|news| self.take_uplink_news(news));

@@ -57,7 +57,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.next_hops = next_hops::of(&seat.hops, now);
         engine_counters(seat, &mut status.counters);
         next_hops::counters(seat, &mut status.counters);
-        status.refusals = by_method(seat.core.refusals());
+        status.refusals = by_method(&seat.core.refusals());
     }
     if let Some(seat) = &site.tier {
         tier(&site.config, seat, now, &mut status);

@@ -529,6 +529,8 @@ pub struct Limits {
     pub engines_max: Option<usize>,
     /// Bytes that may wait for a slow link before it is broken.
     pub link_bytes_max: Option<usize>,
+    /// For how long a callback of an application may run before its engine is given up.
+    pub callback_ms: Option<std::num::NonZeroU64>,
 }
 
 /// `[admin]`.

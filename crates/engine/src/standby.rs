@@ -1,0 +1,109 @@
+//! Stands in for an engine that does not return from a step, and makes the engine that follows it.
+//!
+//! All of them have one id and the same links. So the replicas see no engine die, and no call gets
+//! a strike but the one that was being stepped. Other locks end with their leases.
+//!
+//! Deliberately absent: threads and clocks. The crate `node` decides when an engine is given up.
+
+use std::sync::Arc;
+
+use call::Watch;
+use tier_protocol::{Command, GateMessage, Reply, StrikeKind};
+use vocab::{CallKey, Instant, LockToken};
+
+use crate::config::Config;
+use crate::door::{Input, Output};
+use crate::engine::{Engine, OnStep};
+use crate::quarantine::strike;
+use crate::stats::{Refusals, Stats};
+
+/// Knows what an engine knows of views, links and sites, and works no call.
+pub struct Standby(Engine);
+
+impl Standby {
+    /// A standby that has heard nothing yet.
+    #[must_use]
+    pub fn new(now: Instant, config: Config) -> Self {
+        Self(Engine::new(now, config))
+    }
+
+    /// Sees each input of the engine, and keeps what outlasts a turn.
+    pub fn note(&mut self, now: Instant, input: &Input) {
+        let lasts = match input {
+            Input::TierUp { .. }
+            | Input::TierDown { .. }
+            | Input::NewView(_)
+            | Input::Clock(_)
+            | Input::Drain(_) => true,
+            Input::Gate(message) => matches!(message, GateMessage::Sites { .. }),
+            Input::Reply { reply, .. } => matches!(reply, Reply::StaleView { .. }),
+            Input::Datagram { .. } | Input::Replied { .. } | Input::Told(_) | Input::Wake => false,
+        };
+        if lasts {
+            self.0.handle_input(now, input.clone());
+            self.0.tier.out.clear();
+        }
+    }
+
+    /// The next engine. It goes on with the counters of the one before, and mistakes no answer to
+    /// that one for its own.
+    pub fn engine(
+        &mut self,
+        now: Instant,
+        watch: Arc<dyn Watch>,
+        on_step: OnStep,
+        (stats, refusals): (Stats, Refusals),
+    ) -> Engine {
+        let mut config = self.0.config.clone();
+        config.setting.watch = Some(watch);
+        let (tier, sites, draining) =
+            (self.0.tier.split_off(), self.0.sites.clone(), self.0.draining);
+        Engine {
+            tier,
+            sites,
+            draining,
+            stats,
+            refusals,
+            on_step: Some(on_step),
+            ..Engine::new(now, config)
+        }
+    }
+
+    /// Keeps the lock of a step that takes long. Otherwise its put would be refused, and the call
+    /// would hold up one engine after another.
+    pub fn renew(&mut self, key: CallKey, token: LockToken) -> impl Iterator<Item = Output> {
+        self.0.tier.tell_primary(key, |view| Command::Renew { view, key, token });
+        self.0.tier.out.drain(..)
+    }
+
+    /// Reports the call over which an engine is given up. Its lock is left to its lease, so that the
+    /// next engine serves all that has waited before it meets this call again.
+    pub fn strike(
+        &mut self,
+        key: CallKey,
+        token: LockToken,
+        what: &str,
+    ) -> impl Iterator<Item = Output> {
+        let strike = strike(self.0.config.engine, StrikeKind::Broken, token, what, &[]);
+        self.0.tier.tell_everybody(key, |view| Command::Poisoned {
+            view,
+            key,
+            strike: strike.clone(),
+        });
+        self.0.tier.out.drain(..)
+    }
+}
+
+impl Input {
+    /// What is left of an input that has waited for about the lease of a lock. A step under a lock
+    /// that old would be in vain, so a grant becomes the reply on which a turn asks again.
+    #[must_use]
+    pub fn after_lease(mut self) -> Self {
+        if let Self::Reply { view, reply, .. } = &mut self
+            && matches!(reply, Reply::Granted { .. } | Reply::Unchanged { .. })
+        {
+            *reply = Reply::StaleView { key: reply.key(), current: *view };
+        }
+        self
+    }
+}
