@@ -5,7 +5,7 @@ mod call;
 mod crossing;
 mod load;
 mod memory;
-mod process;
+pub(crate) mod process;
 pub(crate) mod site;
 mod tier;
 

@@ -10,6 +10,7 @@ use nix::unistd::Uid;
 
 use crate::{install, run, tidy};
 
+mod author;
 mod programs;
 mod times;
 mod turns;
@@ -74,6 +75,12 @@ const STEPS: &[Step] = &[
     Step { name: "clippy", what: "lints as errors", full_only: false, run: clippy },
     Step { name: "deny", what: "bans, licences, sources", full_only: true, run: deny },
     Step { name: "doc", what: "documentation without warnings", full_only: false, run: doc },
+    Step {
+        name: "author",
+        what: "a git dependency and the packed crates, outside the checkout",
+        full_only: false,
+        run: author::step,
+    },
     Step {
         name: "build",
         what: "everything that the next steps run, once",
