@@ -19,7 +19,8 @@ pub(crate) enum Next {
 /// Events by time; among those of one instant, by order of making.
 #[derive(Debug, Default)]
 pub(crate) struct Agenda {
-    events: BTreeMap<(Instant, u64), Next>,
+    /// Boxed, because the tree moves its values with each one that comes or goes.
+    events: BTreeMap<(Instant, u64), Box<Next>>,
     made: u64,
     wakes: BTreeMap<Sleeper, Instant>,
 }
@@ -31,7 +32,7 @@ impl Agenda {
 
     fn put(&mut self, at: Instant, next: Next) {
         self.made += 1;
-        self.events.insert((at, self.made), next);
+        self.events.insert((at, self.made), Box::new(next));
     }
 
     /// The sleeper wants to be woken at `at`, whatever it wanted before.
@@ -52,13 +53,13 @@ impl Agenda {
     pub(crate) fn next(&mut self, until: Instant) -> Option<(Instant, Next)> {
         while self.events.first_key_value().is_some_and(|((at, _), _)| *at <= until) {
             let ((at, _), next) = self.events.pop_first()?;
-            if let Next::Wake(sleeper) = next {
+            if let Next::Wake(sleeper) = *next {
                 if self.wakes.get(&sleeper) != Some(&at) {
                     continue;
                 }
                 self.wakes.remove(&sleeper);
             }
-            return Some((at, next));
+            return Some((at, *next));
         }
         None
     }

@@ -40,6 +40,9 @@ pub(crate) struct Link {
 #[derive(Debug, Default)]
 pub(crate) struct Links {
     pub(crate) all: BTreeMap<u64, Link>,
+    /// The ends of each node, open or not, oldest first: the other node, link and end. Without
+    /// it a quarter of a run goes into searching all links.
+    by_node: BTreeMap<Node, Vec<(Node, u64, usize)>>,
     made: u64,
     /// Since when nothing passes, and the cut's number.
     cut: BTreeMap<(Node, Node), (Instant, u64)>,
@@ -61,6 +64,8 @@ impl Links {
         let ends = [end(from), end(to)];
         let waiting = [VecDeque::new(), VecDeque::new()];
         self.all.insert(self.made, Link { ends, waiting, made_at: now, wanted });
+        self.by_node.entry(from).or_default().push((to, self.made, 0));
+        self.by_node.entry(to).or_default().push((from, self.made, 1));
         self.made
     }
 
@@ -132,12 +137,12 @@ impl Links {
 
     /// The open ends of a node: link and end.
     pub(crate) fn ends_of(&self, node: Node) -> Vec<(u64, usize)> {
-        let ends = self.all.iter().flat_map(|(id, link)| {
-            let is_ours =
-                move |end: &usize| link.ends[*end].node == node && link.ends[*end].is_open;
-            [0, 1].into_iter().filter(is_ours).map(|end| (*id, end))
-        });
-        ends.collect()
+        let open = self.listed(node).iter().filter(|(_, id, end)| self.all[id].ends[*end].is_open);
+        open.map(|(_, id, end)| (*id, *end)).collect()
+    }
+
+    fn listed(&self, node: Node) -> &[(Node, u64, usize)] {
+        self.by_node.get(&node).map_or(&[], Vec::as_slice)
     }
 
     /// The engines that are linked to a node.
@@ -152,19 +157,27 @@ impl Links {
 
     /// The link by which a node reaches another party.
     pub(crate) fn to(&self, node: Node, party: Party) -> Option<(u64, usize)> {
-        let ends = self.ends_of(node).into_iter();
-        let mut ends = ends.filter(|(id, end)| self.all[id].ends[*end].peer == Some(party));
-        ends.next()
+        self.listed(node).iter().find_map(|(_, id, end)| {
+            let ours = &self.all[id].ends[*end];
+            (ours.is_open && ours.peer == Some(party)).then_some((*id, *end))
+        })
     }
 
     /// The open ends of a node whose links lead to a place.
     pub(crate) fn between(&self, node: Node, other: Node) -> Vec<(u64, usize)> {
-        let ends = self.ends_of(node).into_iter();
-        ends.filter(|(id, end)| self.all[id].ends[1 - *end].node == other).collect()
+        let ends = self.listed(node).iter();
+        let ends = ends.filter(|(to, id, end)| *to == other && self.all[id].ends[*end].is_open);
+        ends.map(|(_, id, end)| (*id, *end)).collect()
     }
 
     /// Forgets links that both ends have closed.
     pub(crate) fn sweep(&mut self) {
+        let before = self.all.len();
         self.all.retain(|_, link| link.ends.iter().any(|end| end.is_open));
+        if self.all.len() < before {
+            for ends in self.by_node.values_mut() {
+                ends.retain(|(_, id, _)| self.all.contains_key(id));
+            }
+        }
     }
 }

@@ -14,6 +14,9 @@ mod tally;
 
 use tally::Tally;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Seeds in which a planted bug must show.
 const PROOF_SEEDS: u64 = 10_000;
 /// Seeds that found a planted bug for which the search takes long: they are tried first. One that
