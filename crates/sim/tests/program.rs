@@ -23,7 +23,7 @@ fn a_seed_told_twice_is_told_the_same() {
 
 #[test]
 fn a_planted_bug_is_told_with_the_way_to_replay_it_and_fails() {
-    let found = sim(&["--world", "sites", "--mutation", "send-before-stored", "--seeds", "40"]);
+    let found = sim(&["--world=sites", "--mutation=send-before-stored", "--seeds=40", "--from=0"]);
     assert!(!found.status.success());
     let printed = printed(&found);
     assert!(printed.contains("VIOLATION"), "{printed}");

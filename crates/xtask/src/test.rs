@@ -28,6 +28,8 @@ const SEEDS_FULL: &str = "5000";
 const WIDE_FROM: &str = "10000";
 const WIDE_SEEDS: &str = "100";
 const WIDE_SEEDS_FULL: &str = "1000";
+/// Property tests, too, draw the same cases in each short run, and fresh ones in the full form.
+const PROPERTY_SEED: &str = "10000";
 /// Storms of deliveries in the full form.
 const STORMS_FULL: &str = "1";
 /// Places of the machine for the end-to-end tests of the short form, by processor: most of them
@@ -211,11 +213,15 @@ fn build(root: &Path, full: bool) -> Result<(), String> {
 }
 
 /// Everything but the end-to-end tests, which want the machine for themselves.
-fn unit(root: &Path, _: bool) -> Result<(), String> {
+fn unit(root: &Path, full: bool) -> Result<(), String> {
     let began = Instant::now();
     let (mut all, mut failed) = (Vec::new(), Vec::new());
     for test in programs::build(root)?.iter().filter(|test| !test.is_end_to_end()) {
-        let (took, status) = times::run(&test.name(), test.command())?;
+        let mut command = test.command();
+        if !full {
+            command.env("PROPTEST_RNG_SEED", PROPERTY_SEED);
+        }
+        let (took, status) = times::run(&test.name(), command)?;
         if !status.success() {
             failed.push(format!("{} failed: {status}", took.name));
         }
