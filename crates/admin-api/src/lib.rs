@@ -11,6 +11,7 @@ pub mod call;
 pub mod health;
 pub mod next_hop;
 pub mod partitions;
+pub mod port;
 pub mod quarantine;
 pub mod route;
 pub mod statistics;
@@ -27,6 +28,7 @@ pub use next_hop::{HopState, NextHop};
 pub use partitions::{
     CancelOrder, Move, MoveOrder, Partition, PartitionsReply, Replica, ViewStatus,
 };
+pub use port::{PortAddress, PortStatus};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
 pub use route::{Health, RouteOrder, RouteReply};
 pub use statistics::{Inbound, Outbound, StatisticsReply};

@@ -8,6 +8,7 @@ use crate::application::Application;
 use crate::health::{SiteHealth, WitnessStatus};
 use crate::next_hop::NextHop;
 use crate::partitions::ViewStatus;
+use crate::port::PortStatus;
 use crate::route::Health;
 use crate::steer::{Evacuation, Retarget, ReturnStatus, SweepStatus};
 
@@ -91,6 +92,8 @@ pub struct StatusReply {
     pub certificate_ends_in_s: Option<u64>,
     /// What the engines of this process did.
     pub engine: Option<EngineStatus>,
+    /// The services and the servers of applications that this engine asks.
+    pub ports: Vec<PortStatus>,
     /// The next hops of this engine that stand in a group or in a list.
     pub next_hops: Vec<NextHop>,
     /// The applications of this engine.

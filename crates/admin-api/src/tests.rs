@@ -52,6 +52,8 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("Application", &Application::default());
     check("ApplicationsReply", &ApplicationsReply::default());
     check("ToldReply", &ToldReply::default());
+    check("PortStatus", &PortStatus::default());
+    check("PortAddress", &PortAddress::default());
     check("NextHop", &NextHop::default());
     check("BalancerStatus", &BalancerStatus::default());
     check("EdgeEngine", &EdgeEngine::default());

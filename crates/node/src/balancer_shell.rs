@@ -151,6 +151,7 @@ impl BalancerShell {
             | Event::Coordination(_)
             | Event::Database(_)
             | Event::Queue(_)
+            | Event::Replied { .. }
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a balancer has no links, no store, no queue and no names");
             }

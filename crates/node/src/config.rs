@@ -15,6 +15,7 @@ pub mod next_hops;
 pub mod queue;
 pub mod registrar;
 mod resolve;
+pub mod services;
 pub mod spill;
 pub mod tls;
 pub mod witness;
@@ -122,6 +123,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     resolve::password(&mut config, &mut findings);
     resolve::database_password(&mut config, &mut findings);
     resolve::queue_secrets(&mut config, &mut findings);
+    services::check(&mut config, &mut findings);
     config.installed = applications::install(&config, compiled, &mut findings);
     check::check(&config, &mut findings);
     spill::check_names(&config, compiled, &mut findings);

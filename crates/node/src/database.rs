@@ -21,7 +21,7 @@
 //! - A removal does not keep older rows from being written again. The replica prevents that with
 //!   its tombstones.
 
-mod postgres;
+pub(crate) mod postgres;
 mod row;
 mod sqlite;
 mod work;

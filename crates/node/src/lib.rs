@@ -35,6 +35,7 @@ mod log_budget;
 mod names;
 mod notices;
 mod order;
+pub mod ports;
 mod queue;
 mod refusals;
 mod schema_file;

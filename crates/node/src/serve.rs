@@ -31,6 +31,7 @@ use crate::hops::{Asker, Hops};
 use crate::link::{LINK_BYTES_MAX, LinkId, Links};
 use crate::names::Names;
 use crate::order::Orders;
+use crate::ports::Ports;
 use crate::queue::{self, Queue};
 use crate::schema_file::SchemaFile;
 use crate::site::{
@@ -49,7 +50,7 @@ const RECEIVES_PER_TURN: usize = 4;
 const DRAIN_FOR: Duration = Duration::from_millis(300);
 /// Links of other sites that may be open: each site needs one, and one while it comes back.
 const SITE_LINKS_MAX: usize = 64;
-/// Threads that look up host names, the only thing here that blocks.
+/// Threads that look up host names, or work for a service in an SQLite file.
 const BLOCKING_THREADS_MAX: usize = 32;
 /// Receive buffer of a witness: one answer a site and a second.
 const WITNESS_BUFFER_BYTES: usize = 256 * 1024;
@@ -400,7 +401,16 @@ fn engine_seat(
         edge: sip.advertise.clone(),
     };
     let hops = Hops::new(clock.now(), asker, setting::hops(config));
-    Ok(EngineSeat::new((core, callbacks), id, name, door, (names, hops), ledger.transpose()?))
+    let ports = Ports::open(config, sender.clone()).map_err(io::Error::other);
+    let ports = ports.named(|| "the configuration cannot be used".into())?;
+    Ok(EngineSeat::new(
+        (core, callbacks),
+        id,
+        name,
+        door,
+        (names, hops, ports),
+        ledger.transpose()?,
+    ))
 }
 
 /// What a site keeps on its disk beside the queue.

@@ -38,6 +38,7 @@ use crate::hops::Hops;
 use crate::link::LinkId;
 use crate::names::Names;
 use crate::notices::Notices;
+use crate::ports::Ports;
 use crate::refusals::RefusalLog;
 
 pub(crate) use peers::{Myself, Peers};
@@ -63,6 +64,7 @@ pub(crate) struct EngineSeat {
     pub(crate) door: SipDoor,
     pub(crate) names: Names,
     pub(crate) hops: Hops,
+    pub(crate) ports: Ports,
     /// Where calls that ended are written down.
     pub(crate) ledger: Option<Ledger>,
     /// The gate said that this site serves, and the tier can be reached.
@@ -82,7 +84,7 @@ impl EngineSeat {
         id: EngineId,
         name: String,
         door: SipDoor,
-        (names, hops): (Names, Hops),
+        (names, hops, ports): (Names, Hops, Ports),
         ledger: Option<Ledger>,
     ) -> Self {
         Self {
@@ -93,6 +95,7 @@ impl EngineSeat {
             door,
             names,
             hops,
+            ports,
             ledger,
             is_serving: false,
             peers: Vec::new(),
@@ -277,9 +280,9 @@ impl Site {
                         ledger.write(&account, epoch, now);
                     }
                 }
-                engine::Output::Ask(_) => {}
                 engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
                 engine::Output::Notice(notice) => self.notices.note(now, *notice),
+                engine::Output::Ask(question) => seat.ports.ask(question),
                 engine::Output::Bounce { source, bytes, to } => {
                     seat.door.bounce(now, source, to, bytes);
                 }
@@ -344,6 +347,9 @@ impl Site {
             Event::Database(answer) => {
                 let message = database::message_of(answer).map(replica::Input::Database);
                 self.messages.extend(message.map(CoreInput::Replica));
+            }
+            Event::Replied { key, replied } => {
+                self.messages.push_back(CoreInput::Engine(engine::Input::Replied { key, replied }));
             }
             Event::Resolved { name, found } => {
                 let heard = self.engine.as_mut().map(|seat| seat.found(now, &name, found));

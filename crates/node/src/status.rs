@@ -55,6 +55,8 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         ));
         status.applications = applications::of(site);
         status.next_hops = next_hops::of(&seat.hops, now);
+        status.ports = seat.ports.status();
+        status.counters.insert("ports_unknown".into(), seat.ports.unknown());
         engine_counters(seat, &mut status.counters);
         next_hops::counters(seat, &mut status.counters);
         status.refusals = by_method(&seat.core.refusals());

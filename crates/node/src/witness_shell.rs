@@ -65,6 +65,7 @@ impl WitnessShell {
             | Event::Database(_)
             | Event::Queue(_)
             | Event::Ordered { .. }
+            | Event::Replied { .. }
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a witness has its probes, and nothing else");
             }

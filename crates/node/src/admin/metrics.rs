@@ -2,6 +2,7 @@
 //! `rehome_`.
 
 mod applications;
+mod ports;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -55,6 +56,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     if let Some(statistics) = crossing {
         self::crossing(&mut page, statistics);
     }
+    ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);
     applications::print(&mut page, &status.applications);
     if let Some(balancer) = &status.balancer {

@@ -13,6 +13,7 @@ use super::database::Database;
 use super::next_hops::{Group, NextHop};
 use super::queue::Queue;
 use super::registrar::Registrar;
+use super::services::Service;
 use super::spill::Spill;
 use super::tls::TlsFiles;
 use super::witness::Witness;
@@ -111,6 +112,9 @@ pub struct Config {
     pub spill: Option<Spill>,
     /// Where calls that ended are written down.
     pub accounting: Option<Accounting>,
+    /// Whom applications may ask and tell, by name.
+    #[serde(default)]
+    pub service: BTreeMap<String, Service>,
     /// Next hops under one name.
     #[serde(default)]
     pub next_hops: Vec<Group>,

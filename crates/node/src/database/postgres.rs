@@ -13,7 +13,7 @@
 //!
 //! There is no TLS: the server has to be on this machine or on a private network.
 
-mod servers;
+pub(crate) mod servers;
 mod session;
 
 use std::future::Future;

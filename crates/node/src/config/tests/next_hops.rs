@@ -1,6 +1,6 @@
 //! What `next_hop` may be, and a node that is its own.
 
-use applications::b2bua::Domain;
+use ::applications::b2bua::Domain;
 use servlet::NextHop;
 use sip_message::Host;
 
@@ -51,7 +51,7 @@ fn a_next_hop_is_an_address_a_list_or_a_group() {
     assert_eq!(b2bua.default_next_hop, Some(named(list)));
     assert_eq!(b2bua.default_host, Domain::read("carrier.example"));
     assert_eq!(b2bua.routes[0].next_hop, named("carrier"));
-    assert_eq!(b2bua.routes[0].when, applications::b2bua::Match::UserPrefix("*21#".into()));
+    assert_eq!(b2bua.routes[0].when, ::applications::b2bua::Match::UserPrefix("*21#".into()));
     assert_eq!(b2bua.routes[1].next_hop, named("c.example"));
     assert_eq!(b2bua.routes[1].host, Domain::read("y.example:1"));
 }

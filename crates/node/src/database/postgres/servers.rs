@@ -24,7 +24,7 @@ use crate::secret_file;
 
 /// Why there are no connections.
 #[derive(Debug)]
-pub(super) enum Trouble {
+pub(crate) enum Trouble {
     /// It is to be tried again.
     Away(String),
     /// Somebody has to mend it.
@@ -66,7 +66,7 @@ pub(super) fn told(error: &Error) -> String {
 }
 
 /// All that the URL names.
-pub(super) struct Servers {
+pub(crate) struct Servers {
     /// What it says beside its hosts.
     common: Config,
     hosts: Vec<(Host, u16)>,
@@ -74,7 +74,7 @@ pub(super) struct Servers {
 }
 
 impl Servers {
-    pub(super) fn new(url: &Config, password_file: Option<PathBuf>, name: &str) -> Self {
+    pub(crate) fn new(url: &Config, password_file: Option<PathBuf>, name: &str) -> Self {
         let (addresses, ports) = (url.get_hostaddrs(), url.get_ports());
         let host = |(index, host): (usize, &Host)| {
             // An address that is given beside a name spares the look-up.
@@ -90,7 +90,7 @@ impl Servers {
     }
 
     /// Enters the first server that takes writes, by `deadline`.
-    pub(super) async fn find(&self, deadline: Instant) -> Result<(Door, Entered), Trouble> {
+    pub(crate) async fn find(&self, deadline: Instant) -> Result<(Door, Entered), Trouble> {
         let mut common = self.common.clone();
         if self.password_file.is_some() {
             let at_start = common.get_password().unwrap_or_default();
@@ -195,13 +195,13 @@ async fn ask_host(common: Config, host: Host, port: u16, deadline: Instant) -> A
 }
 
 /// The way to one server.
-pub(super) struct Door {
+pub(crate) struct Door {
     config: Config,
     named: String,
 }
 
 /// A connection that stands, and takes writes.
-pub(super) type Entered = (Client, Driver);
+pub(crate) type Entered = (Client, Driver);
 
 impl Door {
     fn at(mut config: Config, address: SocketAddr) -> Self {
@@ -229,7 +229,7 @@ impl Door {
 }
 
 /// The task that moves the bytes of a connection; it ends when this is dropped.
-pub(super) struct Driver(JoinHandle<()>);
+pub(crate) struct Driver(JoinHandle<()>);
 
 impl Driver {
     pub(super) async fn ended(&mut self) {

@@ -1,0 +1,271 @@
+//! The `[service.NAME]` sections: whom applications may ask and tell.
+//!
+//! It reads the files of secrets and certificates, and connects to nothing.
+
+mod statement;
+mod url;
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+
+use serde::Deserialize;
+
+use super::check::Findings;
+use super::database::{Database, DatabaseUrl};
+use super::file::{Config, Role, Secret};
+
+pub(crate) use statement::Statement;
+pub use url::{HttpUrl, roots};
+
+/// Addresses of one service.
+const URLS_MAX: usize = 16;
+
+/// `[service.NAME]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Service {
+    /// HTTP addresses in the order in which they are tried, or one database.
+    pub url: Texts,
+    /// HTTP: requests are signed with this.
+    pub secret: Option<Secret>,
+    /// HTTP: a file that holds the secret.
+    pub secret_file: Option<PathBuf>,
+    /// HTTPS: the certificates that are trusted instead of those of the system.
+    pub ca_file: Option<PathBuf>,
+    /// PostgreSQL: a file that holds the password of the URL's user.
+    pub password_file: Option<PathBuf>,
+    /// PostgreSQL: connections of one engine.
+    pub pool: Option<usize>,
+    /// SQL: for how long a reply is kept for a question that is asked again.
+    pub keep_hours: Option<usize>,
+    /// SQL: the statements for each name of a question.
+    #[serde(default)]
+    pub statements: BTreeMap<String, Texts>,
+    /// Questions of one engine that may wait for their replies.
+    pub in_flight_max: Option<usize>,
+}
+
+/// One text, or a list of texts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(from = "OneOrMany")]
+pub struct Texts(pub Vec<String>);
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "invalid type: expected a text, or a list of texts")]
+enum OneOrMany {
+    One(String),
+    Many(Vec<String>),
+}
+
+impl From<OneOrMany> for Texts {
+    fn from(texts: OneOrMany) -> Self {
+        match texts {
+            OneOrMany::One(text) => Self(vec![text]),
+            OneOrMany::Many(texts) => Self(texts),
+        }
+    }
+}
+
+/// What the `url` of a service names.
+pub(crate) enum Place {
+    Http(Vec<HttpUrl>),
+    Sqlite(PathBuf),
+    Postgres(Box<tokio_postgres::Config>),
+}
+
+impl Service {
+    /// Reads `url`; the error says what is wrong with it.
+    pub(crate) fn place(&self) -> Result<Place, String> {
+        let is_database = |url: &String| url.starts_with("sqlite") || url.starts_with("postgres");
+        match self.url.0.as_slice() {
+            [] => Err("the list is empty".into()),
+            [url] if is_database(url) => database(url),
+            urls if urls.iter().any(is_database) => Err("a database cannot be in a list".into()),
+            urls if urls.len() > URLS_MAX => Err(format!("there are more than {URLS_MAX}")),
+            urls if (1..urls.len()).any(|at| urls[..at].contains(&urls[at])) => {
+                Err("an address is in the list twice".into())
+            }
+            urls => {
+                let urls: Result<_, _> = urls.iter().map(|url| HttpUrl::parse(url)).collect();
+                urls.map(Place::Http)
+            }
+        }
+    }
+}
+
+fn database(url: &str) -> Result<Place, String> {
+    let no_file = || Err("it names no file".into());
+    if let Some(path) = url.strip_prefix("sqlite://").or_else(|| url.strip_prefix("sqlite:")) {
+        return if matches!(path, "" | ":memory:") {
+            no_file()
+        } else {
+            Ok(Place::Sqlite(path.into()))
+        };
+    }
+    match (Database { url: url.into(), ..Database::default() }).url()? {
+        DatabaseUrl::Postgres(server) => Ok(Place::Postgres(server)),
+        DatabaseUrl::Sqlite => no_file(),
+    }
+}
+
+/// Checks all services, and leaves what a `secret_file` holds in `secret`.
+pub(super) fn check(config: &mut Config, findings: &mut Findings<'_>) {
+    if !config.role.has_engine() {
+        return;
+    }
+    let is_only_engine = config.role == Role::All && config.sites.is_none();
+    for (name, service) in &mut config.service {
+        let mut section = Section { name, findings };
+        section.name();
+        section.number("in_flight_max", service.in_flight_max, 2..=16_384);
+        section.number("pool", service.pool, 1..=64);
+        section.number("keep_hours", service.keep_hours, 25..=87_600);
+        let place = match service.place() {
+            Ok(place) => place,
+            Err(why) => {
+                section.mistake(
+                    "url",
+                    format!("the URL of the service `{name}` cannot be used: {why}"),
+                    "write \"http://host:port/path\" or a list of such, \"sqlite:FILE\", or \
+                     \"postgres://user@host:port/database\" with a `password_file`",
+                );
+                continue;
+            }
+        };
+        section.keys_without_effect(service, &place);
+        section.files(service);
+        section.warnings(service, &place, is_only_engine);
+        if !matches!(place, Place::Http(_)) {
+            section.statements(service);
+        }
+    }
+}
+
+/// The checks of one section.
+struct Section<'a, 'b> {
+    name: &'a str,
+    findings: &'a mut Findings<'b>,
+}
+
+impl Section<'_, '_> {
+    fn mistake(&mut self, key: &str, what: String, remedy: &str) {
+        self.findings.mistake(&["service", self.name, key], what, remedy);
+    }
+
+    fn name(&mut self) {
+        let name = self.name;
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+        let (what, remedy) = if name == interface::REGISTRATIONS {
+            (format!("the service `{name}` is built in"), "give yours another name")
+        } else if !(1..=32).contains(&name.len()) || !name.bytes().all(is_plain) {
+            (format!("{name:?} is no name for a service"), "use 1 to 32 letters, digits, - and _")
+        } else {
+            return;
+        };
+        self.findings.mistake(&["service", name], what, remedy);
+    }
+
+    fn number(&mut self, key: &str, value: Option<usize>, range: RangeInclusive<usize>) {
+        if let Some(value) = value.filter(|value| !range.contains(value)) {
+            let remedy = format!("write {} to {}, or remove the key", range.start(), range.end());
+            self.mistake(key, format!("{key} = {value} is too small or too large"), &remedy);
+        }
+    }
+
+    fn keys_without_effect(&mut self, service: &Service, place: &Place) {
+        let http = ("HTTP", matches!(place, Place::Http(_)));
+        let https = matches!(place, Place::Http(urls) if urls.iter().any(|url| url.is_https));
+        let sql = ("a database", !http.1);
+        let postgres = ("PostgreSQL", matches!(place, Place::Postgres(_)));
+        for (key, is_given, (kind, fits)) in [
+            ("secret", service.secret.is_some(), http),
+            ("secret_file", service.secret_file.is_some(), http),
+            ("ca_file", service.ca_file.is_some(), ("HTTPS", https)),
+            ("password_file", service.password_file.is_some(), postgres),
+            ("pool", service.pool.is_some(), postgres),
+            ("keep_hours", service.keep_hours.is_some(), sql),
+            ("statements", !service.statements.is_empty(), sql),
+        ] {
+            if is_given && !fits {
+                let what = format!("`{key}` is only for {kind}");
+                self.mistake(key, what, "remove it, or change `url`");
+            }
+        }
+    }
+
+    fn files(&mut self, service: &mut Service) {
+        if service.secret.is_some() && service.secret_file.is_some() {
+            let what = "both `secret` and `secret_file` are given".into();
+            self.mistake("secret_file", what, "keep one of the two");
+        }
+        let from_file = self.read("secret_file", service.secret_file.as_ref());
+        let key = if from_file.is_some() { "secret_file" } else { "secret" };
+        let secret = from_file.or(service.secret.take());
+        service.secret = secret.map(|secret| Secret(secret.0.trim().into()));
+        if service.secret.as_ref().is_some_and(|secret| secret.0.is_empty()) {
+            self.mistake(key, "the secret is empty".into(), "make one with `openssl rand -hex 32`");
+        }
+        // The password is read again for each connection.
+        self.read("password_file", service.password_file.as_ref());
+        if let Some(Err(what)) = service.ca_file.as_deref().map(roots) {
+            self.mistake("ca_file", what, "name a readable file of certificates in PEM form");
+        }
+    }
+
+    fn read(&mut self, key: &str, file: Option<&PathBuf>) -> Option<Secret> {
+        let read = std::fs::read_to_string(file?);
+        if let Err(error) = &read {
+            let what = format!("cannot read {}: {error}", file?.display());
+            self.mistake(key, what, "make the file readable for this user");
+        }
+        read.ok().map(Secret)
+    }
+
+    fn warnings(&mut self, service: &Service, place: &Place, is_only_engine: bool) {
+        let name = self.name;
+        let what = match place {
+            Place::Http(urls)
+                if service.secret.is_none() && !urls.iter().all(HttpUrl::is_protected) =>
+            {
+                format!(
+                    "requests to the service `{name}` are neither signed nor encrypted: add \
+                     `secret_file`, or use https"
+                )
+            }
+            Place::Sqlite(file) if !file.exists() => format!(
+                "the service `{name}` is silent until {} exists: create it with your tables",
+                file.display()
+            ),
+            Place::Sqlite(_) if !is_only_engine => format!(
+                "the service `{name}` is a file of this machine, and a call may go on at another \
+                 one: use PostgreSQL if its statements change anything"
+            ),
+            Place::Http(_) | Place::Sqlite(_) | Place::Postgres(_) => return,
+        };
+        self.findings.warning(&["service", name, "url"], &what);
+    }
+
+    fn statements(&mut self, service: &Service) {
+        let name = self.name;
+        if service.statements.is_empty() {
+            let remedy =
+                format!("add [service.{name}.statements] with `QUESTION = \"SELECT ...\"`");
+            self.mistake("statements", format!("the service `{name}` has no statements"), &remedy);
+        }
+        for (question, Texts(texts)) in &service.statements {
+            let wrong = texts
+                .iter()
+                .enumerate()
+                .filter_map(|(index, text)| Statement::parse(text).err().map(|why| (index, why)));
+            for (index, why) in wrong.chain(texts.is_empty().then_some((0, "the list is empty"))) {
+                self.findings.mistake(
+                    &["service", name, "statements", question, &index.to_string()],
+                    format!("the statement for `{question}` cannot be used: {why}"),
+                    "write one statement with `:field` for each value, or a list of such, which \
+                     is one transaction",
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Questions to PostgreSQL, over a few kept connections to the server that takes writes.
+//!
+//! A transaction first inserts the id of its question. If another engine works on the same
+//! question, the insert waits for it, and then finds its reply.
+
+mod values;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::pin::pin;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use tokio_postgres::{Client, Config, Error, Statement};
+
+use super::job::{Job, Kept, Rows};
+use super::{PRUNE_ROWS, WAIT_MAX};
+use crate::database::postgres::servers::{Driver, Servers};
+use crate::ports::failure::{Failure, shortened, with_causes};
+use crate::ports::lock;
+
+/// For finding the server and logging in.
+const CONNECT_MAX: Duration = Duration::from_secs(3);
+
+/// A user who may not create tables can work with one that exists. The lock keeps two connections
+/// from creating it at the same moment.
+const CREATE: &str = "
+    DO $$ BEGIN IF to_regclass('rehome_replies') IS NULL THEN
+        PERFORM pg_advisory_xact_lock(hashtext('rehome_replies'));
+        CREATE TABLE IF NOT EXISTS rehome_replies (
+            id text PRIMARY KEY, at timestamptz NOT NULL, reply text NOT NULL,
+            rejected boolean NOT NULL);
+        CREATE INDEX IF NOT EXISTS rehome_replies_at ON rehome_replies (at);
+    END IF; END $$
+";
+const CLAIM: &str =
+    "INSERT INTO rehome_replies VALUES ($1, now(), '', false) ON CONFLICT (id) DO NOTHING";
+const FIND: &str = "SELECT reply, rejected FROM rehome_replies WHERE id = $1";
+const KEEP: &str = "UPDATE rehome_replies SET reply = $2, rejected = $3 WHERE id = $1";
+const PRUNE: &str = "
+    DELETE FROM rehome_replies WHERE id = ANY (ARRAY(
+        SELECT id FROM rehome_replies WHERE at < now() - make_interval(hours => $1)
+        ORDER BY at LIMIT $2 FOR UPDATE SKIP LOCKED))
+";
+
+pub(super) struct Postgres {
+    servers: Servers,
+    places: Semaphore,
+    idle: Mutex<Vec<Session>>,
+}
+
+/// A connection. Dropping it closes it, and the server takes an open transaction back.
+struct Session {
+    client: Client,
+    prepared: BTreeMap<String, Statement>,
+    _driver: Driver,
+}
+
+impl Postgres {
+    pub(super) fn new(url: &Config, password_file: Option<PathBuf>, pool: usize) -> Self {
+        let servers = Servers::new(url, password_file, "rehome service");
+        Self { servers, places: Semaphore::new(pool), idle: Mutex::default() }
+    }
+
+    pub(super) async fn run(&self, job: &Job) -> Result<Kept, Failure> {
+        let _place = self.places.acquire().await.expect("the semaphore is never closed");
+        let kept =
+            std::iter::from_fn(|| lock(&self.idle).pop()).find(|kept| !kept.client.is_closed());
+        let mut session = match kept {
+            Some(session) => session,
+            None => self.connect().await?,
+        };
+        let kept = match session.transact(job, None).await {
+            Err(Failure::Rejected(why)) => {
+                session.client.batch_execute("ROLLBACK").await?;
+                session.transact(job, Some(why)).await?
+            }
+            result => result?,
+        };
+        lock(&self.idle).push(session);
+        Ok(kept)
+    }
+
+    async fn connect(&self) -> Result<Session, Failure> {
+        let found = self.servers.find(Instant::now() + CONNECT_MAX).await;
+        let (_, (client, driver)) = found.map_err(|why| Failure::Silent(why.to_string()))?;
+        // With these, the locks of an engine whose machine has died are released.
+        let ms = WAIT_MAX.as_millis();
+        let set_up = format!(
+            "SET statement_timeout = {ms}; SET idle_in_transaction_session_timeout = {ms}; {CREATE}"
+        );
+        client
+            .batch_execute(&set_up)
+            .await
+            .map_err(|error| Failure::Silent(with_causes(&error)))?;
+        Ok(Session { client, prepared: BTreeMap::new(), _driver: driver })
+    }
+}
+
+impl Session {
+    /// A statement that cannot be prepared is the operator's to mend, whatever the error's class.
+    async fn prepare(&mut self, text: &str) -> Result<Statement, Failure> {
+        if let Some(statement) = self.prepared.get(text) {
+            return Ok(statement.clone());
+        }
+        let prepared = self.client.prepare(text).await;
+        let statement = prepared.map_err(|error| Failure::Silent(with_causes(&error)))?;
+        self.prepared.insert(text.into(), statement.clone());
+        Ok(statement)
+    }
+
+    /// Runs the statements, or only keeps their `rejection`; unless the question has a reply.
+    async fn transact(&mut self, job: &Job, rejection: Option<String>) -> Result<Kept, Failure> {
+        let (claim, keep) = (self.prepare(CLAIM).await?, self.prepare(KEEP).await?);
+        self.client.batch_execute("BEGIN").await?;
+        if self.client.execute(&claim, &[&job.id]).await? == 0 {
+            let row = self.client.query_one(FIND, &[&job.id]).await?;
+            self.client.batch_execute("ROLLBACK").await?;
+            return Ok(Kept { text: row.try_get(0)?, is_rejected: row.try_get(1)? });
+        }
+        let kept = match rejection {
+            Some(text) => Kept { text, is_rejected: true },
+            None => self.statements(job).await?.into(),
+        };
+        self.client.execute(&keep, &[&job.id, &kept.text, &kept.is_rejected]).await?;
+        if let Some(hours) = job.prune_hours {
+            self.client.execute(PRUNE, &[&hours, &PRUNE_ROWS]).await?;
+        }
+        self.client.batch_execute("COMMIT").await?;
+        Ok(kept)
+    }
+
+    async fn statements(&mut self, job: &Job) -> Result<Rows, Failure> {
+        let (mut found, mut bytes) = (Vec::new(), 0);
+        for (text, values, is_reply) in job.steps() {
+            let statement = self.prepare(text).await?;
+            let values: Vec<_> = values.into_iter().map(values::Bound).collect();
+            let mut rows = pin!(self.client.query_raw(&statement, values).await?);
+            while let Some(row) = rows.next().await.transpose()? {
+                if is_reply {
+                    bytes += row.raw_size_bytes().max(1);
+                    found.push(row);
+                }
+                // A value may be larger on the wire than in JSON, where the exact bound applies.
+                if bytes > 8 * call::REPLY_BYTES_MAX {
+                    return Err(Failure::too_large());
+                }
+            }
+        }
+        let mut reply = Rows::default();
+        for row in &found {
+            reply.push(&values::columns(&self.client, row).await?)?;
+        }
+        Ok(reply)
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        // Values that do not fit, constraints, and `RAISE EXCEPTION`.
+        let is_of_question = |code: &str| matches!(code.get(..2), Some("22" | "23" | "P0"));
+        match error.as_db_error().filter(|said| is_of_question(said.code().code())) {
+            Some(said) => Self::Rejected(shortened(said.message().as_bytes())),
+            None => Self::Silent(with_causes(&error)),
+        }
+    }
+}

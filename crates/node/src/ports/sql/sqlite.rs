@@ -1,0 +1,169 @@
+//! Questions to an SQLite file: one at a time, on a thread that may block.
+//!
+//! The file is its owner's. It is not created, and its journal mode is left as it is.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rusqlite::types::{Value as SqlValue, ValueRef};
+use rusqlite::{
+    Connection, Error, ErrorCode, InterruptHandle, OpenFlags, OptionalExtension,
+    TransactionBehavior, params_from_iter,
+};
+use serde_json::Value;
+use tokio::sync::Mutex;
+use tokio::task::{JoinError, spawn_blocking};
+
+use super::PRUNE_ROWS;
+use super::job::{Job, Kept, Rows};
+use crate::ports::failure::{Failure, shortened};
+
+/// For how long another writer of the file is waited for.
+const BUSY_MAX: Duration = Duration::from_secs(1);
+
+const CREATE: &str = "
+    CREATE TABLE IF NOT EXISTS rehome_replies (
+        id TEXT PRIMARY KEY, at INTEGER NOT NULL, reply TEXT NOT NULL, rejected INTEGER NOT NULL);
+    CREATE INDEX IF NOT EXISTS rehome_replies_at ON rehome_replies (at);
+";
+const FIND: &str = "SELECT reply, rejected FROM rehome_replies WHERE id = ?1";
+const KEEP: &str = "INSERT INTO rehome_replies VALUES (?1, unixepoch(), ?2, ?3)";
+const PRUNE: &str = "
+    DELETE FROM rehome_replies WHERE id IN (
+        SELECT id FROM rehome_replies WHERE at < unixepoch() - 3600 * ?1 LIMIT ?2)
+";
+
+pub(super) struct Sqlite {
+    file: PathBuf,
+    /// The thread holds the lock, so a disk that hangs costs one thread.
+    connection: Arc<Mutex<Option<Connection>>>,
+}
+
+/// Stops the running statement when its question is given up.
+struct Interrupt(InterruptHandle);
+
+impl Drop for Interrupt {
+    fn drop(&mut self) {
+        self.0.interrupt();
+    }
+}
+
+impl Sqlite {
+    pub(super) fn new(file: PathBuf) -> Self {
+        Self { file, connection: Arc::default() }
+    }
+
+    pub(super) async fn run(&self, job: Job) -> Result<Kept, Failure> {
+        let lost = |error: JoinError| Failure::Silent(error.to_string());
+        let mut place = self.connection.clone().lock_owned().await;
+        let (mut place, mut connection) = match place.take() {
+            Some(connection) => (place, connection),
+            None => {
+                let file = self.file.clone();
+                let opening = spawn_blocking(move || open(&file).map(|opened| (place, opened)));
+                opening.await.map_err(lost)??
+            }
+        };
+        let interrupt = Interrupt(connection.get_interrupt_handle());
+        let work = spawn_blocking(move || {
+            let kept = match transact(&mut connection, &job, None) {
+                Err(Failure::Rejected(why)) => transact(&mut connection, &job, Some(why)),
+                result => result,
+            };
+            // After a failure the file is opened anew: it may have been replaced.
+            *place = kept.is_ok().then_some(connection);
+            (place, kept)
+        });
+        let (place, kept) = work.await.map_err(lost)?;
+        // In this order, so that the next question is not interrupted.
+        drop((interrupt, place));
+        kept
+    }
+}
+
+fn open(file: &Path) -> Result<Connection, Failure> {
+    let connection = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+    connection.busy_timeout(BUSY_MAX)?;
+    connection.set_prepared_statement_cache_capacity(256);
+    connection.execute_batch(CREATE)?;
+    Ok(connection)
+}
+
+/// Runs the statements, or only keeps their `rejection`; unless the question has a reply.
+fn transact(
+    connection: &mut Connection,
+    job: &Job,
+    rejection: Option<String>,
+) -> Result<Kept, Failure> {
+    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    let earlier = transaction
+        .prepare_cached(FIND)?
+        .query_row([&job.id], |row| Ok(Kept { text: row.get(0)?, is_rejected: row.get(1)? }));
+    if let Some(earlier) = earlier.optional()? {
+        return Ok(earlier);
+    }
+    let kept = match rejection {
+        Some(text) => Kept { text, is_rejected: true },
+        None => statements(&transaction, job)?.into(),
+    };
+    transaction.prepare_cached(KEEP)?.execute((&job.id, &kept.text, kept.is_rejected))?;
+    if let Some(hours) = job.prune_hours {
+        transaction.prepare_cached(PRUNE)?.execute((hours, PRUNE_ROWS))?;
+    }
+    transaction.commit()?;
+    Ok(kept)
+}
+
+fn statements(connection: &Connection, job: &Job) -> Result<Rows, Failure> {
+    let mut reply = Rows::default();
+    for (text, values, is_reply) in job.steps() {
+        let mut statement = connection.prepare_cached(text)?;
+        let mut rows = statement.query(params_from_iter(values.into_iter().map(bound)))?;
+        while let Some(row) = rows.next()? {
+            if is_reply {
+                let mut columns = Vec::new();
+                for (index, name) in row.as_ref().column_names().into_iter().enumerate() {
+                    columns.push((name, json(row.get_ref(index)?).to_string()));
+                }
+                reply.push(&columns)?;
+            }
+        }
+    }
+    Ok(reply)
+}
+
+fn bound(value: &Value) -> SqlValue {
+    match value {
+        Value::Null => SqlValue::Null,
+        Value::Bool(truth) => (*truth).into(),
+        Value::Number(number) => number.as_i64().map_or_else(|| number.as_f64().into(), Into::into),
+        Value::String(text) => text.clone().into(),
+        Value::Array(_) | Value::Object(_) => value.to_string().into(),
+    }
+}
+
+fn json(value: ValueRef<'_>) -> Value {
+    match value {
+        ValueRef::Null => Value::Null,
+        ValueRef::Integer(number) => number.into(),
+        ValueRef::Real(number) => number.into(),
+        ValueRef::Text(text) => String::from_utf8_lossy(text).into(),
+        // As PostgreSQL writes bytes in JSON.
+        ValueRef::Blob(bytes) => {
+            bytes.iter().fold("\\x".to_owned(), |text, byte| text + &format!("{byte:02x}")).into()
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let why = shortened(error.to_string().as_bytes());
+        match error.sqlite_error_code() {
+            Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch | ErrorCode::TooBig) => {
+                Self::Rejected(why)
+            }
+            _ => Self::Silent(why),
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Remembers why an address is silent, and logs it so seldom that an outage cannot fill a disk.
+
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use admin_api::PortAddress;
+use bytes::Bytes;
+use call::{Question, Whom};
+
+use super::failure::{Failure, Verdict};
+use super::lock;
+
+/// Between two lines of one kind.
+const LINE_EVERY: Duration = Duration::from_secs(10);
+
+/// When the last line of a kind was logged, and how many were left out since.
+#[derive(Default)]
+pub(super) struct Seldom(Mutex<(Option<Instant>, u64)>);
+
+impl Seldom {
+    /// Whether a line may be logged now; with how many were left out before it.
+    pub(super) fn admit(&self) -> Option<u64> {
+        let (last, left_out) = &mut *lock(&self.0);
+        if last.is_some_and(|last| last.elapsed() < LINE_EVERY) {
+            *left_out += 1;
+            return None;
+        }
+        *last = Some(Instant::now());
+        Some(std::mem::take(left_out))
+    }
+}
+
+/// What is wrong at one address.
+#[derive(Default)]
+pub(super) struct Trouble {
+    url: String,
+    why: Mutex<Option<String>>,
+    log: Seldom,
+    /// The last line about this address said that it is silent.
+    is_logged: AtomicBool,
+}
+
+impl Trouble {
+    pub(super) fn at(url: String) -> Self {
+        Self { url, ..Self::default() }
+    }
+
+    /// Notes what came of a question here, and gives what the call is to be told.
+    pub(super) fn note(
+        &self,
+        question: &Question,
+        result: Result<Bytes, Failure>,
+    ) -> Option<Verdict> {
+        let (url, call) = (&self.url, &question.call);
+        let (kind, name) = match &question.whom {
+            Whom::Server { .. } => ("application", &question.application),
+            Whom::Service { service, .. } => ("service", service),
+        };
+        let verdict = match result {
+            Ok(reply) => Ok(reply),
+            Err(Failure::Rejected(why)) => Err(why),
+            Err(Failure::Silent(why)) => {
+                if let Some(left_out) = self.log.admit() {
+                    self.is_logged.store(true, Ordering::Relaxed);
+                    tracing::warn!(%url, %call, ?why, left_out, "[{kind}.{name}] gives no reply");
+                }
+                *lock(&self.why) = Some(why);
+                return None;
+            }
+        };
+        if lock(&self.why).take().is_some() && self.is_logged.swap(false, Ordering::Relaxed) {
+            tracing::info!(%url, "[{kind}.{name}] replies again");
+        }
+        Some(verdict)
+    }
+
+    pub(super) fn status(&self, version: String) -> PortAddress {
+        PortAddress { url: self.url.clone(), version, trouble: lock(&self.why).clone() }
+    }
+}
