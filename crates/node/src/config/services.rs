@@ -269,3 +269,6 @@ impl Section<'_, '_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

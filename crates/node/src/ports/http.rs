@@ -74,7 +74,7 @@ impl Http {
 
     pub(super) fn of_server(server: &Server) -> Result<Self, String> {
         let urls = server.urls.iter().map(|url| HttpUrl::parse(url)).collect::<Result<_, _>>()?;
-        let http = Self::new(urls, server.secret.as_deref(), None)?;
+        let http = Self::new(urls, server.secret.as_deref(), server.ca_file.as_deref())?;
         Ok(Self { within: server.within, wait_max: server.within.max(STEP_WAIT_MAX), ..http })
     }
 

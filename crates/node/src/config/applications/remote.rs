@@ -1,11 +1,9 @@
 //! The section of an application that runs on a server of its own, behind HTTP.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use hyper::Uri;
 use interface::EventKind;
 use interface::host::{Deployed, Remote, Runs, WhenAway};
 use serde::Deserialize;
@@ -15,6 +13,7 @@ use super::{Compiled, Kind};
 use crate::config::check::Findings;
 use crate::config::file::Secret;
 use crate::config::mistake::nearest;
+use crate::config::services::{HttpUrl, Texts, roots};
 
 /// A phone gives up on a request after 32 s (RFC 3261 §17.1.2.2, Timer F).
 const WITHIN_MS_MAX: u64 = 30_000;
@@ -33,12 +32,15 @@ pub struct Server {
     pub secret: Option<String>,
     /// How long a phone waits for it.
     pub within: Duration,
+    /// The certificates that are trusted instead of those of the system.
+    pub ca_file: Option<PathBuf>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Keys {
-    url: Urls,
+    url: Texts,
+    ca_file: Option<PathBuf>,
     secret: Option<Secret>,
     secret_file: Option<PathBuf>,
     events: Option<BTreeSet<EventKind>>,
@@ -47,13 +49,6 @@ struct Keys {
     patience_s: Option<u64>,
     #[serde(default)]
     when_away: WhenAway,
-}
-
-#[derive(Deserialize)]
-#[serde(untagged, expecting = "invalid type: expected a URL, or a list of URLs")]
-enum Urls {
-    One(String),
-    Many(Vec<String>),
 }
 
 /// Reads a section whose name the program does not know.
@@ -71,10 +66,11 @@ pub(super) fn read(
     let keys: Keys = section.read(findings)?;
     let remote = patience(section, &keys, findings);
     let secret = section.secret("secret", keys.secret, keys.secret_file, findings);
-    let urls = match keys.url {
-        Urls::One(url) => vec![url],
-        Urls::Many(urls) => urls,
-    };
+    let (Texts(urls), ca_file) = (keys.url, keys.ca_file);
+    if let Some(Err(what)) = ca_file.as_deref().map(roots) {
+        let remedy = "name a readable file of certificates in PEM form";
+        findings.mistake(&section.path("ca_file"), what, remedy);
+    }
     check_urls(section, &urls, secret.is_some(), findings);
     let is_usual = |kind: &EventKind| !matches!(kind, EventKind::Request | EventKind::Refused);
     let usual = || EventKind::ALL.iter().copied().filter(is_usual).collect();
@@ -92,7 +88,8 @@ pub(super) fn read(
         runs: Runs::Remote(remote),
     };
     let secret = secret.map(|secret| secret.0);
-    Some(Kind::Http(deployed, Server { name: name.into(), urls, secret, within: remote.within }))
+    let server = Server { name: name.into(), urls, secret, within: remote.within, ca_file };
+    Some(Kind::Http(deployed, server))
 }
 
 fn report_unknown(name: &str, compiled: &Compiled, findings: &mut Findings<'_>) {
@@ -160,16 +157,15 @@ fn check_urls(
         findings.mistake(&path, "the list of addresses is empty".into(), example);
     }
     for url in urls {
-        let uri = url.parse::<Uri>().unwrap_or_default();
-        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-        let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-        match uri.scheme_str() {
-            Some("http") if !is_local && !is_signed => {
+        match HttpUrl::parse(url) {
+            Ok(url) if !url.is_protected() && !is_signed => {
                 let what = format!("whoever answers at {url} steers calls: add `secret_file`");
                 findings.warning(&path, &what);
             }
-            Some("http" | "https") => {}
-            _ => findings.mistake(&path, format!("`{url}` is not an HTTP address"), example),
+            Ok(_) => {}
+            Err(why) => {
+                findings.mistake(&path, format!("`{url}` is not an HTTP address: {why}"), example)
+            }
         }
     }
 }

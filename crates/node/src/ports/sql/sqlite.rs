@@ -12,7 +12,7 @@ use rusqlite::{
     TransactionBehavior, params_from_iter,
 };
 use serde_json::Value;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, oneshot};
 use tokio::task::{JoinError, spawn_blocking};
 
 use super::PRUNE_ROWS;
@@ -36,17 +36,8 @@ const PRUNE: &str = "
 
 pub(super) struct Sqlite {
     file: PathBuf,
-    /// The thread holds the lock, so a disk that hangs costs one thread.
+    /// Locked until the thread is done, so a disk that hangs costs one thread.
     connection: Arc<Mutex<Option<Connection>>>,
-}
-
-/// Stops the running statement when its question is given up.
-struct Interrupt(InterruptHandle);
-
-impl Drop for Interrupt {
-    fn drop(&mut self) {
-        self.0.interrupt();
-    }
 }
 
 impl Sqlite {
@@ -54,31 +45,62 @@ impl Sqlite {
         Self { file, connection: Arc::default() }
     }
 
+    /// Works in a task of its own, which outlives a question that is given up, and then stops its
+    /// statement.
     pub(super) async fn run(&self, job: Job) -> Result<Kept, Failure> {
-        let lost = |error: JoinError| Failure::Silent(error.to_string());
         let mut place = self.connection.clone().lock_owned().await;
-        let (mut place, mut connection) = match place.take() {
-            Some(connection) => (place, connection),
-            None => {
-                let file = self.file.clone();
-                let opening = spawn_blocking(move || open(&file).map(|opened| (place, opened)));
-                opening.await.map_err(lost)??
-            }
-        };
-        let interrupt = Interrupt(connection.get_interrupt_handle());
-        let work = spawn_blocking(move || {
-            let kept = match transact(&mut connection, &job, None) {
-                Err(Failure::Rejected(why)) => transact(&mut connection, &job, Some(why)),
-                result => result,
-            };
-            // After a failure the file is opened anew: it may have been replaced.
-            *place = kept.is_ok().then_some(connection);
-            (place, kept)
+        let (mut asker, result) = oneshot::channel();
+        let file = self.file.clone();
+        tokio::spawn(async move {
+            let kept = work(&mut place, file, job, asker.closed()).await;
+            drop(asker.send(kept));
         });
-        let (place, kept) = work.await.map_err(lost)?;
-        // In this order, so that the next question is not interrupted.
-        drop((interrupt, place));
-        kept
+        result.await.map_err(|error| Failure::Silent(error.to_string()))?
+    }
+}
+
+async fn work(
+    place: &mut Option<Connection>,
+    file: PathBuf,
+    job: Job,
+    given_up: impl Future,
+) -> Result<Kept, Failure> {
+    let lost = |error: JoinError| Failure::Silent(error.to_string());
+    let mut connection = match place.take() {
+        Some(connection) => connection,
+        None => spawn_blocking(move || open(&file)).await.map_err(lost)??,
+    };
+    let handle = Interrupt(connection.get_interrupt_handle());
+    let thread = spawn_blocking(move || {
+        let kept = match transact(&mut connection, &job, None) {
+            Err(Failure::Rejected(why)) => transact(&mut connection, &job, Some(why)),
+            result => result,
+        };
+        // After a failure the file is opened anew: it may have been replaced.
+        (kept.is_ok().then_some(connection), kept)
+    });
+    // SQLite forgets an interruption that comes between two statements.
+    let interrupt = async {
+        given_up.await;
+        loop {
+            handle.0.interrupt();
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    let (connection, kept) = tokio::select! {
+        ended = thread => ended.map_err(lost)?,
+        never = interrupt => never,
+    };
+    *place = connection;
+    kept
+}
+
+/// Also stops the statement when it is dropped, because a process that ends waits for its threads.
+struct Interrupt(InterruptHandle);
+
+impl Drop for Interrupt {
+    fn drop(&mut self) {
+        self.0.interrupt();
     }
 }
 
