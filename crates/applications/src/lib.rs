@@ -3,4 +3,5 @@
 
 pub mod b2bua;
 pub mod faulty;
+pub mod redirect;
 pub mod registrar;

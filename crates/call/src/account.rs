@@ -1,5 +1,5 @@
-//! What is written down of a call that ended: one record for each INVITE of a caller, whoever sees
-//! its end, and however often.
+//! What is written down of a call that ended: one record for each INVITE of a caller and for each
+//! call that a program began, whoever sees its end, and however often.
 //!
 //! A record is decided in the step in which the caller's leg ends, so that it is stored with that
 //! step and leaves with its messages. Its id is a function of the call's state: an engine that
@@ -8,9 +8,11 @@
 
 use bytes::Bytes;
 use servlet::{EndReason, Side};
+use sip_message::{HeaderName, NameAddr, Request};
 use vocab::{CallKey, Instant};
 
-use crate::crossing::{Leg, LegState};
+use crate::chain::{CallId, News};
+use crate::crossing::{Crossing, Leg, LegState};
 use crate::step::{Ended, Known, Stepper};
 
 /// An accounting record. `key`, `salt` and `leg` name it for ever.
@@ -20,7 +22,7 @@ pub struct Account {
     pub key: CallKey,
     /// Tells calls apart that reuse a key; 24 bits.
     pub salt: u32,
-    /// The caller's leg within the call.
+    /// The caller's leg within the call. Where a program began it, the leg that was dialled first.
     pub leg: u16,
     /// The caller's address, without its tag.
     pub from: Bytes,
@@ -37,39 +39,149 @@ pub struct Account {
     pub ended_at: Instant,
     /// Why.
     pub why: EndReason,
+    /// The id of the call, as applications know it. It and the following are empty if not known.
+    pub call: String,
+    /// Whom an application named, or else the caller's URI.
+    pub payer: Bytes,
+    /// The URI that was asked for.
+    pub dialled: Bytes,
+    /// The last URI that an application connected, or else the Contact of who answered.
+    pub reached: Bytes,
+    /// `caller`, `callee`, `rehome`, `application:NAME`, or `unseen` if a proxy left the path.
+    pub ended_by: Bytes,
+    /// Who transferred the caller here, as its Referred-By claims.
+    pub referred_by: Bytes,
+}
+
+/// What a leg keeps for its accounting record, where its own addresses do not tell it. Most calls
+/// need none of this.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Bill {
+    pub(crate) origin: Option<u32>,
+    pub(crate) begun_at: Option<Instant>,
+    pub(crate) payer: Bytes,
+    pub(crate) dialled: Bytes,
+    pub(crate) reached: Bytes,
+    pub(crate) referred_by: Bytes,
+}
+
+impl Bill {
+    /// `is_retargeted`: the Request-URI names another user than To does.
+    pub(crate) fn of(request: &Request, is_retargeted: bool) -> Option<Box<Self>> {
+        let referred_by = request.headers.get(&HeaderName::parse(b"Referred-By")).map(uri_of);
+        let dialled = is_retargeted.then(|| request.uri.as_bytes().clone());
+        (referred_by.is_some() || is_retargeted).then(|| {
+            let (referred_by, dialled) =
+                (referred_by.unwrap_or_default(), dialled.unwrap_or_default());
+            Box::new(Self { referred_by, dialled, ..Self::default() })
+        })
+    }
+}
+
+fn uri_of(address: &Bytes) -> Bytes {
+    NameAddr::parse(address).map(|address| address.uri.as_bytes().clone()).unwrap_or_default()
+}
+
+impl Account {
+    pub(crate) fn of(step: &Stepper<'_>, leg: &Leg, why: EndReason) -> Self {
+        let (key, crossing) = (step.call.key, &step.call.crossing);
+        let bill = leg.bill.as_deref().cloned().unwrap_or_default();
+        let or = |named: Bytes, address| if named.is_empty() { uri_of(address) } else { named };
+        let callee = leg.peer.and_then(|peer| crossing.leg(peer)).and_then(contact_of_callee);
+        let (to, dialled) = match leg.side {
+            Side::Uas => (leg.local.clone(), or(bill.dialled, &leg.local)),
+            Side::Uac => {
+                let dialled = or(bill.dialled, &leg.remote);
+                ([b"<", &dialled[..], b">"].concat().into(), dialled)
+            }
+        };
+        Self {
+            key,
+            salt: crossing.salt,
+            leg: leg.id,
+            from: leg.remote.clone(),
+            to,
+            call_id: step.known().call_id(leg),
+            begun_at: bill.begun_at.unwrap_or(crossing.begun_at),
+            answered_at: leg.answered_at,
+            ended_at: step.now,
+            why,
+            call: bill.origin.map_or_else(|| key.to_string(), |it| CallId(key, it).to_string()),
+            payer: or(bill.payer, &leg.remote),
+            dialled,
+            reached: callee.filter(|_| bill.reached.is_empty()).unwrap_or(bill.reached),
+            ended_by: match why {
+                EndReason::Cancelled if leg.side == Side::Uas => Bytes::from_static(b"caller"),
+                EndReason::Expired | EndReason::Lost => Bytes::from_static(b"rehome"),
+                EndReason::Bye | EndReason::Cancelled | EndReason::Failed(_) | EndReason::Ended => {
+                    refused_by(step)
+                }
+            },
+            referred_by: bill.referred_by,
+        }
+    }
+}
+
+fn contact_of_callee(leg: &Leg) -> Option<Bytes> {
+    Some(leg.dialogs.first().filter(|_| leg.state != LegState::Opening)?.target.clone())
+}
+
+/// Who has caused a failure or an end in this step.
+pub(crate) fn refused_by(step: &Stepper<'_>) -> Bytes {
+    match (step.ended_by.is_empty(), step.heard) {
+        (false, _) => step.ended_by.clone(),
+        (true, Some(_)) => Bytes::from_static(b"callee"),
+        (true, None) => Bytes::from_static(b"rehome"),
+    }
+}
+
+/// Notes whom an application has connected with a leg, if that leg is written down.
+pub(crate) fn note_reached(crossing: &mut Crossing, leg: u16, uri: Bytes) {
+    let bill = crossing.leg_mut(leg).and_then(|leg| leg.bill.as_mut());
+    if let Some(bill) = bill.filter(|_| !uri.is_empty()) {
+        bill.reached = uri;
+    }
 }
 
 impl Known<'_> {
-    /// Whether a peer opened the leg by an INVITE.
+    /// Whether a peer opened the leg by an INVITE, or it stands for the caller of a program's call.
     fn is_callers(&self, leg: &Leg) -> bool {
         let mut servings = self.call.local.servings.iter();
-        leg.side == Side::Uas
-            && (leg.state != LegState::Opening
-                || servings.any(|serving| serving.leg == Some(leg.id) && serving.is_invite()))
+        match leg.side {
+            Side::Uac => leg.bill.is_some(),
+            Side::Uas => {
+                leg.state != LegState::Opening
+                    || servings.any(|serving| serving.leg == Some(leg.id) && serving.is_invite())
+            }
+        }
     }
 }
 
 impl Stepper<'_> {
-    /// A leg ends: its application is told after the step, and a caller's is written down. To be
+    /// A leg ends: its applications are told after the step, and a caller's is written down. To be
     /// called once for each leg, while it is there.
     pub(crate) fn note_end(&mut self, id: u16, why: EndReason) {
         let Some(leg) = self.call.crossing.leg(id) else { return };
-        let application = leg.application;
-        if self.setting.accounts && self.known().is_callers(leg) {
-            let account = Account {
-                key: self.call.key,
-                salt: self.call.crossing.salt,
-                leg: id,
-                from: leg.remote.clone(),
-                to: leg.local.clone(),
-                call_id: leg.call_id.clone().unwrap_or_default(),
-                begun_at: self.call.crossing.begun_at,
-                answered_at: leg.answered_at,
-                ended_at: self.now,
-                why,
-            };
-            self.accounts.push(account);
+        self.ended.push(Ended { leg: id, application: leg.application, why });
+        if leg.is_steered {
+            self.news.push_back(News::Ended { leg: id, why });
         }
-        self.ended.push(Ended { leg: id, application, why });
+        if !self.setting.accounts {
+            return;
+        }
+        let is_callers = self.known().is_callers(leg);
+        // The leg on which a BYE came is the first one to end.
+        if why == EndReason::Bye && self.ended_by.is_empty() {
+            self.ended_by = Bytes::from_static(if is_callers { b"caller" } else { b"callee" });
+        }
+        if is_callers {
+            self.accounts.push(Account::of(self, leg, why));
+        } else if let Some(contact) = contact_of_callee(leg)
+            && let Some(caller) = leg.peer.and_then(|peer| self.call.crossing.leg_mut(peer))
+            && caller.side == Side::Uas
+            && caller.bill.as_ref().is_none_or(|bill| bill.reached.is_empty())
+        {
+            caller.bill.get_or_insert_default().reached = contact;
+        }
     }
 }

@@ -11,7 +11,9 @@ use vocab::{CallKey, Instant};
 
 use crate::Call;
 use crate::b2bua::CSEQ_MAX;
+use crate::chain::News;
 use crate::crossing::LegState;
+use crate::proxy;
 use crate::session_timer::Refresher;
 use crate::setting::Setting;
 use crate::step::Stepper;
@@ -45,6 +47,10 @@ impl Stepper<'_> {
         self.call.local = self.call.early_transactions().unwrap_or_default();
         self.call.step_over(self.setting);
         self.spread_deadlines();
+        if !self.call.crossing.chain.is_empty() {
+            self.news.push_back(News::TakenOver);
+        }
+        proxy::end_all(self, EndReason::Lost, |proxied| proxied.serving.is_some());
         self.end_unanswered();
         let states = &self.call.crossing.applications;
         let applications: Vec<u16> = states.iter().map(|state| state.index).collect();
@@ -54,7 +60,7 @@ impl Stepper<'_> {
     }
 
     /// Deadlines that passed while the call slept fire once each, late, in their order, and not all
-    /// calls' at once.
+    /// calls' at once. Timers of an author's application are not put off: one may end a paid call.
     fn spread_deadlines(&mut self) {
         let (now, key) = (self.now, self.call.key);
         let spread = self.setting.limits.activation_spread;
@@ -67,7 +73,8 @@ impl Stepper<'_> {
                 Refresher::Peer => passed.push(&mut timer.expire_at),
             }
         }
-        passed.extend(crossing.applications.iter_mut().flat_map(|state| state.timers.values_mut()));
+        let built_in = crossing.applications.iter_mut().filter(|state| state.name.is_empty());
+        passed.extend(built_in.flat_map(|state| state.timers.values_mut()));
         passed.retain(|at| **at <= now);
         passed.sort_by_key(|at| **at);
         let offsets = offsets(key, spread, passed.len());

@@ -1,11 +1,23 @@
 //! Running the callbacks of applications and carrying out what they ask for.
 
+use std::time::Duration;
+
 use servlet::container::{Action, Scene};
 use servlet::{Application, Cx, Decision, EndReason, Reply};
 use sip_message::StatusCode;
 
 use crate::compose::Answer;
+use crate::crossing::ApplicationState;
+use crate::setting::FIRST_NAMED;
 use crate::step::{Stepper, kept_request};
+use crate::{Notice, NoticeKind, Setting};
+
+/// A timer of a servlet that this engine lacks is put off by this, for an engine that has it.
+const MISSING_FOR: Duration = Duration::from_secs(5);
+
+fn is_missing(state: &ApplicationState, setting: &Setting) -> bool {
+    !state.name.is_empty() && setting.servlet(state.index).is_none_or(|it| it.name() != state.name)
+}
 
 /// What a callback asked for, beyond what was carried out at once.
 #[derive(Debug, Default)]
@@ -25,11 +37,23 @@ impl Stepper<'_> {
         current: Option<u16>,
         run: impl FnOnce(&dyn Application, &mut Cx<'_>) -> T,
     ) -> (Option<T>, Asked) {
-        let Some(application) = self.setting.applications.get(usize::from(index)) else {
+        let (setting, key) = (self.setting, self.call.key);
+        let mut states = self.call.crossing.applications.iter();
+        if let Some(state) = states.find(|state| state.index == index && is_missing(state, setting))
+        {
+            let text =
+                "this engine has no such application; its state is kept, and its timers wait";
+            self.effects.push(Notice::effect(&state.name, key, NoticeKind::Missing, text.into()));
+            return (None, Asked::default());
+        }
+        let Some(application) = setting.servlet(index) else {
             return (None, Asked::default());
         };
         let sessions = self.call.crossing.session_views();
         let state = self.call.crossing.application_mut(index);
+        if index >= FIRST_NAMED && state.name.is_empty() {
+            state.name = application.name().into();
+        }
         let scene = Scene {
             now: self.now,
             sessions: &sessions,
@@ -39,7 +63,10 @@ impl Stepper<'_> {
             limits: self.setting.limits.application,
         };
         let mut cx = Cx::new(&scene);
-        let answer = run(application.as_ref(), &mut cx);
+        let answer = match index < FIRST_NAMED {
+            true => run(application, &mut cx),
+            false => setting.watched(application.name(), &key, || run(application, &mut cx)),
+        };
         let actions = cx.into_actions();
         (Some(answer), self.keep(index, actions))
     }
@@ -112,6 +139,9 @@ impl Stepper<'_> {
 
     /// Ends every session of an application, and every request that waits for its decision.
     fn end_application(&mut self, index: u16) {
+        if let Some(servlet) = self.setting.servlet(index) {
+            self.ended_by = format!("application:{}", servlet.name()).into();
+        }
         let of_it = |application: u16| application == index;
         let legs: Vec<u16> = self
             .call
@@ -143,7 +173,10 @@ impl Stepper<'_> {
             let mut passed: Vec<_> = passed.map(|(name, at)| (*at, name.clone())).collect();
             passed.sort();
             for (_, name) in passed {
-                state.timers.remove(&name);
+                match is_missing(state, self.setting) {
+                    true => state.timers.insert(name.clone(), now + MISSING_FOR),
+                    false => state.timers.remove(&name),
+                };
                 due.push((state.index, name));
             }
         }

@@ -9,7 +9,7 @@ use crate::Destination;
 use crate::bye::has_credentials;
 use crate::compose::{Answer, MAX_FORWARDS, Outgoing, at, destination, hop, untagged};
 use crate::contact::Described;
-use crate::crossing::{Dialog, Leg, LegState};
+use crate::crossing::{Dialog, Leg};
 use crate::local::{Asking, Cancel, ClientMachine, Purpose};
 use crate::named_dialog::way_to_a_dialog;
 use crate::next_hop::Fallback;
@@ -19,6 +19,9 @@ use crate::{headers, session_description};
 
 /// The largest CSeq: "MUST be less than 2**31" (RFC 3261 §8.1.1.5).
 pub(crate) const CSEQ_MAX: u32 = (1 << 31) - 1;
+
+/// Between the numbers of the first dialogs of two callees; more than `CallLimits::forks_max`.
+const FORKS_APART: u16 = 16;
 
 /// What is sent and what is remembered of a request of ours.
 pub(crate) struct Launch {
@@ -43,10 +46,17 @@ impl Known<'_> {
 }
 
 impl Stepper<'_> {
-    /// Opens the callee's leg for a request that is served, and for an INVITE the caller's too.
-    pub(crate) fn open_callee(&mut self, serving: u16, request: &Request, outbound: OutboundLeg) {
+    /// Opens the callee's leg for a request that is served, and the caller's if it has none.
+    /// Returns the callee's; `None` when the request was refused instead.
+    pub(crate) fn open_callee(
+        &mut self,
+        serving: u16,
+        request: &Request,
+        outbound: OutboundLeg,
+    ) -> Option<u16> {
         let Some(forwards) = remaining_forwards(request) else {
-            return self.respond(serving, Answer::new(StatusCode::TOO_MANY_HOPS));
+            self.respond(serving, Answer::new(StatusCode::TOO_MANY_HOPS));
+            return None;
         };
         // A request for the phone that has a dialog goes there, whoever the routes would call.
         let way = way_to_a_dialog(request, &self.setting.secret);
@@ -67,16 +77,17 @@ impl Stepper<'_> {
             }
         };
         let Some(to) = to else {
-            return self.respond(serving, Answer::new(StatusCode::UNSUPPORTED_URI_SCHEME));
+            self.respond(serving, Answer::new(StatusCode::UNSUPPORTED_URI_SCHEME));
+            return None;
         };
         let legs = self.open_pair(serving, request, &outbound);
-        let launch = legs.and_then(|callee| {
+        let launch = legs.and_then(|(callee, fork)| {
             let branch = self.fresh_branch();
-            self.call.crossing.dialog_mut(callee, 0)?.routes = routes;
+            self.call.crossing.dialog_mut(callee, fork)?.routes = routes;
             let leg = self.call.crossing.leg(callee)?;
             let method = request.method.clone();
             let (mut made, _) =
-                self.known().along_dialog(leg, leg.dialog(0)?, method, 1, branch)?;
+                self.known().along_dialog(leg, leg.dialog(fork)?, method, 1, branch)?;
             made.headers.set(HeaderName::MaxForwards, forwards.to_string());
             headers::pass_request(&request.headers, &mut made.headers);
             headers::edit(&mut made.headers, &outbound.edits);
@@ -84,9 +95,10 @@ impl Stepper<'_> {
             made.body = self.pass_body(callee, &request.headers, &request.body);
             let outgoing = Outgoing { request: made, to };
             let purpose = Purpose::Relay { serving };
-            let (leg, fork, cseq) = (callee, 0, 1);
+            let (leg, cseq) = (callee, 1);
             Some(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog: false })
         });
+        let callee = launch.as_ref().map(|launch| launch.leg);
         match launch {
             Some(launch) => self.launch(launch),
             None => {
@@ -94,43 +106,35 @@ impl Stepper<'_> {
                 self.forget_pair_of(serving, EndReason::Failed(StatusCode::SERVER_INTERNAL_ERROR));
             }
         }
+        callee
     }
 
-    fn open_pair(&mut self, serving: u16, request: &Request, out: &OutboundLeg) -> Option<u16> {
+    /// Returns the callee's leg, and the number of its first dialog.
+    fn open_pair(
+        &mut self,
+        serving: u16,
+        request: &Request,
+        out: &OutboundLeg,
+    ) -> Option<(u16, u16)> {
         let caller = self.open_caller(serving, request)?;
-        let id = self.call.crossing.fresh_ordinal();
-        // The leg exists before its tag is chosen, so that the two ordinals differ.
-        let application = self.call.crossing.leg(caller)?.application;
-        self.call.crossing.legs.push(Leg {
-            id,
-            site: self.setting.here,
-            side: Side::Uac,
-            state: LegState::Opening,
+        let crossing = &mut self.call.crossing;
+        let (id, local_tag) = (crossing.fresh_ordinal(), crossing.fresh_ordinal());
+        let addresses =
+            (untagged(request.headers.from().ok()?), untagged(request.headers.to().ok()?));
+        let calling = crossing.leg_mut(caller)?;
+        calling.peer = Some(id);
+        let (application, is_steered) = (calling.application, calling.is_steered);
+        // Applications may ring several callees for one caller, who needs a dialog for each of theirs.
+        let fork = if is_steered { id.wrapping_mul(FORKS_APART) } else { 0 };
+        let dialog = Dialog::begin(local_tag, out.target.as_bytes().clone());
+        crossing.legs.push(Leg {
             peer: Some(caller),
-            application,
-            call_id: None,
-            local: untagged(request.headers.from().ok()?),
-            remote: untagged(request.headers.to().ok()?),
-            dialogs: Vec::new(),
+            dialogs: vec![Dialog { fork, local_cseq: 1, ..dialog }],
             is_challenging: has_credentials(&request.headers),
-            has_news: false,
-            sdp: Bytes::new(),
-            sdp_offset: 0,
-            is_update_allowed: false,
-            min_se_s: 0,
-            is_early: false,
-            timer: None,
-            answered_at: None,
-            refers: Vec::new(),
-            newer: Bytes::new(),
+            is_steered,
+            ..Leg::open(id, self.setting.here, Side::Uac, application, addresses)
         });
-        let local_tag = self.call.crossing.fresh_ordinal();
-        self.call.crossing.leg_mut(id)?.dialogs.push(Dialog {
-            local_cseq: 1,
-            ..Dialog::begin(local_tag, out.target.as_bytes().clone())
-        });
-        self.call.crossing.leg_mut(caller)?.peer = Some(id);
-        Some(id)
+        Some((id, fork))
     }
 
     /// Forgets the leg of a served request, and the one that is linked with it.
@@ -205,7 +209,10 @@ impl Stepper<'_> {
 
     /// Sends a request of ours and begins its client transaction.
     pub(crate) fn launch(&mut self, launch: Launch) {
-        let Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
+        let Launch { mut outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
+        if let Some(leg) = self.call.crossing.leg(leg) {
+            headers::apply(&leg.edits, &mut outgoing.request.headers);
+        }
         let (now, timers) = (self.now, &self.setting.timers);
         let method = outgoing.request.method.clone();
         let begins_leg = method == Method::Invite && !is_in_dialog;
@@ -274,8 +281,14 @@ impl Stepper<'_> {
         let Some(at) = session_description::find(headers, body) else { return body.clone() };
         let bytes_max = self.setting.limits.sdp_bytes_max;
         let Some(leg) = self.call.crossing.leg_mut(leg) else { return body.clone() };
+        let (mut body, mut at) = (body.clone(), at);
+        if leg.keeps_origin {
+            let next = session_description::continued(&leg.sdp, &body[at.clone()]);
+            body = [&body[..at.start], &next, &body[at.end..]].concat().into();
+            at.end = at.start + next.len();
+        }
         leg.sdp = if at.len() <= bytes_max { body.slice(at.clone()) } else { Bytes::new() };
-        session_description::raised(body, at, leg.sdp_offset)
+        session_description::raised(&body, at, leg.sdp_offset)
     }
 }
 

@@ -6,6 +6,7 @@ use vocab::{CallKey, Instant, SiteId, Token, TokenKind, TokenSecret};
 
 use crate::crossing::{Crossing, Leg};
 use crate::local::Local;
+use crate::number_of;
 use crate::veto::Veto;
 
 /// One call: everything under one lock.
@@ -34,10 +35,7 @@ impl Call {
     /// Nothing is left, no transaction, no dialog and no timer: the record can be deleted.
     #[must_use]
     pub fn is_over(&self) -> bool {
-        self.crossing.legs.is_empty()
-            && self.local.servings.is_empty()
-            && self.local.askings.is_empty()
-            && self.crossing.applications.iter().all(|state| state.timers.is_empty())
+        self.crossing.is_empty() && self.local.servings.is_empty() && self.local.askings.is_empty()
     }
 
     /// Nothing is left that another site could resume: no leg, no timer, no request that waits for
@@ -47,9 +45,7 @@ impl Call {
     /// the dialog could send it again.
     #[must_use]
     pub fn has_ended(&self) -> bool {
-        self.crossing.legs.is_empty()
-            && self.crossing.applications.iter().all(|state| state.timers.is_empty())
-            && self.local.is_quiet()
+        self.crossing.is_empty() && self.local.is_quiet()
     }
 
     /// Whether the call is at a transaction boundary: everything is answered and acknowledged, and
@@ -66,13 +62,27 @@ impl Call {
         Veto::ALL.into_iter().find(|veto| veto.holds(self))
     }
 
-    /// What each application of the call last said to expect, by its index in the setting; the
+    /// What each application of the call last said to expect, by [`number_of`] its name; the
     /// container's own rule for those that said nothing.
     #[must_use]
     pub fn hints(&self) -> Vec<(u16, Hint)> {
         let default = if self.at_boundary() { Hint::Steady } else { Hint::Busy };
         let states = self.crossing.applications.iter();
-        states.map(|state| (state.index, state.hint.unwrap_or(default))).collect()
+        let mut hints: Vec<_> =
+            states.map(|state| (state.index, state.hint.unwrap_or(default))).collect();
+        let chain = &self.crossing.chain;
+        let busy = chain.members.iter().filter(|member| member.is_busy);
+        hints.extend(busy.map(|member| (number_of(&member.name), Hint::Busy)));
+        let names = chain.members.iter().map(|member| &member.name);
+        let names = names.chain(chain.questions.iter().map(|open| &open.application));
+        let names = names.chain(self.crossing.proxied.iter().map(|proxied| &proxied.application));
+        let remembered = chain.remembered.last().map(|last| last.application);
+        for number in names.map(|name| number_of(name)).chain(remembered) {
+            if hints.iter().all(|(known, _)| *known != number) {
+                hints.push((number, default));
+            }
+        }
+        hints
     }
 
     /// A token of this call.

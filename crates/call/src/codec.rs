@@ -12,17 +12,19 @@ use bytes::{Bytes, BytesMut};
 use vocab::{CallKey, Instant};
 use wire::{Clock, Frame, Message, Reader, Writer};
 
+use crate::local::Purpose;
 use crate::{Call, Effect};
 
+mod chain;
 mod crossing;
 mod local;
 mod outbox;
 #[cfg(test)]
 mod tests;
 
-/// What [`Call::encode`] writes, and the highest that [`Call::decode`] reads. A record's schema is
+/// The highest schema that this version writes and reads. A record's schema is
 /// the lowest version that can read it: fields that an older version may pass over do not raise it.
-pub const SCHEMA: u32 = 1;
+pub const SCHEMA: u32 = 2;
 
 /// The field of the crossing section that has the transactions of legs that ring and may cross, as
 /// the local section has them.
@@ -88,11 +90,24 @@ fn section(now: Instant, write: impl FnOnce(&mut Writer<'_>)) -> Bytes {
 }
 
 impl Call {
+    /// Schema 1 knows the two built-in applications, and calls that they alone steer.
+    fn schema(&self) -> u32 {
+        let crossing = &self.crossing;
+        let is_plain = crossing.chain.is_empty()
+            && crossing.proxied.is_empty()
+            && crossing.legs.iter().all(|leg| !leg.is_steered && leg.edits.is_empty())
+            && crossing.applications.iter().all(|state| state.name.is_empty())
+            && self.local.askings.iter().all(|asking| {
+                matches!(asking.purpose, Purpose::Relay { .. } | Purpose::Refresh | Purpose::Ending)
+            });
+        if is_plain { 1 } else { 2 }
+    }
+
     /// The call as bytes, with the effects that were decided and not yet released.
     #[must_use]
     pub fn encode(&self, now: Instant, unreleased: &[Effect]) -> Encoded {
         Encoded {
-            schema: SCHEMA,
+            schema: self.schema(),
             crossing: section(now, |out| {
                 self.crossing.write_fields(0, out);
                 if let Some(early) = self.early_transactions() {

@@ -282,6 +282,9 @@ impl Stepper<'_> {
         }
         let tag = self.known().tag(serving.site, answer.tag.unwrap_or(serving.tag));
         complete(&mut response, answer, &tag);
+        if let Some(leg) = serving.leg.and_then(|leg| self.call.crossing.leg(leg)) {
+            crate::headers::apply(&leg.edits, &mut response.headers);
+        }
         let (leg, fork, is_initial) = (serving.leg, serving.fork, serving.is_initial);
         let peer = serving.peer();
         if let Some(leg) = leg.filter(|_| status.is_success() && !is_initial) {
@@ -290,7 +293,7 @@ impl Stepper<'_> {
         self.respond_with(id, status, response.print());
     }
 
-    fn respond_with(&mut self, id: u16, status: StatusCode, bytes: Bytes) {
+    pub(crate) fn respond_with(&mut self, id: u16, status: StatusCode, bytes: Bytes) {
         let (now, timers) = (self.now, &self.setting.timers);
         let Some(serving) = self.call.local.serving_mut(id) else { return };
         let outcome = match &mut serving.machine {
@@ -301,6 +304,9 @@ impl Stepper<'_> {
                 machine.step(now, server::Input::Respond { status, bytes }, timers)
             }
         };
+        if status.code() >= 300 && serving.is_initial && serving.is_invite() {
+            self.refused.extend(serving.leg.map(|leg| (leg, status)));
+        }
         if status.is_final() {
             serving.request = None;
             serving.is_deferred = false;

@@ -13,6 +13,10 @@ use servlet::{Hint, SessionState, SessionView, Side};
 use vocab::{Instant, SiteId};
 
 use crate::Flow;
+use crate::account::Bill;
+use crate::chain::state::Applications;
+use crate::headers::Edit;
+use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::SessionTimer;
 
@@ -26,8 +30,11 @@ pub(crate) struct Crossing {
     pub(crate) begun_at: Instant,
     /// In the order in which they were opened. At most `CallLimits::legs_max`.
     pub(crate) legs: Vec<Leg>,
-    /// One for each application that takes part.
+    /// One for each application on `servlet` that takes part.
     pub(crate) applications: Vec<ApplicationState>,
+    /// All other applications.
+    pub(crate) chain: Applications,
+    pub(crate) proxied: Vec<Proxied>,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,
 }
@@ -75,6 +82,17 @@ pub(crate) struct Leg {
     pub(crate) answered_at: Option<Instant>,
     /// The last REFERs that were passed on to this leg.
     pub(crate) refers: Vec<Refer>,
+    pub(crate) bill: Option<Box<Bill>>,
+    /// Applications of the chain hear of it, and decide what follows its failure.
+    pub(crate) is_steered: bool,
+    /// Its session descriptions come from changing phones, and get the `o=` line of the last one.
+    pub(crate) keeps_origin: bool,
+    /// Applications have let it talk with a phone, and it was not put on hold since.
+    pub(crate) has_sound: bool,
+    /// A re-INVITE that was to link it got 491; the next one waits until then.
+    pub(crate) glare_until: Option<Instant>,
+    /// Headers that applications have set for what leaves on it.
+    pub(crate) edits: Vec<Edit>,
     pub(crate) newer: Bytes,
 }
 
@@ -127,8 +145,10 @@ pub(crate) struct Dialog {
 /// What one application keeps in the call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ApplicationState {
-    /// Which of the setting's applications.
+    /// Its number: [`crate::number_of`].
     pub(crate) index: u16,
+    /// Empty for the built-in applications.
+    pub(crate) name: String,
     /// What it last said to expect.
     pub(crate) hint: Option<Hint>,
     /// Bounded by `servlet::Limits`.
@@ -141,7 +161,16 @@ pub(crate) struct ApplicationState {
 impl Crossing {
     pub(crate) fn new(salt: u32, now: Instant) -> Self {
         let (legs, applications) = (Vec::new(), Vec::new());
-        Self { salt, next_ordinal: 1, begun_at: now, legs, applications, newer: Bytes::new() }
+        Self {
+            salt,
+            next_ordinal: 1,
+            begun_at: now,
+            legs,
+            applications,
+            chain: Applications::default(),
+            proxied: Vec::new(),
+            newer: Bytes::new(),
+        }
     }
 
     pub(crate) fn leg(&self, id: u16) -> Option<&Leg> {
@@ -162,6 +191,14 @@ impl Crossing {
 
     /// Forgets a leg; the one that was linked with it stands alone then.
     pub(crate) fn remove_leg(&mut self, id: u16) {
+        // The caller's early dialogs for a callee go with that callee.
+        if let Some(callee) = self.leg(id).filter(|leg| leg.is_steered && leg.is_opening_callee()) {
+            let forks: Vec<u16> = callee.dialogs.iter().map(|dialog| dialog.fork).collect();
+            let caller = callee.peer.and_then(|peer| self.leg_mut(peer));
+            if let Some(caller) = caller.filter(|caller| caller.state == LegState::Opening) {
+                caller.dialogs.retain(|dialog| dialog.fork == 0 || !forks.contains(&dialog.fork));
+            }
+        }
         self.legs.retain(|leg| leg.id != id);
         for leg in &mut self.legs {
             if leg.peer == Some(id) {
@@ -191,6 +228,7 @@ impl Crossing {
             None => {
                 self.applications.push(ApplicationState {
                     index,
+                    name: String::new(),
                     hint: None,
                     attributes: BTreeMap::new(),
                     timers: BTreeMap::new(),
@@ -232,7 +270,21 @@ impl Crossing {
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let sessions = self.legs.iter().filter_map(|leg| leg.timer?.next_deadline());
         let timers = self.applications.iter().flat_map(|state| state.timers.values().copied());
-        sessions.chain(timers).min()
+        let glares = self
+            .legs
+            .iter()
+            .filter(|leg| leg.state == LegState::Confirmed)
+            .filter_map(|leg| leg.glare_until);
+        let proxied = self.proxied.iter().map(|proxied| proxied.until);
+        sessions.chain(timers).chain(glares).chain(proxied).chain(self.chain.next_deadline()).min()
+    }
+
+    /// Whether nothing is left that another site could go on with.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.legs.is_empty()
+            && self.applications.iter().all(|state| state.timers.is_empty())
+            && self.chain.is_empty()
+            && self.proxied.is_empty()
     }
 
     pub(crate) fn session_views(&self) -> Vec<SessionView> {
@@ -282,6 +334,45 @@ impl Dialog {
 }
 
 impl Leg {
+    /// A leg whose first request is on its way, with our address and the peer's. It needs a dialog.
+    pub(crate) fn open(
+        id: u16,
+        site: SiteId,
+        side: Side,
+        application: u16,
+        (local, remote): (Bytes, Bytes),
+    ) -> Self {
+        Self {
+            id,
+            site,
+            side,
+            state: LegState::Opening,
+            peer: None,
+            application,
+            call_id: None,
+            local,
+            remote,
+            dialogs: Vec::new(),
+            sdp: Bytes::new(),
+            sdp_offset: 0,
+            is_update_allowed: false,
+            min_se_s: 0,
+            is_challenging: false,
+            has_news: false,
+            is_early: false,
+            timer: None,
+            answered_at: None,
+            refers: Vec::new(),
+            bill: None,
+            is_steered: false,
+            keeps_origin: false,
+            has_sound: false,
+            glare_until: None,
+            edits: Vec::new(),
+            newer: Bytes::new(),
+        }
+    }
+
     pub(crate) fn dialog(&self, fork: u16) -> Option<&Dialog> {
         self.dialogs.iter().find(|dialog| dialog.fork == fork)
     }

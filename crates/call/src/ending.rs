@@ -6,9 +6,9 @@ use sip_message::{Method, Request, StatusCode};
 use crate::bye::answer_at_the_end;
 use crate::compose::Answer;
 use crate::crossing::LegState;
-use crate::headers;
 use crate::local::Purpose;
 use crate::step::Stepper;
+use crate::{headers, link, session_description};
 
 impl Stepper<'_> {
     /// Ends a leg and the one that is linked with it.
@@ -97,7 +97,13 @@ impl Stepper<'_> {
         for index in 0..self.call.local.askings.len() {
             let asking = &self.call.local.askings[index];
             if asking.leg == id && asking.purpose != Purpose::Ending {
-                self.acknowledge(index, None);
+                // §13.2.2.4: an offer in a 2xx gets its answer, even if a BYE follows at once.
+                match asking.sdp_before.as_ref().filter(|_| asking.purpose == Purpose::Own) {
+                    Some(offer) => {
+                        link::acknowledge(self, index, session_description::without_sound(offer))
+                    }
+                    None => self.acknowledge(index, None),
+                }
                 self.call.local.askings[index].purpose = Purpose::Ending;
             }
         }

@@ -161,5 +161,22 @@ pub(crate) fn edit(headers: &mut Headers, edits: &HeaderEdits) {
     }
 }
 
+/// A header that an application of the chain has set, or removed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Edit {
+    pub(crate) name: Bytes,
+    pub(crate) value: Option<Bytes>,
+}
+
+pub(crate) fn apply(edits: &[Edit], headers: &mut Headers) {
+    for Edit { name, value } in edits {
+        let name = HeaderName::parse(name);
+        headers.remove(&name);
+        if let Some(value) = value {
+            headers.push(name, value.clone());
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests;

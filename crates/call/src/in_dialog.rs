@@ -6,6 +6,7 @@ use vocab::{Token, TokenKind};
 
 use crate::Peer;
 use crate::call::{from_tag, to_tag};
+use crate::chain::News;
 use crate::compose::{Answer, reply_peer};
 use crate::crossing::LegState;
 use crate::initial::unsupported;
@@ -102,7 +103,7 @@ impl Stepper<'_> {
         else {
             return self.refuse(request, source, unknown);
         };
-        let (application, peer) = (leg.application, leg.peer);
+        let (application, peer, is_steered) = (leg.application, leg.peer, leg.is_steered);
         if let Some(refusal) = self.known().refusal_within(request, id, fork) {
             return match refusal {
                 Refusal::Final(answer) => self.refuse(request, source, answer),
@@ -145,6 +146,12 @@ impl Stepper<'_> {
             if is_provisional {
                 self.bound_pending(serving);
             }
+        } else if is_steered {
+            self.news.push_back(News::Request {
+                leg: id,
+                serving,
+                request: request.clone().into(),
+            });
         } else {
             self.pass_on(serving, request, peer, fork);
         }
@@ -159,7 +166,13 @@ impl Stepper<'_> {
         }
     }
 
-    fn pass_on(&mut self, serving: u16, request: &Request, peer: Option<u16>, fork: u16) {
+    pub(crate) fn pass_on(
+        &mut self,
+        serving: u16,
+        request: &Request,
+        peer: Option<u16>,
+        fork: u16,
+    ) {
         let dialog = peer.and_then(|peer| self.call.crossing.dialog(peer, fork));
         let Some(peer) = peer.filter(|_| dialog.is_some_and(|dialog| dialog.remote_tag.is_some()))
         else {

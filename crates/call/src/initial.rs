@@ -2,34 +2,27 @@
 //! that begin something (RFC 3261 §8.2, §17.2.3).
 
 use bytes::Bytes;
-use servlet::{Decision, EndReason, KeyView, Side};
+use servlet::{Decision, EndReason, Side};
 use sip_message::{HeaderName, Headers, Method, Request, StatusCode};
 
 use crate::Peer;
+use crate::account::Bill;
 use crate::call::from_tag;
+use crate::chain::{Decided, NO_SERVLET, News};
 use crate::compose::{Answer, caller_target, forward_routes, untagged};
 use crate::crossing::{Dialog, Leg, LegState};
 use crate::headers::goes_through;
 use crate::local::{ServerMachine, is_merged};
 use crate::named_dialog::{dialogs_named, is_for_a_dialog};
+use crate::setting::FIRST_NAMED;
 use crate::step::{Known, Stepper};
 use crate::transaction::{ServerKey, invite_server, server};
+use crate::{Notice, NoticeKind, proxy};
 
-/// The application that takes the initial requests which no application names a call by.
-const FIRST: u16 = 0;
 /// The extension that each leg speaks by itself (RFC 4028). Others may be required of the far end.
 const SUPPORTED: &str = "timer";
 
 impl Known<'_> {
-    /// The application that takes an initial request: the one whose key names the call, as it is
-    /// the one that knows what meets in it.
-    fn taker(&self, request: &Request) -> u16 {
-        let view = KeyView::new(request);
-        let mut applications = self.setting.applications.iter();
-        let named = applications.position(|application| application.session_key(&view).is_some());
-        named.and_then(|index| u16::try_from(index).ok()).unwrap_or(FIRST)
-    }
-
     /// What a UAS checks before it asks anybody (§8.2.2, RFC 4028 §9).
     fn objection(&self, request: &Request) -> Option<Answer> {
         // §8.2.2.1: "If the Request-URI uses a scheme not supported by the UAS, it SHOULD reject
@@ -88,6 +81,7 @@ impl Known<'_> {
 impl Stepper<'_> {
     pub(crate) fn on_request(&mut self, request: &Request, source: Peer) {
         match request.method {
+            Method::Ack if proxy::within(self, request, source).is_some() => return,
             Method::Ack => return self.on_ack(request),
             Method::Cancel => return self.on_cancel(request, source),
             Method::Invite
@@ -117,10 +111,10 @@ impl Stepper<'_> {
             return self.refuse_for_now(request, source, StatusCode::SERVICE_UNAVAILABLE);
         }
         let is_in_dialog = request.headers.to_tag().is_ok_and(|tag| tag.is_some());
-        if is_in_dialog {
-            self.on_request_within(request, key, source);
-        } else {
+        if !is_in_dialog {
             self.on_request_that_begins(request, key, source);
+        } else if proxy::within(self, request, source).is_none() {
+            self.on_request_within(request, key, source);
         }
     }
 
@@ -152,25 +146,57 @@ impl Stepper<'_> {
         if let Some(answer) = self.known().objection(request) {
             return self.refuse(request, source, answer);
         }
-        let application = self.known().taker(request);
+        let setting = self.setting;
+        let first = setting.takers(&request.method).next().map(|first| first.name.as_str());
+        let application = if first.is_some() { NO_SERVLET } else { setting.servlet_for(request).0 };
+        let servlet = setting.servlet(application).filter(|_| application >= FIRST_NAMED);
+        let named = first.or(servlet.map(|servlet| servlet.name()));
+        if let Some(notice) = named.and_then(|name| setting.older_engines(name, self.call.key)) {
+            self.effects.push(notice);
+            return self.refuse_for_now(request, source, StatusCode::SERVICE_UNAVAILABLE);
+        }
         let Some(serving) = self.serve(request, key, source, None, application) else {
             return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));
         };
+        match first {
+            Some(_) => {
+                self.news.push_back(News::Begins { serving, request: request.clone().into() })
+            }
+            None => self.ask_servlet(application, serving, request),
+        }
+    }
+
+    /// Lets a servlet decide about a first request.
+    pub(crate) fn ask_servlet(&mut self, application: u16, serving: u16, request: &Request) {
+        if let Some(named) =
+            self.setting.servlet(application).filter(|_| application >= FIRST_NAMED)
+        {
+            self.effects.push(Notice::effect(
+                named.name(),
+                self.call.key,
+                NoticeKind::Began,
+                String::new(),
+            ));
+        }
         let (decision, asked) = self.consult(application, None, |application, cx| {
             application.on_initial_request(cx, request)
         });
-        let answer = Answer::new(StatusCode::NOT_FOUND);
-        match decision {
-            Some(decision) => self.decide(serving, request, decision),
-            // A container without applications serves nobody.
-            None => self.respond(serving, answer),
-        }
+        // A container without applications serves nobody.
+        let nobody = || Decision::Respond(servlet::Reply::new(StatusCode::NOT_FOUND));
+        self.decide(serving, request, decision.unwrap_or_else(nobody));
         self.follow(application, asked);
     }
 
     /// Carries out what the application decided for an initial request.
     pub(crate) fn decide(&mut self, serving: u16, request: &Request, decision: Decision) {
+        let caller =
+            self.call.local.serving(serving).and_then(|it| self.call.crossing.leg(it.leg?));
+        let is_steered = caller.is_some_and(|caller| caller.is_steered);
+        let mut decided = None;
         match decision {
+            Decision::Respond(reply) if is_steered && reply.status.code() >= 300 => {
+                decided = Some(Decided::Refused(Box::new(reply.into())));
+            }
             Decision::Respond(reply) if reply.status.is_provisional() => {
                 self.respond(serving, Answer::from(reply));
                 self.defer(serving, request);
@@ -179,15 +205,23 @@ impl Stepper<'_> {
                 let is_answered = reply.status.is_success() && request.method == Method::Invite;
                 let mut answer = Answer::from(reply);
                 if is_answered && let Some(leg) = self.open_caller(serving, request) {
+                    decided = Some(Decided::Answered);
                     self.confirm_caller(leg, 0);
                     self.grant_session(leg, request, &mut answer.headers);
                     answer.body = self.pass_body(leg, &answer.headers, &answer.body);
                 }
                 self.respond(serving, answer);
             }
-            Decision::BackToBack(outbound) => self.open_callee(serving, request, outbound),
+            Decision::BackToBack(outbound) => {
+                decided = self
+                    .open_callee(serving, request, outbound)
+                    .map(|leg| Decided::Dialled { leg });
+            }
             Decision::Defer => self.defer(serving, request),
         }
+        self.news.extend(
+            decided.filter(|_| is_steered).map(|decided| News::Decided { serving, decided }),
+        );
     }
 
     /// The final answer comes later, by a timer of the application or for want of one. A request
@@ -204,6 +238,10 @@ impl Stepper<'_> {
     pub(crate) fn open_caller(&mut self, serving: u16, request: &Request) -> Option<u16> {
         let headers = &request.headers;
         let served = self.call.local.serving(serving)?;
+        if served.leg.is_some() {
+            return served.leg;
+        }
+        let bill = self.setting.accounts.then(|| Bill::of(request, served.asked != 0)).flatten();
         let mut dialog = Dialog {
             remote_tag: Some(from_tag(headers)?),
             remote_cseq: Some(headers.cseq().ok()?.number),
@@ -215,28 +253,13 @@ impl Stepper<'_> {
         }
         let id = self.call.crossing.fresh_ordinal();
         let application = self.call.local.serving(serving)?.application;
+        let addresses = (untagged(headers.to().ok()?), untagged(headers.from().ok()?));
         self.call.crossing.legs.push(Leg {
-            id,
-            site: self.setting.here,
-            side: Side::Uas,
-            state: LegState::Opening,
-            peer: None,
-            application,
             call_id: Some(headers.call_id().ok()?.clone()),
-            local: untagged(headers.to().ok()?),
-            remote: untagged(headers.from().ok()?),
             dialogs: vec![dialog],
-            is_challenging: false,
-            has_news: false,
-            sdp: Bytes::new(),
-            sdp_offset: 0,
             is_update_allowed: headers.has_option_tag(&HeaderName::Allow, "UPDATE"),
-            min_se_s: 0,
-            is_early: false,
-            timer: None,
-            answered_at: None,
-            refers: Vec::new(),
-            newer: Bytes::new(),
+            bill,
+            ..Leg::open(id, self.setting.here, Side::Uas, application, addresses)
         });
         if let Some(serving) = self.call.local.serving_mut(serving) {
             serving.leg = Some(id);

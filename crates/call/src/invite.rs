@@ -12,6 +12,7 @@ use crate::compose::{Answer, aside, packet};
 use crate::crossing::LegState;
 use crate::headers;
 use crate::local::{Acked, Asking, Cancel, ClientMachine, Purpose, ServerMachine};
+use crate::proxy::{self, PROXY};
 use crate::step::{Known, Stepper};
 use crate::transaction::{Event, Packet, Unacknowledged, cancel_of, invite_client, invite_server};
 
@@ -218,6 +219,9 @@ impl Stepper<'_> {
         self.refuse(request, source, answer);
         if !has_effect {
             return;
+        }
+        if application == PROXY {
+            return proxy::cancel(self, id, Some(request));
         }
         let (_, asked) =
             self.consult(application, leg, |application, cx| application.on_cancel(cx));

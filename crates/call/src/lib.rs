@@ -8,7 +8,7 @@
 //! The state has two sections: `crossing` is what another site needs to resume the call,
 //! `local` is what only this site needs (transactions and the bytes they may send again).
 //!
-//! Deliberately absent: forking and record-routing proxies, PRACK towards either leg, TCP and TLS.
+//! Deliberately absent: PRACK towards either leg, TCP and TLS.
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
@@ -19,6 +19,7 @@ mod application;
 mod b2bua;
 mod bye;
 mod call;
+mod chain;
 mod codec;
 mod compose;
 mod contact;
@@ -31,14 +32,17 @@ mod headers;
 mod in_dialog;
 mod initial;
 mod invite;
+mod link;
 mod local;
 mod named_dialog;
 mod next_hop;
 mod order;
 mod outside;
 mod peer;
+mod proxy;
 mod reach;
 mod refers;
+pub mod registrations;
 mod response;
 mod routes;
 mod session_description;
@@ -46,6 +50,7 @@ mod session_timer;
 mod setting;
 mod step;
 mod summary;
+mod takers;
 mod tear_down;
 #[cfg(test)]
 mod tests;

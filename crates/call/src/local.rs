@@ -97,7 +97,7 @@ pub(crate) struct Asking {
     /// The ACKs of its 2xx, one for each fork that answered. At most `CallLimits::forks_max`.
     pub(crate) acks: Vec<Acked>,
     /// What its offer took the place of as the leg's session description: that counts again when
-    /// the offer is refused.
+    /// the offer is refused. Of [`Purpose::Own`]: the offer in its 2xx, until that is answered.
     pub(crate) sdp_before: Option<Bytes>,
     /// Who is tried next, until anybody is heard. Of an INVITE that begins a leg.
     pub(crate) fallback: Option<Fallback>,
@@ -120,6 +120,12 @@ pub(crate) enum Purpose {
     Relay { serving: u16 },
     /// The leg's session timer.
     Refresh,
+    /// Applications: they sent it, or it is an INVITE that asks a phone for its offer.
+    Own,
+    /// The leg whose offer it carries.
+    Offer { of: u16 },
+    /// The peer for whom it is proxied.
+    Proxy { serving: u16 },
     /// Nobody: it ends something.
     Ending,
 }

@@ -57,11 +57,12 @@ impl Fallback {
 
 impl Known<'_> {
     /// Other requests for the same leg that have no final response.
-    pub(crate) fn others(&self, index: usize, serving: u16) -> Vec<usize> {
+    pub(crate) fn others(&self, index: usize, purpose: Purpose) -> Vec<usize> {
+        let own = &self.call.local.askings[index];
         let askings = self.call.local.askings.iter().enumerate();
         let others = askings.filter(|(at, asking)| {
             *at != index
-                && asking.purpose == Purpose::Relay { serving }
+                && (asking.purpose, asking.leg, asking.fork) == (purpose, own.leg, own.fork)
                 && asking.is_invite()
                 && !asking.is_in_dialog
                 && asking.is_pending()
@@ -76,9 +77,12 @@ impl Stepper<'_> {
     pub(crate) fn settles_next_hop(&mut self, index: usize, response: &Response) -> bool {
         let asking = &mut self.call.local.askings[index];
         let fallback = asking.fallback.take();
-        let Purpose::Relay { serving } = asking.purpose else { return false };
+        let purpose = asking.purpose;
+        if purpose == Purpose::Ending {
+            return false;
+        }
         if response.status != StatusCode::SERVICE_UNAVAILABLE {
-            self.give_up_others(index, serving);
+            self.give_up_others(index, purpose);
             return false;
         }
         let was_reached = to_tag(&response.headers).is_some_and(|tag| !tag.is_empty());
@@ -89,7 +93,7 @@ impl Stepper<'_> {
             return true;
         }
         // One that was asked before may still answer.
-        let is_last = self.known().others(index, serving).is_empty();
+        let is_last = self.known().others(index, purpose).is_empty();
         if !is_last {
             self.call.local.askings[index].purpose = Purpose::Ending;
         }
@@ -107,8 +111,8 @@ impl Stepper<'_> {
         }
     }
 
-    fn give_up_others(&mut self, index: usize, serving: u16) {
-        for other in self.known().others(index, serving) {
+    fn give_up_others(&mut self, index: usize, purpose: Purpose) {
+        for other in self.known().others(index, purpose) {
             let asking = &mut self.call.local.askings[other];
             asking.purpose = Purpose::Ending;
             if let ClientMachine::Invite(machine) = &mut asking.machine {
@@ -126,7 +130,8 @@ impl Stepper<'_> {
             return false;
         };
         let branch = self.fresh_branch();
-        request.headers.set(HeaderName::Via, self.known().via(branch));
+        request.headers.pop_via();
+        request.headers.push_front(HeaderName::Via, self.known().via(branch));
         let outgoing = Outgoing { request, to: fallback.to() };
         self.launch(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog: false });
         true

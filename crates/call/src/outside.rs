@@ -164,3 +164,15 @@ impl Told {
         record_of_call(&self.key).is_none()
     }
 }
+
+impl Notice {
+    pub(crate) fn effect(
+        application: &str,
+        call: impl fmt::Display,
+        kind: NoticeKind,
+        text: String,
+    ) -> crate::Effect {
+        let (application, call) = (application.into(), call.to_string());
+        crate::Effect::Notice(Box::new(Self { application, call, kind, text }))
+    }
+}

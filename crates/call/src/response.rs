@@ -9,12 +9,14 @@ use crate::Peer;
 use crate::b2bua::{CSEQ_MAX, Launch};
 use crate::bye::is_challenge;
 use crate::call::to_tag;
+use crate::chain::News;
 use crate::compose::{Answer, MAGIC, Outgoing, reversed_routes};
 use crate::contact;
 use crate::crossing::{Dialog, LegState};
 use crate::local::{Cancel, ClientMachine, Purpose};
 use crate::step::{Known, Stepper, forms_dialog, kept_request};
 use crate::transaction::{Event, client, invite_client};
+use crate::{link, number_of, proxy, session_description};
 
 impl Known<'_> {
     /// Ordinal and salt of the branch, if it is one of this call's.
@@ -31,7 +33,11 @@ impl Stepper<'_> {
         self.heard = Some(source);
         // §8.1.3.3: "If more than one Via header field value is present in a response, the UAC
         // SHOULD discard the message."
-        if response.headers.values(&HeaderName::Via).count() != 1 {
+        let has_more_vias = response.headers.values(&HeaderName::Via).count() != 1;
+        let is_proxy = |asking: &crate::local::Asking| {
+            matches!(asking.purpose, Purpose::Proxy { .. }) || asking.leg == 0 && asking.is_invite()
+        };
+        if has_more_vias && !self.call.local.askings.iter().any(is_proxy) {
             return;
         }
         let Some((branch, salt)) = self.known().branch_of(response) else { return };
@@ -42,7 +48,7 @@ impl Stepper<'_> {
             is_ours && asking.branch() == branch && *asking.method() == cseq.method
         });
         let Some(index) = found else {
-            if response.status.is_success() && cseq.method == Method::Invite {
+            if response.status.is_success() && cseq.method == Method::Invite && !has_more_vias {
                 self.on_stray_2xx(response, branch);
             }
             return;
@@ -81,7 +87,12 @@ impl Stepper<'_> {
         let asking = &self.call.local.askings[index];
         match asking.purpose {
             Purpose::Relay { serving } if is_initial_invite => {
-                self.on_answer_to_initial(index, serving, response);
+                self.on_answer_to_initial(index, Some(serving), response);
+            }
+            Purpose::Own if is_initial_invite => self.on_answer_to_initial(index, None, response),
+            Purpose::Own | Purpose::Offer { .. } => link::on_response(self, index, response),
+            Purpose::Proxy { serving } => {
+                proxy::responses::on_response(self, index, serving, response)
             }
             Purpose::Relay { serving } if *asking.method() == Method::Bye => {
                 self.on_answer_to_bye(index, serving, response);
@@ -93,12 +104,10 @@ impl Stepper<'_> {
         }
     }
 
-    /// The callee answers the INVITE that opened its leg.
-    fn on_answer_to_initial(&mut self, index: usize, serving: u16, response: &Response) {
-        let (callee, cseq) = {
-            let asking = &self.call.local.askings[index];
-            (asking.leg, asking.cseq)
-        };
+    /// The callee answers the INVITE that opened its leg; `serving` is its caller's, if one waits.
+    fn on_answer_to_initial(&mut self, index: usize, serving: Option<u16>, response: &Response) {
+        let asking = &self.call.local.askings[index];
+        let (callee, cseq, first_fork) = (asking.leg, asking.cseq, asking.fork);
         if response.status == StatusCode::TRYING {
             return;
         }
@@ -123,38 +132,61 @@ impl Stepper<'_> {
             let ring_max = self.setting.timers.ring_max;
             self.call.local.askings[index].give_up_at = Some(self.now + ring_max);
         }
-        let fork = self.fork_of(index, callee, cseq, response);
+        let fork = self.fork_of(index, callee, cseq, response).unwrap_or(first_fork);
         let (_, asked) = self.consult(application, Some(callee), |application, cx| {
             application.on_response(cx, response);
         });
         match (response.status.is_provisional(), response.status.is_success()) {
             (true, _) if asked.is_absorbed => {}
-            (true, _) => {
-                let tag = peer.and_then(|caller| self.tag_for_fork(caller, fork.unwrap_or(0)));
-                let answer = self.relayed_answer(peer, response);
-                self.respond(serving, Answer { tag, ..answer });
-                let has_tag = to_tag(&response.headers).is_some_and(|tag| !tag.is_empty());
-                if has_tag && self.setting.early.contains(&application) {
-                    self.set_early(callee, true);
+            (true, _) => self.on_ringing(serving, callee, fork, response),
+            (false, true) => {
+                if serving.is_none() {
+                    let offer = session_description::of(&response.headers, &response.body);
+                    self.call.local.askings[index].sdp_before = Some(offer);
                 }
+                self.on_answered(serving, callee, fork, response);
             }
-            (false, true) => self.on_answered(serving, callee, fork.unwrap_or(0), response),
             (false, false) => {
                 let mut answer = self.relayed_answer(peer, response);
                 if answer.status == StatusCode::SESSION_INTERVAL_TOO_SMALL {
                     // The caller did not ask for the interval that was refused.
                     answer = Answer::new(StatusCode::SERVER_INTERNAL_ERROR);
                 }
-                let why = EndReason::Failed(answer.status);
-                self.respond(serving, answer);
-                self.forget_leg(callee, why);
-                if let Some(caller) = peer {
-                    self.detach(caller, StatusCode::REQUEST_TERMINATED);
-                    self.forget_leg(caller, why);
-                }
+                self.on_failed(serving, callee, answer);
             }
         }
         self.follow(application, asked);
+    }
+
+    fn on_ringing(&mut self, serving: Option<u16>, callee: u16, fork: u16, response: &Response) {
+        let Some(leg) = self.call.crossing.leg(callee) else { return };
+        let (application, peer) = (leg.application, leg.peer);
+        if leg.is_steered {
+            self.news.push_back(News::Ringing { leg: callee });
+        }
+        if let Some(serving) = serving {
+            let tag = peer.and_then(|caller| self.tag_for_fork(caller, fork));
+            let answer = self.relayed_answer(peer, response);
+            self.respond(serving, Answer { tag, ..answer });
+        }
+        let has_tag = to_tag(&response.headers).is_some_and(|tag| !tag.is_empty());
+        let members = self.call.crossing.chain.members.iter().map(|member| number_of(&member.name));
+        if has_tag && members.chain([application]).any(|it| self.setting.early.contains(&it)) {
+            self.set_early(callee, true);
+        }
+    }
+
+    /// The callee refuses. Where applications steer the call, they decide what the caller hears.
+    fn on_failed(&mut self, serving: Option<u16>, callee: u16, answer: Answer) {
+        let why = EndReason::Failed(answer.status);
+        if self.call.crossing.leg(callee).is_some_and(|leg| leg.is_steered) {
+            self.news.push_back(News::Failed { leg: callee, answer: answer.into() });
+            self.detach(callee, StatusCode::REQUEST_TERMINATED);
+        } else if let Some(serving) = serving {
+            // The caller's leg ends with this refusal: `Stepper::refused`.
+            self.respond(serving, answer);
+        }
+        self.forget_leg(callee, why);
     }
 
     /// Both legs ring from here on, or no longer.
@@ -168,13 +200,22 @@ impl Stepper<'_> {
     }
 
     /// The first 2xx: one dialog on each leg remains.
-    fn on_answered(&mut self, serving: u16, callee: u16, fork: u16, response: &Response) {
+    fn on_answered(&mut self, serving: Option<u16>, callee: u16, fork: u16, response: &Response) {
         self.set_early(callee, false);
         let Some(leg) = self.call.crossing.leg_mut(callee) else { return };
         leg.state = LegState::Confirmed;
         leg.dialogs.retain(|dialog| dialog.fork == fork);
         let caller = leg.peer;
+        if leg.is_steered {
+            leg.answered_at = leg.bill.as_ref().map(|_| self.now);
+            self.news.push_back(News::Answered { leg: callee });
+        }
         self.note_session(callee, &response.headers);
+        let Some(serving) = serving else { return };
+        // Of several callees that rang, this one is the caller's from here on.
+        if let Some(caller) = caller.and_then(|caller| self.call.crossing.leg_mut(caller)) {
+            caller.peer = Some(callee);
+        }
         let mut answer = self.relayed_answer(caller, response);
         let request = self.call.local.serving(serving).and_then(|s| s.request.clone());
         let request = request.as_ref().and_then(kept_request);
@@ -334,6 +375,11 @@ impl Stepper<'_> {
             self.note_session(id, &response.headers);
             let request = self.call.local.serving(serving).and_then(|s| s.request.clone());
             if let (Some(peer), Some(request)) = (peer, request.as_ref().and_then(kept_request)) {
+                // An application has linked a caller that waits with a phone that had answered.
+                let served = self.call.local.serving(serving);
+                if served.is_some_and(|served| served.is_initial && served.is_invite()) {
+                    self.confirm_caller(peer, 0);
+                }
                 self.grant_session(peer, &request, &mut answer.headers);
             }
         }
@@ -365,10 +411,17 @@ impl Stepper<'_> {
         let is_bye = *asking.method() == Method::Bye;
         asking.purpose = Purpose::Ending;
         let timeout = StatusCode::REQUEST_TIMEOUT;
+        let is_steered = self.call.crossing.leg(id).is_some_and(|leg| leg.is_steered);
         match purpose {
             Purpose::Relay { serving } if is_bye => self.hang_up(serving),
             // Another next hop was asked beside this one, and may answer.
-            Purpose::Relay { serving } if !self.known().others(index, serving).is_empty() => {}
+            Purpose::Relay { .. } | Purpose::Own | Purpose::Proxy { .. }
+                if !self.known().others(index, purpose).is_empty() => {}
+            Purpose::Relay { .. } | Purpose::Own if is_steered && !is_in_dialog => {
+                self.on_failed(None, id, Answer::new(timeout))
+            }
+            Purpose::Own | Purpose::Offer { .. } => link::on_status(self, index, timeout),
+            Purpose::Proxy { serving } => proxy::responses::on_timeout(self, index, serving),
             Purpose::Relay { serving } => {
                 self.respond(serving, Answer::new(timeout));
                 if !is_in_dialog {
@@ -391,4 +444,15 @@ fn ends_dialog(status: StatusCode, method: &Method) -> bool {
     let is_of_subscription = matches!(method, Method::Notify | Method::Subscribe | Method::Refer);
     (status == StatusCode::CALL_DOES_NOT_EXIST && !is_of_subscription)
         || (status == StatusCode::REQUEST_TIMEOUT && is_refresh)
+}
+
+/// Of the failures of several callees, the caller gets the one of the lowest rank (§16.7 step 6):
+/// a 6xx, else the lowest class, and in it what tells how to try again. Silence says the least.
+pub(crate) fn rank(status: u16) -> (u16, u8) {
+    let within_class = match status {
+        401 | 407 | 415 | 420 | 484 => 0,
+        408 => 2,
+        _ => 1,
+    };
+    (status / 100 % 6, within_class)
 }

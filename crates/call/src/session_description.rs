@@ -1,12 +1,17 @@
 //! The session description in a body: the whole body, or one part of a multipart one (RFC 5621).
 //!
 //! Little is asked of it: that the last one sent on a leg is known when the leg is refreshed, and
-//! that its version can be raised after a take-over (RFC 3264 §8).
+//! that its version can be raised after a take-over (RFC 3264 §8). Descriptions that Rehome
+//! writes itself are in `own`.
+
+mod own;
 
 use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
 use sip_message::{HeaderName, Headers, sdp};
+
+pub(crate) use own::{continued, is_on_hold, offer_without_sound, on_hold, without_sound};
 
 /// Parts of a multipart body that are looked at.
 const PARTS_MAX: usize = 16;
@@ -25,6 +30,11 @@ pub(crate) fn find(headers: &Headers, body: &Bytes) -> Option<Range<usize>> {
         return Some(0..body.len());
     }
     in_parts(&boundary(kind)?, body)
+}
+
+/// The session description of a message; empty if it has none.
+pub(crate) fn of(headers: &Headers, body: &Bytes) -> Bytes {
+    find(headers, body).map(|at| body.slice(at)).unwrap_or_default()
 }
 
 /// The body with the version of its session description raised; as it is, when that cannot be done.

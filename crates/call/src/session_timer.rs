@@ -14,7 +14,7 @@ use crate::bye::is_challenge;
 use crate::compose::Answer;
 use crate::crossing::{Leg, LegState};
 use crate::local::Purpose;
-use crate::session_description::{find, is_same_session, raised};
+use crate::session_description::{continued, find, is_same_session, raised};
 use crate::step::{Known, Stepper};
 
 /// §10: "the UAS … SHOULD send a BYE … before the session expires. The minimum of 32 seconds and
@@ -220,7 +220,7 @@ impl Stepper<'_> {
     }
 
     /// Refreshes a leg, once: the timer starts again with the answer.
-    fn refresh(&mut self, id: u16) {
+    pub(crate) fn refresh(&mut self, id: u16) {
         let local = &self.call.local;
         let is_busy = local.open_invite_to(id).is_some()
             || local.open_invite_from(id).is_some()
@@ -340,7 +340,7 @@ impl Stepper<'_> {
             return;
         }
         let id = peer.id;
-        peer.sdp = answer;
+        peer.sdp = if peer.keeps_origin { continued(&peer.sdp, &answer) } else { answer };
         peer.has_news = true;
         self.refresh(id);
     }

@@ -13,6 +13,11 @@ use vocab::{Instant, SiteId, TokenSecret, WallTime};
 
 use crate::{Nat, SipTimers, Watch};
 
+/// The number of the registrar.
+pub(crate) const REGISTRAR: u16 = 1;
+/// Numbers from here on are made of names.
+pub(crate) const FIRST_NAMED: u16 = 256;
+
 /// Configuration of an engine, as far as calls see it.
 #[derive(Clone)]
 pub struct Setting {
@@ -88,6 +93,12 @@ impl Setting {
             limits: CallLimits::default(),
         }
     }
+
+    /// What the wall clock shows at a moment, in milliseconds since 1970.
+    pub(crate) fn wall_ms(&self, now: Instant) -> u64 {
+        let (at, WallTime(wall)) = self.wall;
+        wall.saturating_add(u64::try_from(now.since(at).as_millis()).unwrap_or(u64::MAX))
+    }
 }
 
 /// The number by which replicas know an application, for its hints and its rules of spilling. The
@@ -96,13 +107,13 @@ impl Setting {
 pub fn number_of(name: &str) -> u16 {
     match name {
         "b2bua" => 0,
-        "registrar" => 1,
+        "registrar" => REGISTRAR,
         _ => {
             // FNV-1a. Records hold the result, so it never changes.
             let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
                 (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
             });
-            256 + u16::try_from(hash % 65_000).expect("the remainder has 16 bits")
+            FIRST_NAMED + u16::try_from(hash % 65_000).expect("the remainder has 16 bits")
         }
     }
 }

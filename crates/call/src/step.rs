@@ -5,11 +5,15 @@
 //! `activate`.
 //! It removes no transaction before the step is over, so that an index into one stays good.
 
+use std::collections::VecDeque;
+
 use bytes::Bytes;
 use servlet::EndReason;
 use sip_message::{Limits, Message, Request, Response, StatusCode, parse_datagram};
 use vocab::Instant;
 
+use crate::chain::{self, News};
+use crate::proxy;
 use crate::transaction::{Outcome, Packet};
 use crate::{Account, Call, Changed, Destination, Effect, Input, Peer, Setting, Step};
 
@@ -32,6 +36,12 @@ pub(crate) struct Stepper<'a> {
     pub(crate) ended: Vec<Ended>,
     /// What is to be written down of them.
     pub(crate) accounts: Vec<Account>,
+    /// Who has ended them; empty if that follows from the input.
+    pub(crate) ended_by: Bytes,
+    /// Callers whose first INVITE was refused in this step: their legs end, if they have not.
+    pub(crate) refused: Vec<(u16, StatusCode)>,
+    /// What the applications of the chain have yet to hear.
+    pub(crate) news: VecDeque<News>,
 }
 
 /// What a step may read of the call without changing it.
@@ -75,7 +85,8 @@ impl Call {
                 stepper.on_request(request, source);
             }
             Input::Response { response, source } => stepper.on_response(response, source),
-            Input::Replied(_) | Input::Told(_) => {}
+            Input::Replied(replied) => stepper.news.push_back(News::Replied(replied.clone())),
+            Input::Told(told) => stepper.news.push_back(News::Told(Box::new(told.clone()))),
             Input::Due => stepper.on_due(),
             Input::Activate => stepper.on_activate(),
         })
@@ -101,9 +112,12 @@ impl Call {
             heard: None,
             ended,
             accounts,
+            ended_by: Bytes::new(),
+            refused: Vec::new(),
+            news: VecDeque::new(),
         };
         run(&mut stepper);
-        stepper.tell_ended();
+        chain::run(&mut stepper);
         let mut effects = stepper.effects;
         let accounts = stepper.accounts.into_iter();
         effects.extend(accounts.map(|account| Effect::Account(Box::new(account))));
@@ -149,12 +163,22 @@ impl Stepper<'_> {
             self.fire_askings();
             self.fire_sessions();
             self.fire_application_timers();
+            let now = self.now;
+            proxy::end_all(self, EndReason::Expired, |proxied| proxied.until <= now);
+            if !self.call.crossing.chain.is_empty() {
+                self.news.push_back(News::Due);
+                chain::run(self);
+            }
         }
     }
 
     /// Tells applications of the sessions that ended, and of those that end in telling.
-    fn tell_ended(&mut self) {
-        while !self.ended.is_empty() {
+    pub(crate) fn tell_ended(&mut self) {
+        while !self.ended.is_empty() || !self.refused.is_empty() {
+            for (leg, status) in std::mem::take(&mut self.refused) {
+                self.detach(leg, StatusCode::REQUEST_TERMINATED);
+                self.forget_leg(leg, EndReason::Failed(status));
+            }
             for ended in std::mem::take(&mut self.ended) {
                 let Ended { leg, application, why } = ended;
                 self.consult_and_follow(application, Some(leg), |application, cx| {
@@ -167,10 +191,14 @@ impl Stepper<'_> {
 
 /// A request that we kept, as it was.
 pub(crate) fn kept_request(bytes: &Bytes) -> Option<Request> {
-    match parse_datagram(bytes, &kept_limits()).ok()? {
+    match kept_message(bytes)? {
         Message::Request(request) => Some(request),
         Message::Response(_) => None,
     }
+}
+
+pub(crate) fn kept_message(bytes: &Bytes) -> Option<Message> {
+    parse_datagram(bytes, &kept_limits()).ok()
 }
 
 /// Beyond all that is configured: what we print was bounded when it was parsed, and printing adds

@@ -3,6 +3,8 @@
 use servlet::{Hint, Side};
 use vocab::Instant;
 
+use crate::chain::CallId;
+use crate::chain::state::OpenKind;
 use crate::crossing::{ApplicationState, Leg, LegState};
 use crate::local::{Asking, Cancel, Purpose, Serving};
 use crate::session_timer::Refresher;
@@ -58,9 +60,34 @@ impl Call {
             legs: self.crossing.legs.iter().map(|leg| of_leg(leg, age_s, now)).collect(),
             transactions: servings.chain(askings).collect(),
             deadlines: self.deadlines(now),
-            applications: states.map(of_application).collect(),
+            applications: states.map(of_application).chain(self.chained()).collect(),
             veto: self.veto(),
         }
+    }
+
+    fn chained(&self) -> impl Iterator<Item = String> {
+        let members = self.crossing.chain.members.iter().map(|member| {
+            let hint = if member.is_busy { "busy" } else { "steady" };
+            let legs: Vec<_> = member.ends.iter().map(|end| &end.name).collect();
+            let stalled = member.stalled_until.map_or("", |_| " for an engine that can run it");
+            format!(
+                "application {}: {hint}, call {}, version {:?}, legs {legs:?}, {} bytes of state, \
+                 {} events wait{stalled}",
+                member.name,
+                CallId(self.key, member.origin),
+                member.version,
+                member.state.len(),
+                member.waiting.len()
+            )
+        });
+        let proxied = self.crossing.proxied.iter().map(|proxied| {
+            format!(
+                "application {}: proxies {} dialogs",
+                proxied.application,
+                proxied.callees.len()
+            )
+        });
+        members.chain(proxied)
     }
 
     fn deadlines(&self, now: Instant) -> Vec<String> {
@@ -79,6 +106,26 @@ impl Call {
             for (name, at) in &state.timers {
                 told.push(format!("timer {name:?} in {}", seconds(*at, now)));
             }
+        }
+        for member in &self.crossing.chain.members {
+            for (name, at) in &member.timers {
+                told.push(format!("timer {name:?} of {} in {}", member.name, seconds(*at, now)));
+            }
+        }
+        for open in &self.crossing.chain.questions {
+            let what = match open.kind {
+                OpenKind::Step => "waits for its server".to_owned(),
+                OpenKind::Ask => format!("asks {} {:?}", open.service, open.name),
+                OpenKind::Tell => format!("tells {} {:?}", open.service, open.name),
+            };
+            told.push(format!(
+                "{} {what} for up to {}",
+                open.application,
+                seconds(open.until, now)
+            ));
+        }
+        if let Some(last) = self.crossing.chain.remembered.last() {
+            told.push(format!("idempotency keys are forgotten in {}", seconds(last.until, now)));
         }
         told
     }
@@ -131,6 +178,9 @@ fn of_asking(asking: &Asking) -> String {
         Purpose::Relay { .. } => "relayed",
         Purpose::Refresh => "refresh",
         Purpose::Ending => "ending",
+        Purpose::Own => "of an application",
+        Purpose::Offer { .. } => "linking",
+        Purpose::Proxy { .. } => "proxied",
     };
     let cancel = match asking.cancel {
         Cancel::No => "",
@@ -151,7 +201,7 @@ fn of_application(state: &ApplicationState) -> String {
     let (timers, attributes) = (state.timers.len(), state.attributes.len());
     format!(
         "application {}: {hint}, {attributes} attributes of {bytes} bytes, {timers} timers",
-        state.index
+        if state.name.is_empty() { state.index.to_string() } else { state.name.clone() }
     )
 }
 

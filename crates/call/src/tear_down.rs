@@ -9,8 +9,10 @@ use servlet::EndReason;
 use sip_message::StatusCode;
 use vocab::Instant;
 
+use crate::chain::state::OpenKind;
 use crate::compose::Answer;
 use crate::local::Purpose;
+use crate::proxy;
 use crate::step::Stepper;
 use crate::{Call, Setting, Step};
 
@@ -18,7 +20,7 @@ impl Call {
     /// Ends the call, whatever it is doing, without its applications.
     pub fn tear_down(&mut self, now: Instant, setting: &Setting) -> Step {
         // Not even by mistake is one of them run.
-        let setting = Setting { applications: Vec::new(), ..setting.clone() };
+        let setting = Setting { applications: Vec::new(), servlets: Vec::new(), ..setting.clone() };
         let before = self.clone();
         self.stepped(&before, now, &setting, |stepper| stepper.tear_down())
     }
@@ -42,5 +44,10 @@ impl Stepper<'_> {
         }
         self.call.crossing.applications.clear();
         self.ended.clear();
+        self.news.clear();
+        self.call.crossing.chain.members.clear();
+        // What an application has told is still delivered: that runs none of its code.
+        self.call.crossing.chain.questions.retain(|open| open.kind == OpenKind::Tell);
+        proxy::end_all(self, EndReason::Lost, |_| true);
     }
 }

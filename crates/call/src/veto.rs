@@ -5,7 +5,7 @@ use servlet::Hint;
 
 use crate::Call;
 use crate::crossing::LegState;
-use crate::local::{Asking, Serving};
+use crate::local::{Asking, Cancel, Serving};
 
 /// Why a call should not cross now. They are gone through in the order in which they stand here,
 /// and the first that holds is told.
@@ -75,8 +75,14 @@ impl Veto {
         };
         let pending_askings = || {
             // A next hop that never answered is nothing to wait for when another one has.
-            let is_passed_over =
-                |one: &Asking| one.is_abandoned() && call.crossing.leg(one.leg).is_some();
+            // Nor is a phone that was rung in vain, in a call that goes on without it.
+            let crossing = &call.crossing;
+            let goes_on =
+                crossing.legs.iter().any(|leg| leg.is_steered) || !crossing.proxied.is_empty();
+            let is_passed_over = move |one: &Asking| {
+                one.is_abandoned() && crossing.leg(one.leg).is_some()
+                    || goes_on && !one.is_in_dialog && one.cancel == Cancel::Wanted
+            };
             let all = local.askings.iter().filter(|one| one.is_pending());
             let all = all.filter(move |one| !is_passed_over(one));
             all.filter(|one| !call.is_early_asking(one))
@@ -89,6 +95,7 @@ impl Veto {
             Self::SetUp => {
                 let mut legs = call.crossing.legs.iter();
                 legs.any(|leg| leg.state == LegState::Opening && !call.is_early(leg))
+                    || call.crossing.proxied.iter().any(|proxied| proxied.serving.is_some())
             }
             Self::NoAck => {
                 serves(|serving| serving.unacknowledged.is_some())
@@ -102,7 +109,10 @@ impl Veto {
             Self::Transaction => {
                 pending_servings().next().is_some() || pending_askings().next().is_some()
             }
-            Self::Application => hints(|hint| hint == Some(Hint::Busy)),
+            Self::Application => {
+                hints(|hint| hint == Some(Hint::Busy))
+                    || call.crossing.chain.members.iter().any(|member| member.is_busy)
+            }
             Self::CloseRequests => {
                 let is_close = local.recent.is_some_and(|recent| recent.close >= CLOSE_GAPS);
                 is_close && hints(|hint| hint.is_none())

@@ -7,7 +7,6 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
-use servlet::KeyView;
 use sip_message::{Request, Response, Uri};
 use vocab::token::TOKEN_CHARS;
 use vocab::{CallKey, Token, TokenKind, TokenSecret};
@@ -68,7 +67,7 @@ pub(crate) fn find_by_request(
         return Ok(Named { key: token.key, by_token: true });
     }
     let key = match session_key(request, setting)? {
-        Some((name, key)) => setting.secret.call_key(&[b"session", name.as_bytes(), &key]),
+        Some((name, key)) => setting.named_record(name, &key),
         None => {
             let tag = request.headers.from_tag().map_err(|_| Nameless::NoIdentity)?;
             let call_id = request.headers.call_id().map_err(|_| Nameless::NoIdentity)?;
@@ -142,17 +141,8 @@ fn session_key<'a>(
     request: &Request,
     setting: &'a call::Setting,
 ) -> Result<Option<(&'a str, Bytes)>, Nameless> {
-    let view = KeyView::new(request);
-    for application in &setting.applications {
-        // Applications are others' code: one that panics here costs this request, nothing else.
-        let asked = catch_unwind(AssertUnwindSafe(|| application.session_key(&view)));
-        match asked {
-            Ok(Some(key)) => return Ok(Some((application.name(), key))),
-            Ok(None) => {}
-            Err(_) => return Err(Nameless::Panicked),
-        }
-    }
-    Ok(None)
+    // Applications are others' code: one that panics here costs this request, nothing else.
+    catch_unwind(AssertUnwindSafe(|| setting.shared_key(request))).map_err(|_| Nameless::Panicked)
 }
 
 #[cfg(test)]

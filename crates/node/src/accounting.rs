@@ -203,6 +203,7 @@ fn line(account: &Account, epoch: Epoch, now: Instant, wall: u64) -> String {
         wall.saturating_sub(before)
     };
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let known = |bytes: &[u8]| (!bytes.is_empty()).then(|| text(bytes));
     let (why, status) = match account.why {
         EndReason::Bye => ("bye", None),
         EndReason::Cancelled => ("cancelled", None),
@@ -223,6 +224,12 @@ fn line(account: &Account, epoch: Epoch, now: Instant, wall: u64) -> String {
         "ended_ms": ms(account.ended_at),
         "why": why,
         "status": status,
+        "call": known(account.call.as_bytes()),
+        "payer": known(&account.payer),
+        "dialled": known(&account.dialled),
+        "reached": known(&account.reached),
+        "ended_by": known(&account.ended_by),
+        "referred_by": known(&account.referred_by),
     });
     format!("{record}\n")
 }

@@ -10,12 +10,17 @@ use bytes::Bytes;
 use servlet::{Hint, Side};
 use vocab::{Instant, SiteId};
 use wire::{
-    DecodeError, Form, Reader, Rest, Value, Writer, choice, message, read_each, write_each,
+    DecodeError, Form, Plain, Reader, Rest, UnlessDefault, Value, Writer, choice, message,
+    read_each, write_each,
 };
 
 use super::outbox::Address;
 use crate::Flow;
+use crate::account::Bill;
+use crate::chain::state::Applications;
 use crate::crossing::{ApplicationState, Crossing, Dialog, Leg, LegState};
+use crate::headers::Edit;
+use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::{Refresher, SessionTimer};
 
@@ -27,7 +32,9 @@ message! {
         legs: Vec<Leg> = 4 as Legs,
         applications: Vec<ApplicationState> = 5,
         // 6 has the transactions of legs that ring and may cross, as the local section has them.
-        newer: Bytes = 7 as Rest,
+        chain: Applications = 7 as UnlessDefault,
+        proxied: Vec<Proxied> = 8,
+        newer: Bytes = 9 as Rest,
     }
 }
 
@@ -66,12 +73,38 @@ message! {
         hint: Option<Hint> = 2 as Hinted,
         attributes: BTreeMap<String, Bytes> = 3,
         timers: BTreeMap<String, Instant> = 4,
-        newer: Bytes = 5 as Rest,
+        name: String = 5,
+        newer: Bytes = 6 as Rest,
     }
 }
 
 choice! { impl Refresher { Peer = 0, Us = 1 } }
 choice! { impl LegState { Confirmed = 0, Opening = 1, Leaving = 2 } }
+
+message! {
+    impl struct Bill {
+        origin: Option<u32> = 1,
+        begun_at: Option<Instant> = 2,
+        payer: Bytes = 3,
+        dialled: Bytes = 4,
+        reached: Bytes = 5,
+        referred_by: Bytes = 6,
+    }
+}
+
+impl Form<Box<Bill>> for Plain {
+    fn write(value: &Box<Bill>, number: u32, out: &mut Writer<'_>) {
+        <Self as Form<Bill>>::write(value, number, out);
+    }
+
+    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Box<Bill>, DecodeError> {
+        <Self as Form<Bill>>::read(value, from).map(Box::new)
+    }
+
+    fn absent() -> Result<Box<Bill>, DecodeError> {
+        Ok(Box::default())
+    }
+}
 
 /// 0 for nothing said, 1 for steady, 2 for busy.
 struct Hinted;
@@ -134,6 +167,7 @@ fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { id, site, side, state, peer: linked, application, call_id, local, remote, .. } = leg;
     let Leg { dialogs, sdp, sdp_offset, is_update_allowed, min_se_s, timer, is_early, .. } = leg;
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
+    let Leg { bill, is_steered, keeps_origin, has_sound, glare_until, edits, .. } = leg;
     let is_ours = &(*side == Side::Uac);
     let local = &peer.is_none_or(|peer| peer.remote != *local).then(|| local.clone());
     let remote = &peer.is_none_or(|peer| peer.local != *remote).then(|| remote.clone());
@@ -144,7 +178,9 @@ fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         local: Option<Bytes> = 8, remote: Option<Bytes> = 9, dialogs: Vec<Dialog> = 10,
         sdp: Bytes = 11, sdp_offset: u64 = 12, is_update_allowed: bool = 13, min_se_s: u32 = 14,
         timer: Option<SessionTimer> = 15, is_early: bool = 16, answered_at: Option<Instant> = 17,
-        is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20
+        is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
+        bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
+        has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26
     );
     out.put(newer);
 }
@@ -158,7 +194,9 @@ fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, DecodeError> {
         sdp: Bytes = 11, sdp_offset: u64 = 12, is_update_allowed: bool = 13, min_se_s: u32 = 14,
         timer: Option<SessionTimer> = 15, is_early: bool = 16, answered_at: Option<Instant> = 17,
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
-        newer: Bytes = 21 as Rest
+        bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
+        has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
+        newer: Bytes = 27 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -188,6 +226,12 @@ fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, DecodeError> {
         timer,
         answered_at,
         refers,
+        bill,
+        is_steered,
+        keeps_origin,
+        has_sound,
+        glare_until,
+        edits,
         newer,
     })
 }

@@ -97,7 +97,14 @@ message! {
 }
 
 message! {
-    impl enum Purpose { Ending = 0, Refresh = 1, Relay = 2 { serving: u16 = 2 } }
+    impl enum Purpose {
+        Ending = 0,
+        Refresh = 1,
+        Relay = 2 { serving: u16 = 2 },
+        Own = 3,
+        Offer = 4 { of: u16 = 2 },
+        Proxy = 5 { serving: u16 = 2 },
+    }
 }
 
 choice! { impl Cancel { No = 0, Wanted = 1, Sent = 2 } }

@@ -41,6 +41,12 @@ message! {
         answered_at: Option<Instant> = 8,
         ended_at: Instant = 9,
         why: EndReason = 10 as End,
+        call: String = 12,
+        payer: Bytes = 13,
+        dialled: Bytes = 14,
+        reached: Bytes = 15,
+        ended_by: Bytes = 16,
+        referred_by: Bytes = 17,
     }
 }
 

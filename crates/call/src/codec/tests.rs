@@ -260,9 +260,11 @@ fn golden_bytes_of_schema_1_are_read() {
             .expect("golden bytes are read");
         assert_eq!(effects, []);
         assert_eq!(without_users(&call), without_users(&world.call), "{name}");
-        if SCHEMA == 1 {
-            let encoded = call.encode(world.now, &[]);
-            assert_eq!((encoded.crossing, encoded.local), (crossing, local), "{name}");
-        }
+        let encoded = call.encode(world.now, &[]);
+        assert_eq!(
+            (encoded.schema, encoded.crossing, encoded.local),
+            (1, crossing, local),
+            "{name}"
+        );
     }
 }

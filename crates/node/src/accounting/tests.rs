@@ -29,6 +29,12 @@ fn account(leg: u16) -> Account {
         answered_at: Some(Instant(NOW.0 - 3_000_000_000)),
         ended_at: Instant(NOW.0 - 1_000_000),
         why: EndReason::Bye,
+        call: "c".into(),
+        payer: "acme".into(),
+        dialled: "sip:b@example.com".into(),
+        reached: "sip:desk@192.0.2.2".into(),
+        ended_by: "callee".into(),
+        referred_by: "".into(),
     }
 }
 
@@ -48,6 +54,12 @@ fn a_line_says_who_when_and_why() {
         "ended_ms": 1_699_999_999_999_u64,
         "why": "bye",
         "status": null,
+        "call": "c",
+        "payer": "acme",
+        "dialled": "sip:b@example.com",
+        "reached": "sip:desk@192.0.2.2",
+        "ended_by": "callee",
+        "referred_by": null,
     });
     assert_eq!(read, expect);
     let status = sip_message::StatusCode::BUSY_HERE;

@@ -24,14 +24,14 @@ struct Level {
 }
 
 const DIALOG: Level = Level { name: "dialog", last: 10, inner: &[] };
-const LEG: Level = Level { name: "leg", last: 20, inner: &[(10, &DIALOG)] };
-const APPLICATION: Level = Level { name: "application", last: 4, inner: &[] };
+const LEG: Level = Level { name: "leg", last: 26, inner: &[(10, &DIALOG)] };
+const APPLICATION: Level = Level { name: "application", last: 5, inner: &[] };
 const SERVING: Level = Level { name: "serving", last: 18, inner: &[] };
 const ASKING: Level = Level { name: "asking", last: 17, inner: &[] };
 /// The transactions of a call that rings and crosses: its own level is written anew.
 const EARLY: Level = Level { name: "", last: 7, inner: &[(2, &SERVING), (3, &ASKING)] };
 const CROSSING: Level =
-    Level { name: "call", last: 6, inner: &[(4, &LEG), (5, &APPLICATION), (6, &EARLY)] };
+    Level { name: "call", last: 8, inner: &[(4, &LEG), (5, &APPLICATION), (6, &EARLY)] };
 const LOCAL: Level = Level { name: "local", last: 7, inner: &[(2, &SERVING), (3, &ASKING)] };
 
 /// Each field of a message: its number, how it is written, and its bytes, the key included; of a
@@ -138,7 +138,7 @@ fn d42_a_newer_versions_record_is_read_and_written_back_byte_for_byte() {
         assert_ne!(call, world.call, "{name}: it is not the same");
         assert_eq!(call.summary(world.now), world.call.summary(world.now), "{name}");
         let again = call.encode(world.now, &[]);
-        assert_eq!((again.schema, again.crossing), (SCHEMA, crossing.clone()), "{name}");
+        assert_eq!((again.schema, again.crossing), (1, crossing.clone()), "{name}");
         assert_eq!(again.local, local, "{name}");
         levels.extend(names(&crossing, &CROSSING));
         levels.extend(names(&local, &LOCAL));

@@ -1,0 +1,348 @@
+//! The rules for what an application can do when. An action is carried out or refused here, and
+//! nowhere else: the same for Rust, for HTTP and in the testkit.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use interface::host::Container;
+use interface::protocol::{Action, Happened};
+use interface::{Body, CALLER, EventKind, NEXT, Refused, RefusedKind, Reply, Target, Why};
+use sip_message::{HeaderName, Method, Request};
+
+use super::dial::Plan;
+use super::state::{End, OpenKind, Sent, To, Waiting};
+use super::valid::{self, at_most};
+use super::{Chain, questions};
+use crate::headers::Edit;
+use crate::link;
+use crate::local::Purpose;
+use crate::step::kept_request;
+
+/// Phones of one record whose legs applications steer: a caller, and all contacts of a user.
+const LEGS_MAX: usize = 20;
+/// Headers that one application has set, all of its legs together.
+const EDITS_MAX: usize = 32;
+/// A timer never fires in the step that set it, so that no step is endless.
+const TIMER_MIN: Duration = Duration::from_millis(1);
+
+/// One application hearing one event.
+pub(super) struct Hearing<'c, 's, 'a> {
+    pub(super) chain: &'c mut Chain<'s, 'a>,
+    pub(super) at: usize,
+    pub(super) event: Waiting,
+    pub(super) plans: Vec<(String, Plan)>,
+    /// It has held, dialled or asked: its legs wait.
+    pub(super) holds: bool,
+    /// The timers that it has set.
+    pub(super) timers: Vec<String>,
+}
+
+fn not_now<T>(reason: impl Into<String>) -> Result<T, Refused> {
+    Err(Refused::new(RefusedKind::NotNow, reason))
+}
+
+fn too_late(what: &str) -> Refused {
+    Refused::new(RefusedKind::TooLate, format!("{what} meanwhile"))
+}
+
+impl Container for Hearing<'_, '_, '_> {
+    fn act(&mut self, action: Action) -> Result<(), Refused> {
+        let at = self.at;
+        match action {
+            Action::Next {} => self.give_away(Plan::Next { leaves: false })?,
+            Action::Pass {} => self.give_away(Plan::Next { leaves: true })?,
+            Action::Hold {} => self.holds = true,
+            Action::Proxy { to, stay } => self.proxy(&to, stay)?,
+            Action::Retarget { uri } => {
+                self.waiting_caller()?;
+                self.chain.member(at).next_uri = valid::uri(&uri)?.as_bytes().clone();
+            }
+            Action::Dial { leg, to, ring_ms } => self.dial(leg, &to, ring_ms)?,
+            Action::Link { one, other } => self.link(one, other)?,
+            Action::Answer { leg, reply } => self.answer(&leg, &reply)?,
+            Action::DropLeg { leg } => {
+                self.end(&leg)?;
+                self.chain.blame(at);
+                self.chain.hang_up(at, &leg, Why::Application, None);
+            }
+            Action::Send { leg, method, body } => self.send(leg, &method, &body)?,
+            Action::Header { leg, name, value } => self.header(leg, &name, value.as_deref())?,
+            Action::Timer { name, after_ms } => self.timer(name, after_ms)?,
+            Action::CancelTimer { name } => self.cancel_timer(&name),
+            Action::Steady { steady } => self.chain.member(at).is_busy = !steady,
+            Action::Ask { name, service, body, within_ms } => {
+                self.hears(EventKind::Replied, "replied")?;
+                let within = valid::time(within_ms)?.max(TIMER_MIN);
+                self.chain.ask_service(at, OpenKind::Ask, (name, service), &body, within)?;
+                self.holds |= !matches!(self.event.event, Happened::Ended { .. });
+            }
+            Action::Tell { name, service, body } => {
+                let within = questions::TELL_FOR;
+                self.chain.ask_service(at, OpenKind::Tell, (name, service), &body, within)?;
+            }
+            Action::ChargeTo { payer } => self.charge_to(&payer)?,
+            Action::End {} => {
+                self.chain.blame(at);
+                self.chain.member(at).timers.clear();
+                self.chain.hang_up_all(at, Why::Application, None);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Hearing<'_, '_, '_> {
+    fn end(&self, name: &str) -> Result<&End, Refused> {
+        let member = &self.chain.all.members[self.at];
+        member.end(name).ok_or_else(|| {
+            let is_to_hear = member.waiting.iter().any(|waiting| {
+                matches!(&waiting.event,
+                    Happened::Ended { leg, .. } | Happened::Failed { leg, .. } if leg == name)
+            });
+            if is_to_hear || name == CALLER && member.first.is_some() {
+                return too_late(&format!("the leg {name:?} has ended"));
+            }
+            let reason = format!("there is no leg {name:?}; the legs are {:?}", member.leg_names());
+            Refused::new(RefusedKind::Unknown, reason)
+        })
+    }
+
+    /// The transaction of the caller, who must not have an answer yet.
+    fn waiting_caller(&self) -> Result<u16, Refused> {
+        self.end(CALLER)?;
+        let member = &self.chain.all.members[self.at];
+        let mut waiting = member.waiting.iter();
+        match &member.first {
+            Some(first) if member.is_open(CALLER) => Ok(first.serving),
+            _ if waiting.any(|it| it.event.kind() == EventKind::Answered) => {
+                Err(too_late("the caller was answered"))
+            }
+            _ => not_now("the caller has been answered: dial and link another leg, or end"),
+        }
+    }
+
+    fn request_of(&self, serving: Option<u16>) -> Result<(u16, Request), Refused> {
+        let serving = serving.and_then(|id| self.chain.step.call.local.serving(id));
+        let kept = serving.and_then(|it| Some((it.id, kept_request(it.request.as_ref()?)?)));
+        kept.ok_or_else(|| too_late("the request was answered or given up"))
+    }
+
+    fn hears(&self, kind: EventKind, word: &str) -> Result<(), Refused> {
+        match self.chain.wants(self.at, kind) {
+            true => Ok(()),
+            false => not_now(format!("the application does not hear `{word}`: add it to `events`")),
+        }
+    }
+
+    fn has_room_for(&mut self, legs: usize) -> Result<(), Refused> {
+        let step = &mut *self.chain.step;
+        let legs = legs + self.plans.len();
+        at_most(step.call.crossing.legs.len() + legs, LEGS_MAX, "legs in one call")?;
+        let max = step.setting.limits.transactions_max;
+        step.call.local.make_room(max.saturating_sub(legs));
+        at_most(step.call.local.transactions() + legs.max(1), max, "transactions in one call")
+    }
+
+    fn plan(&mut self, end: End, plan: Plan) -> Result<(), Refused> {
+        let member = self.chain.member(self.at);
+        if member.end(&end.name).is_some() {
+            return not_now(format!("there is a leg {:?} already", end.name));
+        }
+        self.plans.retain(|(name, _)| *name != end.name);
+        self.plans.push((end.name.clone(), plan));
+        member.ends.push(end);
+        Ok(())
+    }
+
+    fn give_away(&mut self, plan: Plan) -> Result<(), Refused> {
+        self.waiting_caller()?;
+        self.has_room_for(1)?;
+        self.plan(End::calling(NEXT, To::Planned, None), plan)?;
+        self.chain.member(self.at).links.push((CALLER.into(), NEXT.into()));
+        Ok(())
+    }
+
+    fn proxy(&mut self, to: &[Target], stay: bool) -> Result<(), Refused> {
+        let (_, request) = self.request_of(Some(self.waiting_caller()?))?;
+        if to.is_empty() || to.iter().any(|target| target.caller_id.is_some()) {
+            let reason = "a proxy needs at least one target, and cannot change the caller id";
+            return Err(Refused::new(RefusedKind::Invalid, reason));
+        }
+        if stay && matches!(request.method, Method::Subscribe | Method::Refer) {
+            return not_now("a proxy can stay in the path of a call, but not of a subscription");
+        }
+        if self.chain.member(self.at).ends.iter().any(|end| end.name.starts_with("proxy-")) {
+            return not_now("the request is being forwarded already");
+        }
+        self.has_room_for(to.len())?;
+        let to = to.iter().map(valid::callee).collect::<Result<_, _>>()?;
+        self.give_away(Plan::Proxy { to, stay })
+    }
+
+    fn dial(&mut self, leg: String, to: &Target, ring_ms: u64) -> Result<(), Refused> {
+        valid::name(&leg)?;
+        if leg == CALLER || leg == NEXT || leg.starts_with("proxy-") {
+            let reason = format!("Rehome gives the name {leg:?} itself: choose another one");
+            return Err(Refused::new(RefusedKind::Invalid, reason));
+        }
+        let plan = Plan::Dial(Box::new(valid::callee(to)?));
+        let until = self.chain.step.now + valid::time(ring_ms)?.max(TIMER_MIN);
+        self.has_room_for(1)?;
+        self.plan(End::calling(&leg, To::Planned, Some(until)), plan)?;
+        self.chain.member(self.at).had_legs = true;
+        self.holds = true;
+        Ok(())
+    }
+
+    fn link(&mut self, one: String, other: String) -> Result<(), Refused> {
+        let at = self.at;
+        let sides = [(&one, &other), (&other, &one)];
+        for (leg, with) in sides {
+            let to = self.end(leg).map(|end| end.to);
+            // A phone is not rung for somebody who has gone.
+            if to.as_ref().is_err_and(|refused| refused.kind == RefusedKind::TooLate)
+                && self.end(with).is_ok_and(|end| end.to == To::Planned)
+            {
+                self.chain.hang_up(at, with, Why::Cancelled, None);
+            }
+            let member = self.chain.member(at);
+            let partners = member.partners(leg);
+            if to? == To::Request || leg == with {
+                return not_now("a link needs two different legs, each of an INVITE");
+            } else if partners.contains(with) {
+                return Ok(());
+            } else if member.is_calling(leg) && !partners.is_empty() {
+                return not_now(format!("the leg {leg:?} rings for {:?}", partners[0]));
+            }
+        }
+        for (leg, with) in sides {
+            let member = self.chain.member(at);
+            let partners = member.partners(leg);
+            let forks = partners.iter().chain([with]).all(|name| member.is_calling(name));
+            if !forks {
+                self.chain.cancel_partners(at, leg);
+                self.chain.member(at).unlink(leg);
+            }
+        }
+        let member = self.chain.member(at);
+        let answers = sides.iter().any(|(leg, with)| *leg == CALLER && !member.is_open(with));
+        member.links.push((one, other));
+        if answers {
+            self.chain.answered(at, CALLER);
+        }
+        Ok(())
+    }
+
+    fn answer(&mut self, name: &str, reply: &Reply) -> Result<(), Refused> {
+        let at = self.at;
+        if matches!(&self.event.event, Happened::Request { leg, .. } if leg == name) {
+            let (serving, request) = self.request_of(self.event.serving)?;
+            let answer = valid::reply(reply, true)?;
+            if answer.status.is_provisional() {
+                return not_now("a request within a dialog takes a final answer, or is passed on");
+            }
+            link::answer_here(self.chain.step, serving, &request, answer);
+            return Ok(());
+        }
+        if name != CALLER {
+            self.end(name)?;
+            return not_now(format!("no request of the leg {name:?} waits for an answer"));
+        }
+        let (serving, request) = self.request_of(Some(self.waiting_caller()?))?;
+        let is_call = request.method == Method::Invite;
+        let answer = valid::reply(reply, is_call)?;
+        let status = answer.status;
+        if status.is_success() && matches!(request.method, Method::Subscribe | Method::Refer) {
+            return not_now("a 2xx would begin a subscription, which Rehome cannot keep");
+        } else if status.is_provisional() && !is_call {
+            return not_now("only an INVITE takes a provisional answer (RFC 4320)");
+        } else if status.is_provisional() {
+            self.chain.step.respond(serving, answer);
+            self.chain.ringing(at, CALLER);
+        } else if status.is_success() && is_call {
+            self.chain.answered(at, CALLER);
+            link::answer_here(self.chain.step, serving, &request, answer);
+        } else {
+            self.chain.blame(at);
+            self.chain.hang_up(at, CALLER, Why::Application, Some(answer));
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, leg: String, method: &str, body: &Body) -> Result<(), Refused> {
+        self.end(&leg)?;
+        if !["INFO", "MESSAGE", "NOTIFY", "OPTIONS", "REFER"].contains(&method) {
+            let reason = format!("{method:?} is none of INFO, MESSAGE, NOTIFY, OPTIONS and REFER");
+            return Err(Refused::new(RefusedKind::Invalid, reason));
+        }
+        let (headers, body) = valid::body(body, Some(&HeaderName::Event))?;
+        self.has_room_for(0)?;
+        let phone = self.chain.all.phones(self.at, &leg).first().copied();
+        let step = &mut *self.chain.step;
+        let Some((to, fork)) = phone.and_then(|to| Some((to, link::confirmed_fork(step, to)?)))
+        else {
+            return not_now(format!("no phone has answered on the leg {leg:?}"));
+        };
+        let fill = |_: &mut _, made: &mut Request| {
+            headers.iter().for_each(|(name, value)| made.headers.push(name.clone(), value.clone()));
+            made.body = body;
+        };
+        if !step.ask_within(to, fork, &Method::parse(method.as_bytes()), Purpose::Own, fill) {
+            return not_now(format!("the phone of the leg {leg:?} has no address"));
+        }
+        self.chain.member(self.at).sent.push(Sent { leg, to, method: method.into() });
+        Ok(())
+    }
+
+    fn header(&mut self, leg: String, name: &str, value: Option<&str>) -> Result<(), Refused> {
+        valid::name(&leg)?;
+        let name = Bytes::copy_from_slice(valid::header(name, None)?.as_bytes());
+        let edit = Edit { name, value: value.map(valid::line).transpose()? };
+        let is_other = |other: &Edit| !other.name.eq_ignore_ascii_case(&edit.name);
+        let edits = &mut self.chain.member(self.at).edits;
+        edits.retain(|(of, other)| *of != leg || is_other(other));
+        at_most(edits.len() + 1, EDITS_MAX, "headers set in one call")?;
+        edits.push((leg.clone(), edit.clone()));
+        for phone in self.chain.all.phones(self.at, &leg) {
+            if let Some(phone) = self.chain.step.call.crossing.leg_mut(phone) {
+                phone.edits.retain(is_other);
+                phone.edits.push(edit.clone());
+            }
+        }
+        Ok(())
+    }
+
+    fn timer(&mut self, name: String, after_ms: u64) -> Result<(), Refused> {
+        valid::name(&name)?;
+        self.hears(EventKind::Timer, "timer")?;
+        let due = (self.event.at + valid::time(after_ms)?).max(self.chain.step.now + TIMER_MIN);
+        let max = self.chain.step.setting.limits.application.timers_max;
+        let others = self.chain.member(self.at).timers.keys().filter(|other| **other != name);
+        at_most(others.count() + 1, max, "timers in one call")?;
+        self.cancel_timer(&name);
+        self.chain.member(self.at).timers.insert(name.clone(), due);
+        self.timers.push(name);
+        Ok(())
+    }
+
+    /// A timer that has fired and was not heard yet is stopped, too.
+    fn cancel_timer(&mut self, timer: &str) {
+        let member = self.chain.member(self.at);
+        member.timers.remove(timer);
+        member.waiting.retain(|it| !matches!(&it.event, Happened::Timer { name } if name == timer));
+    }
+
+    fn charge_to(&mut self, payer: &str) -> Result<(), Refused> {
+        valid::name(payer)?;
+        let payer = Bytes::from(payer.to_owned());
+        let has_caller = self.chain.member(self.at).first.is_some();
+        let leg = self.chain.billed(self.at);
+        match leg.and_then(|leg| self.chain.step.call.crossing.leg_mut(leg)?.bill.as_mut()) {
+            Some(bill) => bill.payer = payer.clone(),
+            None if has_caller => return Err(too_late("the accounting record was written")),
+            None => {}
+        }
+        self.chain.member(self.at).payer = payer;
+        Ok(())
+    }
+}

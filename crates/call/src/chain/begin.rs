@@ -1,0 +1,192 @@
+//! How the first request of a call passes from one application to the next, and after the last
+//! one to a servlet.
+
+use bytes::Bytes;
+use interface::protocol::Happened;
+use interface::{CALLER, EventKind, NEXT};
+use sip_message::{Method, Request, StatusCode, Uri};
+
+use super::state::{End, First, Member, OpenKind, To};
+use super::{CallId, Chain, Decided, NO_SERVLET};
+use crate::compose::Answer;
+use crate::step::kept_request;
+use crate::{Notice, NoticeKind, headers};
+
+/// Members of one record, those of calls that have ended and still have events to hear included.
+pub(super) const MEMBERS_MAX: usize = 32;
+
+/// A first request on its way to the next application.
+struct Offer {
+    first: First,
+    origin: u32,
+    /// What the id of the next member is made of.
+    seed: u64,
+    /// Who waits for the answer.
+    from: To,
+}
+
+impl Chain<'_, '_> {
+    pub(super) fn begin(&mut self, serving: u16, request: &Request) {
+        let setting = self.step.setting;
+        let branch = request.headers.top_branch().ok().flatten().unwrap_or_default();
+        let Some(served) = self.step.call.local.serving_mut(serving) else { return };
+        served.request = Some(request.print());
+        let seed = setting.secret.authenticate(&[b"call", &branch, &served.cseq.to_be_bytes()]);
+        let origin = origin_of(seed);
+        let mut from = To::Request;
+        if request.method == Method::Invite {
+            let leg = self.step.open_caller(serving, request);
+            let Some(leg) = leg.and_then(|leg| self.step.call.crossing.leg_mut(leg)) else {
+                return self.step.respond(serving, Answer::new(StatusCode::BAD_REQUEST));
+            };
+            leg.is_steered = true;
+            leg.bill.get_or_insert_default().origin = Some(origin);
+            from = To::Leg { leg: leg.id };
+        }
+        let rest = setting.takers(&request.method).map(|it| it.name.clone().into()).collect();
+        let aimed_at = self.step.aimed_at.clone();
+        let first = First { serving, rest, aimed_at, ..First::default() };
+        self.offer(Offer { first, origin, seed, from }, request);
+    }
+
+    /// The first request as an application sees it; `None` once it is answered.
+    pub(super) fn first_request(&self, first: &First) -> Option<Request> {
+        let kept = self.step.call.local.serving(first.serving)?.request.as_ref()?;
+        let mut request = kept_request(kept)?;
+        if !first.uri.is_empty() {
+            request.uri = Uri::parse(&first.uri).ok()?;
+        }
+        headers::apply(&first.edits, &mut request.headers);
+        Some(request)
+    }
+
+    /// Whether the application has nothing to do in the call but to give the caller away.
+    pub(super) fn may_leave(&self, at: usize) -> bool {
+        let Member { ends, timers, is_busy, .. } = &self.all.members[at];
+        ends.iter().all(|end| end.name == CALLER || end.name == NEXT)
+            && timers.is_empty()
+            && !is_busy
+            && !self.all.has_open(at, OpenKind::Ask)
+    }
+
+    /// Gives the caller to the next application.
+    pub(super) fn pass_on(&mut self, at: usize, wants_to_leave: bool) -> Option<()> {
+        let member = &self.all.members[at];
+        let (before, caller) = (member.first.clone()?, member.end(CALLER)?.to);
+        let uri = if member.next_uri.is_empty() { before.uri } else { member.next_uri.clone() };
+        let first = First { uri, edits: member.edits_of(NEXT), ..before };
+        let request = self.first_request(&first)?;
+        let hears_nothing =
+            self.step.setting.deployed(&member.name)?.events.iter().all(|kind| {
+                matches!(kind, EventKind::Begin | EventKind::Replied | EventKind::Refused)
+            });
+        let leaves = (wants_to_leave || hears_nothing) && self.may_leave(at);
+        let member = self.member(at);
+        member.counter = member.counter.wrapping_add(1);
+        let (origin, seed) = (member.origin, member.id.wrapping_add(member.counter.into()));
+        let mut from = To::Member { id: member.id };
+        if leaves || caller == To::Request {
+            member.remove(CALLER);
+            member.remove(NEXT);
+            from = caller;
+        }
+        self.offer(Offer { first, origin, seed, from }, &request);
+        Some(())
+    }
+
+    fn offer(&mut self, mut offer: Offer, request: &Request) {
+        if offer.first.rest.is_empty() {
+            return self.give_to_servlet(&offer, request);
+        }
+        let setting = self.step.setting;
+        let name = String::from_utf8_lossy(&offer.first.rest.remove(0)).into_owned();
+        let id = setting.secret.authenticate(&[&offer.seed.to_be_bytes(), name.as_bytes()]);
+        let is_named = setting.shared_key(request).is_some_and(|(by, _)| by == name);
+        let mut members = self.all.members.iter();
+        let known = members.position(|it| it.id == id || is_named && it.is_named);
+        let has_room = match known {
+            Some(at) => is_named && self.member(at).end(CALLER).is_none(),
+            None => self.all.members.len() < MEMBERS_MAX,
+        };
+        if !has_room {
+            let text = "a request got 503, because earlier ones still wait in its record";
+            return self.turn_away(&offer, &name, NoticeKind::Full, text);
+        }
+        let at = known.unwrap_or(self.all.members.len());
+        if known.is_none() {
+            self.all.members.push(Member { id, name, is_named, ..Member::default() });
+        }
+        let is_call = offer.from != To::Request;
+        let wait = if is_call { setting.timers.ring_max } else { setting.timers.patience() };
+        let end = End::calling(CALLER, offer.from, Some(self.step.now + wait));
+        self.point_next(offer.from, To::Member { id });
+        let member = self.member(at);
+        (member.origin, member.first) = (offer.origin, Some(offer.first));
+        member.had_legs |= is_call;
+        member.told.clear();
+        member.next_uri.clear();
+        member.ends.insert(0, end);
+        self.notice(at, NoticeKind::Began, String::new());
+        self.queue(at, Happened::Begin { request: request.into() });
+    }
+
+    /// Lets the leg `next` of the member that `from` names lead to `to`.
+    fn point_next(&mut self, from: To, to: To) -> Option<()> {
+        let To::Member { id } = from else { return None };
+        let at = self.all.position(id)?;
+        self.member(at).end_mut(NEXT)?.to = to;
+        Some(())
+    }
+
+    fn turn_away(&mut self, offer: &Offer, application: &str, kind: NoticeKind, text: &str) {
+        let call = CallId(self.step.call.key, offer.origin);
+        self.step.effects.push(Notice::effect(application, call, kind, text.into()));
+        self.step.respond(offer.first.serving, Answer::new(StatusCode::SERVICE_UNAVAILABLE));
+    }
+
+    fn give_to_servlet(&mut self, offer: &Offer, request: &Request) {
+        let (setting, serving) = (self.step.setting, offer.first.serving);
+        let (number, record) = setting.servlet_for(request);
+        if record.is_some_and(|record| record != self.step.call.key) {
+            let name = setting.servlet(number).map_or("", |servlet| servlet.name());
+            let text = "a request got 503: an application before this one changed its key or \
+                        target, so that it is in another record than this one expects";
+            return self.turn_away(offer, name, NoticeKind::Refused, text);
+        }
+        let is_steered = self.point_next(offer.from, To::Servlet { serving }).is_some();
+        let Some(served) = self.step.call.local.serving_mut(serving) else { return };
+        served.application = number;
+        let caller = served.leg;
+        if let Some(leg) = caller.and_then(|leg| self.step.call.crossing.leg_mut(leg)) {
+            (leg.application, leg.is_steered) = (number, is_steered);
+        }
+        self.step.aimed_at = offer.first.aimed_at.clone();
+        let legs = self.step.call.crossing.legs.len();
+        self.step.ask_servlet(number, serving, request);
+        if let Some(callee) = self.step.call.crossing.legs.get_mut(legs) {
+            callee.edits = offer.first.edits.clone();
+        }
+    }
+
+    pub(super) fn on_decided(&mut self, serving: u16, decided: Decided) {
+        let Some((at, name)) = self.all.find(To::Servlet { serving }) else { return };
+        match decided {
+            Decided::Dialled { leg } => {
+                let id = self.member(at).id;
+                self.point_next(To::Member { id }, To::Leg { leg });
+            }
+            Decided::Answered => self.answered(at, &name),
+            Decided::Refused(answer) => {
+                if let Some(served) = self.step.call.local.serving_mut(serving) {
+                    served.application = NO_SERVLET;
+                }
+                self.step.ended_by = Bytes::from_static(b"rehome");
+                self.failed(at, &name, *answer);
+            }
+        }
+    }
+}
+
+pub(super) fn origin_of(seed: u64) -> u32 {
+    u32::try_from(seed >> 32).expect("half of 64 bits")
+}

@@ -1,0 +1,325 @@
+//! Events wait for their application in its record, and are heard one by one in their order: at
+//! once in Rust, and by a question to its server over HTTP.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use interface::host::{Container, Hosted, Ran, Runs, WhenAway};
+use interface::protocol::{Action, Happened, Outcome, Step};
+use interface::{CALLER, EventKind, Refused, RefusedKind, Value, Why};
+use sip_message::{Request, StatusCode};
+
+use super::actions::Hearing;
+use super::legs::mirrored;
+use super::state::{OpenKind, Waiting};
+use super::{Chain, valid};
+use crate::compose::Answer;
+use crate::step::kept_request;
+use crate::{NoticeKind, link};
+
+/// Events and their bytes that may wait for one application before requests and told events are
+/// refused. What its own legs, timers and questions bring is never refused: they are limited.
+const WAITING_MAX: usize = 16;
+const WAITING_BYTES_MAX: usize = 64 * 1024;
+/// Events in one step. Beyond it, applications answer each event with something that brings another.
+const HEARD_MAX: usize = 256;
+/// An application that this engine cannot run is tried again after this, perhaps by another engine.
+const STALLED_FOR: Duration = Duration::from_secs(5);
+/// Events are kept for this long for an application that has no legs left: its last events may
+/// make it charge the call.
+pub(super) const KEPT_FOR: Duration = Duration::from_secs(3_600);
+
+impl<'s, 'a> Chain<'s, 'a> {
+    /// What an unknown application hears is not known, so all is kept but requests, which cannot wait.
+    pub(super) fn wants(&self, at: usize, kind: EventKind) -> bool {
+        let member = &self.all.members[at];
+        match self.step.setting.deployed(&member.name) {
+            Some(deployed) if member.stalled_until.is_none() => deployed.events.contains(&kind),
+            Some(_) | None => kind != EventKind::Request,
+        }
+    }
+
+    /// Events that have a usual consequence wait even if they are not heard, to keep their order.
+    pub(super) fn queue(&mut self, at: usize, event: Happened) {
+        let kind = event.kind();
+        if self.wants(at, kind)
+            || matches!(kind, EventKind::Begin | EventKind::Failed | EventKind::Ended)
+        {
+            let waiting = self.waiting(event);
+            self.member(at).waiting.push(waiting);
+        }
+    }
+
+    pub(super) fn waiting(&self, event: Happened) -> Waiting {
+        let at = self.step.now;
+        Waiting { event, at, wall_ms: self.step.setting.wall_ms(at), serving: None, is_own: false }
+    }
+
+    /// Whether one more event from outside may wait; a notice says so if not.
+    pub(super) fn has_room(&mut self, at: usize, event: &Happened) -> bool {
+        let waiting = &self.all.members[at].waiting;
+        let all = waiting.iter().map(|waiting| &waiting.event).chain([event]);
+        let bytes: usize = all.map(|it| serde_json::to_vec(it).map_or(0, |json| json.len())).sum();
+        let has_room = waiting.len() < WAITING_MAX && bytes <= WAITING_BYTES_MAX;
+        if !has_room {
+            let text = "an event was refused, because too many wait for the application";
+            self.notice(at, NoticeKind::Full, text.into());
+        }
+        has_room
+    }
+
+    /// Takes a request within a dialog to the next application that hears it, or to the far phone.
+    pub(super) fn carry_request(
+        &mut self,
+        to: Option<(usize, String)>,
+        serving: u16,
+        request: &Request,
+    ) {
+        let Some((at, leg)) = to else { return link::relay(self.step, serving, request) };
+        if !self.wants(at, EventKind::Request) {
+            return self.carry_request(self.beyond(at, &leg), serving, request);
+        }
+        let event = Happened::Request { leg, request: request.into() };
+        if !self.has_room(at, &event) {
+            return self.step.respond(serving, Answer::new(StatusCode::SERVICE_UNAVAILABLE));
+        }
+        if let Some(served) = self.step.call.local.serving_mut(serving).filter(|it| it.is_pending())
+        {
+            served.request = Some(request.print());
+            let waiting = Waiting { serving: Some(serving), ..self.waiting(event) };
+            self.member(at).waiting.push(waiting);
+        }
+    }
+
+    /// The neighbour that the link of this leg leads to.
+    fn beyond(&self, at: usize, leg: &str) -> Option<(usize, String)> {
+        let member = &self.all.members[at];
+        member.partners(leg).iter().find_map(|name| self.all.across(at, member.end(name)?.to))
+    }
+
+    /// Lets one application hear one event. `false`: none can, at the moment.
+    pub(super) fn hear_one(&mut self) -> bool {
+        let (now, setting) = (self.step.now, self.step.setting);
+        let ready = (0..self.all.members.len()).find(|&at| {
+            let member = &self.all.members[at];
+            !member.waiting.is_empty()
+                && member.stalled_until.is_none_or(|until| until <= now)
+                && !self.all.has_open(at, OpenKind::Step)
+        });
+        let Some(at) = ready else { return false };
+        self.member(at).stalled_until = None;
+        self.heard += 1;
+        if self.heard > HEARD_MAX {
+            let text =
+                format!("the call is ended: its events brought over {HEARD_MAX} more at once");
+            self.notice(at, NoticeKind::Refused, text);
+            self.abort(at, StatusCode::SERVER_INTERNAL_ERROR);
+            self.member(at).waiting.clear();
+            return true;
+        }
+        let kind = self.member(at).waiting[0].event.kind();
+        match setting.deployed(&self.member(at).name).map(|it| (&it.runs, &it.version)) {
+            None => self.stall(at, NoticeKind::Missing, "this engine has no such application"),
+            Some(_) if !self.wants(at, kind) => self.hearing(at).finish(Ok(())),
+            Some((Runs::Here(hosted), version)) => self.run_here(at, &**hosted, version),
+            Some((Runs::Remote(remote), _)) => {
+                let is_awaited = matches!(kind, EventKind::Begin | EventKind::Request);
+                self.ask_server(at, if is_awaited { remote.within } else { remote.patience });
+            }
+        }
+        true
+    }
+
+    /// The step for the oldest event.
+    pub(super) fn step_of(&self, at: usize) -> Step {
+        let member = &self.all.members[at];
+        Step {
+            application: member.name.clone(),
+            version: member.version.clone(),
+            call: self.call_id(at).to_string(),
+            now_ms: member.waiting[0].wall_ms,
+            state: serde_json::from_slice(&member.state).unwrap_or_default(),
+            legs: member.ends.iter().map(|end| (end.name.clone(), end.state)).collect(),
+            event: member.waiting[0].event.clone(),
+        }
+    }
+
+    fn hearing(&mut self, at: usize) -> Hearing<'_, 's, 'a> {
+        let event = self.member(at).waiting.remove(0);
+        Hearing { chain: self, at, event, plans: Vec::new(), holds: false, timers: Vec::new() }
+    }
+
+    fn run_here(&mut self, at: usize, hosted: &dyn Hosted, version: &str) {
+        let (step, setting) = (self.step_of(at), self.step.setting);
+        let mut hearing = self.hearing(at);
+        match setting.watched(&step.application, &step.call, || hosted.run(&step, &mut hearing)) {
+            Ran::Through(state, result) => {
+                let kept = hearing.chain.keep(at, version, Some(&state));
+                // `on_begin` decides by itself, and a provisional answer lets the caller wait.
+                hearing.holds |= step.event.kind() == EventKind::Begin;
+                hearing.finish(kept.and(result));
+            }
+            Ran::Unreadable(why) => {
+                let event = hearing.event;
+                self.member(at).waiting.insert(0, event);
+                let why = format!("the state of version {:?} cannot be read: {why}", step.version);
+                self.stall(at, NoticeKind::Unreadable, &why);
+            }
+        }
+    }
+
+    fn keep(&mut self, at: usize, version: &str, state: Option<&Value>) -> Result<(), Refused> {
+        valid::at_most(version.len(), 64, "bytes in a version")?;
+        let member = self.member(at);
+        match state {
+            Some(Value::Null) => member.state = Bytes::new(),
+            Some(state) => member.state = valid::printed(state, "bytes of state")?,
+            None => {}
+        }
+        if !version.is_empty() {
+            version.clone_into(&mut member.version);
+        }
+        Ok(())
+    }
+
+    /// What the application's server has answered about the oldest event.
+    pub(super) fn on_outcome(&mut self, at: usize, outcome: Result<Outcome, Refused>) {
+        let mut hearing = self.hearing(at);
+        let result = outcome.and_then(|Outcome { version, state, actions }| {
+            hearing.chain.keep(at, &version, Some(&state).filter(|state| !state.is_null()))?;
+            hearing.act_all(actions)
+        });
+        hearing.finish(result);
+    }
+
+    /// The application's server has not answered about the oldest event.
+    pub(super) fn on_away(&mut self, at: usize, when_away: WhenAway, waited: Duration) {
+        let mut hearing = self.hearing(at);
+        let (kind, status) = (hearing.event.event.kind(), StatusCode::SERVICE_UNAVAILABLE);
+        let mut result = Ok(());
+        let then = match when_away {
+            WhenAway::GoOn if kind == EventKind::Begin => {
+                result = hearing.act(Action::Pass {});
+                "the call goes on without it"
+            }
+            WhenAway::GoOn => "the event is dropped",
+            WhenAway::Refuse if kind == EventKind::Request => {
+                if let Some(serving) = hearing.event.serving {
+                    hearing.chain.step.respond(serving, Answer::new(status));
+                }
+                "the request is refused"
+            }
+            WhenAway::Refuse => {
+                hearing.chain.abort(at, status);
+                "the event is dropped, and the call is ended"
+            }
+        };
+        hearing.finish(result);
+        // A server is not told the end of a call that it never took, nor waited for once more.
+        if kind == EventKind::Begin || waited >= KEPT_FOR && self.member(at).ends.is_empty() {
+            self.member(at).waiting.clear();
+        }
+        let text = format!("its server did not answer about {kind:?} within {waited:?}: {then}");
+        self.notice(at, NoticeKind::Away, text);
+    }
+
+    /// This engine cannot run the application. SIP goes on; state and events wait for one that can.
+    fn stall(&mut self, at: usize, kind: NoticeKind, why: &str) {
+        let now = self.step.now;
+        let member = self.member(at);
+        let oldest = &member.waiting[0];
+        let then = if oldest.event.kind() == EventKind::Begin {
+            let answer = Answer::new(StatusCode::SERVICE_UNAVAILABLE);
+            self.hang_up(at, CALLER, Why::Failed, Some(answer));
+            self.member(at).waiting.clear();
+            "the request is refused"
+        } else if oldest.event.kind() == EventKind::Request {
+            self.hearing(at).finish(Ok(()));
+            "a request is passed on without it"
+        } else if member.ends.is_empty() && member.waiting.iter().all(|it| it.at + KEPT_FOR <= now)
+        {
+            member.waiting.clear();
+            member.timers.clear();
+            "its state and events are given up, an hour after the last one"
+        } else {
+            member.stalled_until = Some(now + STALLED_FOR);
+            "its state is kept, and its events and timers wait"
+        };
+        self.notice(at, kind, format!("{why}; {then}"));
+    }
+
+    fn abort(&mut self, at: usize, status: StatusCode) {
+        self.blame(at);
+        self.member(at).timers.clear();
+        self.hang_up_all(at, Why::Application, Some(Answer::new(status)));
+    }
+}
+
+impl Hearing<'_, '_, '_> {
+    /// Carries out the actions of a server, which learns of a refusal only by a later event.
+    fn act_all(&mut self, actions: Vec<Action>) -> Result<(), Refused> {
+        let at = self.at;
+        // A refusal of the answer to a refusal is not told, or the two could go on for ever.
+        let hears = self.chain.wants(at, EventKind::Refused)
+            && self.event.event.kind() != EventKind::Refused;
+        for (index, action) in actions.into_iter().enumerate() {
+            let Err(refused) = self.act(action.clone()) else { continue };
+            let (kind, reason) = (refused.kind, format!("action {}: {refused}", index + 1));
+            let event = Happened::Refused { action, refused };
+            let is_told = hears && self.chain.has_room(at, &event);
+            if is_told {
+                self.chain.queue(at, event);
+            }
+            if kind == RefusedKind::TooLate {
+                continue;
+            } else if !is_told {
+                return Err(Refused::new(kind, reason));
+            }
+            self.chain.notice(at, NoticeKind::Refused, reason);
+            self.holds = true;
+            break;
+        }
+        Ok(())
+    }
+
+    /// Does what the application has left undone, and begins the legs that it has planned.
+    fn finish(mut self, mut result: Result<(), Refused>) {
+        let (at, kind) = (self.at, self.event.event.kind());
+        let member = self.chain.member(at);
+        let is_undecided = member.is_open(CALLER) && self.plans.is_empty() && !self.holds;
+        if kind == EventKind::Begin && is_undecided && result.is_ok() {
+            result = self.act(Action::Next {});
+        }
+        let Self { chain, event, plans, holds, timers, .. } = self;
+        if let Some(refused) = result.err().filter(|it| it.kind != RefusedKind::TooLate) {
+            let text = format!("after {kind:?}: {refused}; the call is ended");
+            chain.notice(at, NoticeKind::Refused, text);
+            chain.abort(at, StatusCode::SERVER_INTERNAL_ERROR);
+        }
+        for (name, plan) in plans {
+            chain.carry_out(at, &name, plan);
+        }
+        if let Happened::Request { leg, .. } = &event.event
+            && let Some(serving) = event.serving.and_then(|id| chain.step.call.local.serving(id))
+            && let Some(request) = serving.request.as_ref().and_then(kept_request)
+        {
+            chain.carry_request(chain.beyond(at, leg), serving.id, &request);
+        }
+        if kind == EventKind::Failed && !holds {
+            chain.end_leftovers(at, Why::Failed, true);
+        } else if let Happened::Ended { leg, why } = &event.event
+            && !holds
+            && !event.is_own
+        {
+            chain.end_leftovers(at, mirrored(*why), leg != CALLER);
+        }
+        let member = chain.member(at);
+        if matches!(kind, EventKind::Failed | EventKind::Ended)
+            && member.had_legs
+            && member.ends.is_empty()
+        {
+            member.timers.retain(|name, _| timers.contains(name));
+            (member.had_legs, member.is_busy) = (false, false);
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! How ringing, answers, failures and ends travel along the links of a chain. They do their work
+//! at once, also while an application's server is being asked; the application hears of them later.
+
+use bytes::Bytes;
+use interface::protocol::Happened;
+use interface::{CALLER, LegState, Why};
+use servlet::EndReason;
+use sip_message::{HeaderName, StatusCode};
+
+use super::Chain;
+use super::state::{Failure, OpenKind, To, Waiting};
+use crate::compose::Answer;
+use crate::response::rank;
+use crate::{account, headers};
+
+pub(super) fn why_of(reason: EndReason) -> Why {
+    match reason {
+        EndReason::Bye => Why::HungUp,
+        EndReason::Cancelled => Why::Cancelled,
+        EndReason::Failed(_) => Why::Failed,
+        EndReason::Expired => Why::Expired,
+        EndReason::Lost => Why::Lost,
+        EndReason::Ended => Why::Application,
+    }
+}
+
+fn reason_of(why: Why) -> EndReason {
+    match why {
+        Why::HungUp | Why::OtherHungUp => EndReason::Bye,
+        Why::Cancelled => EndReason::Cancelled,
+        Why::Expired => EndReason::Expired,
+        Why::Lost => EndReason::Lost,
+        Why::Failed | Why::Application => EndReason::Ended,
+        _ => EndReason::Ended,
+    }
+}
+
+/// The reason as the other side of a link sees it.
+pub(super) fn mirrored(why: Why) -> Why {
+    match (why == Why::HungUp, why == Why::OtherHungUp) {
+        (true, _) => Why::OtherHungUp,
+        (_, true) => Why::HungUp,
+        (false, false) => why,
+    }
+}
+
+impl Chain<'_, '_> {
+    pub(super) fn ringing(&mut self, at: usize, name: &str) {
+        let end = self.member(at).end_mut(name).filter(|end| end.state == LegState::Calling);
+        let Some(end) = end else { return };
+        end.state = LegState::Ringing;
+        let to = end.to;
+        if name != CALLER {
+            self.queue(at, Happened::Ringing { leg: name.into() });
+            if self.member(at).partners(name) == [CALLER] {
+                self.ringing(at, CALLER);
+            }
+        } else if let Some((before, name)) = self.all.across(at, to) {
+            self.ringing(before, &name);
+        }
+    }
+
+    pub(super) fn answered(&mut self, at: usize, name: &str) {
+        let end = self.member(at).end_mut(name).filter(|end| end.state != LegState::Answered);
+        let Some(end) = end else { return };
+        (end.state, end.until) = (LegState::Answered, None);
+        let to = end.to;
+        if name == CALLER {
+            self.member(at).failure = None;
+            self.cancel_partners(at, CALLER);
+            if let Some((before, name)) = self.all.across(at, to) {
+                self.answered(before, &name);
+            }
+            return;
+        }
+        self.queue(at, Happened::Answered { leg: name.into() });
+        for partner in self.member(at).partners(name) {
+            self.cancel_partners(at, &partner);
+            if partner == CALLER {
+                self.answered(at, CALLER);
+            }
+        }
+    }
+
+    /// Cancels the legs that ring for this one.
+    pub(super) fn cancel_partners(&mut self, at: usize, name: &str) {
+        for partner in self.member(at).partners(name) {
+            if self.member(at).is_calling(&partner) {
+                self.hang_up(at, &partner, Why::Cancelled, None);
+            }
+        }
+    }
+
+    /// A dialled leg was not answered. The application decides what follows.
+    pub(super) fn failed(&mut self, at: usize, name: &str, answer: Answer) {
+        let (status, by) = (answer.status.code(), account::refused_by(self.step));
+        let until = self.step.now + self.step.setting.timers.ring_max;
+        let member = self.member(at);
+        member.remove(name);
+        let is_best = member.failure.as_ref().is_none_or(|best| rank(status) <= rank(best.status));
+        if member.is_open(CALLER) && is_best {
+            member.failure = Some(Failure::of(answer, by));
+        }
+        if let Some(waits) = member.end_mut(CALLER).and_then(|end| end.until.as_mut()) {
+            *waits = until;
+        }
+        self.queue(at, Happened::Failed { leg: name.into(), status });
+    }
+
+    /// A leg has ended from its far side, and takes the legs with it that have no other link.
+    pub(super) fn gone(&mut self, at: usize, name: &str, why: Why) {
+        let partners = self.member(at).partners(name);
+        self.member(at).remove(name);
+        self.queue(at, Happened::Ended { leg: name.into(), why });
+        for partner in partners {
+            if self.member(at).partners(&partner).is_empty() {
+                self.hang_up(at, &partner, mirrored(why), None);
+            }
+        }
+    }
+
+    /// Ends a leg from this side. A caller that waits gets `answer`.
+    pub(super) fn hang_up(&mut self, at: usize, name: &str, why: Why, answer: Option<Answer>) {
+        let is_refusal = name == CALLER && self.member(at).is_open(CALLER);
+        if is_refusal {
+            self.cancel_partners(at, CALLER);
+        }
+        let Some(end) = self.member(at).remove(name) else { return };
+        let ended = self.waiting(Happened::Ended { leg: name.into(), why });
+        // A caller that has waited too long takes the other legs with it.
+        let is_own = !is_refusal || end.to == To::Request || why == Why::Application;
+        self.member(at).waiting.push(Waiting { is_own, ..ended });
+        if !is_refusal {
+            return self.release(at, end.to, why);
+        }
+        let mut answer = answer.unwrap_or(Answer::new(StatusCode::TEMPORARILY_UNAVAILABLE));
+        headers::apply(&self.member(at).edits_of(CALLER), &mut answer.headers);
+        if let Some((before, name)) = self.all.across(at, end.to) {
+            self.failed(before, &name, answer);
+        } else if let Some(first) = &self.all.members[at].first {
+            self.step.respond(first.serving, answer);
+            // The caller's leg ends now, while it is known who ended it.
+            self.step.tell_ended();
+        }
+    }
+
+    fn release(&mut self, at: usize, to: To, why: Why) {
+        match to {
+            To::Leg { leg } => self.step.end_leg(leg, reason_of(why), None),
+            To::Member { .. } => {
+                if let Some((other, name)) = self.all.across(at, to) {
+                    self.gone(other, &name, mirrored(why));
+                }
+            }
+            To::Servlet { serving } => {
+                if let Some(serving) = self.step.call.local.serving_mut(serving) {
+                    (serving.is_deferred, serving.deferred_until) = (false, None);
+                }
+            }
+            To::Planned | To::Request => {}
+        }
+    }
+
+    /// Ends all legs of an application.
+    pub(super) fn hang_up_all(&mut self, at: usize, why: Why, mut answer: Option<Answer>) {
+        for name in self.member(at).leg_names() {
+            let answer = answer.take_if(|_| name == CALLER);
+            self.hang_up(at, &name, why, answer);
+        }
+    }
+
+    /// After a leg has failed or ended, the others end unless they have something to wait for.
+    pub(super) fn end_leftovers(&mut self, at: usize, why: Why, may_ring: bool) {
+        let member = &self.all.members[at];
+        let rings = member.ends.iter().any(|end| member.is_calling(&end.name));
+        let hears_more = member.waiting.iter().any(|waiting| {
+            matches!(waiting.event, Happened::Failed { .. } | Happened::Answered { .. })
+        });
+        let waits = may_ring && (rings || hears_more || self.all.has_open(at, OpenKind::Ask));
+        if waits || !member.links.is_empty() {
+            return;
+        }
+        let failure = self.member(at).failure.take();
+        if let Some(failure) = &failure {
+            self.step.ended_by = failure.by.clone();
+        }
+        self.hang_up_all(at, why, failure.and_then(Failure::into_answer));
+    }
+
+    pub(super) fn waited_too_long(&mut self, at: usize, name: &str) {
+        let again = self.step.now + self.step.setting.timers.ring_max;
+        let is_linked = !self.member(at).partners(name).is_empty();
+        let Some(end) = self.member(at).end_mut(name) else { return };
+        let timeout = Answer::new(StatusCode::REQUEST_TIMEOUT);
+        match end.to {
+            To::Leg { leg } if name != CALLER => {
+                self.step.end_leg(leg, EndReason::Failed(timeout.status), None);
+                self.failed(at, name, timeout);
+            }
+            // Its transaction has given up by itself, and a 408 would come too late (RFC 4320).
+            To::Request => self.gone(at, name, Why::Lost),
+            // The legs that ring for it have limits of their own.
+            To::Leg { .. } | To::Member { .. } if is_linked => end.until = Some(again),
+            To::Leg { .. } | To::Member { .. } | To::Servlet { .. } | To::Planned => {
+                self.hang_up(at, name, Why::Failed, Some(timeout));
+            }
+        }
+    }
+}
+
+impl Failure {
+    fn of(answer: Answer, by: Bytes) -> Self {
+        let Answer { status, reason, headers, body, .. } = answer;
+        let lines = headers.iter();
+        let lines = lines.map(|(name, value)| (name.as_bytes().to_vec().into(), value.clone()));
+        Self { status: status.code(), reason, headers: lines.collect(), body, by }
+    }
+
+    fn into_answer(self) -> Option<Answer> {
+        let mut answer = Answer::new(StatusCode::new(self.status)?);
+        for (name, value) in self.headers {
+            answer.headers.push(HeaderName::parse(&name), value);
+        }
+        Some(Answer { reason: self.reason, body: self.body, ..answer })
+    }
+}

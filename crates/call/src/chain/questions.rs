@@ -1,0 +1,215 @@
+//! Questions to services and to the servers of applications. Like a client transaction, a question
+//! is state of the call: whoever has the call sends it again under the same id, until it is
+//! answered or its time is over. No lock is held meanwhile.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use interface::host::Runs;
+use interface::protocol::{Happened, Outcome};
+use interface::{EventKind, Refused, RefusedKind, Unanswered, Value};
+
+use super::events::KEPT_FOR;
+use super::state::{Open, OpenKind};
+use super::valid::{self, at_most};
+use super::{CallId, Chain};
+use crate::{Effect, Notice, NoticeKind, Question, QuestionId, Replied, Whom};
+
+/// How long a service is told something before it is given up.
+pub(super) const TELL_FOR: Duration = Duration::from_secs(86_400);
+/// Open questions of one application in one record; as many things may wait to be told.
+const OPEN_MAX: usize = 16;
+/// The last names that an application has told are remembered, to refuse a second use.
+const NAMES_KEPT: usize = 32;
+
+/// The pause before a question of this age is sent again: short while a server may be restarting,
+/// and longer than a call takes to settle, so that an open question keeps no call from crossing.
+fn pause(age: Duration) -> Duration {
+    let soon = (age / 2).clamp(Duration::from_millis(250), Duration::from_secs(1));
+    soon.max(age / 20).min(Duration::from_secs(30))
+}
+
+impl Chain<'_, '_> {
+    pub(super) fn ask_service(
+        &mut self,
+        at: usize,
+        kind: OpenKind,
+        (name, service): (String, String),
+        body: &Value,
+        within: Duration,
+    ) -> Result<(), Refused> {
+        valid::name(&name)?;
+        let member = &mut self.all.members[at];
+        let deployed = self.step.setting.deployed(&member.name);
+        if !deployed.is_some_and(|deployed| deployed.services.contains(&service)) {
+            let reason = format!(
+                "the application has no service {service:?}: it needs [service.NAME] in the \
+                 configuration, and in Rust its name in SERVICES"
+            );
+            return Err(Refused::new(RefusedKind::Unknown, reason));
+        }
+        let body = valid::printed(body, "bytes in a question")?;
+        let questions = self.all.questions.iter();
+        let mut open = questions.filter(|it| it.kind == kind && it.application == member.name);
+        at_most(open.clone().count() + 1, OPEN_MAX, "open questions in one call")?;
+        let is_taken = match kind {
+            OpenKind::Tell => member.told.iter().any(|told| *told == name),
+            OpenKind::Ask | OpenKind::Step => {
+                open.any(|it| it.member == member.id && it.name == name)
+            }
+        };
+        if is_taken {
+            let reason = format!("{name:?} is being asked, or was told: give each its own name");
+            return Err(Refused::new(RefusedKind::NotNow, reason));
+        }
+        if kind == OpenKind::Tell {
+            member.told.insert(0, name.clone().into());
+            member.told.truncate(NAMES_KEPT);
+        }
+        self.open(at, kind, (name, service), body, within);
+        Ok(())
+    }
+
+    pub(super) fn ask_server(&mut self, at: usize, within: Duration) {
+        let body = serde_json::to_vec(&self.step_of(at)).expect("a step has only text as keys");
+        self.open(at, OpenKind::Step, Default::default(), body.into(), within);
+    }
+
+    fn open(
+        &mut self,
+        at: usize,
+        kind: OpenKind,
+        names: (String, String),
+        body: Bytes,
+        within: Duration,
+    ) {
+        let ((name, service), now) = (names, self.step.now);
+        let member = &mut self.all.members[at];
+        // A site that wakes an older copy sees the same end at another time. What it tells of it
+        // must have the same id all the same, so neither counter nor bytes are part of that id.
+        let (counter, bytes) = match kind {
+            OpenKind::Tell => (0, &[][..]),
+            OpenKind::Ask | OpenKind::Step => {
+                member.counter = member.counter.wrapping_add(1);
+                (member.counter, &body[..])
+            }
+        };
+        let id = self.step.setting.secret.call_key(&[
+            b"question",
+            &self.step.call.key.0,
+            &member.id.to_be_bytes(),
+            &member.origin.to_be_bytes(),
+            &counter.to_be_bytes(),
+            name.as_bytes(),
+            bytes,
+        ]);
+        self.all.questions.push(Open {
+            id,
+            kind,
+            member: member.id,
+            origin: member.origin,
+            application: member.name.clone(),
+            service,
+            name,
+            body,
+            within,
+            until: now + within,
+            again_at: now,
+            newer: Bytes::new(),
+        });
+        self.send(self.all.questions.len() - 1);
+    }
+
+    fn send(&mut self, index: usize) {
+        let (now, key) = (self.step.now, self.step.call.key);
+        let open = &mut self.all.questions[index];
+        let within = open.until.since(now);
+        open.again_at = now + pause(open.within.saturating_sub(within));
+        let Open { id, kind, member, origin, application, service, name, body, .. } = open.clone();
+        let whom = match kind {
+            OpenKind::Step => {
+                let version = self.all.position(member).map(|at| self.member(at).version.clone());
+                Whom::Server { version: version.unwrap_or_default() }
+            }
+            OpenKind::Ask | OpenKind::Tell => {
+                Whom::Service { service, name, is_tell: kind == OpenKind::Tell }
+            }
+        };
+        let (id, call) = (QuestionId(id), CallId(key, origin).to_string());
+        let question = Question { key, id, call, application, whom, body, within };
+        self.step.effects.push(Effect::Ask(Box::new(question)));
+    }
+
+    pub(super) fn fire_questions(&mut self) {
+        let now = self.step.now;
+        let over: Vec<Open> = self.all.questions.extract_if(.., |open| open.until <= now).collect();
+        for open in over {
+            self.close(open, Err(Unanswered::Silent));
+        }
+        for index in 0..self.all.questions.len() {
+            if self.all.questions[index].again_at <= now {
+                self.send(index);
+            }
+        }
+    }
+
+    pub(super) fn on_replied(&mut self, replied: Replied) {
+        let found = self.all.questions.iter().position(|open| open.id == replied.id.0);
+        let Some(open) = found.map(|index| self.all.questions.remove(index)) else { return };
+        let result = replied.result.and_then(|bytes| match open.kind {
+            OpenKind::Tell => Ok(Value::Null),
+            OpenKind::Ask | OpenKind::Step => valid::json(&bytes).map_err(|it| it.reason),
+        });
+        self.close(open, result.map_err(|reason| Unanswered::Rejected { reason }));
+    }
+
+    fn close(&mut self, open: Open, result: Result<Value, Unanswered>) {
+        match (open.kind, self.all.position(open.member)) {
+            (OpenKind::Tell, _) => {
+                let Err(why) = result else { return };
+                let Open { application, origin, name, service, body, .. } = open;
+                let body = String::from_utf8_lossy(&body);
+                let text = format!("{name:?} to {service:?} is given up ({why}); it was {body}");
+                let call = CallId(self.step.call.key, origin);
+                let notice = Notice::effect(&application, call, NoticeKind::Undelivered, text);
+                self.step.effects.push(notice);
+            }
+            (OpenKind::Ask, Some(at)) => {
+                let error = result.as_ref().err().cloned();
+                let (name, body) = (open.name, result.unwrap_or_default());
+                self.queue(at, Happened::Replied { name, body, error });
+            }
+            (OpenKind::Step, Some(at)) if !self.all.members[at].waiting.is_empty() => {
+                match result {
+                    Err(Unanswered::Silent) => self.on_silent_server(at, open),
+                    result => self.on_outcome(at, outcome(result)),
+                }
+            }
+            (OpenKind::Ask | OpenKind::Step, _) => {}
+        }
+    }
+
+    fn on_silent_server(&mut self, at: usize, mut open: Open) {
+        let member = &self.all.members[at];
+        let runs = self.step.setting.deployed(&member.name).map(|deployed| &deployed.runs);
+        // Where the application is missing or has moved into the engine, the event is heard anew.
+        let Some(Runs::Remote(remote)) = runs else { return };
+        // Nobody waits for the last events of a call. But a call must not begin an hour late.
+        let kind = member.waiting[0].event.kind();
+        let begins = kind == EventKind::Begin || kind == EventKind::Told && !member.had_legs;
+        if member.ends.is_empty() && !begins && open.within < KEPT_FOR {
+            open.until = self.step.now + (KEPT_FOR - open.within);
+            open.within = KEPT_FOR;
+            return self.all.questions.push(open);
+        }
+        self.on_away(at, remote.when_away, open.within);
+    }
+}
+
+fn outcome(result: Result<Value, Unanswered>) -> Result<Outcome, Refused> {
+    let outcome = result.map_err(|why| why.to_string()).and_then(|value| {
+        serde_json::from_value::<Option<Outcome>>(value).map_err(|error| error.to_string())
+    });
+    let refused = |why| Refused::new(RefusedKind::Invalid, format!("its server's answer: {why}"));
+    outcome.map(Option::unwrap_or_default).map_err(refused)
+}

@@ -1,0 +1,74 @@
+//! Session descriptions for a phone that talks with nobody, or with somebody else than before
+//! (RFC 3725 §4.3, §7; RFC 3264 §8).
+
+use bytes::Bytes;
+use sip_message::sdp::add_to_version;
+
+use super::is_same_session;
+
+const HEAD: &str = "v=0\r\no=rehome 1 1 IN IP4 0.0.0.0\r\ns=-\r\nc=IN IP4 0.0.0.0\r\nt=0 0\r\n";
+const INACTIVE: &[u8] = b"a=inactive";
+
+fn lines(sdp: &[u8]) -> impl Iterator<Item = &[u8]> {
+    sdp.split(|byte| *byte == b'\n')
+        .map(|line| line.strip_suffix(b"\r").unwrap_or(line))
+        .filter(|line| !line.is_empty())
+}
+
+fn joined<'a>(lines: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
+    lines.into_iter().flat_map(|line| [line, b"\r\n"]).flatten().copied().collect()
+}
+
+/// `next` as it follows `last` in one session: "the "o=" line of the new SDP MUST be identical to
+/// that in the previous SDP, except that the version in the origin field MUST increment by one".
+pub(crate) fn continued(last: &Bytes, next: &[u8]) -> Bytes {
+    if is_same_session(last, next) {
+        return last.clone();
+    }
+    let raised = add_to_version(last, 1).unwrap_or_default();
+    let origin = lines(&raised).find(|line| line.starts_with(b"o="));
+    joined(lines(next).map(|line| origin.filter(|_| line.starts_with(b"o=")).unwrap_or(line)))
+}
+
+/// The same session, with every stream inactive.
+pub(crate) fn on_hold(sdp: &[u8]) -> Bytes {
+    let directions = [&b"a=sendrecv"[..], b"a=sendonly", b"a=recvonly", INACTIVE];
+    let (mut held, mut is_in_stream) = (Vec::new(), false);
+    for line in lines(sdp).filter(|line| !directions.contains(line)) {
+        if line.starts_with(b"m=") && std::mem::replace(&mut is_in_stream, true) {
+            held.push(INACTIVE);
+        }
+        held.push(line);
+    }
+    joined(held.into_iter().chain([INACTIVE]))
+}
+
+pub(crate) fn is_on_hold(sdp: &[u8]) -> bool {
+    lines(sdp).any(|line| line == INACTIVE)
+}
+
+/// An answer that accepts the streams of `offer` as inactive. A stream that needs keys is rejected,
+/// because Rehome has none to give.
+pub(crate) fn without_sound(offer: &[u8]) -> Bytes {
+    if offer.is_empty() {
+        return Bytes::new();
+    }
+    let mut answer = HEAD.to_owned();
+    for line in String::from_utf8_lossy(offer).lines() {
+        let fields: Vec<&str> = line.splitn(3, ' ').collect();
+        if let [media, port, rest] = fields[..]
+            && media.starts_with("m=")
+        {
+            let port = if port != "0" && rest.starts_with("RTP/AVP") { 9 } else { 0 };
+            answer += &format!("{media} {port} {rest}\r\n");
+        } else if ["a=rtpmap:", "a=fmtp:", "a=mid:"].iter().any(|kept| line.starts_with(kept)) {
+            answer += &format!("{line}\r\n");
+        }
+    }
+    on_hold(answer.as_bytes())
+}
+
+/// An offer for a phone that has made none.
+pub(crate) fn offer_without_sound() -> Bytes {
+    without_sound(b"m=audio 9 RTP/AVP 0 8")
+}

@@ -1,0 +1,107 @@
+//! Which application takes a request, and which record it meets. Every engine of every site has to
+//! come to the same answer from the request and the configuration alone.
+
+use std::fmt::Display;
+
+use bytes::Bytes;
+use interface::EventKind;
+use interface::host::{Deployed, Runs};
+use servlet::{Application, KeyView};
+use sip_message::{Method, Request};
+use vocab::CallKey;
+
+use crate::setting::{FIRST_NAMED, REGISTRAR};
+use crate::{Effect, Notice, NoticeKind, SCHEMA, Setting, number_of};
+
+/// What a callback's log lines name as their call while that is being looked for.
+const NO_CALL: &str = "none yet";
+
+impl Setting {
+    /// The application that names the record of a request, and its name for that record. `None`:
+    /// the request has a record of its own.
+    #[must_use]
+    pub fn shared_key(&self, request: &Request) -> Option<(&str, Bytes)> {
+        let of_chain =
+            self.takers(&request.method).filter(|_| !is_of_invite(request)).find_map(|it| {
+                let Runs::Here(hosted) = &it.runs else { return None };
+                let key =
+                    self.watched(&it.name, &NO_CALL, || hosted.shared_key(&request.into()))?;
+                Some((it.name.as_str(), key.into()))
+            });
+        of_chain.or_else(|| self.claim(request).map(|(_, name, key)| (name, key)))
+    }
+
+    /// Whether an application of the chain hears calls begin.
+    #[must_use]
+    pub fn chains_calls(&self) -> bool {
+        self.takers(&Method::Invite).next().is_some()
+    }
+
+    /// The key of the record that an application has named.
+    #[must_use]
+    pub fn named_record(&self, application: &str, key: &[u8]) -> CallKey {
+        self.secret.call_key(&[b"session", application.as_bytes(), key])
+    }
+
+    /// The servlet that names the record of a request: its number, its name and its key.
+    fn claim(&self, request: &Request) -> Option<(u16, &str, Bytes)> {
+        let view = KeyView::new(request);
+        // In the record of the user, all calls to one user would share a lock and its limits.
+        let is_chained = is_of_invite(request) && self.chains_calls();
+        let built_in = (0..).zip(&self.applications);
+        let built_in = built_in.filter(|(number, _)| !is_chained || *number != REGISTRAR);
+        let named = self.servlets.iter().map(|servlet| (number_of(servlet.name()), servlet));
+        built_in.chain(named).find_map(|(number, servlet)| {
+            let key = match number < FIRST_NAMED {
+                true => servlet.session_key(&view),
+                false => self.watched(servlet.name(), &NO_CALL, || servlet.session_key(&view)),
+            };
+            Some((number, servlet.name(), key?))
+        })
+    }
+
+    /// The servlet that takes a request, and the record that it expects the request in.
+    pub(crate) fn servlet_for(&self, request: &Request) -> (u16, Option<CallKey>) {
+        match self.claim(request) {
+            Some((number, name, key)) => (number, Some(self.named_record(name, &key))),
+            None => (self.servlets.first().map_or(0, |first| number_of(first.name())), None),
+        }
+    }
+
+    pub(crate) fn servlet(&self, number: u16) -> Option<&dyn Application> {
+        let named = || self.servlets.iter().find(|servlet| number_of(servlet.name()) == number);
+        self.applications.get(usize::from(number)).or_else(named).map(AsRef::as_ref)
+    }
+
+    /// The applications of the chain that hear requests of this method begin.
+    pub(crate) fn takers(&self, method: &Method) -> impl Iterator<Item = &Deployed> {
+        self.chain.iter().filter(move |deployed| {
+            deployed.events.contains(&EventKind::Begin)
+                && deployed.methods.iter().any(|heard| heard.as_bytes() == method.as_bytes())
+        })
+    }
+
+    pub(crate) fn deployed(&self, name: &str) -> Option<&Deployed> {
+        self.chain.iter().chain(&self.retired).find(|deployed| deployed.name == name)
+    }
+
+    /// Runs a callback under the eyes of [`Setting::watch`].
+    pub(crate) fn watched<T>(&self, name: &str, call: &dyn Display, run: impl FnOnce() -> T) -> T {
+        let Some(watch) = &self.watch else { return run() };
+        let (mut run, mut result) = (Some(run), None);
+        watch.around(name, call, &mut || result = run.take().map(|run| run()));
+        result.expect("a watch runs its callback once")
+    }
+
+    /// The notice that refuses a call of this application, while older engines are about.
+    pub(crate) fn older_engines(&self, application: &str, key: CallKey) -> Option<Effect> {
+        let text = "a call is refused, because an engine of this site or another one is too old to \
+                    read its record: upgrade all engines, or take the application out until then";
+        let notice = || Notice::effect(application, key, NoticeKind::OlderEngines, text.into());
+        (self.schema_max < SCHEMA).then(notice)
+    }
+}
+
+fn is_of_invite(request: &Request) -> bool {
+    matches!(request.method, Method::Invite | Method::Cancel | Method::Ack)
+}
