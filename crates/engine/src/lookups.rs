@@ -86,7 +86,7 @@ impl Lookups {
 
     fn begin(&mut self, now: Instant, to: &mut Asking<'_>, config: &Config, question: Question) {
         to.stats.lookups += 1;
-        match Ok(None) {
+        match call::registrations::record(&question, &config.setting) {
             Ok(Some(_)) if self.open.len() >= config.limits.turns_max => {
                 to.stats.lookups_unread += 1;
             }

@@ -179,8 +179,7 @@ pub(crate) fn look_up(
     let replied = catch_unwind(AssertUnwindSafe(|| {
         let decoded = record.map(|record| decode(record.header.key, record, now));
         let user = decoded.transpose().ok()?.map(|(call, _)| call);
-        drop((question, user, setting));
-        None
+        Some(call::registrations::reply(question, user.as_ref(), now, setting))
     }));
     replied.ok().flatten()
 }
