@@ -1,5 +1,6 @@
 //! Mistakes are told with file, line and remedy; the golden texts are in `config/golden`.
 
+mod applications;
 mod next_hops;
 
 use std::collections::BTreeMap;
@@ -66,7 +67,11 @@ const ETCD: &str = "[coordination]\nendpoints = [\"http://10.0.0.1:2379\", \
 
 /// Checks `text` and compares what is said with a golden file; `REHOME_GOLDEN=write` writes it.
 fn check_golden(name: &str, text: &str, role: Option<Role>) {
-    let said = match parse("site.toml", text, role) {
+    compare_golden(name, parse("site.toml", text, role));
+}
+
+fn compare_golden(name: &str, checked: Checked) {
+    let said = match checked {
         Ok((_, warnings)) => {
             warnings.iter().map(|warning| format!("warning: {warning}\n")).collect::<String>()
         }

@@ -8,6 +8,7 @@
 
 mod accounting;
 mod activation;
+mod application_names;
 mod bulk_wake;
 mod cli;
 mod disk_faults;
