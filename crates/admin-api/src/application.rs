@@ -34,8 +34,26 @@ pub struct Application {
     pub last_error: Option<String>,
     /// Its slowest callback, or the slowest answer of its servers.
     pub slowest_us: u64,
+    /// Its callbacks in this process.
+    pub callbacks: Callbacks,
     /// Events that programs told it here, by the HTTP status of the answer.
     pub told: BTreeMap<u16, u64>,
+}
+
+/// The callbacks of an application that runs in the engine.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Callbacks {
+    /// Callbacks that have returned.
+    pub count: u64,
+    /// The time that they took together.
+    pub total_us: u64,
+    /// Those that ran for more than half a second.
+    pub slow: u64,
+    /// Those over which an engine was given up.
+    pub stuck: u64,
+    /// Of these, the ones that have not returned yet.
+    pub abandoned: u64,
 }
 
 /// Whether an application takes calls.

@@ -80,6 +80,8 @@ pub struct CallStory {
 pub struct HintLine {
     /// The application's number in this deployment.
     pub application: u16,
+    /// Its name, if it is not built in and this process's program or file has it.
+    pub name: Option<String>,
     /// `steady` or `busy`.
     pub hint: String,
 }

@@ -18,7 +18,7 @@ pub mod statistics;
 pub mod status;
 pub mod steer;
 
-pub use application::{Application, ApplicationState, ApplicationsReply, ToldReply};
+pub use application::{Application, ApplicationState, ApplicationsReply, Callbacks, ToldReply};
 pub use backup::{
     ActivateOrder, BackupOrder, BackupReply, DormantOfSite, OrderReply, ReplicationOrder, StopOrder,
 };

@@ -51,6 +51,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("EngineStatus", &EngineStatus::default());
     check("Application", &Application::default());
     check("ApplicationsReply", &ApplicationsReply::default());
+    check("Callbacks", &Callbacks::default());
     check("ToldReply", &ToldReply::default());
     check("PortStatus", &PortStatus::default());
     check("PortAddress", &PortAddress::default());

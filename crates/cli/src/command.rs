@@ -62,7 +62,7 @@ pub enum Command {
     #[command(after_help = "Examples:\n  rehome calls --limit 20\n  \
         rehome calls --marked\n  rehome calls 2f1c0a9b8d7e6f504132a3b4c5d6e7f8")]
     Calls {
-        /// The call: 32 hexadecimal digits.
+        /// The call: 32 hexadecimal digits, or its id as applications know it.
         key: Option<String>,
         /// Lines of a page.
         #[arg(long, default_value_t = 100)]

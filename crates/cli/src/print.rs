@@ -323,7 +323,11 @@ pub(crate) fn call(story: &CallStory) -> String {
     if let Some(deadline) = story.deadline_ms {
         lines.add("next deadline", format!("in {}", span(deadline)));
     }
-    lines.add("hints", joined(story.hints.iter().map(|h| format!("{} {}", h.application, h.hint))));
+    let hints = story.hints.iter().map(|line| match &line.name {
+        Some(name) => format!("{name} {}", line.hint),
+        None => format!("{} {}", line.application, line.hint),
+    });
+    lines.add("hints", joined(hints));
     for mark in &story.crossed {
         let newest = if mark.newest { "newest" } else { "older" };
         lines.add("crossed", format!("site {} has {} ({newest})", mark.site, mark.stamp));

@@ -259,7 +259,9 @@ async fn drop_all_quarantined(State(owner): State<Owner>) -> Response {
 }
 
 fn key(text: &str) -> Result<CallKey, Refusal> {
+    // The id of a call, as logs and applications have it, names its record, too.
     CallKey::from_hex(text)
+        .or_else(|| call::record_of_call(text))
         .ok_or_else(|| Refusal::bad(format!("`{text}` is not a key of 32 hexadecimal digits")))
 }
 

@@ -1,6 +1,6 @@
 //! Translates the numbers of the cores into the types of the admin API.
 
-pub(crate) mod applications;
+mod applications;
 pub(crate) mod health;
 mod hint;
 mod next_hops;
@@ -53,7 +53,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
             seat,
             site.tier.is_some() || site.uplinks.as_ref().is_some_and(Uplinks::any_up),
         ));
-        status.applications = applications::of(site);
+        status.applications = applications::of(site, seat);
         status.next_hops = next_hops::of(&seat.hops, now);
         status.ports = seat.ports.status();
         status.counters.insert("ports_unknown".into(), seat.ports.unknown());
@@ -541,7 +541,7 @@ fn hint_line((application, hint): &(u16, Hint)) -> HintLine {
         Hint::Steady => "steady",
         Hint::Busy => "busy",
     };
-    HintLine { application: *application, hint: hint.into() }
+    HintLine { application: *application, name: None, hint: hint.into() }
 }
 
 fn notes(story: &replica::CallStory) -> Vec<String> {

@@ -46,7 +46,11 @@ fn row(one: &Application) -> [String; 7] {
         us => span(us / 1_000),
     };
     let kind = if one.kind.is_empty() { "-".into() } else { one.kind.clone() };
-    let errors = joined(one.errors.iter().map(|(kind, count)| format!("{count} {kind}")));
+    let timing = [("slow", one.callbacks.slow), ("stuck", one.callbacks.stuck)];
+    let errors = one.errors.iter().map(|(kind, count)| (kind.as_str(), *count)).chain(timing);
+    let errors = joined(
+        errors.filter(|(_, count)| *count > 0).map(|(kind, count)| format!("{count} {kind}")),
+    );
     [
         one.name.clone(),
         state(one).into(),

@@ -5,7 +5,7 @@ mod applications;
 mod ports;
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
+use std::fmt::{Display, Write};
 
 use admin_api::{
     BalancerStatus, CrossingLag, HealthState, HopState, NextHop, Outbound, StatisticsReply,
@@ -22,7 +22,7 @@ impl Page {
         let _ = writeln!(self.0, "# TYPE rehome_{name} {kind}\n# HELP rehome_{name} {help}");
     }
 
-    fn sample(&mut self, name: &str, labels: &str, value: u64) {
+    fn sample(&mut self, name: &str, labels: &str, value: impl Display) {
         let _ = writeln!(self.0, "rehome_{name}{labels} {value}");
     }
 

@@ -22,7 +22,7 @@ pub use section::Common;
 use section::Section;
 
 use super::check::Findings;
-use super::file::Config;
+use super::file::{Activation, Config};
 use super::mistake::nearest;
 
 /// The names of Rehome's own applications.
@@ -105,6 +105,14 @@ impl fmt::Debug for Kind {
 }
 
 impl Config {
+    /// The name of the application that replicas know by this number.
+    pub(crate) fn application_of(&self, number: u16) -> Option<&String> {
+        let installed = self.installed.0.iter().map(|entry| &entry.name);
+        let ordered = self.applications.order.iter().flatten();
+        let mut names = installed.chain(ordered).chain(self.application.keys());
+        names.find(|name| call::number_of(name) == number)
+    }
+
     /// The servers of all applications over HTTP, retired ones included.
     #[must_use]
     pub fn servers(&self) -> Vec<Server> {
@@ -147,13 +155,7 @@ pub(super) fn install(
     let order = listed("order", lists.order.as_deref(), &chainable, findings);
     let running = listed("servlets", lists.servlets.as_deref(), &servlets, findings);
     let retired: Vec<&str> = chainable.into_iter().filter(|name| !order.contains(name)).collect();
-    let mut services: BTreeSet<String> = findings
-        .lines()
-        .table(&["service"])
-        .iter()
-        .flat_map(|t| t.get_ref().keys())
-        .map(|k| k.get_ref().to_string())
-        .collect();
+    let mut services: BTreeSet<String> = config.service.keys().cloned().collect();
     services.extend(config.registrar.as_ref().map(|_| REGISTRATIONS.to_owned()));
 
     let mut entries = Vec::new();
@@ -278,12 +280,14 @@ fn warn_of_timers(config: &Config, entries: &[Entry], findings: &mut Findings<'_
         entry.kind.deployed().is_none_or(|deployed| deployed.events.contains(&EventKind::Timer))
     };
     let names: Vec<&str> = entries.iter().filter(hears_timers).map(|entry| &*entry.name).collect();
-    if config.sites.is_some() && !names.is_empty() {
-        let what = format!(
-            "when a site dies, the timers of `{}` wait until its route is changed (`rehome route \
-             set`, or `balancer.auto_failover`) or its calls are woken (`rehome backup activate`)",
-            names.join("`, `")
-        );
-        findings.warning(&["sites"], &what);
-    }
+    let Some(sites) = config.sites.as_ref().filter(|_| !names.is_empty()) else { return };
+    let has_balancer = config.sip.as_ref().is_some_and(|sip| sip.edge.is_some());
+    let may_wake = sites.peer.iter().all(|peer| peer.activation == Activation::OnMessage);
+    let until = match has_balancer && may_wake {
+        true => "its route is changed (`rehome route set`, or `balancer.auto_failover`)",
+        false => "its calls are woken (`rehome backup activate`)",
+    };
+    let names = names.join("`, `");
+    let what = format!("when a site dies, the timers of `{names}` wait until {until}");
+    findings.warning(&["sites"], &what);
 }

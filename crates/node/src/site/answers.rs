@@ -41,7 +41,7 @@ impl Site {
             Ask::Call(key) => self.call(now, key),
             Ask::Applications if self.engine.is_some() => Body::json(&ApplicationsReply {
                 site: self.config.site.id,
-                applications: status::applications::of(self),
+                applications: status::of_site(self, now).applications,
             }),
             // With an engine, `Tell` is answered later, by `way_in`.
             Ask::Applications | Ask::Tell(_) => {
@@ -122,7 +122,11 @@ impl Site {
         // Only a process that runs applications decodes calls: one that cannot be decoded must not
         // reach the process that keeps them.
         let decodes = self.engine.is_some();
-        Body::json(&status::call_story(now, &story, record.as_ref(), decodes))
+        let mut story = status::call_story(now, &story, record.as_ref(), decodes);
+        for hint in &mut story.hints {
+            hint.name = self.config.application_of(hint.application).cloned();
+        }
+        Body::json(&story)
     }
 
     fn backup(&self, now: Instant) -> Answer {

@@ -1,17 +1,23 @@
 //! The applications of a process, with what each of its parts has counted of them.
 
-use admin_api::{Application, ApplicationState};
+use std::collections::BTreeSet;
+use std::time::Duration;
 
+use admin_api::{Application, ApplicationState, Callbacks};
+
+use crate::callbacks::Figures;
 use crate::config::applications::Entry;
-use crate::site::Site;
+use crate::notices::Noticed;
+use crate::site::{EngineSeat, Site};
 
 /// Those that are configured, in their order, and then those that only calls have named.
-pub(crate) fn of(site: &Site) -> Vec<Application> {
+pub(super) fn of(site: &Site, seat: &EngineSeat) -> Vec<Application> {
     let mut all: Vec<Application> = site.config.installed.0.iter().map(configured).collect();
     let notices = site.notices.by_name();
-    for (name, noticed) in notices {
+    let figures = seat.callbacks.figures();
+    for name in notices.keys().chain(figures.keys()) {
         if all.iter().all(|known| known.name != *name) {
-            let (kind, state) = match noticed.is_missing() {
+            let (kind, state) = match notices.get(name).is_some_and(Noticed::is_missing) {
                 true => (String::new(), ApplicationState::Missing),
                 false => ("built_in".into(), ApplicationState::Active),
             };
@@ -25,8 +31,24 @@ pub(crate) fn of(site: &Site) -> Vec<Application> {
             application.errors = noticed.errors();
             application.last_error.clone_from(&noticed.last_error);
         }
+        if let Some(figures) = figures.get(&application.name) {
+            let Figures { count, total, slowest, slow, stuck, abandoned } = *figures;
+            application.slowest_us = us(slowest);
+            application.callbacks =
+                Callbacks { count, total_us: us(total), slow, stuck, abandoned };
+        }
+        if let Some(server) = seat.ports.server(&application.name) {
+            let versions: BTreeSet<_> = server.addresses.into_iter().map(|at| at.version).collect();
+            application.versions = versions.into_iter().filter(|one| !one.is_empty()).collect();
+            application.slowest_us = us(Duration::from_millis(server.slowest_ms));
+        }
     }
     all
+}
+
+/// Rounded up, because 0 means that nothing was timed.
+fn us(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos().div_ceil(1_000)).unwrap_or(u64::MAX)
 }
 
 fn configured(entry: &Entry) -> Application {

@@ -14,10 +14,7 @@ pub(super) fn print(page: &mut Page, all: &[Application]) {
         let more = [("kind", &*one.kind), ("state", one.state.as_str()), ("version", &version)];
         page.sample("application_info", &labels(one, &more), 1);
     }
-    page.family("application_calls", "counter", "Calls in which an application took part.");
-    for one in all {
-        page.sample("application_calls_total", &labels(one, &[]), one.calls);
-    }
+    figures(page, all);
     page.family("application_errors", "counter", "What went wrong with an application, by kind.");
     for one in all {
         for (kind, count) in &one.errors {
@@ -31,11 +28,29 @@ pub(super) fn print(page: &mut Page, all: &[Application]) {
             page.sample("application_told_total", &labels, *count);
         }
     }
-    let help = "The slowest callback of an application, or answer of its servers.";
-    page.family("application_slowest_microseconds", "gauge", help);
-    for one in all {
-        page.sample("application_slowest_microseconds", &labels(one, &[]), one.slowest_us);
-    }
+}
+
+/// The families that have one sample for each application.
+fn figures(page: &mut Page, all: &[Application]) {
+    let mut family = |name: &str, kind: &str, help: &str, value: fn(&Application) -> f64| {
+        page.family(&format!("application_{name}"), kind, help);
+        let total = if kind == "counter" { "_total" } else { "" };
+        for one in all {
+            page.sample(&format!("application_{name}{total}"), &labels(one, &[]), value(one));
+        }
+    };
+    family("calls", "counter", "Calls in which it took part.", |one| one.calls as f64);
+    family("callbacks", "counter", "Callbacks that returned.", |one| one.callbacks.count as f64);
+    let help = "The time that its callbacks took.";
+    family("callback_seconds", "counter", help, |one| one.callbacks.total_us as f64 / 1e6);
+    let help = "Its slowest callback, or the slowest answer of its servers.";
+    family("slowest_callback_seconds", "gauge", help, |one| one.slowest_us as f64 / 1e6);
+    let help = "Callbacks that ran for more than half a second.";
+    family("slow_callbacks", "counter", help, |one| one.callbacks.slow as f64);
+    let help = "Callbacks over which an engine was given up.";
+    family("stuck_callbacks", "counter", help, |one| one.callbacks.stuck as f64);
+    let help = "Threads that still hang in such callbacks.";
+    family("abandoned_threads", "gauge", help, |one| one.callbacks.abandoned as f64);
 }
 
 fn labels(application: &Application, more: &[(&str, &str)]) -> String {

@@ -35,7 +35,7 @@ pub(super) fn print(page: &mut Page, ports: &[PortStatus]) {
         for (index, address) in port.addresses.iter().enumerate() {
             // Two URLs may differ only in their queries, which are not shown.
             let labels = labels(port, &format!(r#",index="{index}",url={:?}"#, address.url));
-            page.sample("port_silent", &labels, address.trouble.is_some().into());
+            page.sample("port_silent", &labels, u64::from(address.trouble.is_some()));
         }
     }
 }
