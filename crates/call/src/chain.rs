@@ -12,6 +12,8 @@ mod events;
 mod legs;
 mod questions;
 pub(crate) mod state;
+#[cfg(test)]
+mod tests;
 mod told;
 mod valid;
 
@@ -104,6 +106,8 @@ struct Chain<'s, 'a> {
     all: Applications,
     /// Events that were heard in this step.
     heard: usize,
+    /// What the legs that are cancelled at the moment are told as the reason.
+    cause: Option<Request>,
 }
 
 /// Works off the news of a step, and whatever follows from it.
@@ -113,7 +117,7 @@ pub(crate) fn run(step: &mut Stepper<'_>) {
         return;
     }
     let all = std::mem::take(&mut step.call.crossing.chain);
-    let mut chain = Chain { step, all, heard: 0 };
+    let mut chain = Chain { step, all, heard: 0, cause: None };
     loop {
         chain.step.tell_ended();
         if let Some(news) = chain.step.news.pop_front() {

@@ -1,7 +1,7 @@
 //! How legs end: BYE, CANCEL or a failure, by where they stand (RFC 3261 §15).
 
 use servlet::{EndReason, Side};
-use sip_message::{Method, Request, StatusCode};
+use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
 
 use crate::bye::answer_at_the_end;
 use crate::compose::Answer;
@@ -119,4 +119,13 @@ fn failure_of(why: EndReason) -> StatusCode {
         EndReason::Lost => StatusCode::SERVER_INTERNAL_ERROR,
         EndReason::Ended => StatusCode::TEMPORARILY_UNAVAILABLE,
     }
+}
+
+/// The cause for cancelling a phone when another one has answered: it shows no missed call then
+/// (RFC 3326 §3.1).
+pub(crate) fn answered_elsewhere() -> Request {
+    let mut cause = Request::new(Method::Cancel, Uri::sip(None, "invalid", None));
+    let reason = r#"SIP;cause=200;text="Call completed elsewhere""#;
+    cause.headers.push(HeaderName::parse(b"Reason"), reason);
+    cause
 }

@@ -42,7 +42,9 @@ impl Known<'_> {
         if is_merged {
             return Some(Answer::new(StatusCode::LOOP_DETECTED));
         }
-        if let Some(answer) = unsupported(request) {
+        // A proxy leaves Require to the callee (§16.3), so a chain is asked first.
+        let is_chained = self.setting.takers(&request.method).next().is_some();
+        if let Some(answer) = unsupported(request).filter(|_| !is_chained) {
             return Some(answer);
         }
         if request.method != Method::Invite {

@@ -142,6 +142,10 @@ fn invite_for(step: &mut Stepper<'_>, id: u16, far: u16) -> Option<()> {
         // A caller that still waits has made the offer, and gets the response as its own.
         let serving = step.call.local.open_invite_from(far)?;
         let (serving, request) = (serving.id, kept_request(serving.request.as_ref()?)?);
+        if let Some(refusal) = crate::initial::unsupported(&request) {
+            step.respond(serving, refusal);
+            return None;
+        }
         join(step, id, far);
         reinvite(step, id, Purpose::Relay { serving }, &sdp::of(&request.headers, &request.body));
     } else if is_free(step, far) {

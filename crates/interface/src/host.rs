@@ -185,3 +185,6 @@ where
     unknown.retain(|name, _| known.get(name).is_none());
     Ok((state, unknown))
 }
+
+#[cfg(test)]
+mod tests;

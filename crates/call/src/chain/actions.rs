@@ -256,6 +256,8 @@ impl Hearing<'_, '_, '_> {
             return not_now("a 2xx would begin a subscription, which Rehome cannot keep");
         } else if status.is_provisional() && !is_call {
             return not_now("only an INVITE takes a provisional answer (RFC 4320)");
+        } else if status.code() < 300 && self.chain.lacks_extension(serving, &request) {
+            return Err(too_late("the caller was refused with 420"));
         } else if status.is_provisional() {
             self.chain.step.respond(serving, answer);
             self.chain.ringing(at, CALLER);

@@ -9,6 +9,7 @@ use sip_message::{Method, Request, StatusCode, Uri};
 use super::state::{End, First, Member, OpenKind, To};
 use super::{CallId, Chain, Decided, NO_SERVLET};
 use crate::compose::Answer;
+use crate::initial::unsupported;
 use crate::step::kept_request;
 use crate::{Notice, NoticeKind, headers};
 
@@ -144,8 +145,18 @@ impl Chain<'_, '_> {
         self.step.respond(offer.first.serving, Answer::new(StatusCode::SERVICE_UNAVAILABLE));
     }
 
+    /// Refuses a first request that requires what Rehome does not speak, as it is about to become
+    /// the user agent for it (RFC 3261 §8.2.2.3).
+    pub(super) fn lacks_extension(&mut self, serving: u16, request: &Request) -> bool {
+        unsupported(request).map(|refusal| self.step.respond(serving, refusal)).is_some()
+    }
+
     fn give_to_servlet(&mut self, offer: &Offer, request: &Request) {
         let (setting, serving) = (self.step.setting, offer.first.serving);
+        let is_steered = self.point_next(offer.from, To::Servlet { serving }).is_some();
+        if self.lacks_extension(serving, request) {
+            return;
+        }
         let (number, record) = setting.servlet_for(request);
         if record.is_some_and(|record| record != self.step.call.key) {
             let name = setting.servlet(number).map_or("", |servlet| servlet.name());
@@ -153,7 +164,6 @@ impl Chain<'_, '_> {
                         target, so that it is in another record than this one expects";
             return self.turn_away(offer, name, NoticeKind::Refused, text);
         }
-        let is_steered = self.point_next(offer.from, To::Servlet { serving }).is_some();
         let Some(served) = self.step.call.local.serving_mut(serving) else { return };
         served.application = number;
         let caller = served.leg;

@@ -44,6 +44,9 @@ impl Chain<'_, '_> {
         let leg = if partners == [CALLER] && member.is_open(CALLER) {
             let first = First { edits: edits.clone(), ..member.first.clone()? };
             let mut request = self.first_request(&first)?;
+            if self.lacks_extension(first.serving, &request) {
+                return None;
+            }
             request.headers.set(HeaderName::To, NameAddr::new(uri.clone()).print());
             if let Some(from) = &callee.from {
                 request.headers.set(HeaderName::From, from.clone());

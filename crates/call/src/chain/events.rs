@@ -248,7 +248,7 @@ impl<'s, 'a> Chain<'s, 'a> {
         self.notice(at, kind, format!("{why}; {then}"));
     }
 
-    fn abort(&mut self, at: usize, status: StatusCode) {
+    pub(super) fn abort(&mut self, at: usize, status: StatusCode) {
         self.blame(at);
         self.member(at).timers.clear();
         self.hang_up_all(at, Why::Application, Some(Answer::new(status)));

@@ -10,6 +10,7 @@ use sip_message::{HeaderName, StatusCode};
 use super::Chain;
 use super::state::{Failure, OpenKind, To, Waiting};
 use crate::compose::Answer;
+use crate::ending::answered_elsewhere;
 use crate::response::rank;
 use crate::{account, headers};
 
@@ -65,8 +66,8 @@ impl Chain<'_, '_> {
         let Some(end) = end else { return };
         (end.state, end.until) = (LegState::Answered, None);
         let to = end.to;
+        self.member(at).failure = None;
         if name == CALLER {
-            self.member(at).failure = None;
             self.cancel_partners(at, CALLER);
             if let Some((before, name)) = self.all.across(at, to) {
                 self.answered(before, &name);
@@ -74,12 +75,14 @@ impl Chain<'_, '_> {
             return;
         }
         self.queue(at, Happened::Answered { leg: name.into() });
+        self.cause = Some(answered_elsewhere());
         for partner in self.member(at).partners(name) {
             self.cancel_partners(at, &partner);
             if partner == CALLER {
                 self.answered(at, CALLER);
             }
         }
+        self.cause = None;
     }
 
     /// Cancels the legs that ring for this one.
@@ -98,7 +101,7 @@ impl Chain<'_, '_> {
         let member = self.member(at);
         member.remove(name);
         let is_best = member.failure.as_ref().is_none_or(|best| rank(status) <= rank(best.status));
-        if member.is_open(CALLER) && is_best {
+        if is_best {
             member.failure = Some(Failure::of(answer, by));
         }
         if let Some(waits) = member.end_mut(CALLER).and_then(|end| end.until.as_mut()) {
@@ -146,7 +149,7 @@ impl Chain<'_, '_> {
 
     fn release(&mut self, at: usize, to: To, why: Why) {
         match to {
-            To::Leg { leg } => self.step.end_leg(leg, reason_of(why), None),
+            To::Leg { leg } => self.step.end_leg(leg, reason_of(why), self.cause.as_ref()),
             To::Member { .. } => {
                 if let Some((other, name)) = self.all.across(at, to) {
                     self.gone(other, &name, mirrored(why));
@@ -181,7 +184,7 @@ impl Chain<'_, '_> {
             return;
         }
         let failure = self.member(at).failure.take();
-        if let Some(failure) = &failure {
+        if let Some(failure) = failure.as_ref().filter(|_| why == Why::Failed) {
             self.step.ended_by = failure.by.clone();
         }
         self.hang_up_all(at, why, failure.and_then(Failure::into_answer));

@@ -5,9 +5,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::host::Runs;
+use interface::host::{Runs, WhenAway};
 use interface::protocol::{Happened, Outcome};
 use interface::{EventKind, Refused, RefusedKind, Unanswered, Value};
+use sip_message::StatusCode;
 
 use super::events::KEPT_FOR;
 use super::state::{Open, OpenKind};
@@ -197,7 +198,17 @@ impl Chain<'_, '_> {
         // Nobody waits for the last events of a call. But a call must not begin an hour late.
         let kind = member.waiting[0].event.kind();
         let begins = kind == EventKind::Begin || kind == EventKind::Told && !member.had_legs;
-        if member.ends.is_empty() && !begins && open.within < KEPT_FOR {
+        if remote.when_away == WhenAway::Refuse
+            && !member.ends.is_empty()
+            && !begins
+            && kind != EventKind::Request
+        {
+            let text =
+                format!("its server did not answer within {:?}: the call is ended", open.within);
+            self.notice(at, NoticeKind::Away, text);
+            self.abort(at, StatusCode::SERVICE_UNAVAILABLE);
+        }
+        if self.member(at).ends.is_empty() && !begins && open.within < KEPT_FOR {
             open.until = self.step.now + (KEPT_FOR - open.within);
             open.within = KEPT_FOR;
             return self.all.questions.push(open);

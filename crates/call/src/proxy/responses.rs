@@ -9,6 +9,7 @@ use super::{SILENCE_MAX, cancel, end, named_by};
 use crate::bye::is_challenge;
 use crate::call::to_tag;
 use crate::crossing::Dialog;
+use crate::ending::answered_elsewhere;
 use crate::headers;
 use crate::local::{Cancel, Purpose};
 use crate::response::rank;
@@ -87,7 +88,7 @@ fn take(step: &mut Stepper<'_>, index: usize, serving: u16, mut response: Respon
         && note_callee(step, &response).is_some();
     forward(step, serving, &response);
     if is_new_answer {
-        cancel(step, serving, None);
+        cancel(step, serving, Some(&answered_elsewhere()));
         if let Some(at) = waiting.filter(|_| !stays) {
             end(step, at, EndReason::Ended, "unseen");
         }
