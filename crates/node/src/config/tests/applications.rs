@@ -112,7 +112,7 @@ fn calls_are_not_said_to_be_refused_where_an_application_takes_them() {
 
 #[test]
 fn a_state_process_spills_by_the_names_of_applications_that_it_lacks() {
-    let more = "[tier]\nlisten = \"127.0.0.1:9000\"\n[database]\nurl = \"sqlite:calls.db\"\n\
+    let more = "[tier]\nlisten = \"127.0.0.1:9000\"\n[database]\nurl = \"sqlite\"\n\
                 [spill]\napplication.prepaid = \"never\"\n";
     let (config, _) = parse("site.toml", &(whole() + PREPAID + more), Some(Role::State)).unwrap();
     let spill = crate::setting::replica(&config, 1, None).spill.unwrap();
