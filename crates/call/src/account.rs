@@ -11,8 +11,9 @@ use servlet::{EndReason, Side};
 use sip_message::{HeaderName, NameAddr, Request};
 use vocab::{CallKey, Instant};
 
-use crate::chain::{CallId, News};
+use crate::chain::{CallId, NO_SERVLET, News};
 use crate::crossing::{Crossing, Leg, LegState};
+use crate::setting::FIRST_NAMED;
 use crate::step::{Ended, Known, Stepper};
 
 /// An accounting record. `key`, `salt` and `leg` name it for ever.
@@ -133,6 +134,16 @@ pub(crate) fn refused_by(step: &Stepper<'_>) -> Bytes {
         (true, Some(_)) => Bytes::from_static(b"callee"),
         (true, None) => Bytes::from_static(b"rehome"),
     }
+}
+
+/// An author's servlet is about to refuse a call: the caller gets a leg, whose end is written down.
+pub(crate) fn note_refusal(step: &mut Stepper<'_>, serving: u16, request: &Request) -> Option<()> {
+    let served = step.call.local.serving(serving).filter(|served| served.is_invite())?;
+    let number = Some(served.application).filter(|number| *number >= FIRST_NAMED)?;
+    step.ended_by = format!("application:{}", step.setting.servlet(number)?.name()).into();
+    let leg = step.open_caller(serving, request)?;
+    step.call.crossing.leg_mut(leg)?.application = NO_SERVLET;
+    Some(())
 }
 
 /// Notes whom an application has connected with a leg, if that leg is written down.

@@ -124,7 +124,8 @@ impl Stepper<'_> {
         let calling = crossing.leg_mut(caller)?;
         calling.peer = Some(id);
         let (application, is_steered) = (calling.application, calling.is_steered);
-        // Applications may ring several callees for one caller, who needs a dialog for each of theirs.
+        // Applications may ring several callees for one caller, who needs a dialog for each of
+        // theirs.
         let fork = if is_steered { id.wrapping_mul(FORKS_APART) } else { 0 };
         let dialog = Dialog::begin(local_tag, out.target.as_bytes().clone());
         crossing.legs.push(Leg {

@@ -6,7 +6,7 @@ use servlet::{Decision, EndReason, Side};
 use sip_message::{HeaderName, Headers, Method, Request, StatusCode};
 
 use crate::Peer;
-use crate::account::Bill;
+use crate::account::{self, Bill};
 use crate::call::from_tag;
 use crate::chain::{Decided, NO_SERVLET, News};
 use crate::compose::{Answer, caller_target, forward_routes, untagged};
@@ -211,6 +211,9 @@ impl Stepper<'_> {
                     self.confirm_caller(leg, 0);
                     self.grant_session(leg, request, &mut answer.headers);
                     answer.body = self.pass_body(leg, &answer.headers, &answer.body);
+                }
+                if !is_answered {
+                    account::note_refusal(self, serving, request);
                 }
                 self.respond(serving, answer);
             }

@@ -142,7 +142,8 @@ pub trait Watch: Send + Sync {
     fn around(&self, application: &str, call: &dyn fmt::Display, callback: &mut dyn FnMut());
 }
 
-/// The record that the id of a call names: the id is its key, a hyphen and eight hexadecimal digits.
+/// The record that the id of a call names: the id is its key, a hyphen and eight hexadecimal
+/// digits.
 #[must_use]
 pub fn record_of_call(id: &str) -> Option<vocab::CallKey> {
     let (key, origin) = id.split_once('-')?;

@@ -156,7 +156,8 @@ fn named_by(step: &Stepper<'_>, uri: &Uri) -> Option<usize> {
 }
 
 impl Proxied {
-    /// The sender and the receiver of the request that has these tags, and whether the caller sent it.
+    /// The sender and the receiver of the request that has these tags, and whether the caller sent
+    /// it.
     fn sides(
         &mut self,
         headers: &sip_message::Headers,
@@ -181,7 +182,8 @@ pub(crate) fn within(step: &mut Stepper<'_>, request: &Request, source: Peer) ->
     }
     let (mut uri, mut routes) = (request.uri.clone(), request.headers.route().ok()?);
     let at = match named_by(step, &uri) {
-        // A strict router has put our URI in the place of the target, and that last among the routes.
+        // A strict router has put our URI in the place of the target, and that last among the
+        // routes.
         Some(at) => {
             uri = routes.pop()?.uri;
             at

@@ -37,7 +37,8 @@ pub struct Setting {
     /// The built-in applications, which records know by their place: the B2BUA, the registrar.
     pub applications: Vec<Arc<dyn Application>>,
     /// Other applications on `servlet`, which records know by name. A request that passes the
-    /// chain goes to the servlet that names its call, else to the first of these, else to the B2BUA.
+    /// chain goes to the servlet that names its call, else to the first of these, else to the
+    /// B2BUA.
     pub servlets: Vec<Arc<dyn Application>>,
     /// The applications that a new request passes, in their order.
     pub chain: Vec<Deployed>,

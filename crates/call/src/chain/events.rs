@@ -21,7 +21,8 @@ use crate::{NoticeKind, link};
 /// refused. What its own legs, timers and questions bring is never refused: they are limited.
 const WAITING_MAX: usize = 16;
 const WAITING_BYTES_MAX: usize = 64 * 1024;
-/// Events in one step. Beyond it, applications answer each event with something that brings another.
+/// Events in one step. Beyond it, applications answer each event with something that brings
+/// another.
 const HEARD_MAX: usize = 256;
 /// An application that this engine cannot run is tried again after this, perhaps by another engine.
 const STALLED_FOR: Duration = Duration::from_secs(5);
@@ -30,7 +31,8 @@ const STALLED_FOR: Duration = Duration::from_secs(5);
 pub(super) const KEPT_FOR: Duration = Duration::from_secs(3_600);
 
 impl<'s, 'a> Chain<'s, 'a> {
-    /// What an unknown application hears is not known, so all is kept but requests, which cannot wait.
+    /// What an unknown application hears is not known, so all is kept but requests, which cannot
+    /// wait.
     pub(super) fn wants(&self, at: usize, kind: EventKind) -> bool {
         let member = &self.all.members[at];
         match self.step.setting.deployed(&member.name) {

@@ -178,7 +178,8 @@ impl Applications {
             ends.chain(member.timers.values().copied()).chain(member.stalled_until)
         });
         let questions = self.questions.iter().map(|open| open.again_at.min(open.until));
-        // Keys that expire earlier are forgotten with the next event, and need no turn of their own.
+        // Keys that expire earlier are forgotten with the next event, and need no turn of their
+        // own.
         members.chain(questions).chain(self.remembered.last().map(|last| last.until)).min()
     }
 

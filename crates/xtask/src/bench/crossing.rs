@@ -1,5 +1,5 @@
-//! What crosses between two sites, and taking over: `crates/rehome/benches/crossing`, which stands on
-//! what the end-to-end tests stand on.
+//! What crosses between two sites, and taking over: `crates/rehome/benches/crossing`, which stands
+//! on what the end-to-end tests stand on.
 
 use std::path::Path;
 use std::process::Command;

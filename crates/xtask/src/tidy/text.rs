@@ -22,7 +22,8 @@ const BANNED: &[(&str, &str)] = &[
 /// What a core never names: time and effects come and go through its doors.
 const NEVER_IN_CORES: &[&str] = &[
     "Instant::now",
-    "SystemTime",
+    "SystemTime::now",
+    ".elapsed(",
     "std::thread",
     "UdpSocket",
     "TcpStream",

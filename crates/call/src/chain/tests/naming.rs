@@ -98,6 +98,19 @@ fn a_servlet_runs_behind_a_chain_and_its_timer_waits_where_it_is_missing() {
     assert!(stage.account().ends_with("application:one"));
 }
 
+#[test]
+fn a_call_that_an_authors_servlet_refuses_is_written_down() {
+    let mut stage = Stage::new(&[]);
+    stage.world.setting.servlets = stage.world.setting.applications.clone();
+    let mut invite = stage.world.invite();
+    invite.uri = "sip:later@example.com".parse().expect("a URI");
+    invite.headers.push(HeaderName::parse(b"Referred-By"), "<sip:carol@example.com>");
+    stage.request("alice", &invite);
+    assert_eq!(stage.after(2), "486>alice");
+    assert_eq!(stage.account(), "sip:alice@example.com sip:later@example.com  application:to-bob");
+    assert_eq!(stage.accounts()[0].referred_by, "sip:carol@example.com");
+}
+
 /// Counts the messages for one user.
 struct Counter;
 

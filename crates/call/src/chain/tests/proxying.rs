@@ -5,7 +5,8 @@ use sip_message::Method::{Ack, Bye, Cancel, Invite};
 use super::*;
 
 pub(super) fn proxy(stay: bool) -> Value {
-    json!({ "type": "proxy", "to": [{ "uri": uri("desk") }, { "uri": uri("mobile") }], "stay": stay })
+    let to = ["desk", "mobile"].map(|phone| json!({ "uri": uri(phone) }));
+    json!({ "type": "proxy", "to": to, "stay": stay })
 }
 
 fn ringing(stay: bool) -> Stage {
