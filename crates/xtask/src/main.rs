@@ -6,6 +6,7 @@ mod dictionary;
 mod install;
 mod load;
 mod run;
+mod sdk;
 mod test;
 mod tidy;
 mod tier;

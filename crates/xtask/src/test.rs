@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::Uid;
 
-use crate::{install, run, tidy};
+use crate::{install, run, sdk, tidy};
 
 mod author;
 mod programs;
@@ -74,6 +74,12 @@ const STEPS: &[Step] = &[
     },
     Step { name: "fmt", what: "formatting", full_only: false, run: fmt },
     Step { name: "tidy", what: "edges, purity, sizes, words", full_only: false, run: tidy_step },
+    Step {
+        name: "sdk",
+        what: "the packages for Python and TypeScript",
+        full_only: false,
+        run: sdk_step,
+    },
     Step { name: "clippy", what: "lints as errors", full_only: false, run: clippy },
     Step { name: "deny", what: "bans, licences, sources", full_only: true, run: deny },
     Step { name: "doc", what: "documentation without warnings", full_only: false, run: doc },
@@ -158,7 +164,12 @@ fn report(root: &Path, is_report: bool, outcomes: &[(&str, bool, Duration)]) -> 
 fn install_step(root: &Path, _: bool) -> Result<(), String> {
     install::ensure(install::TEST)?;
     install::ensure_nats(root)?;
-    install::ensure_phones(root)
+    install::ensure_phones(root)?;
+    sdk::ensure_tools(root)
+}
+
+fn sdk_step(root: &Path, _: bool) -> Result<(), String> {
+    sdk::check(root)
 }
 
 fn fmt(root: &Path, _: bool) -> Result<(), String> {

@@ -41,7 +41,10 @@ fn rust_files(root: &Path) -> Result<Vec<PathBuf>, String> {
             let path = entry.path();
             let name = entry.file_name();
             let name = name.to_string_lossy();
-            if path.is_dir() && name != "target" && !name.starts_with('.') {
+            if path.is_dir()
+                && !["target", "node_modules"].contains(&&*name)
+                && !name.starts_with('.')
+            {
                 folders.push(path);
             } else if name.ends_with(".rs") {
                 files.push(path);

@@ -57,8 +57,8 @@ export class Application<State extends object = Record<string, unknown>> {
     this.version = version;
     this.#defaults = state;
     this.#secret = secret ?? process.env.REHOME_APPLICATION_SECRET;
-    if (!/^[ -~]*$/.test(version) || version !== version.trim()) {
-      throw new TypeError(`the version "${version}" must be printable ASCII, to fit a header`);
+    if (!/^[ -~]{0,64}$/.test(version) || version !== version.trim()) {
+      throw new TypeError(`the version "${version}" must fit a header: up to 64 ASCII characters`);
     }
     if (this.#secret?.trim() === "") {
       throw new TypeError("the secret is empty; leave it out to work without signatures");

@@ -245,7 +245,13 @@ export interface Request {
 
 /** Why a leg ended. */
 export type Why =
-  "hung_up" | "other_hung_up" | "cancelled" | "failed" | "expired" | "lost" | "application";
+  | "hung_up"
+  | "other_hung_up"
+  | "cancelled"
+  | "failed"
+  | "expired"
+  | "lost"
+  | "application";
 
 /** The service did not reply in time. */
 export interface Silent {

@@ -7,6 +7,7 @@ import inspect
 import json
 import logging
 import os
+import re
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Mapping
@@ -42,8 +43,10 @@ class Application(Generic[State]):
     def __init__(
         self, state: type[State] | None = None, *, version: str = "", secret: str | None = None
     ) -> None:
-        if not (version.isascii() and version.isprintable() and version == version.strip()):
-            raise ValueError(f"the version {version!r} must be printable ASCII, to fit a header")
+        if not re.fullmatch("[ -~]{0,64}", version) or version != version.strip():
+            raise ValueError(
+                f"the version {version!r} must fit a header: up to 64 ASCII characters"
+            )
         if secret is None:
             secret = os.environ.get("REHOME_APPLICATION_SECRET")
         if secret is not None and not secret.strip():
