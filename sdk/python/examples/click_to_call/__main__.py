@@ -43,8 +43,10 @@ def arguments() -> argparse.Namespace:
     given = parser.parse_args()
     if len(given.phones) < 2 or not all("=sip:" in phone for phone in given.phones):
         parser.error(f"name two phones or more, for {example}")
-    if not shutil.which(given.rehome):
+    program = shutil.which(given.rehome)
+    if not program:
         parser.error(f"there is no program {given.rehome}; say --rehome target/release/rehome")
+    given.rehome = Path(program).absolute()
     return given
 
 
@@ -68,7 +70,7 @@ def main() -> int:
             )
         )
         signal.signal(signal.SIGTERM, signal.default_int_handler)
-        with subprocess.Popen([given.rehome, "serve", "--config", file]) as node:
+        with subprocess.Popen([given.rehome, "serve", "--config", file], cwd=folder) as node:
             with contextlib.suppress(KeyboardInterrupt):
                 print(f"Open http://127.0.0.1:{page.server_port}/", flush=True)
                 return node.wait()
