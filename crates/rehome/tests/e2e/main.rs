@@ -22,6 +22,7 @@ mod order;
 mod quarantine;
 mod queue;
 mod registrations;
+mod sdk;
 mod set_up_crash;
 mod site_health;
 mod site_killed;

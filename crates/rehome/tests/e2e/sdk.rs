@@ -1,0 +1,8 @@
+//! Applications in Python and TypeScript, on the packages under `sdk/`, against real nodes.
+
+mod away;
+mod click_to_call;
+mod examples;
+mod mid_call;
+mod script;
+mod site;
