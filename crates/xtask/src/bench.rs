@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: figures as ratios against a peer in the same run, or against a bound; times
 //! are never absolute promises.
 
+mod application;
 mod call;
 mod crossing;
 mod load;
@@ -16,7 +17,7 @@ use clap::{Parser, Subcommand, value_parser};
 #[derive(Parser)]
 #[command(
     name = "cargo xtask bench",
-    after_help = "Examples:\n  cargo xtask bench call\n  \
+    after_help = "Examples:\n  cargo xtask bench application\n  cargo xtask bench call\n  \
                   cargo xtask bench call --seconds 20 --json\n  \
                   cargo xtask bench crossing --short\n  \
                   sudo -E cargo xtask bench crossing --json\n  \
@@ -30,6 +31,10 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum What {
+    /// CPU time per call with no application, one in Rust and one in Python; fails above the bound.
+    #[command(after_help = "Examples:\n  cargo xtask bench application\n  \
+                  cargo xtask bench application --rate 100 --seconds 10 --json")]
+    Application(application::Options),
     /// CPU time per call of the combined tier, beside Kamailio (tm + dialog), same SIPp load.
     Call {
         /// Seconds of load at each rate.
@@ -76,6 +81,7 @@ enum What {
 pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
     let all = std::iter::once("bench".to_owned()).chain(arguments.iter().cloned());
     match Cli::try_parse_from(all) {
+        Ok(Cli { what: What::Application(options) }) => application::run(root, &options),
         Ok(Cli { what: What::Call { seconds, json } }) => call::run(root, seconds, json),
         Ok(Cli { what: What::Crossing(options) }) => crossing::run(root, &options),
         Ok(Cli { what: What::Memory { calls, json } }) => memory::run(root, calls, json),

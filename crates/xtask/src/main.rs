@@ -96,6 +96,10 @@ fn main() -> ExitCode {
 
 /// Clients of a bench count as well: an unoptimized build has an optimized one do it.
 fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
+    // This one builds its own program, and has no client but SIPp.
+    if arguments.first().is_some_and(|name| name == "application") {
+        return install::ensure(install::BENCH).and_then(|()| bench::run(root, arguments));
+    }
     if cfg!(debug_assertions) {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "bench"];
         return run::cargo(root, &again, arguments);

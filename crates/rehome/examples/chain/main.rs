@@ -15,6 +15,9 @@ mod prepaid;
 mod ring;
 mod screening;
 
+#[global_allocator]
+static ALLOCATOR: rehome::Allocator = rehome::Allocator;
+
 fn main() -> std::process::ExitCode {
     rehome::program()
         .with::<screening::Screening>()

@@ -15,7 +15,7 @@ use crate::load::{self as clones, Load, list, read};
 use crate::tier::Client;
 
 /// Guards loopback for the length of a bench, nothing else.
-const SECRET: &str = "5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a";
+pub(crate) const SECRET: &str = "5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a";
 /// Patience with what takes a few seconds at most.
 const SOON: Duration = Duration::from_secs(60);
 /// T1 of the engine that sets calls up: what lingers of a set-up is gone after 64 of it.
@@ -288,7 +288,7 @@ fn serve(root: &Path, name: &'static str, config: &Path) -> Result<Server, Strin
     Server::start_logged(name, command, &config.with_extension("log"))
 }
 
-fn write(folder: &Path, name: &str, text: &str) -> Result<PathBuf, String> {
+pub(crate) fn write(folder: &Path, name: &str, text: &str) -> Result<PathBuf, String> {
     let file = folder.join(name);
     std::fs::write(&file, text).map_err(|error| format!("{}: {error}", file.display()))?;
     Ok(file)
@@ -314,12 +314,12 @@ pub(crate) fn port() -> Result<u16, String> {
     address().map(|address| address.port())
 }
 
-fn address() -> Result<SocketAddr, String> {
+pub(crate) fn address() -> Result<SocketAddr, String> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     listener.and_then(|listener| listener.local_addr()).map_err(|error| format!("a port: {error}"))
 }
 
-fn udp() -> Result<u16, String> {
+pub(crate) fn udp() -> Result<u16, String> {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0));
     let address = socket.and_then(|socket| socket.local_addr());
     address.map(|address| address.port()).map_err(|error| format!("a port: {error}"))
