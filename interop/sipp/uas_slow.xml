@@ -25,6 +25,7 @@ Content-Length: 0
   </send>
 
   <pause/>
+  <nop><action><log message="answered [call_number] [timestamp]"/></action></nop>
 
   <send retrans="500">
     <![CDATA[

@@ -55,11 +55,15 @@ struct Wheel {
 
 /// What `cargo xtask bench` compares with.
 pub(crate) const BENCH: &[Program] = &[
-    Program { name: "sipp", package: "sip-tester", what_for: "the load" },
+    LOAD,
     Program { name: "etcd", package: "etcd-server", what_for: "where state processes agree" },
     Program { name: "kamailio", package: "kamailio", what_for: "the peer of `bench call`" },
     Program { name: "redis-server", package: "redis-server", what_for: "the peer of `bench tier`" },
 ];
+
+/// What places the calls of every bench.
+pub(crate) const LOAD: Program =
+    Program { name: "sipp", package: "sip-tester", what_for: "the load" };
 
 /// Where Debian keeps programs that are not on the PATH: PostgreSQL's, in a folder of each version.
 const POSTGRESQL: &str = "/usr/lib/postgresql";

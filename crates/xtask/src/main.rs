@@ -98,7 +98,7 @@ fn main() -> ExitCode {
 fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
     // This one builds its own program, and has no client but SIPp.
     if arguments.first().is_some_and(|name| name == "application") {
-        return install::ensure(install::BENCH).and_then(|()| bench::run(root, arguments));
+        return install::ensure(&[install::LOAD]).and_then(|()| bench::run(root, arguments));
     }
     if cfg!(debug_assertions) {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "bench"];

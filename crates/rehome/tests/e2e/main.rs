@@ -9,6 +9,7 @@
 mod accounting;
 mod activation;
 mod application_names;
+mod billing;
 mod bulk_wake;
 mod cli;
 mod disk_faults;

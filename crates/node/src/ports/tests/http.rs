@@ -115,17 +115,17 @@ async fn a_question_is_in_flight_once_and_tells_leave_room_for_others() {
 #[tokio::test]
 async fn an_address_that_hangs_is_overtaken_then_avoided_and_later_used_again() {
     let (one, two) = (Web::start("1", None).await, Web::start("2", None).await);
-    let mut desk = service(&[&one, &two], "");
+    let mut desk = application(&[&one, &two], "within_ms = 8000");
     one.state().is_held = true;
     // The second address fails at first, and gets another chance while the first one hangs.
     two.state().breaks = 1;
-    assert_eq!(desk.ask(&reserve()).await, Ok(json!(2)));
+    assert_eq!(desk.ask(&step("")).await, Ok(json!(2)));
     assert!(desk.status().addresses[0].trouble.is_some());
     let began = std::time::Instant::now();
-    assert_eq!(desk.ask(&reserve()).await, Ok(json!(2)));
+    assert_eq!(desk.ask(&step("")).await, Ok(json!(2)));
     assert_eq!([one.posts(), two.posts()], [1, 3]);
     one.state().is_held = false;
-    while desk.ask(&reserve()).await != Ok(json!(1)) {
+    while desk.ask(&step("")).await != Ok(json!(1)) {
         assert!(began.elapsed() < SOON, "the first address is avoided for good");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }

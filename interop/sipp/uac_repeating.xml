@@ -1,0 +1,76 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<!--
+  A caller who loses every 100, and so repeats the INVITE until it rings. It holds the call for -d
+  milliseconds and hangs up.
+
+  It succeeds when the call was answered and the BYE got 200.
+-->
+<scenario name="caller: repeat the INVITE until it rings">
+  <send start_txn="invite" retrans="500">
+    <![CDATA[
+
+INVITE sip:[service]@[remote_ip]:[remote_port] SIP/2.0
+Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport
+Max-Forwards: 70
+Contact: <sip:caller@[local_ip]:[local_port]>
+Allow: INVITE, ACK, CANCEL, BYE, OPTIONS, UPDATE
+From: <sip:caller@[local_ip]:[local_port]>;tag=[pid]c[call_number]
+To: <sip:[service]@[remote_ip]:[remote_port]>
+Call-ID: [call_id]
+CSeq: 1 INVITE
+Content-Type: application/sdp
+Content-Length: [len]
+
+v=0
+o=caller 53655765 2353687637 IN IP[local_ip_type] [local_ip]
+s=-
+c=IN IP[media_ip_type] [media_ip]
+t=0 0
+m=audio [media_port] RTP/AVP 8
+a=rtpmap:8 PCMA/8000
+
+    ]]>
+  </send>
+
+  <recv response="100" lost="100" response_txn="invite" optional="true"/>
+  <recv response="180" response_txn="invite" optional="true"/>
+  <recv response="183" response_txn="invite" optional="true"/>
+  <recv response="200" response_txn="invite" rrs="true"/>
+
+  <send ack_txn="invite">
+    <![CDATA[
+
+ACK [next_url] SIP/2.0
+Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport
+Max-Forwards: 70
+[routes]
+From: <sip:caller@[local_ip]:[local_port]>;tag=[pid]c[call_number]
+To: <sip:[service]@[remote_ip]:[remote_port]>[peer_tag_param]
+Call-ID: [call_id]
+CSeq: 1 ACK
+Content-Length: 0
+
+    ]]>
+  </send>
+
+  <!-- The call is held for as long as the option -d says. -->
+  <pause/>
+
+  <send start_txn="bye" retrans="500">
+    <![CDATA[
+
+BYE [next_url] SIP/2.0
+Via: SIP/2.0/[transport] [local_ip]:[local_port];branch=[branch];rport
+Max-Forwards: 70
+[routes]
+From: <sip:caller@[local_ip]:[local_port]>;tag=[pid]c[call_number]
+To: <sip:[service]@[remote_ip]:[remote_port]>[peer_tag_param]
+Call-ID: [call_id]
+CSeq: 2 BYE
+Content-Length: 0
+
+    ]]>
+  </send>
+
+  <recv response="200" response_txn="bye"/>
+</scenario>
