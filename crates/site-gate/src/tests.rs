@@ -362,6 +362,30 @@ fn a_batch_goes_to_a_linked_site_and_comes_back_refused_otherwise() {
 }
 
 #[test]
+fn the_answer_to_an_event_reaches_the_engine_that_forwarded_it_or_none() {
+    let mut bench = Bench::new();
+    let hearing = tier_protocol::Hearing::Nobody;
+    let heard =
+        tier_protocol::Telling::Heard { engine: B, ticket: 1, hearing, call: String::new() };
+    let source = "0.0.0.0:0".parse().expect("an address");
+    let message = ForwardedMessage {
+        key: key(1),
+        source,
+        edge: None,
+        telling: Some(heard),
+        bytes: Bytes::new(),
+    };
+    bench.input(up(A));
+    bench.up(THERE);
+    assert!(bench.message(THERE, SiteMessage::Forward(message.clone())).is_empty());
+    bench.input(up(B));
+    for _ in 0..2 {
+        let said = bench.message(THERE, SiteMessage::Forward(message.clone()));
+        assert!(matches!(said[..], [GateOutput::ToEngine { engine: B, .. }]), "{said:?}");
+    }
+}
+
+#[test]
 fn messages_are_passed_on_in_turn_and_dropped_when_nobody_is_there() {
     let mut bench = Bench::new();
     let message = ForwardedMessage {

@@ -12,6 +12,7 @@ mod inbox;
 mod limits;
 mod missing;
 mod order;
+mod outside;
 mod poison;
 mod quarantine;
 mod refused;

@@ -27,7 +27,7 @@ fn world(site: u16, limits: Limits) -> World {
     World::of_site(SiteId(site), limits, vec![b2bua(), registrar])
 }
 
-fn register(user: &str, cseq: u32, expires: u32) -> Bytes {
+pub(crate) fn register(user: &str, cseq: u32, expires: u32) -> Bytes {
     Bytes::from(format!(
         "REGISTER sip:home.test SIP/2.0\r\n\
          Via: SIP/2.0/UDP {ALICE};branch=z9hG4bK-{user}-{cseq}\r\n\

@@ -43,6 +43,12 @@ pub(crate) struct World {
     pub(crate) bounced: Vec<(SiteId, Bytes)>,
     /// What was written down of calls that ended.
     pub(crate) accounts: Vec<(Account, Epoch)>,
+    pub(crate) questions: Vec<call::Question>,
+    /// The answers to events, with their tickets.
+    pub(crate) heard: Vec<(u64, call::Heard)>,
+    pub(crate) notices: Vec<call::NoticeKind>,
+    /// What the replica said to the gate.
+    pub(crate) to_gate: Vec<tier_protocol::GateBound>,
     /// Every record that was put.
     pub(crate) puts: Vec<Record>,
     /// What the last put said of itself.
@@ -82,7 +88,7 @@ impl World {
         Self::of_setting(limits, setting(here, applications))
     }
 
-    fn of_setting(limits: Limits, setting: Setting) -> Self {
+    pub(crate) fn of_setting(limits: Limits, setting: Setting) -> Self {
         let here = setting.here;
         let number = ViewNumber(u64::from(here.0));
         let view = PartitionView::alone(PARTITION, number, ReplicaId(1));
@@ -99,6 +105,10 @@ impl World {
             messages: Vec::new(),
             bounced: Vec::new(),
             accounts: Vec::new(),
+            questions: Vec::new(),
+            heard: Vec::new(),
+            notices: Vec::new(),
+            to_gate: Vec::new(),
             puts: Vec::new(),
             flags: PutFlags::default(),
             deletes: Vec::new(),
@@ -229,6 +239,7 @@ impl World {
                     self.reply(engine, view, reply);
                 }
                 // The scripts play the gate themselves.
+                Some(Output::Replica(replica::Output::Gate(said))) => self.to_gate.push(said),
                 Some(output) => self.site.carry(output),
                 None => return,
             }
@@ -243,10 +254,10 @@ impl World {
             engine::Output::Bounce { bytes, to, .. } => self.bounced.push((to, bytes)),
             engine::Output::Account { account, epoch } => self.accounts.push((*account, epoch)),
             engine::Output::Command { command, .. } => self.command(id, command),
-            engine::Output::Ask(_)
-            | engine::Output::Heard { .. }
-            | engine::Output::Notice(_)
-            | engine::Output::WakeAt(..) => {}
+            engine::Output::Ask(question) => self.questions.push(*question),
+            engine::Output::Heard { ticket, heard } => self.heard.push((ticket, heard)),
+            engine::Output::Notice(notice) => self.notices.push(notice.kind),
+            engine::Output::WakeAt(..) => {}
         }
     }
 

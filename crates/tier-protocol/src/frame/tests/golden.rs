@@ -180,6 +180,25 @@ fn stored_in_view() -> TierFrame {
     TierFrame::Reply { partition: PARTITION, view: VIEW, reply }
 }
 
+fn telling(telling: crate::Telling) -> SiteMessage {
+    SiteMessage::Forward(ForwardedMessage {
+        bytes: Bytes::new(),
+        telling: Some(telling),
+        ..message("0.0.0.0:0")
+    })
+}
+
+fn told() -> SiteMessage {
+    let [application, key, idempotency_key] = ["click", "order", "once"].map(String::from);
+    let (engine, body) = (EngineId(3), Bytes::from_static(b"{}"));
+    telling(crate::Telling::Told { engine, ticket: 7, application, key, idempotency_key, body })
+}
+
+fn heard() -> SiteMessage {
+    let (hearing, call) = (crate::Hearing::Repeated, "call".into());
+    telling(crate::Telling::Heard { engine: EngineId(3), ticket: 7, hearing, call })
+}
+
 fn message(source: &str) -> ForwardedMessage {
     let source = source.parse().expect("an address");
     let bytes = Bytes::from_static(b"BYE sip:b@example.net SIP/2.0\r\n\r\n");
@@ -540,6 +559,8 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         ("pulled_no_such", pulled(PullAnswer::NoSuch)),
         ("pulled_ask_later", pulled(PullAnswer::AskLater)),
         ("forward", SiteMessage::Forward(message("192.0.2.1:5060"))),
+        ("forward_told", told()),
+        ("forward_heard", heard()),
         ("hello_sweeps", on_course(SiteState::Serving, 1, sweeps)),
         ("sweep_digest", sweep(SweepMessage::Digest { slot, calls: 3, digest: 9 })),
         ("sweep_same", sweep(SweepMessage::Same { slot })),
