@@ -14,6 +14,7 @@
 mod accounting;
 mod admin;
 mod balancer_shell;
+mod blocking;
 mod callbacks;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/certificates.rs"]

@@ -244,6 +244,10 @@ fn redirects(config: &Config) -> BTreeMap<SiteId, Edge> {
 
 /// Adds the applications of the program and of the file.
 fn install(config: &Config, setting: &mut Setting) {
+    let block_on = config.test.block_on.clone().filter(|_| config.test.allow_faults);
+    setting
+        .chain
+        .extend(block_on.map(crate::blocking::Blocking).map(interface::host::Deployed::of));
     for entry in &config.installed.0 {
         match &entry.kind {
             Kind::Servlet(servlet) => setting.servlets.push(servlet.clone()),

@@ -640,4 +640,6 @@ pub struct Test {
     pub allow_faults: bool,
     /// The application panics over messages that carry this header.
     pub panic_on: Option<String>,
+    /// A callback sleeps for as many milliseconds as this header of a request says.
+    pub block_on: Option<String>,
 }

@@ -113,6 +113,8 @@ impl Apart {
             self.mailbox.dismiss();
             if let Some((key, token)) = *stepping {
                 self.outputs.extend(self.standby.strike(key, token, &what));
+            } else {
+                self.mailbox.bar_last_datagram();
             }
         }
         self.worker = None;

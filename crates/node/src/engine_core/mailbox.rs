@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use engine::{Engine, Input, Output, Refusals, Stats};
 use tier_protocol::{GateMessage, Telling};
 use tokio::sync::Notify;
@@ -20,6 +21,8 @@ use crate::clock::Clock;
 const OUTSIDE_MAX: usize = 8_192;
 /// Their bytes.
 const OUTSIDE_BYTES_MAX: usize = 16 << 20;
+/// Datagrams whose repetitions are dropped; the oldest is forgotten.
+const BARRED_MAX: usize = 16;
 /// A thread that always has more to do wakes the owner this often.
 const BATCH_FOR: Duration = Duration::from_millis(1);
 /// An idle thread sleeps no longer than this at a time.
@@ -42,6 +45,9 @@ struct Content {
     /// All else, with its size.
     outside: VecDeque<(Input, usize)>,
     outside_bytes: usize,
+    /// The datagram that the thread took last.
+    last_datagram: Option<Bytes>,
+    barred: VecDeque<Bytes>,
     outputs: VecDeque<Output>,
     stats: Stats,
     refusals: Refusals,
@@ -118,6 +124,16 @@ impl Mailbox {
         content.serving
     }
 
+    /// Drops the repetitions of the last datagram. It hung the engine before its call was known, so
+    /// there is no call whose strikes would stop them.
+    pub(super) fn bar_last_datagram(&self) {
+        let Content { last_datagram, barred, .. } = &mut *lock(&self.content);
+        barred.extend(last_datagram.take());
+        if barred.len() > BARRED_MAX {
+            barred.pop_front();
+        }
+    }
+
     /// Drives the engine of this number until it is dismissed.
     pub(super) fn serve(&self, number: u64, engine: Engine, clock: Clock, lease: Duration) {
         let mut clocked = Clocked::new(engine);
@@ -161,6 +177,11 @@ impl Mailbox {
             }
             if let Some((input, bytes)) = content.outside.pop_front() {
                 content.outside_bytes -= bytes;
+                content.last_datagram = match &input {
+                    Input::Datagram { bytes, .. } if content.barred.contains(bytes) => continue,
+                    Input::Datagram { bytes, .. } => Some(bytes.clone()),
+                    _ => None,
+                };
                 return Some((input, Duration::ZERO));
             }
             let slept = self.for_engine.wait_timeout(content, wake_at.since(now).min(SLEEP_MAX));

@@ -8,6 +8,7 @@
 
 mod accounting;
 mod activation;
+mod any_site;
 mod application_names;
 mod billing;
 mod bulk_wake;
@@ -29,6 +30,7 @@ mod site_health;
 mod site_killed;
 mod site_killed_ringing;
 mod site_links;
+mod slow_callback;
 mod spill;
 mod state_tier;
 mod steering;

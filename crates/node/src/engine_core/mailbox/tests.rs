@@ -2,9 +2,20 @@
 
 use std::net::SocketAddr;
 
-use bytes::Bytes;
-
 use super::*;
+
+#[test]
+fn a_datagram_that_hung_an_engine_outside_a_step_reaches_no_other() {
+    let (mailbox, clock) = (Mailbox::default(), Clock::start());
+    let source = SocketAddr::from(([127, 0, 0, 1], 5060)).into();
+    for bytes in ["hangs", "hangs", "other"].map(Bytes::from) {
+        mailbox.post(clock.now(), Input::Datagram { source, bytes, offered_by: None });
+    }
+    mailbox.next_input(0, clock, Instant::NEVER);
+    mailbox.bar_last_datagram();
+    let next = mailbox.next_input(0, clock, Instant::NEVER);
+    assert!(matches!(next, Some((Input::Datagram { bytes, .. }, _)) if bytes == "other"));
+}
 
 #[test]
 fn datagrams_are_bounded_and_wait_behind_the_tier_for_the_next_engine() {

@@ -46,6 +46,11 @@ impl Admin {
         self.post("/v1/test/forget", &admin_api::ForgetOrder::default())
     }
 
+    /// The answer to `GET /metrics`.
+    pub(crate) fn metrics(&self) -> std::io::Result<String> {
+        Ok(String::from_utf8_lossy(&self.exchange("GET", "/metrics", "")?).into_owned())
+    }
+
     /// Asks for `path`.
     pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, String> {
         self.ask("GET", path, "")
