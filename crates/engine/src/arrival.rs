@@ -35,6 +35,7 @@ pub(crate) enum Kind {
 
 /// What has arrived.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "most are SIP")]
 pub(crate) enum Content {
     /// A SIP message, and who sent it.
     Sip(Message, Peer),

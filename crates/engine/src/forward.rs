@@ -19,7 +19,8 @@ use crate::stateless::return_path;
 /// one with a field value, which SHOULD be 70."
 const MAX_FORWARDS: u8 = 70;
 
-/// `message`, which came as `raw`, as it is forwarded; the status that refuses it when it went too far.
+/// `message`, which came as `raw`, as it is forwarded; the status that refuses it when it went too
+/// far.
 pub(crate) fn outgoing(
     message: &Message,
     source: Peer,

@@ -2,13 +2,14 @@
 //!
 //! A request names a dialog of another call (`Replaces`, `Join`, `Target-Dialog`), whose record
 //! tells for which phone the request is meant (`call::Call::aim`). A dormant copy is good enough:
-//! the phone knows its own dialogs better, and refuses a request for a dialog that it does not have.
+//! the phone knows its own dialogs better, and refuses a request for a dialog that it does not
+//! have.
 //!
-//! Or an event of a program is about to begin a record, which another site may have or be beginning.
-//! The turn *claims* the key: it holds the empty lock here while it asks the other sites, and a site
-//! where the key is locked answers "ask later". So of two sites that claim a key at once, at least
-//! one sees the other. The site with the lowest number keeps its lock; any other lets go, and seeks
-//! the record.
+//! Or an event of a program is about to begin a record, which another site may have or be
+//! beginning. The turn *claims* the key: it holds the empty lock here while it asks the other
+//! sites, and a site where the key is locked answers "ask later". So of two sites that claim a key
+//! at once, at least one sees the other. The site with the lowest number keeps its lock; any other
+//! lets go, and seeks the record.
 //!
 //! Deliberately absent: any stored state about the question. If this engine dies, the phone or the
 //! program repeats its request.

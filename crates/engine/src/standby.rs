@@ -76,8 +76,8 @@ impl Standby {
         self.0.tier.out.drain(..)
     }
 
-    /// Reports the call over which an engine is given up. Its lock is left to its lease, so that the
-    /// next engine serves all that has waited before it meets this call again.
+    /// Reports the call over which an engine is given up. Its lock is left to its lease, so that
+    /// the next engine serves all that has waited before it meets this call again.
     pub fn strike(
         &mut self,
         key: CallKey,

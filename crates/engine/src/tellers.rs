@@ -3,8 +3,8 @@
 //!
 //! Tickets of different engines may be equal, so each event gets a new one while it is worked here.
 //!
-//! Deliberately absent: any memory of events that were forwarded. If the event or its answer is lost
-//! between the sites, the program hears nothing and tells it again.
+//! Deliberately absent: any memory of events that were forwarded. If the event or its answer is
+//! lost between the sites, the program hears nothing and tells it again.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};

@@ -263,11 +263,6 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
         read,
         read_nothing,
         dropped_unread,
-        told,
-        told_refused,
-        dropped_replies,
-        lookups,
-        lookups_unread,
         pulls,
         pulled,
         ghosts,
@@ -291,6 +286,7 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
         confirmed,
         cache_hits,
     );
+    counters!(map, "engine", stats, told, told_refused, dropped_replies, lookups, lookups_unread);
     map.insert("udp_send_dropped".into(), seat.door.dropped());
     map.insert("edge_bad_frames".into(), seat.door.bad_frames());
     map.insert("names_dropped".into(), seat.names.dropped());

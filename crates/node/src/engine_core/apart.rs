@@ -1,5 +1,5 @@
-//! The owner's side of an engine on a thread of its own: keeps the lock of a slow step, and replaces
-//! an engine that hangs in a callback.
+//! The owner's side of an engine on a thread of its own: keeps the lock of a slow step, and
+//! replaces an engine that hangs in a callback.
 
 use std::collections::VecDeque;
 use std::io;
@@ -119,7 +119,7 @@ impl Apart {
         }
         self.worker = None;
         if let Err(error) = self.start_engine() {
-            tracing::error!(%error, "no thread for an engine: no call is served until there is one");
+            tracing::error!(%error, "no thread for an engine: calls wait until there is one");
             self.look_at = now + RETRY_AFTER;
         }
     }

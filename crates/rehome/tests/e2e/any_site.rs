@@ -25,12 +25,17 @@ fn tell<const N: usize>(sites: [&Node; N], key: &str, once: &str, body: &str) ->
         let url = format!("http://{}", site.admin().address);
         let mut command = Command::new(PROGRAM);
         command.args(["tell", "click", key, body, "--idempotency-key", once]);
-        command.args(["--admin", &url, "--json"]).stdout(Stdio::piped()).spawn().unwrap()
+        command
+            .args(["--admin", &url, "--json"])
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("it is built")
     };
     sites.map(|site| (site, Some(post(site)))).map(|(site, mut first)| {
         wait_for("the event is taken", PATIENCE, || {
-            let output = first.take().unwrap_or_else(|| post(site)).wait_with_output().unwrap();
-            output.status.success().then(|| serde_json::from_slice(&output.stdout).unwrap())
+            let output =
+                first.take().unwrap_or_else(|| post(site)).wait_with_output().expect("it ends");
+            output.status.success().then(|| serde_json::from_slice(&output.stdout).expect("JSON"))
         })
     })
 }
@@ -40,10 +45,10 @@ fn ring_bob(pair: &mut Pair) {
     let mut dialog = Dialog::outgoing(&mut pair.caller, "sip:alice@else.test", BOB);
     let invite = dialog.request(&mut pair.caller, Method::Invite);
     pair.caller.ask(&invite);
-    let there = pair.request(End::Callee, &Method::Invite).unwrap();
+    let there = pair.request(End::Callee, &Method::Invite).expect("a phone rings");
     assert!(there.uri.to_string().starts_with("sip:desk@"), "{}", there.uri);
-    let mut talk = pair.answer(dialog, &there).unwrap();
-    pair.hang_up(&mut talk, End::Caller).unwrap();
+    let mut talk = pair.answer(dialog, &there).expect("they talk");
+    pair.hang_up(&mut talk, End::Caller).expect("the call ends");
 }
 
 #[test]

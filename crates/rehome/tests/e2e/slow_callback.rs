@@ -53,7 +53,7 @@ fn start(stage: &Stage, limit_ms: u64) -> ([Node; 3], Pair) {
     let links = [stage.address(), stage.address()];
     let site = |id: u16, door: Door| {
         let (admin, data) = (stage.address(), stage.path(&format!("data{id}")));
-        std::fs::create_dir_all(&data).unwrap();
+        std::fs::create_dir_all(&data).expect("the test's folder is writable");
         let text = config::head("all", id, Some(&data), admin)
             + &config::sip(outer, &door, callee, 500)
             + &config::sites(links[usize::from(id - 1)], 3 - id, links[usize::from(2 - id)])
