@@ -3,8 +3,9 @@
 python3 billing.py alice=600 bob=30     # opens these accounts, unless they exist
 curl http://127.0.0.1:9000/             # shows what is left of each
 
-Rehome may send a question more than once, and a charge may overtake a slow reservation. So each
-call has one row, which is written once by each of the two.
+Rehome may send a question more than once, and a charge may overtake a slow reservation. A caller
+who sends an old INVITE again gets the id of the old call. So a charge counts once for each
+Idempotency-Key, not for each call, and a call that was charged gets no more credit.
 """
 
 import json
@@ -20,21 +21,24 @@ SECRET = os.environ.get("BILLING_SECRET")
 TABLES = """
     PRAGMA journal_mode = WAL;
     CREATE TABLE IF NOT EXISTS accounts (account TEXT PRIMARY KEY, bought INTEGER);
-    CREATE TABLE IF NOT EXISTS calls (
-        call TEXT PRIMARY KEY, account TEXT, reserved INTEGER, charged INTEGER);
-    CREATE INDEX IF NOT EXISTS calls_of_account ON calls (account);
+    CREATE TABLE IF NOT EXISTS reservations (call TEXT PRIMARY KEY, account TEXT, seconds INTEGER);
+    CREATE TABLE IF NOT EXISTS charges (
+        key TEXT PRIMARY KEY, call TEXT, account TEXT, seconds INTEGER);
+    CREATE VIEW IF NOT EXISTS held AS
+        SELECT * FROM reservations WHERE call NOT IN (SELECT call FROM charges);
     CREATE VIEW IF NOT EXISTS credit AS
-        SELECT account, bought - sum(coalesce(charged, reserved, 0)) AS seconds
-        FROM accounts LEFT JOIN calls USING (account) GROUP BY account;
+        SELECT account, sum(seconds) AS seconds FROM (
+            SELECT account, bought AS seconds FROM accounts
+            UNION ALL SELECT account, -seconds FROM held
+            UNION ALL SELECT account, -seconds FROM charges
+        ) GROUP BY account;
 """
 STATEMENTS = {
     # A call gets an hour at most, which leaves the rest for other calls of the account.
     "reserve": """
-        INSERT OR IGNORE INTO calls VALUES (:call, :account,
-            coalesce((SELECT min(seconds, 3600) FROM credit WHERE account = :account), 0), NULL)""",
-    "charge": """
-        INSERT INTO calls VALUES (:call, :account, 0, 0) ON CONFLICT (call)
-        DO UPDATE SET charged = max(0, min(reserved, :seconds)) WHERE charged IS NULL""",
+        INSERT OR IGNORE INTO reservations SELECT :call, account, min(seconds, 3600)
+        FROM credit WHERE account = :account AND seconds > 0""",
+    "charge": "INSERT OR IGNORE INTO charges VALUES (:key, :call, :account, :seconds)",
 }
 
 
@@ -52,12 +56,12 @@ class Billing:
             if method == "GET":
                 return Response.json(dict(self.db.execute("SELECT * FROM credit")))
             try:
-                values = json.loads(body) | {"call": headers["rehome-call"]}
-                self.db.execute(STATEMENTS[headers["rehome-question"]], values)
+                ids = {"call": headers["rehome-call"], "key": headers["idempotency-key"]}
+                self.db.execute(STATEMENTS[headers["rehome-question"]], json.loads(body) | ids)
             except (KeyError, TypeError, ValueError, sqlite3.ProgrammingError) as error:
                 return Response.text(f"this is no question for billing: {error!r}", 400)
-            row = self.db.execute("SELECT reserved FROM calls WHERE call = :call", values)
-            return Response.json({"seconds": row.fetchone()[0]})
+            row = self.db.execute("SELECT seconds FROM held WHERE call = :call", ids).fetchone()
+            return Response.json({"seconds": row[0] if row else 0})
 
 
 if __name__ == "__main__":

@@ -59,7 +59,7 @@ def used_up(call: Call[Credit], event: Timer) -> None:
 @app.on(Ended, CALLER)
 def ended(call: Call[Credit], event: Ended) -> None:
     # A call that was never answered is charged 0 seconds, which frees what was reserved for it.
-    used = math.ceil(call.now - (call.state.answered_at or call.now))
+    used = min(call.state.seconds, math.ceil(call.now - (call.state.answered_at or call.now)))
     call.tell("charge", "billing", {"account": call.state.account, "seconds": used})
 
 
