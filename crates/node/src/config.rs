@@ -124,9 +124,9 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     resolve::database_password(&mut config, &mut findings);
     resolve::queue_secrets(&mut config, &mut findings);
     services::check(&mut config, &mut findings);
+    config.application_names = applications::names(&config, compiled);
     config.installed = applications::install(&config, compiled, &mut findings);
     check::check(&config, &mut findings);
-    spill::check_names(&config, compiled, &mut findings);
     tls::check(&config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))
 }

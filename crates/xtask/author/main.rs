@@ -8,7 +8,7 @@ mod greeting {
     /// Answers the calls to one user.
     #[derive(Deserialize)]
     #[serde(crate = "rehome::serde")]
-    pub struct Greeting {
+    pub(crate) struct Greeting {
         user: String,
     }
 
@@ -35,7 +35,7 @@ mod busy {
     use servlet::{Application, Cx, Decision, Reply};
     use sip_message::{Request, StatusCode};
 
-    pub struct Busy;
+    pub(crate) struct Busy;
 
     impl Application for Busy {
         fn name(&self) -> &str {

@@ -107,10 +107,7 @@ impl fmt::Debug for Kind {
 impl Config {
     /// The name of the application that replicas know by this number.
     pub(crate) fn application_of(&self, number: u16) -> Option<&String> {
-        let installed = self.installed.0.iter().map(|entry| &entry.name);
-        let ordered = self.applications.order.iter().flatten();
-        let mut names = installed.chain(ordered).chain(self.application.keys());
-        names.find(|name| call::number_of(name) == number)
+        self.application_names.iter().find(|name| call::number_of(name) == number)
     }
 
     /// The servers of all applications over HTTP, retired ones included.
@@ -122,6 +119,12 @@ impl Config {
         };
         self.installed.0.iter().filter_map(server).collect()
     }
+}
+
+/// The name of each application that the program or the file has.
+pub(super) fn names(config: &Config, compiled: &Compiled) -> BTreeSet<String> {
+    let in_file = config.applications.order.iter().flatten().chain(config.application.keys());
+    compiled.names().map(str::to_owned).chain(in_file.cloned()).collect()
 }
 
 /// Makes the applications of the program and of the file.

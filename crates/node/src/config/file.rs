@@ -1,6 +1,6 @@
 //! The keys of the configuration file, with their types and defaults. Unknown keys are refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -92,6 +92,9 @@ pub struct Config {
     /// The sections of applications, which are read into `installed`.
     #[serde(default)]
     pub application: BTreeMap<String, IgnoredAny>,
+    /// The names that the program and the file have, also in a role that runs no application.
+    #[serde(skip)]
+    pub application_names: BTreeSet<String>,
     /// The applications that this process runs.
     #[serde(skip)]
     pub installed: Installed,

@@ -1,10 +1,9 @@
 //! The `[spill]` section: when a call that nobody uses leaves memory for the database.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::applications::Compiled;
 use super::check::Findings;
 use super::file::{Config, Role};
 
@@ -52,10 +51,9 @@ pub enum Never {
 }
 
 /// Checks that `spill.application` names applications.
-pub(super) fn check_names(config: &Config, compiled: &Compiled, findings: &mut Findings<'_>) {
-    let sections = config.application.keys().map(String::as_str);
-    let known: BTreeSet<&str> = compiled.names().chain(sections).chain(BUILT_IN).collect();
-    let known = Vec::from_iter(known);
+fn check_names(config: &Config, findings: &mut Findings<'_>) {
+    let own = config.application_names.iter().map(String::as_str);
+    let known: Vec<&str> = BUILT_IN.into_iter().chain(own).collect();
     let named = config.spill.iter().flat_map(|spill| spill.application.keys());
     for name in named.filter(|name| !known.contains(&name.as_str())) {
         let path = ["spill", "application", name];
@@ -97,6 +95,7 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
             );
         }
     }
+    check_names(config, findings);
     let wait = spill.wait_ms.filter(|wait| !(WAIT_MS_MIN..=WAIT_MS_MAX).contains(wait));
     if let Some(wait) = wait {
         findings.mistake(

@@ -75,7 +75,6 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
     let in_front = format!("{engine_2}[applications]\norder = [\"consent\", \"click\"]\n");
     let mut mended = Node::start(&stage, "mended", &in_front, admin);
     wait_linked(&mut mended);
-    sites.wait_engines_of(&[2]);
     assert_eq!(tell(admin, &format!("consent/{call}"), "", r#"{"consent": false}"#).0, 404);
     let again = told(admin, "click/order-1", "Idempotency-Key: 1\r\n", &click(&pair));
     assert_eq!(again, ToldReply { call: call.clone(), repeated: true });
@@ -84,6 +83,7 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
     assert_eq!(told(admin, "click/order-1", "Idempotency-Key: 2\r\n", HANG_UP).call, call);
     both_hear_bye(&mut pair);
     assert_eq!(application(&mended, "consent").calls, 0);
+    sites.wait_engines_of(&[2]);
     pair.call().expect("a new call is answered");
     let consent = application(&mended, "consent");
     assert_eq!((consent.calls, consent.versions), (1, vec![env!("CARGO_PKG_VERSION").into()]));
@@ -199,7 +199,8 @@ fn answer_both(pair: &mut Pair) {
 
 fn both_hear_bye(pair: &mut Pair) {
     for end in [End::Caller, End::Callee] {
-        let bye = pair.request(end, &Method::Bye).expect("`click` ends its call");
+        // The events of an application that was missing are tried again only every few seconds.
+        let bye = wait_for("a BYE", PATIENCE, || pair.request(end, &Method::Bye).ok());
         pair.end(end).respond(&bye, 200);
     }
 }
