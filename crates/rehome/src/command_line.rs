@@ -131,10 +131,11 @@ fn json_of(loaded: &config::Checked) -> serde_json::Value {
         Ok((config, warnings)) => (Some(config.role.as_str()), warnings.as_slice(), &[][..]),
         Err(mistakes) => (None, &[][..], mistakes.as_slice()),
     };
+    let applications = loaded.iter().flat_map(|(config, _)| config.installed.taking_calls());
     serde_json::json!({
         "can_start": loaded.is_ok(),
         "role": role,
-        "applications": loaded.iter().flat_map(|(config, _)| config.installed.taking_calls()).collect::<Vec<_>>(),
+        "applications": applications.collect::<Vec<_>>(),
         "warnings": warnings.iter().map(ToString::to_string).collect::<Vec<_>>(),
         "mistakes": mistakes.iter().map(mistake).collect::<Vec<_>>(),
     })
