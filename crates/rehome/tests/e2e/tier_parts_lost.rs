@@ -11,7 +11,7 @@ use crate::harness::many::{Many, Shape};
 use crate::harness::pair::{End, Pair, Talk};
 use crate::harness::sipp::{Load, Sipp, Steps, clock};
 use crate::harness::stage::Stage;
-use crate::harness::{let_pass, sized, try_wait_for, wait_for};
+use crate::harness::{let_pass, sized, try_wait_for, wait_for, within_ms};
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -163,7 +163,7 @@ fn d09_all_replicas_of_one_partition_die() {
         held[0],
         anew[0],
     ));
-    assert!(unharmed < 1.0, "the other partition waited for the lost one");
+    assert!(unharmed * 1_000.0 < within_ms(1_000.0), "the other partition waited for the lost one");
     assert!(anew[0] > 0, "the partition takes no calls");
 }
 

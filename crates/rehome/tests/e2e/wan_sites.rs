@@ -289,7 +289,8 @@ fn d27_the_way_between_the_sites_is_cut() {
     assert_eq!(asked, 0, "a call was hung up before the site was gone");
     let Figures { successful, failed, .. } = local;
     assert_eq!([successful, failed], [u64::from(passing.calls), 0], "a local call was harmed");
-    assert!(drain * 10.0 <= cut.as_secs_f64(), "drained in {drain:.1} s");
+    let tenth_ms = cut.as_secs_f64() * 100.0;
+    assert!(drain * 1_000.0 <= within_ms(tenth_ms), "drained in {drain:.1} s");
     assert_eq!(lost, 0, "a held call was lost");
 }
 
