@@ -47,6 +47,7 @@ const FIRST: &[(&str, usize)] = &[
     ("order::requests", 8),
     ("wall_clocks::", 2),
     ("state_tier::two_partitions", 2),
+    ("disaster::", 1),
     ("sweep::", 1),
     ("many_sites::", 1),
     ("upgrade::", 2),

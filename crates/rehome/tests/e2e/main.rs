@@ -13,6 +13,7 @@ mod application_names;
 mod billing;
 mod bulk_wake;
 mod cli;
+mod disaster;
 mod disk_faults;
 mod engine_killed;
 mod harness;
