@@ -21,6 +21,8 @@ pub(crate) struct Context {
     pub(crate) now: Instant,
     /// The other sites that answer.
     pub(crate) sites: BTreeMap<SiteId, SiteStatus>,
+    /// When a balancer last said of each home that it is routed to this site.
+    pub(crate) routed_at: BTreeMap<SiteId, Instant>,
     pub(crate) counts: Counts,
     pub(crate) planted: Option<Planted>,
     pub(crate) out: VecDeque<Output>,
@@ -33,10 +35,15 @@ impl Context {
             began_at: now,
             now,
             sites: BTreeMap::new(),
+            routed_at: BTreeMap::new(),
             counts: Counts::default(),
             planted: None,
             out: VecDeque::new(),
         }
+    }
+
+    pub(crate) fn note_routed(&mut self, homes: &[SiteId]) {
+        self.routed_at.extend(homes.iter().map(|home| (*home, self.now)));
     }
 
     /// The view that the replica serves in.

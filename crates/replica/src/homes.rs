@@ -58,8 +58,6 @@ pub(crate) struct Homes {
     /// The backup site of the configuration.
     configured_backup: Option<SiteId>,
     woken_since: WokenSince,
-    /// Until when each home counts as routed to this site.
-    routed_until: BTreeMap<SiteId, Instant>,
     /// As many as there are sites.
     inbound: BTreeMap<SiteId, InboundStats>,
     refill: Refill,
@@ -82,7 +80,6 @@ impl Homes {
             steering: Steering::default(),
             configured_backup: config.backup_to,
             woken_since: WokenSince::default(),
-            routed_until: BTreeMap::new(),
             inbound: BTreeMap::new(),
             refill: Refill::new(pace, config.limits),
             bulks: BTreeMap::new(),

@@ -99,7 +99,7 @@ impl Replica {
                 self.view.forget_muted(engine);
                 self.partition.engine_down(engine);
             }
-            Input::Routed { homes } => self.partition.hear_routed(&homes),
+            Input::Routed { homes } => self.partition.cx_mut().note_routed(&homes),
             Input::Command { engine, command } => {
                 let view = command.view();
                 if self.partition.knows_engine(engine) {

@@ -13,7 +13,6 @@ mod lock;
 mod peers;
 mod put;
 mod remote;
-mod routed;
 mod spilled;
 mod told;
 
@@ -27,7 +26,7 @@ use crate::door::Reason;
 use crate::homes::Homes;
 use crate::outbound::Outbound;
 use crate::quarantine::Quarantine;
-use crate::spill::Spilling;
+use crate::spill::{Spilling, Why};
 use crate::values::{Ending, Waiter};
 
 pub(crate) use told::Told;
@@ -157,7 +156,11 @@ impl Partition {
         while let Some(key) = self.calls.next_expired(self.cx.now) {
             self.end_lock(key, Ending::LeaseOver);
         }
-        self.ring_alarms();
+        while let Some(key) =
+            self.homes.ring_alarms(&self.cx, &mut self.calls, self.spilling.may_want(self.cx.now))
+        {
+            self.want_row(key, Why::Activate);
+        }
         self.run_bulks();
         self.hand();
         let Self { cx, calls, outbound, homes, .. } = self;
@@ -174,7 +177,7 @@ impl Partition {
         let own = [
             (calls.first_lease(), Reason::Lease),
             (self.hand_at(), Reason::Hand),
-            (self.next_alarm().map(|(at, _, _)| at), Reason::Hand),
+            (homes.next_alarm(cx, calls, may_fetch).map(|(at, _, _)| at), Reason::Hand),
             (homes.bulk_at(cx, calls, outbound, may_fetch), Reason::Pace),
             (homes.refill_at(), Reason::Pace),
         ];

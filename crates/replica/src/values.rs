@@ -91,3 +91,11 @@ pub(crate) struct Awaited {
     /// It was fetched to cross, and for nothing else.
     pub(crate) only_crosses: bool,
 }
+
+/// Alarms that wait in one line. Spilled calls have their own, so that a database that is away
+/// delays no call in memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Line {
+    pub(crate) home: SiteId,
+    pub(crate) is_spilled: bool,
+}

@@ -8,17 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hashbrown::HashMap;
 use tier_protocol::SCHEMA_FIRST;
-use vocab::{CallKey, Instant, SiteId};
+use vocab::{CallKey, Instant};
 
 use crate::calls::Calls;
-
-/// Calls that wait in one line. Spilled calls have their own, so that a database that is away
-/// delays no call in memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Line {
-    pub(crate) home: SiteId,
-    pub(crate) is_spilled: bool,
-}
+use crate::values::Line;
 
 /// At most one alarm for each call.
 #[derive(Debug, Default)]

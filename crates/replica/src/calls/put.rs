@@ -3,13 +3,12 @@
 use tier_protocol::{CopiedState, PutFlags, Record, RecordHeader, Refusal, Tombstone, Veto};
 use vocab::{CallKey, Epoch, Instant, SiteId, Stamp, Version};
 
-use crate::calls::alarms::Line;
 use crate::calls::call::{Boundary, Call, HOLLOW_SCHEMA, Life, Row, Sentence, Standing};
 use crate::calls::{Calls, Spilled};
 use crate::context::Context;
 use crate::hint::Decision;
 use crate::stats::Counts;
-use crate::values::{Applied, Parts};
+use crate::values::{Applied, Line, Parts};
 
 /// Version of the put that begins a call. A call that was fetched from another site, which goes on
 /// knowing it, continues with the versions after those it had.

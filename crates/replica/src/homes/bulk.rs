@@ -15,7 +15,7 @@ use crate::outbound::Outbound;
 use crate::stats::{BulkKind, BulkStats};
 
 /// Calls that bulk work puts on the agenda ahead of their turn.
-pub(crate) const AHEAD: usize = 256;
+pub(super) const AHEAD: usize = 256;
 
 /// One piece of bulk work.
 #[derive(Clone, Copy, Debug)]

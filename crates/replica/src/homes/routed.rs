@@ -1,29 +1,69 @@
-//! Which other sites' calls a balancer routes to this site.
+//! Dormant calls wake for their deadlines while their silent home is routed here.
 //!
-//! Each ping says so anew, through every engine. So nobody keeps or withdraws a route: it counts
-//! for a moment after it was last heard, from whichever balancer.
+//! Each ping of a balancer says so anew, through every engine. So nobody keeps or withdraws a
+//! route: it counts for a moment after it was last heard. The calls take the way of an operator's
+//! order, at its pace, so new calls never wait behind many of them.
 
 use std::time::Duration;
 
-use vocab::{Instant, SiteId};
+use vocab::{CallKey, Instant, SiteId};
 
+use crate::calls::Calls;
+use crate::calls::agenda::Kind;
 use crate::context::Context;
 use crate::homes::Homes;
+use crate::homes::bulk::AHEAD;
+use crate::values::Line;
 
 /// A route counts for so long after a ping that named it.
 const ROUTED_FOR: Duration = Duration::from_secs(2);
+/// Time until a call that has not woken for its alarm is looked at again.
+const RINGS_EVERY: Duration = Duration::from_millis(500);
 
 impl Homes {
-    pub(crate) fn note_routed(&mut self, now: Instant, homes: &[SiteId]) {
-        self.routed_until.extend(homes.iter().map(|home| (*home, now + ROUTED_FOR)));
-    }
-
     /// Whether the alarms of the home's calls count: it is routed here and silent, and none of its
     /// batches is still on the queue, with a newer state or the end of a call.
-    pub(crate) fn stands_in_for(&self, cx: &Context, home: SiteId) -> bool {
-        self.routed_until.get(&home).is_some_and(|until| cx.now < *until)
+    fn stands_in_for(&self, cx: &Context, home: SiteId) -> bool {
+        cx.routed_at.get(&home).is_some_and(|at| cx.now < *at + ROUTED_FOR)
             && self.is_site_serving()
             && !cx.sites.contains_key(&home)
             && !self.waiting.contains(&home)
+    }
+
+    /// The earliest alarm that counts, and for whose call there is room. `may_fetch`: a spilled
+    /// call can be fetched now.
+    pub(crate) fn next_alarm(
+        &self,
+        cx: &Context,
+        calls: &Calls,
+        may_fetch: bool,
+    ) -> Option<(Instant, CallKey, Line)> {
+        let counts =
+            |line: &Line| self.stands_in_for(cx, line.home) && (may_fetch || !line.is_spilled);
+        let ready = calls.alarms().firsts().filter(|(_, _, line)| counts(line));
+        ready.min().filter(|_| calls.armed_len(Kind::Activate) < AHEAD)
+    }
+
+    /// Has the calls woken whose alarms are due. A spilled one is returned: it is to be fetched,
+    /// and this is to be asked again.
+    pub(crate) fn ring_alarms(
+        &self,
+        cx: &Context,
+        calls: &mut Calls,
+        may_fetch: bool,
+    ) -> Option<CallKey> {
+        loop {
+            let next = self.next_alarm(cx, calls, may_fetch);
+            let (_, key, line) = next.filter(|(at, _, _)| *at <= cx.now)?;
+            // It rings until the call is awake: the home may answer before an engine has the call,
+            // and fall silent again.
+            calls.alarms_mut().set(key, line, cx.now + RINGS_EVERY);
+            if calls.is_spilled(key) {
+                return Some(key);
+            }
+            if calls.is_free(key) {
+                calls.arm(key, Kind::Activate, cx.now);
+            }
+        }
     }
 }

@@ -9,12 +9,11 @@ use std::time::Duration;
 use tier_protocol::{CopiedCall, CopiedRun, KeyRange, PeerMessage, SpilledCall, Tombstone};
 use vocab::{CallKey, LockToken, ReplicaId, SiteId, Stamp};
 
-use crate::calls::alarms::Line;
 use crate::calls::call::Call;
 use crate::calls::{Removals, Spilled, merged};
 use crate::digest::digest_of;
 use crate::partition::{Partition, Told};
-use crate::values::Parts;
+use crate::values::{Line, Parts};
 
 /// Calls that a member asks to have mended at a time.
 pub(crate) const REPAIR_MAX: usize = 256;
