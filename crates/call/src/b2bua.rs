@@ -284,7 +284,7 @@ impl Stepper<'_> {
         let Some(leg) = self.call.crossing.leg_mut(leg) else { return body.clone() };
         let (mut body, mut at) = (body.clone(), at);
         if leg.keeps_origin {
-            let next = session_description::continued(&leg.sdp, &body[at.clone()]);
+            let next = session_description::continued(&leg.sdp, &body[at.clone()], leg.streams);
             body = [&body[..at.start], &next, &body[at.end..]].concat().into();
             at.end = at.start + next.len();
         }

@@ -17,6 +17,7 @@ mod tests;
 mod told;
 mod valid;
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use bytes::Bytes;
@@ -104,8 +105,8 @@ struct Chain<'s, 'a> {
     step: &'s mut Stepper<'a>,
     /// Taken out of the call meanwhile.
     all: Applications,
-    /// Events that were heard in this step.
-    heard: usize,
+    /// How many events each member has heard in this step.
+    heard: BTreeMap<usize, usize>,
     /// What the legs that are cancelled at the moment are told as the reason.
     cause: Option<Request>,
 }
@@ -117,7 +118,7 @@ pub(crate) fn run(step: &mut Stepper<'_>) {
         return;
     }
     let all = std::mem::take(&mut step.call.crossing.chain);
-    let mut chain = Chain { step, all, heard: 0, cause: None };
+    let mut chain = Chain { step, all, heard: BTreeMap::new(), cause: None };
     loop {
         chain.step.tell_ended();
         if let Some(news) = chain.step.news.pop_front() {

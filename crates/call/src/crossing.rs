@@ -87,6 +87,8 @@ pub(crate) struct Leg {
     pub(crate) is_steered: bool,
     /// Its session descriptions come from changing phones, and get the `o=` line of the last one.
     pub(crate) keeps_origin: bool,
+    /// The streams that its phone has offered, where descriptions come from changing phones.
+    pub(crate) streams: u8,
     /// Applications have let it talk with a phone, and it was not put on hold since.
     pub(crate) has_sound: bool,
     /// A re-INVITE that was to link it got 491; the next one waits until then.
@@ -366,6 +368,7 @@ impl Leg {
             bill: None,
             is_steered: false,
             keeps_origin: false,
+            streams: 0,
             has_sound: false,
             glare_until: None,
             edits: Vec::new(),

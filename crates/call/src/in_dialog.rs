@@ -10,6 +10,7 @@ use crate::chain::News;
 use crate::compose::{Answer, reply_peer};
 use crate::crossing::LegState;
 use crate::initial::unsupported;
+use crate::link;
 use crate::step::{Known, Stepper};
 use crate::transaction::ServerKey;
 
@@ -147,6 +148,7 @@ impl Stepper<'_> {
                 self.bound_pending(serving);
             }
         } else if is_steered {
+            link::note_streams(self, id, &request.body);
             self.news.push_back(News::Request {
                 leg: id,
                 serving,

@@ -73,7 +73,9 @@ impl Known<'_> {
         if refuses_sdp(&request.headers) {
             return Some(Answer::new(StatusCode::NOT_ACCEPTABLE));
         }
-        if self.call.crossing.legs.len() + 2 > self.setting.limits.legs_max {
+        if self.call.crossing.legs.len() + self.call.crossing.proxied.len() + 2
+            > self.setting.limits.legs_max
+        {
             return Some(Answer::new(StatusCode::SERVICE_UNAVAILABLE));
         }
         self.too_small_interval(request)

@@ -10,11 +10,11 @@ use crate::b2bua::Launch;
 use crate::call::{from_tag, to_tag};
 use crate::compose::{Answer, aside, packet};
 use crate::crossing::LegState;
-use crate::headers;
 use crate::local::{Acked, Asking, Cancel, ClientMachine, Purpose, ServerMachine};
 use crate::proxy::{self, PROXY};
 use crate::step::{Known, Stepper};
 use crate::transaction::{Event, Packet, Unacknowledged, cancel_of, invite_client, invite_server};
+use crate::{headers, session_description};
 
 /// More than a dialog's CSeq grows in its life, gaps of activations included: the BYE of a dialog
 /// that is not known here must not be taken for an old request.
@@ -101,6 +101,9 @@ impl Stepper<'_> {
             headers::pass_request(&ack.headers, headers);
             outgoing.request.body = self.pass_body(id, &ack.headers, &ack.body);
         }
+        if let Some(leg) = self.call.crossing.leg(id) {
+            headers::apply(&leg.edits, &mut outgoing.request.headers);
+        }
         let tag = self.call.crossing.dialog(id, dialog).and_then(|d| d.remote_tag.clone());
         let packet = packet(&outgoing);
         let asking = &mut self.call.local.askings[index];
@@ -137,9 +140,19 @@ impl Stepper<'_> {
             return;
         };
         let branch = self.fresh_branch();
-        let Some(ack) = self.known().out_of_2xx(response, Method::Ack, cseq.number, branch) else {
+        let Some(mut ack) = self.known().out_of_2xx(response, Method::Ack, cseq.number, branch)
+        else {
             return;
         };
+        // §13.2.2.4: "If the 2xx contains an offer …, the ACK MUST carry an answer in its body."
+        let invite = index.and_then(|index| {
+            crate::step::kept_request(&self.call.local.askings.get(index)?.request().bytes)
+        });
+        let offer = session_description::of(&response.headers, &response.body);
+        if invite.is_some_and(|invite| invite.body.is_empty()) && !offer.is_empty() {
+            ack.request.headers.push(HeaderName::ContentType, "application/sdp");
+            ack.request.body = session_description::without_sound(&offer);
+        }
         let packet = packet(&ack);
         self.send(packet.clone());
         let acked = Acked { tag, packet };

@@ -31,6 +31,7 @@ pub(crate) fn call_without_offer(
     to: Destination,
     from: Bytes,
     edits: &[Edit],
+    forwards: u8,
 ) -> Option<u16> {
     let crossing = &mut step.call.crossing;
     let (id, tag) = (crossing.fresh_ordinal(), crossing.fresh_ordinal());
@@ -46,6 +47,7 @@ pub(crate) fn call_without_offer(
     let (mut request, _) =
         step.known().along_dialog(&leg, &leg.dialogs[0], Method::Invite, 1, branch)?;
     step.call.crossing.legs.push(leg);
+    request.headers.set(HeaderName::MaxForwards, forwards.to_string());
     step.known().propose_session(id, &Method::Invite, &mut request.headers);
     let (outgoing, purpose) = (Outgoing { request, to }, Purpose::Own);
     step.launch(Launch {
@@ -95,12 +97,11 @@ fn part(step: &mut Stepper<'_>, id: u16, far: Option<u16>) -> Option<()> {
     let leg = step.call.crossing.leg_mut(id).filter(|leg| leg.state == LegState::Confirmed)?;
     leg.glare_until.take_if(|until| *until <= now);
     if far.is_some() && leg.peer == far {
-        leg.has_sound = true;
         return None;
     }
     (leg.peer, leg.keeps_origin) = (None, true);
     if far.is_none() && std::mem::take(&mut leg.has_sound) && !leg.sdp.is_empty() {
-        leg.sdp = sdp::continued(&leg.sdp, &sdp::on_hold(&leg.sdp));
+        leg.sdp = sdp::continued(&leg.sdp, &sdp::on_hold(&leg.sdp), leg.streams);
         leg.has_news = true;
         step.refresh(id);
     }
@@ -147,7 +148,9 @@ fn invite_for(step: &mut Stepper<'_>, id: u16, far: u16) -> Option<()> {
             return None;
         }
         join(step, id, far);
-        reinvite(step, id, Purpose::Relay { serving }, &sdp::of(&request.headers, &request.body));
+        let offer = sdp::of(&request.headers, &request.body);
+        note_streams(step, far, &offer);
+        reinvite(step, id, Purpose::Relay { serving }, &offer);
     } else if is_free(step, far) {
         reinvite(step, id, Purpose::Own, &Bytes::new());
     }
@@ -158,6 +161,7 @@ fn join(step: &mut Stepper<'_>, one: u16, other: u16) {
     for (id, peer) in [(one, other), (other, one)] {
         if let Some(leg) = step.call.crossing.leg_mut(id) {
             (leg.peer, leg.has_news) = (Some(peer), false);
+            (leg.has_sound, leg.keeps_origin) = (true, true);
             // Linked dialogs have the same number.
             leg.dialogs[0].fork = 0;
         }
@@ -184,7 +188,9 @@ fn describe(headers: &mut Headers, body: &Bytes) {
 
 /// Acknowledges the 2xx to an INVITE without an offer, with the answer to the phone's offer.
 pub(crate) fn acknowledge(step: &mut Stepper<'_>, index: usize, answer: Bytes) {
-    step.call.local.askings[index].sdp_before = None;
+    let asking = &mut step.call.local.askings[index];
+    let (leg, offer) = (asking.leg, asking.sdp_before.take().unwrap_or_default());
+    note_streams(step, leg, &offer);
     let mut ack = Request::new(Method::Ack, Uri::sip(None, "invalid", None));
     describe(&mut ack.headers, &answer);
     ack.body = answer;
@@ -247,6 +253,24 @@ pub(crate) fn relay(step: &mut Stepper<'_>, serving: u16, request: &Request) {
     answer_here(step, serving, request, Answer::new(status));
 }
 
+/// Answers the requests that were passed on to a leg which ends while their senders stay.
+pub(crate) fn refuse_relayed(step: &mut Stepper<'_>, leg: u16) {
+    for index in 0..step.call.local.askings.len() {
+        let asking = &step.call.local.askings[index];
+        let Purpose::Relay { serving } = asking.purpose else { continue };
+        if asking.leg == leg && asking.is_in_dialog && *asking.method() != Method::Bye {
+            step.respond(serving, Answer::new(StatusCode::REQUEST_TERMINATED));
+        }
+    }
+}
+
+/// Notes how many streams the session of a phone has, by a description that it has sent.
+pub(crate) fn note_streams(step: &mut Stepper<'_>, leg: u16, described: &[u8]) {
+    if let Some(leg) = step.call.crossing.leg_mut(leg).filter(|leg| leg.keeps_origin) {
+        leg.streams = leg.streams.max(u8::try_from(sdp::streams(described)).unwrap_or(u8::MAX));
+    }
+}
+
 /// Answers a request of a leg in the place of a phone. A 2xx gets a session description if it needs
 /// one and has none.
 pub(crate) fn answer_here(
@@ -259,14 +283,14 @@ pub(crate) fn answer_here(
     if let Some(leg) = leg.filter(|_| answer.status.is_success()) {
         let (id, offer) = (leg.id, sdp::of(&request.headers, &request.body));
         let is_invite = request.method == Method::Invite;
+        // What a waiting caller was sent last is the early media of a callee that has gone.
+        let is_first = leg.sdp.is_empty() || leg.state == LegState::Opening;
         if answer.body.is_empty()
             && (is_invite || request.method == Method::Update && !offer.is_empty())
         {
-            answer.body = match (offer.is_empty(), leg.sdp.is_empty()) {
+            answer.body = match (offer.is_empty(), is_first) {
                 (true, true) => sdp::offer_without_sound(),
-                (false, _) if leg.sdp.is_empty() || sdp::is_on_hold(&leg.sdp) => {
-                    sdp::without_sound(&offer)
-                }
+                (false, _) if is_first || sdp::is_on_hold(&leg.sdp) => sdp::without_sound(&offer),
                 (_, _) => leg.sdp.clone(),
             };
             describe(&mut answer.headers, &answer.body);

@@ -30,7 +30,7 @@ use crate::{Account, Destination, Peer};
 pub(crate) const PROXY: u16 = u16::MAX - 1;
 /// RFC 5393 §5.3.3: "a proxy MUST add [Max-Breadth] with a value that is RECOMMENDED to be 60".
 const BREADTH_MAX: usize = 60;
-/// A call without a session timer is forgotten when no request was answered in it for this long.
+/// A call without a session timer is forgotten after this long without an INVITE or UPDATE.
 const SILENCE_MAX: Duration = Duration::from_secs(12 * 3_600);
 
 /// A first request that was forwarded, and the dialogs that it has made.
@@ -196,7 +196,7 @@ pub(crate) fn within(step: &mut Stepper<'_>, request: &Request, source: Peer) ->
     let contact =
         matches!(request.method, Method::Invite | Method::Update).then_some(&request.headers);
     sender.hear(step.setting.nat, reply_peer(request, source), contact);
-    let to = receiver.reach(&hop(&Uri::parse(&receiver.target).ok()?, &receiver.routes)?)?;
+    let to = way_to(receiver)?;
     let mut copy = match forwarded(request, 1) {
         Ok(copy) => copy,
         Err(refusal) => {
@@ -229,6 +229,10 @@ pub(crate) fn within(step: &mut Stepper<'_>, request: &Request, source: Peer) ->
         step.refuse_for_now(request, source, StatusCode::SERVICE_UNAVAILABLE);
     }
     Some(())
+}
+
+fn way_to(side: &Dialog) -> Option<Destination> {
+    side.reach(&hop(&Uri::parse(&side.target).ok()?, &side.routes)?)
 }
 
 /// The ACK of a failure ends at its transaction (§17.2.1).

@@ -37,7 +37,10 @@ impl Stepper<'_> {
         let is_proxy = |asking: &crate::local::Asking| {
             matches!(asking.purpose, Purpose::Proxy { .. }) || asking.leg == 0 && asking.is_invite()
         };
-        if has_more_vias && !self.call.local.askings.iter().any(is_proxy) {
+        if has_more_vias
+            && !self.call.local.askings.iter().any(is_proxy)
+            && self.call.crossing.proxied.is_empty()
+        {
             return;
         }
         let Some((branch, salt)) = self.known().branch_of(response) else { return };
@@ -48,8 +51,12 @@ impl Stepper<'_> {
             is_ours && asking.branch() == branch && *asking.method() == cseq.method
         });
         let Some(index) = found else {
-            if response.status.is_success() && cseq.method == Method::Invite && !has_more_vias {
-                self.on_stray_2xx(response, branch);
+            if response.status.is_success() && cseq.method == Method::Invite {
+                if has_more_vias {
+                    proxy::responses::on_stray_2xx(self, response);
+                } else {
+                    self.on_stray_2xx(response, branch);
+                }
             }
             return;
         };
@@ -99,6 +106,9 @@ impl Stepper<'_> {
             }
             Purpose::Relay { serving } => self.on_answer_within(index, serving, response),
             Purpose::Refresh => self.on_refreshed(index, response),
+            Purpose::Ending if is_2xx_to_invite && asking.leg == 0 => {
+                self.on_unwanted_2xx(Some(index), &proxy::responses::as_our_own(self, response));
+            }
             Purpose::Ending if is_2xx_to_invite => self.on_unwanted_2xx(Some(index), response),
             Purpose::Ending => {}
         }
@@ -171,7 +181,13 @@ impl Stepper<'_> {
         }
         let has_tag = to_tag(&response.headers).is_some_and(|tag| !tag.is_empty());
         let members = self.call.crossing.chain.members.iter().map(|member| number_of(&member.name));
-        if has_tag && members.chain([application]).any(|it| self.setting.early.contains(&it)) {
+        // A caller that has crossed while it waited must not be left behind with an older state.
+        let has_crossed =
+            peer.and_then(|peer| self.call.crossing.leg(peer)).is_some_and(|it| it.is_early);
+        if has_tag
+            && (has_crossed
+                || members.chain([application]).any(|it| self.setting.early.contains(&it)))
+        {
             self.set_early(callee, true);
         }
     }
@@ -207,6 +223,7 @@ impl Stepper<'_> {
         leg.dialogs.retain(|dialog| dialog.fork == fork);
         let caller = leg.peer;
         if leg.is_steered {
+            leg.has_sound = caller.is_some();
             leg.answered_at = leg.bill.as_ref().map(|_| self.now);
             self.news.push_back(News::Answered { leg: callee });
         }
@@ -214,7 +231,7 @@ impl Stepper<'_> {
         let Some(serving) = serving else { return };
         // Of several callees that rang, this one is the caller's from here on.
         if let Some(caller) = caller.and_then(|caller| self.call.crossing.leg_mut(caller)) {
-            caller.peer = Some(callee);
+            (caller.peer, caller.has_sound) = (Some(callee), caller.is_steered);
         }
         let mut answer = self.relayed_answer(caller, response);
         let request = self.call.local.serving(serving).and_then(|s| s.request.clone());
@@ -351,6 +368,8 @@ impl Stepper<'_> {
             return;
         }
         let Some(leg) = self.call.crossing.leg(id) else { return };
+        // A callee that has lost its early dialog fails by its INVITE, and others may still answer.
+        let is_one_of_many = leg.is_steered && leg.is_opening_callee();
         let (application, peer) = (leg.application, leg.peer);
         let (_, asked) = self.consult(application, Some(id), |application, cx| {
             application.on_response(cx, response);
@@ -371,6 +390,7 @@ impl Stepper<'_> {
         }
         let is_refresh = matches!(method, Method::Invite | Method::Update);
         if is_refresh && response.status.is_success() {
+            link::note_streams(self, id, &response.body);
             self.refresh_target(id, fork, &method, self.heard, &response.headers);
             self.note_session(id, &response.headers);
             let request = self.call.local.serving(serving).and_then(|s| s.request.clone());
@@ -386,7 +406,7 @@ impl Stepper<'_> {
         self.respond(serving, answer);
         if !is_in_dialog && response.status.is_final() {
             self.forget_pair(id, EndReason::Bye);
-        } else if ends_dialog(response.status, &method) {
+        } else if ends_dialog(response.status, &method) && !is_one_of_many {
             self.end_pair(id, EndReason::Lost);
         }
         self.follow(application, asked);

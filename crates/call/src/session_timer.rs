@@ -336,11 +336,13 @@ impl Stepper<'_> {
         let answer = response.body.slice(at);
         let peer = self.call.crossing.leg(id).and_then(|leg| leg.peer);
         let Some(peer) = peer.and_then(|peer| self.call.crossing.leg_mut(peer)) else { return };
+        let answer =
+            if peer.keeps_origin { continued(&peer.sdp, &answer, peer.streams) } else { answer };
         if peer.sdp.is_empty() || is_same_session(&peer.sdp, &answer) {
             return;
         }
         let id = peer.id;
-        peer.sdp = if peer.keeps_origin { continued(&peer.sdp, &answer) } else { answer };
+        peer.sdp = answer;
         peer.has_news = true;
         self.refresh(id);
     }

@@ -37,6 +37,7 @@ impl Stepper<'_> {
         let waiting: Vec<u16> =
             servings.filter(|serving| serving.is_pending()).map(|serving| serving.id).collect();
         for serving in waiting {
+            proxy::cancel(self, serving, None);
             self.respond(serving, Answer::new(StatusCode::SERVER_INTERNAL_ERROR));
         }
         for asking in &mut self.call.local.askings {

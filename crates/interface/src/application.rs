@@ -12,7 +12,8 @@ use crate::{Call, Event, EventKind, Refused, Reply, Request, Target};
 /// stored; nothing of the lost run was sent. So a callback must not reach the outside by itself:
 /// it uses [`Call::ask`] and [`Call::tell`].
 ///
-/// A callback that returns an error ends the call, and the error is logged and counted.
+/// A callback that returns an error ends the call, and the error is logged and counted. Only
+/// [`RefusedKind::TooLate`](crate::RefusedKind::TooLate) ends nothing but the callback.
 pub trait Application: Send + Sync + Sized + 'static {
     /// Its name in records, logs, metrics and `[application.NAME]`: letters, digits, `-` and `_`.
     const NAME: &'static str;
@@ -78,7 +79,8 @@ pub enum Begin {
     /// It goes to the next application, and after the last one to the routes of `[b2bua]`.
     /// Whomever they connect is the leg [`NEXT`](crate::NEXT) here.
     Next,
-    /// The same, but this application leaves the call and hears nothing more of it.
+    /// The same, but this application leaves the call and hears nothing more of it. It stays if
+    /// it has a timer, an open question or another leg, or has said `steady(false)`.
     Pass,
     /// It is forwarded to all targets at once, as a proxy does (RFC 3261 §16), and the application
     /// leaves the call. If it has a timer, an open question or another leg, or an application

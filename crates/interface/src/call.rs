@@ -65,7 +65,8 @@ impl<S> Call<'_, S> {
         self.container.act(Action::Retarget { uri: uri.into() })
     }
 
-    /// Calls `to` as a new leg of this name. Without an answer within `ring` it fails with 408.
+    /// Calls `to` as a new leg of this name. Without an answer within `ring` it fails with 408,
+    /// and earlier if the phone says nothing for `timers.ring_max_s`.
     pub fn dial(
         &mut self,
         leg: &str,

@@ -25,8 +25,8 @@ pub enum Event<'a> {
     Request(&'a str, &'a Request),
     /// The final status of a request of [`Call::send`](crate::Call::send), with its method.
     Responded(&'a str, &'a str, u16),
-    /// A leg has ended; each leg has either this event or `Failed`. A BYE or CANCEL has ended the
-    /// linked legs, too, and other legs end as after `Failed`.
+    /// A leg has ended; each leg of a call has either this event or `Failed`. A BYE or CANCEL has
+    /// ended the linked legs, too, and other legs end as after `Failed`.
     Ended(&'a str, Why),
     /// The timer of this name fired.
     Timer(&'a str),

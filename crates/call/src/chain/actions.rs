@@ -33,6 +33,8 @@ pub(super) struct Hearing<'c, 's, 'a> {
     pub(super) plans: Vec<(String, Plan)>,
     /// It has held, dialled or asked: its legs wait.
     pub(super) holds: bool,
+    /// It had a leg when it began to hear the event.
+    pub(super) had_leg: bool,
     /// The timers that it has set.
     pub(super) timers: Vec<String>,
 }
@@ -61,7 +63,12 @@ impl Container for Hearing<'_, '_, '_> {
             Action::Link { one, other } => self.link(one, other)?,
             Action::Answer { leg, reply } => self.answer(&leg, &reply)?,
             Action::DropLeg { leg } => {
-                self.end(&leg)?;
+                // A leg that has ended meanwhile is as the application wants it.
+                if let Err(refused) = self.end(&leg)
+                    && refused.kind != RefusedKind::TooLate
+                {
+                    return Err(refused);
+                }
                 self.chain.blame(at);
                 self.chain.hang_up(at, &leg, Why::Application, None);
             }

@@ -8,10 +8,10 @@ use sip_message::{Method, Request, StatusCode, Uri};
 
 use super::state::{End, First, Member, OpenKind, To};
 use super::{CallId, Chain, Decided, NO_SERVLET};
-use crate::compose::Answer;
+use crate::compose::{Answer, MAX_FORWARDS};
 use crate::initial::unsupported;
 use crate::step::kept_request;
-use crate::{Notice, NoticeKind, headers};
+use crate::{Notice, NoticeKind, headers, number_of};
 
 /// Members of one record, those of calls that have ended and still have events to hear included.
 pub(super) const MEMBERS_MAX: usize = 32;
@@ -41,12 +41,16 @@ impl Chain<'_, '_> {
                 return self.step.respond(serving, Answer::new(StatusCode::BAD_REQUEST));
             };
             leg.is_steered = true;
+            leg.is_early = setting
+                .takers(&request.method)
+                .any(|it| setting.early.contains(&number_of(&it.name)));
             leg.bill.get_or_insert_default().origin = Some(origin);
             from = To::Leg { leg: leg.id };
         }
         let rest = setting.takers(&request.method).map(|it| it.name.clone().into()).collect();
         let aimed_at = self.step.aimed_at.clone();
-        let first = First { serving, rest, aimed_at, ..First::default() };
+        let forwards = request.headers.max_forwards().ok().flatten().unwrap_or(MAX_FORWARDS);
+        let first = First { serving, rest, aimed_at, forwards, ..First::default() };
         self.offer(Offer { first, origin, seed, from }, request);
     }
 

@@ -9,7 +9,7 @@ use sip_message::{HeaderName, NameAddr, StatusCode};
 use super::state::{End, First, To};
 use super::valid::Callee;
 use super::{Chain, NO_SERVLET};
-use crate::compose::Answer;
+use crate::compose::{Answer, MAX_FORWARDS};
 use crate::{link, proxy};
 
 /// RFC 3323 §4.1.1.3.
@@ -59,7 +59,11 @@ impl Chain<'_, '_> {
             let from = phone.and_then(|leg| self.step.call.crossing.leg(leg));
             let from = callee.from.clone().or(from.map(|leg| leg.remote.clone()));
             let from = from.unwrap_or(Bytes::from_static(ANONYMOUS));
-            link::call_without_offer(self.step, uri, callee.to.clone(), from, &edits)?
+            let forwards = member
+                .first
+                .as_ref()
+                .map_or(Some(MAX_FORWARDS), |it| it.forwards.checked_sub(1))?;
+            link::call_without_offer(self.step, uri, callee.to.clone(), from, &edits, forwards)?
         };
         let made = self.step.call.crossing.leg_mut(leg)?;
         (made.application, made.edits) = (NO_SERVLET, edits);

@@ -110,8 +110,9 @@ impl<'s, 'a> Chain<'s, 'a> {
         });
         let Some(at) = ready else { return false };
         self.member(at).stalled_until = None;
-        self.heard += 1;
-        if self.heard > HEARD_MAX {
+        let heard = self.heard.entry(at).or_default();
+        *heard += 1;
+        if *heard > HEARD_MAX {
             let text =
                 format!("the call is ended: its events brought over {HEARD_MAX} more at once");
             self.notice(at, NoticeKind::Refused, text);
@@ -148,7 +149,16 @@ impl<'s, 'a> Chain<'s, 'a> {
 
     fn hearing(&mut self, at: usize) -> Hearing<'_, 's, 'a> {
         let event = self.member(at).waiting.remove(0);
-        Hearing { chain: self, at, event, plans: Vec::new(), holds: false, timers: Vec::new() }
+        let had_leg = !self.member(at).ends.is_empty();
+        Hearing {
+            chain: self,
+            at,
+            event,
+            had_leg,
+            plans: Vec::new(),
+            holds: false,
+            timers: Vec::new(),
+        }
     }
 
     fn run_here(&mut self, at: usize, hosted: &dyn Hosted, version: &str) {
@@ -218,7 +228,9 @@ impl<'s, 'a> Chain<'s, 'a> {
         };
         hearing.finish(result);
         // A server is not told the end of a call that it never took, nor waited for once more.
-        if kind == EventKind::Begin || waited >= KEPT_FOR && self.member(at).ends.is_empty() {
+        if kind == EventKind::Begin {
+            self.forget_begin(at);
+        } else if waited >= KEPT_FOR && self.member(at).ends.is_empty() {
             self.member(at).waiting.clear();
         }
         let text = format!("its server did not answer about {kind:?} within {waited:?}: {then}");
@@ -233,7 +245,7 @@ impl<'s, 'a> Chain<'s, 'a> {
         let then = if oldest.event.kind() == EventKind::Begin {
             let answer = Answer::new(StatusCode::SERVICE_UNAVAILABLE);
             self.hang_up(at, CALLER, Why::Failed, Some(answer));
-            self.member(at).waiting.clear();
+            self.forget_begin(at);
             "the request is refused"
         } else if oldest.event.kind() == EventKind::Request {
             self.hearing(at).finish(Ok(()));
@@ -248,6 +260,13 @@ impl<'s, 'a> Chain<'s, 'a> {
             "its state is kept, and its events and timers wait"
         };
         self.notice(at, kind, format!("{why}; {then}"));
+    }
+
+    /// Forgets the events of a request that the application never took.
+    fn forget_begin(&mut self, at: usize) {
+        self.member(at)
+            .waiting
+            .retain(|it| !matches!(it.event.kind(), EventKind::Begin | EventKind::Ended));
     }
 
     pub(super) fn abort(&mut self, at: usize, status: StatusCode) {
@@ -292,11 +311,22 @@ impl Hearing<'_, '_, '_> {
         if kind == EventKind::Begin && is_undecided && result.is_ok() {
             result = self.act(Action::Next {});
         }
-        let Self { chain, event, plans, holds, timers, .. } = self;
-        if let Some(refused) = result.err().filter(|it| it.kind != RefusedKind::TooLate) {
-            let text = format!("after {kind:?}: {refused}; the call is ended");
-            chain.notice(at, NoticeKind::Refused, text);
-            chain.abort(at, StatusCode::SERVER_INTERNAL_ERROR);
+        let Self { chain, event, plans, holds, had_leg, timers, .. } = self;
+        match result {
+            Ok(()) => {}
+            // A caller that gives up while it waits is nothing to tell an operator. But an
+            // application that hears of an end knows of it, and what it has skipped may have been
+            // its charge.
+            Err(refused) if refused.kind == RefusedKind::TooLate => {
+                if kind == EventKind::Ended {
+                    chain.notice(at, NoticeKind::Refused, format!("after Ended: {refused}"));
+                }
+            }
+            Err(refused) => {
+                let text = format!("after {kind:?}: {refused}; the call is ended");
+                chain.notice(at, NoticeKind::Refused, text);
+                chain.abort(at, StatusCode::SERVER_INTERNAL_ERROR);
+            }
         }
         for (name, plan) in plans {
             chain.carry_out(at, &name, plan);
@@ -307,7 +337,9 @@ impl Hearing<'_, '_, '_> {
         {
             chain.carry_request(chain.beyond(at, leg), serving.id, &request);
         }
-        if kind == EventKind::Failed && !holds {
+        let has_failed = kind == EventKind::Failed
+            || kind == EventKind::Replied && chain.member(at).failure.is_some();
+        if has_failed && !holds {
             chain.end_leftovers(at, Why::Failed, true);
         } else if let Happened::Ended { leg, why } = &event.event
             && !holds
@@ -316,7 +348,7 @@ impl Hearing<'_, '_, '_> {
             chain.end_leftovers(at, mirrored(*why), leg != CALLER);
         }
         let member = chain.member(at);
-        if matches!(kind, EventKind::Failed | EventKind::Ended)
+        if (had_leg || matches!(kind, EventKind::Failed | EventKind::Ended))
             && member.had_legs
             && member.ends.is_empty()
         {

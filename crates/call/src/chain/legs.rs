@@ -12,7 +12,7 @@ use super::state::{Failure, OpenKind, To, Waiting};
 use crate::compose::Answer;
 use crate::ending::answered_elsewhere;
 use crate::response::rank;
-use crate::{account, headers};
+use crate::{account, headers, link};
 
 pub(super) fn why_of(reason: EndReason) -> Why {
     match reason {
@@ -68,6 +68,8 @@ impl Chain<'_, '_> {
         let to = end.to;
         self.member(at).failure = None;
         if name == CALLER {
+            let (salt, leg) = (self.step.call.crossing.salt, self.billed(at).unwrap_or_default());
+            self.member(at).answered_as = u64::from(salt) << 16 | u64::from(leg);
             self.cancel_partners(at, CALLER);
             if let Some((before, name)) = self.all.across(at, to) {
                 self.answered(before, &name);
@@ -98,6 +100,10 @@ impl Chain<'_, '_> {
     pub(super) fn failed(&mut self, at: usize, name: &str, answer: Answer) {
         let (status, by) = (answer.status.code(), account::refused_by(self.step));
         let until = self.step.now + self.step.setting.timers.ring_max;
+        // Two legs that were dialled for each other fail together.
+        if self.member(at).is_calling(name) {
+            self.cancel_partners(at, name);
+        }
         let member = self.member(at);
         member.remove(name);
         let is_best = member.failure.as_ref().is_none_or(|best| rank(status) <= rank(best.status));
@@ -149,7 +155,10 @@ impl Chain<'_, '_> {
 
     fn release(&mut self, at: usize, to: To, why: Why) {
         match to {
-            To::Leg { leg } => self.step.end_leg(leg, reason_of(why), self.cause.as_ref()),
+            To::Leg { leg } => {
+                link::refuse_relayed(self.step, leg);
+                self.step.end_leg(leg, reason_of(why), self.cause.as_ref());
+            }
             To::Member { .. } => {
                 if let Some((other, name)) = self.all.across(at, to) {
                     self.gone(other, &name, mirrored(why));
@@ -177,7 +186,10 @@ impl Chain<'_, '_> {
         let member = &self.all.members[at];
         let rings = member.ends.iter().any(|end| member.is_calling(&end.name));
         let hears_more = member.waiting.iter().any(|waiting| {
-            matches!(waiting.event, Happened::Failed { .. } | Happened::Answered { .. })
+            matches!(
+                waiting.event,
+                Happened::Failed { .. } | Happened::Answered { .. } | Happened::Replied { .. }
+            )
         });
         let waits = may_ring && (rings || hears_more || self.all.has_open(at, OpenKind::Ask));
         if waits || !member.links.is_empty() {

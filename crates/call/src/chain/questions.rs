@@ -90,7 +90,11 @@ impl Chain<'_, '_> {
         // must have the same id all the same, so neither counter nor bytes are part of that id.
         let (counter, bytes) = match kind {
             OpenKind::Tell => (0, &[][..]),
-            OpenKind::Ask | OpenKind::Step => {
+            OpenKind::Step => {
+                member.steps = member.steps.wrapping_add(1);
+                (member.steps, &body[..])
+            }
+            OpenKind::Ask => {
                 member.counter = member.counter.wrapping_add(1);
                 (member.counter, &body[..])
             }
@@ -100,6 +104,7 @@ impl Chain<'_, '_> {
             &self.step.call.key.0,
             &member.id.to_be_bytes(),
             &member.origin.to_be_bytes(),
+            &member.answered_as.to_be_bytes(),
             &counter.to_be_bytes(),
             name.as_bytes(),
             bytes,

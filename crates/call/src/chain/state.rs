@@ -58,6 +58,11 @@ pub(crate) struct Member {
     pub(crate) told: Vec<Bytes>,
     pub(crate) sent: Vec<Sent>,
     pub(crate) payer: Bytes,
+    /// Counts the steps of its server. A take-over adds one, which must change no question's id.
+    pub(crate) steps: u32,
+    /// Part of the ids of its questions once the caller is answered. A caller may send the same
+    /// INVITE again tomorrow, and that call's charge must not pass for a repetition.
+    pub(crate) answered_as: u64,
     pub(crate) newer: Bytes,
 }
 
@@ -73,6 +78,8 @@ pub(crate) struct First {
     pub(crate) rest: Vec<Bytes>,
     /// How the phone is reached whose dialog the request replaces or joins.
     pub(crate) aimed_at: Option<Destination>,
+    /// Its Max-Forwards. Every leg that is dialled for it has one less, so that loops end.
+    pub(crate) forwards: u8,
 }
 
 /// A leg as one application sees it.

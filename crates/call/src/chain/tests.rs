@@ -2,6 +2,7 @@
 //! can answer any event with any actions, at any later moment.
 
 mod asking;
+mod corners;
 mod golden;
 mod hunting;
 mod linking;

@@ -49,7 +49,9 @@ message! {
         told: Vec<Bytes> = 19,
         sent: Vec<Sent> = 20,
         payer: Bytes = 21,
-        newer: Bytes = 22 as Rest,
+        steps: u32 = 22,
+        answered_as: u64 = 23,
+        newer: Bytes = 24 as Rest,
     }
 }
 
@@ -60,6 +62,7 @@ message! {
         edits: Vec<Edit> = 3,
         rest: Vec<Bytes> = 4,
         aimed_at: Option<Destination> = 5,
+        forwards: u8 = 6,
     }
 }
 

@@ -167,7 +167,7 @@ fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { id, site, side, state, peer: linked, application, call_id, local, remote, .. } = leg;
     let Leg { dialogs, sdp, sdp_offset, is_update_allowed, min_se_s, timer, is_early, .. } = leg;
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
-    let Leg { bill, is_steered, keeps_origin, has_sound, glare_until, edits, .. } = leg;
+    let Leg { bill, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
     let is_ours = &(*side == Side::Uac);
     let local = &peer.is_none_or(|peer| peer.remote != *local).then(|| local.clone());
     let remote = &peer.is_none_or(|peer| peer.local != *remote).then(|| remote.clone());
@@ -180,7 +180,8 @@ fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         timer: Option<SessionTimer> = 15, is_early: bool = 16, answered_at: Option<Instant> = 17,
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
-        has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26
+        has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
+        streams: u8 = 27
     );
     out.put(newer);
 }
@@ -196,7 +197,8 @@ fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, DecodeError> {
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
-        newer: Bytes = 27 as Rest
+        streams: u8 = 27,
+        newer: Bytes = 28 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -232,6 +234,7 @@ fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, DecodeError> {
         has_sound,
         glare_until,
         edits,
+        streams,
         newer,
     })
 }

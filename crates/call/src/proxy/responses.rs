@@ -5,7 +5,7 @@ use std::time::Duration;
 use servlet::EndReason;
 use sip_message::{HeaderName, Message, Method, NameAddr, Response, StatusCode};
 
-use super::{SILENCE_MAX, cancel, end, named_by};
+use super::{SILENCE_MAX, cancel, end, named_by, way_to};
 use crate::bye::is_challenge;
 use crate::call::to_tag;
 use crate::crossing::Dialog;
@@ -14,6 +14,7 @@ use crate::headers;
 use crate::local::{Cancel, Purpose};
 use crate::response::rank;
 use crate::step::{Stepper, kept_message, kept_request};
+use crate::transaction::Packet;
 
 /// A response on the branch `index` of the request `serving`.
 pub(crate) fn on_response(step: &mut Stepper<'_>, index: usize, serving: u16, response: &Response) {
@@ -37,6 +38,31 @@ pub(crate) fn on_response(step: &mut Stepper<'_>, index: usize, serving: u16, re
             .for_each(|via| response.headers.push(HeaderName::Via, via.clone()));
     }
     take(step, index, serving, response);
+}
+
+/// A 2xx of a proxied dialog whose transactions stayed at another site: its ACK is still missing.
+pub(crate) fn on_stray_2xx(step: &mut Stepper<'_>, response: &Response) -> Option<()> {
+    let mut all = step.call.crossing.proxied.iter_mut();
+    let (sender, ..) = all.find_map(|proxied| proxied.sides(&response.headers))?;
+    let (to, mut response) = (way_to(sender)?, response.clone());
+    response.headers.pop_via();
+    step.send(Packet { to, bytes: response.print() });
+    Some(())
+}
+
+/// A 2xx on a branch that was given up is ended by the proxy itself, so the part of its route set
+/// from our own entry on is left out.
+pub(crate) fn as_our_own(step: &Stepper<'_>, response: &Response) -> Response {
+    let routes = response.headers.record_route().unwrap_or_default();
+    let is_ours = |route: &NameAddr| {
+        route.uri.user().is_some_and(|it| step.setting.secret.read(it).is_some())
+    };
+    let mut response = response.clone();
+    response.headers.remove(&HeaderName::RecordRoute);
+    for route in routes.iter().take_while(|route| !is_ours(route)) {
+        response.headers.push(HeaderName::RecordRoute, route.print());
+    }
+    response
 }
 
 /// A branch had no final response: "the proxy MUST behave as if [it] received a 408" (§16.8).
@@ -173,11 +199,18 @@ fn note_within(step: &mut Stepper<'_>, response: &mut Response) -> Option<()> {
     }
     let edits = if by_caller { &proxied.to_caller } else { &proxied.to_callees };
     headers::apply(edits, &mut response.headers);
-    // A BYE that is challenged comes again, with the password.
-    if method == Method::Bye && !is_challenge(status) {
+    // A BYE that the other phone refuses ends nothing, or a caller could stop the accounting with
+    // it.
+    let is_unknown = status == StatusCode::CALL_DOES_NOT_EXIST;
+    let is_bye = method == Method::Bye
+        && (status.is_success() || is_unknown || status == StatusCode::REQUEST_TIMEOUT);
+    if is_bye || is_unknown && by_caller && method == Method::Invite {
         proxied.callees.retain(|other| other.remote_tag != callee);
         if proxied.callees.is_empty() && proxied.serving.is_none() {
-            end(step, at, EndReason::Bye, if by_caller { "caller" } else { "callee" });
+            match is_bye {
+                true => end(step, at, EndReason::Bye, if by_caller { "caller" } else { "callee" }),
+                false => end(step, at, EndReason::Lost, "rehome"),
+            }
         }
     }
     Some(())

@@ -21,13 +21,39 @@ fn joined<'a>(lines: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
 
 /// `next` as it follows `last` in one session: "the "o=" line of the new SDP MUST be identical to
 /// that in the previous SDP, except that the version in the origin field MUST increment by one".
-pub(crate) fn continued(last: &Bytes, next: &[u8]) -> Bytes {
+/// `offered` is the number of streams that the phone has offered.
+pub(crate) fn continued(last: &Bytes, next: &[u8], offered: u8) -> Bytes {
+    let next = &fitted(last, next, offered.into());
     if is_same_session(last, next) {
         return last.clone();
     }
     let raised = add_to_version(last, 1).unwrap_or_default();
     let origin = lines(&raised).find(|line| line.starts_with(b"o="));
     joined(lines(next).map(|line| origin.filter(|_| line.starts_with(b"o=")).unwrap_or(line)))
+}
+
+pub(crate) fn streams(sdp: &[u8]) -> usize {
+    lines(sdp).filter(|line| line.starts_with(b"m=")).count()
+}
+
+/// A session never loses a stream (§8), and an answer has as many as its offer (§6). So streams
+/// that the other phone lacks are added as rejected, and rejected ones that this one lacks go.
+fn fitted(last: &[u8], next: &[u8], offered: usize) -> Bytes {
+    let is_stream = |line: &&[u8]| line.starts_with(b"m=");
+    let mut kept: Vec<&[u8]> = lines(next).collect();
+    for _ in streams(last).max(offered).max(1)..streams(next) {
+        let at = kept.iter().rposition(is_stream);
+        let Some(at) = at.filter(|at| rejected(kept[*at]) == kept[*at]) else { break };
+        kept.truncate(at);
+    }
+    let lacking: Vec<_> = lines(last).filter(is_stream).skip(streams(next)).map(rejected).collect();
+    joined(kept.into_iter().chain(lacking.iter().map(Vec::as_slice)))
+}
+
+/// An `m=` line with port 0.
+fn rejected(line: &[u8]) -> Vec<u8> {
+    let fields = line.splitn(3, |byte| *byte == b' ').enumerate();
+    fields.map(|(at, field)| if at == 1 { b"0" } else { field }).collect::<Vec<&[u8]>>().join(&b' ')
 }
 
 /// The same session, with every stream inactive.
