@@ -7,7 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hashbrown::HashMap;
-use tier_protocol::SCHEMA_FIRST;
 use vocab::{CallKey, Instant};
 
 use crate::calls::Calls;
@@ -60,7 +59,7 @@ impl Calls {
     pub(super) fn reset_alarm(&mut self, key: CallKey) {
         let Some(call) = self.get(key).filter(|call| !call.is_hollow()) else { return };
         let header = call.header().filter(|header| {
-            header.schema > SCHEMA_FIRST && call.is_dormant() && header.home() != self.here
+            call.has_application() && call.is_dormant() && header.home() != self.here
         });
         match header.and_then(|header| Some((header.home(), header.crossing_deadline?))) {
             Some((home, after)) => {

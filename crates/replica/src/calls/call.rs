@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use tier_protocol::{CopiedState, Record, RecordHeader, Tombstone, Veto};
+use tier_protocol::{CopiedState, Record, RecordHeader, SCHEMA_FIRST, Tombstone, Veto};
 use vocab::{Epoch, Instant, SiteId, Stamp};
 
 use crate::calls::agenda::{Armed, Kind};
@@ -280,6 +280,11 @@ impl Call {
 
     pub(crate) fn bytes(&self) -> u64 {
         self.counted_bytes as u64
+    }
+
+    /// It is more than a registration, or a call of the B2BUA alone.
+    pub(super) fn has_application(&self) -> bool {
+        self.header().is_some_and(|header| header.schema > SCHEMA_FIRST) && !self.is_hollow()
     }
 
     /// Only its header is here; the record is in the database.

@@ -194,7 +194,10 @@ impl Calls {
             Ending::Unlocked => {
                 call.unreleased = false;
                 call.broken_locks = 0;
-                if is_handed(lock.cause) && !lock.has_put {
+                // A resume needs no put to be done, and an application's question that was lost
+                // with its engine has too little time for a pause.
+                let goes_on = lock.cause == Cause::Resume && call.has_application();
+                if is_handed(lock.cause) && !lock.has_put && !goes_on {
                     // Still due, asleep or abroad: not again at once, or two would spin.
                     call.not_before = cx.now + retry_after;
                 }

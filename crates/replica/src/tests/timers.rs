@@ -198,3 +198,17 @@ fn engines_take_turns() {
     let to_a = granted.iter().filter(|grant| grant.0 == A).count();
     assert_eq!((granted.len(), to_a), (4, 2));
 }
+
+#[test]
+fn a_resume_that_puts_nothing_delays_no_deadline_of_an_application() {
+    let mut bench = Bench::new();
+    let (token, held) = bench.lock(A, key(1));
+    bench.put_next(key(1), token, held, UNRELEASED, |record| {
+        (record.header.schema, record.header.deadline) = (2, Some(ms(250)));
+    });
+    bench.input(Input::EngineUp { engine: B });
+    let (_, _, token, cause, ..) = grants(bench.input(Input::EngineDown { engine: A })).remove(0);
+    assert_eq!(cause, Cause::Resume);
+    bench.unlock(B, key(1), token);
+    assert_eq!(grants(&bench.pass(ms(250)))[0].3, Cause::Due);
+}
