@@ -18,6 +18,7 @@
 //! stand still, is the business of the crate `sim`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use engine::Engine;
 use replica::Replica;
@@ -79,6 +80,8 @@ pub struct Site<E = Engine> {
     pub gate: Option<Gate>,
     /// The durable queue of what other sites send, by row.
     pub queue: BTreeMap<u64, QueuedBatch>,
+    /// How far the clock of the gate is ahead of `now`.
+    gate_ahead: Duration,
     wakes: BTreeMap<Core, Instant>,
     /// Cores that had an input since their outputs were taken.
     busy: BTreeSet<Core>,
@@ -102,6 +105,7 @@ impl<E: EngineCore> Site<E> {
             replica,
             gate,
             queue,
+            gate_ahead: Duration::ZERO,
             wakes: BTreeMap::new(),
             busy: BTreeSet::from([Core::Replica]),
             current: None,
@@ -147,9 +151,15 @@ impl<E: EngineCore> Site<E> {
     /// Gives an input to the gate, if there is one.
     pub fn to_gate(&mut self, input: GateInput) {
         if let Some(gate) = &mut self.gate {
-            gate.handle_input(self.now, input);
+            gate.handle_input(self.now + self.gate_ahead, input);
             self.busy.insert(Core::Gate);
         }
+    }
+
+    /// Lets time pass for the gate alone, so that it need not wait to believe in a site's silence.
+    pub fn hurry_gate(&mut self, time: Duration) {
+        self.gate_ahead += time;
+        self.to_gate(GateInput::Wake);
     }
 
     /// The next output of any core; `None` when all of them are at rest.
@@ -175,7 +185,8 @@ impl<E: EngineCore> Site<E> {
                 output => return Some(Output::Replica(output)),
             },
             Core::Gate => match self.gate.as_mut()?.poll_output() {
-                GateOutput::WakeAt(at, _) => at,
+                GateOutput::WakeAt(Instant::NEVER, _) => Instant::NEVER,
+                GateOutput::WakeAt(at, _) => at - self.gate_ahead,
                 output => return Some(Output::Gate(output)),
             },
         };

@@ -9,6 +9,8 @@ use node::config::applications::Compiled;
 use node::config::{self, Role};
 use tracing_subscriber::EnvFilter;
 
+use crate::test_application;
+
 /// A SIP application server that keeps calls alive when a whole site dies.
 #[derive(Debug, Parser)]
 #[command(name = "rehome", version, max_term_width = 100)]
@@ -27,6 +29,9 @@ enum Command {
     #[command(after_help = "Examples:\n  rehome check --config site1.toml\n  \
         rehome check --config site1.toml --role engine --json")]
     Check(CheckArguments),
+    /// Plays calls against an application's server, kills what can die, and says what it misses.
+    #[command(after_help = test_application::EXAMPLES)]
+    TestApplication(Box<test_application::Arguments>),
     #[command(flatten)]
     Operator(cli::Command),
 }
@@ -75,6 +80,7 @@ pub(crate) fn run(compiled: &Compiled) -> ExitCode {
     match Arguments::parse().command {
         Command::Serve(arguments) => serve(&arguments, compiled),
         Command::Check(arguments) => check(&arguments, compiled),
+        Command::TestApplication(arguments) => test_application::run(&arguments),
         Command::Operator(command) => {
             if matches!(command, cli::Command::Demo(_)) && compiled.names().next().is_some() {
                 eprintln!("The demo makes plain calls, which pass no application of this program.");

@@ -36,6 +36,7 @@
 
 mod command_line;
 mod program;
+mod test_application;
 
 pub use bytes::{self, Bytes};
 pub use interface::{
@@ -49,4 +50,6 @@ pub use interface::{
 #[doc(inline)]
 pub use mimalloc::MiMalloc as Allocator;
 pub use program::{Program, program};
+#[doc(inline)]
+pub use testkit;
 pub use {serde, serde_json, servlet, sip_message, tracing, vocab};

@@ -221,7 +221,7 @@ fn build(root: &Path, full: bool) -> Result<(), String> {
         return Ok(());
     }
     let programs = ["build", "--release", "--quiet", "--workspace", "--bins", "--locked"];
-    run::cargo(root, &programs, &["--example=chain".to_owned()])
+    run::cargo(root, &programs, &["--examples".to_owned()])
 }
 
 /// Everything but the end-to-end tests, which want the machine for themselves.

@@ -7,9 +7,6 @@ use rehome::{
 };
 use serde::Deserialize;
 
-/// A call has eight legs at most, and the caller is one of them.
-const PHONES_MAX: usize = 7;
-
 #[derive(Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Ring {
@@ -25,7 +22,7 @@ impl Default for Ring {
 impl Ring {
     fn ring_all(&self, call: &mut Call<()>, found: &Value) -> Result<(), Refused> {
         let contacts = found["contacts"].as_array().into_iter().flatten();
-        let phones: Vec<&str> = contacts.filter_map(Value::as_str).take(PHONES_MAX).collect();
+        let phones: Vec<&str> = contacts.filter_map(Value::as_str).collect();
         if phones.is_empty() {
             return call.decide(Begin::Pass);
         }

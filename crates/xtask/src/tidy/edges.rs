@@ -25,7 +25,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("admin-api", &[]),
     ("user-agent", &["sip-message"]),
     ("cli", &["admin-api", "sip-message", "user-agent"]),
-    // For tests, benches and `sim`: nothing that runs in production names it.
+    // For tests, benches, `sim` and `testkit`: no process that serves calls runs it.
     (
         "joined-cores",
         &[
@@ -74,7 +74,24 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "cli",
         ],
     ),
-    ("rehome", &["vocab", "sip-message", "servlet", "node", "cli", "interface"]),
+    ("rehome", &["vocab", "sip-message", "servlet", "node", "cli", "interface", "call", "testkit"]),
+    (
+        "testkit",
+        &[
+            "vocab",
+            "sip-message",
+            "servlet",
+            "interface",
+            "call",
+            "tier-protocol",
+            "replica",
+            "site-gate",
+            "engine",
+            "applications",
+            "joined-cores",
+            "user-agent",
+        ],
+    ),
     // Its loads and benches speak to state processes as an engine does.
     ("xtask", &["vocab", "tier-protocol"]),
 ];

@@ -63,6 +63,12 @@ impl HttpUrl {
         })
     }
 
+    /// Where its server listens.
+    #[must_use]
+    pub fn host_and_port(&self) -> (&str, u16) {
+        (&self.host, self.port)
+    }
+
     /// Whether what is sent there is encrypted, or stays on this machine.
     #[must_use]
     pub fn is_protected(&self) -> bool {

@@ -6,12 +6,17 @@ use std::path::{Path, PathBuf};
 
 use super::process::PROGRAM;
 
-/// The program. `cargo xtask test` builds it beside the program under test.
+/// The program.
 pub(crate) fn program() -> PathBuf {
-    let program = Path::new(PROGRAM).with_file_name("examples").join("chain");
+    named("chain")
+}
+
+/// Any example. `cargo xtask test` builds it beside the program under test.
+pub(crate) fn named(name: &str) -> PathBuf {
+    let program = Path::new(PROGRAM).with_file_name("examples").join(name);
     assert!(
         program.is_file(),
-        "{} is not built: run `cargo build --example chain` with the profile of the tests",
+        "{} is not built: run `cargo build --examples` with the profile of the tests",
         program.display()
     );
     program
