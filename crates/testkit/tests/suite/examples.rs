@@ -71,7 +71,7 @@ fn a_call_follows_its_callee_and_ends_with_the_credit() {
 
 #[test]
 fn billing_that_is_slow_or_answers_twice_charges_once() {
-    for behaviour in [Service::Slow(seconds(1) / 2), Service::Twice] {
+    for behaviour in [Service::Slow(seconds(1)), Service::Twice] {
         chain().check(|scene| {
             scene.set_service("billing", behaviour);
             short_call(scene);
