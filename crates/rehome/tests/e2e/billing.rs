@@ -11,20 +11,21 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::harness::config::{self, Door};
+use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::whole_site;
-use crate::harness::{example, sized, wait_for};
+use crate::harness::{example, messages, sized, wait_for};
 
 /// Patience with what takes a few seconds at most.
 const SOON: Duration = Duration::from_secs(40);
 
 /// The three applications. SIPp dials the user `service`, who has these phones.
-fn chain(phones: &[SocketAddr], ring_ms: u32) -> String {
+fn chain(phones: &[SocketAddr], ring_ms: u32, early: bool) -> String {
     let phones: Vec<String> = phones.iter().map(|at| format!("sip:phone@{at}")).collect();
     format!(
         "[applications]\norder = ['screening', 'prepaid', 'follow-me']\n\
-         [application.prepaid]\nwithin_ms = 120000\n\
+         [application.prepaid]\nwithin_ms = 120000\nearly = {early}\n\
          [application.follow-me]\nring_ms = {ring_ms}\nusers.service = {phones:?}\n"
     )
 }
@@ -33,6 +34,27 @@ fn chain(phones: &[SocketAddr], ring_ms: u32) -> String {
 fn callers(stage: &Stage, name: &str, scenario: &str, edge: SocketAddr, calls: u32) -> Sipp {
     let load = Load { calls, per_second: 50, hold: Duration::from_secs(1) };
     Sipp::caller_named(stage, name, scenario, [stage.address(), edge], &load)
+}
+
+/// Starts the balancer anew, so that it gives up no engine that stands still on a busy machine.
+fn make_patient(stage: &Stage, balancer: &mut Node) {
+    let text = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was written");
+    let patient = "[balancer]\ndown_after_ms = 10000\ndead_after_ms = 20000\n";
+    stage.write("balancer.toml", &text.replace("[balancer]\n", patient));
+    balancer.kill();
+    balancer.start_again();
+    balancer.wait_until("hears all engines", SOON, |status| {
+        let mut engines = status.balancer.iter().flat_map(|seen| &seen.engines);
+        engines.all(|engine| engine.health == admin_api::Health::Up)
+    });
+}
+
+/// Waits until the callee has got a BYE for each call, and checks that it was called no more often.
+/// It counts messages, because a late repetition makes SIPp lose its place in the scenario.
+fn wait_hung_up(callee: &Sipp, calls: u32) {
+    let received = |method| messages::received(&callee.messages(), method);
+    wait_for("a BYE for each call", SOON, || (received("BYE") >= calls as usize).then_some(()));
+    assert_eq!(received("INVITE"), calls as usize);
 }
 
 /// The last block of this language on the page about services.
@@ -50,13 +72,14 @@ fn sorted(moments: impl Iterator<Item = f64>) -> Vec<f64> {
 #[test]
 fn three_applications_work_one_call_and_accounting_has_the_second_of_the_answer() {
     let mut stage = Stage::new("billing_chain");
+    stage.keep_messages();
     stage.run_as("", &example::program());
     let calls = sized(5, 50);
     let [edge, admin, desk_at, mobile_at] = [(); 4].map(|()| stage.address());
     let (file, accounts) = (stage.path("billing.db"), stage.path("calls.jsonl"));
     let books = rusqlite::Connection::open(&file).expect("the test's folder is writable");
     books.execute_batch(&documented("sql").replace("alice", "caller")).expect("the page's tables");
-    let more = chain(&[desk_at, mobile_at], 8_000)
+    let more = chain(&[desk_at, mobile_at], 8_000, false)
         + &documented("toml").replace("billing.db", &file.to_string_lossy())
         + &format!("[accounting]\nfile = {accounts:?}\n");
     let sip = config::sip(edge, &Door::Listen(edge), stage.address(), 500);
@@ -64,14 +87,11 @@ fn three_applications_work_one_call_and_accounting_has_the_second_of_the_answer(
     site.wait_serving();
     // Nobody answers at the desk, and the mobile rings for two seconds.
     let desk = UdpSocket::bind(desk_at).expect("a free port");
-    let mut mobile =
-        Sipp::callee_after(&stage, "uas_slow", mobile_at, calls, Duration::from_secs(2));
+    let mobile = Sipp::callee_after(&stage, "uas_slow", mobile_at, calls, Duration::from_secs(2));
     let mut caller = callers(&stage, "caller", "uac_hold_logged", edge, calls);
     assert_eq!(callers(&stage, "mallory", "uac_declined", edge, 1).finish(SOON).successful, 1);
-    assert_eq!(
-        [&mut caller, &mut mobile].map(|end| end.finish(SOON).successful),
-        [u64::from(calls); 2]
-    );
+    assert_eq!(caller.finish(SOON).successful, u64::from(calls));
+    wait_hung_up(&mobile, calls);
     desk.set_nonblocking(true).expect("a socket");
     desk.recv(&mut [0; 1]).expect("the desk was called first");
     site.wait_until("has charged and written down all calls", SOON, |status| {

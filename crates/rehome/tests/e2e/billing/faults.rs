@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use super::service::Billing;
-use super::{SOON, callers, chain};
+use super::{SOON, callers, chain, make_patient, wait_hung_up};
 use crate::harness::process::Node;
 use crate::harness::sipp::Sipp;
 use crate::harness::stage::Stage;
@@ -12,11 +12,12 @@ use crate::harness::{example, sized, wait_for};
 
 /// Runs the chain in the processes whose names begin with `names`. Gives the addresses of the
 /// callee and of the billing service.
-fn install(stage: &mut Stage, names: &'static str) -> [SocketAddr; 2] {
+fn install(stage: &mut Stage, names: &'static str, early: bool) -> [SocketAddr; 2] {
     let [callee, billing] = [(); 2].map(|()| stage.address());
     let service = format!("[service.billing]\nurl = 'http://{billing}/'\n");
+    stage.keep_messages();
     stage.run_as("", &example::program());
-    stage.configure(names, chain(&[callee], 60_000) + &service);
+    stage.configure(names, chain(&[callee], 60_000, early) + &service);
     [callee, billing]
 }
 
@@ -38,9 +39,11 @@ fn all_end_well(mut end: Sipp, calls: u32) {
 #[test]
 fn credit_moves_once_when_billing_is_away_slow_double_or_late_and_when_the_engine_dies() {
     let mut stage = Stage::new("billing_faults");
-    let [callee_at, billing_at] = install(&mut stage, "e");
+    let [callee_at, billing_at] = install(&mut stage, "e", false);
     let [nobody, tier, edge] = [(); 3].map(|()| stage.address());
-    let (_state, mut engines, _balancer) = crate::engine_killed::start(&stage, nobody, tier, edge);
+    let (_state, mut engines, mut balancer) =
+        crate::engine_killed::start(&stage, nobody, tier, edge);
+    make_patient(&stage, &mut balancer);
     let (billing, calls) = (Billing::default(), sized(5, 51));
     let callee = Sipp::callee(&stage, "uas_patient", callee_at, 4 * calls);
     let place = |name| callers(&stage, name, "uac_hold_logged", edge, calls);
@@ -75,19 +78,20 @@ fn credit_moves_once_when_billing_is_away_slow_double_or_late_and_when_the_engin
     billing.hold(&[]);
     billing.assert_settled(2 * calls, calls);
 
-    // Both engines die, so that no answer reaches the process that asked.
+    // The only engine dies, so that no answer reaches the process that asked.
+    engines[1].kill();
     billing.hold(&["charge"]);
     all_end_well(place("charging"), calls);
     billing.wait_booked("charge", 3 * calls);
     billing.hold(&["reserve", "charge"]);
     let reserving = place("reserving");
     billing.wait_booked("reserve", 5 * calls);
-    engines.iter_mut().for_each(Node::kill);
+    engines[0].kill();
     billing.hold(&[]);
     engines[0].start_again();
     all_end_well(reserving, calls);
     wait_counted(&mut engines[..1], "replied", (3 * calls).into());
-    all_end_well(callee, 4 * calls);
+    wait_hung_up(&callee, 4 * calls);
     billing.assert_settled(4 * calls, calls);
     let [reserve, charge] = ["reserve", "charge"].map(|question| billing.repeated(question));
     stage.say(&format!(
@@ -98,18 +102,18 @@ fn credit_moves_once_when_billing_is_away_slow_double_or_late_and_when_the_engin
 }
 
 #[test]
-fn credit_moves_once_when_the_site_dies_while_billing_thinks() {
-    let mut stage = Stage::new("billing_site");
-    let [callee_at, billing_at] = install(&mut stage, "site");
-    let (billing, calls) = (Billing::default(), sized(5, 50));
-    billing.open(billing_at);
-    let mut sites = TwoSites::start(&stage, stage.address());
-    let callee = Sipp::callee(&stage, "uas_patient", callee_at, 2 * calls);
+fn credit_moves_once_when_the_site_dies_and_callers_repeat_their_invites() {
+    site_dies_while_billing_thinks(Stage::new("billing_site"), "uac_repeating", false);
+}
 
-    billing.hold(&["charge"]);
-    all_end_well(callers(&stage, "charging", "uac_hold_logged", sites.edge, calls), calls);
-    billing.wait_booked("charge", calls);
-    // Each repetition of a question changes its call, so they need not all be safe at one moment.
+#[test]
+fn credit_moves_once_when_the_site_dies_and_waiting_callers_have_crossed() {
+    site_dies_while_billing_thinks(Stage::new("billing_site_early"), "uac_hold_logged", true);
+}
+
+/// Waits until each call that is at risk now has crossed. Each repetition of a question changes its
+/// call, so they need not all be safe at one moment.
+fn wait_crossed(sites: &mut TwoSites) {
     let marked =
         || sites.one.admin().get::<admin_api::CallsReply>("/v1/calls?marked=true&limit=200").ok();
     let mut waiting = wait_for("the calls at risk", SOON, marked).calls;
@@ -119,17 +123,35 @@ fn credit_moves_once_when_the_site_dies_while_billing_thinks() {
         waiting.is_empty().then_some(())
     });
     sites.two.wait_until("has applied them", SOON, |status| status.inbox_batches == 0);
-    // These calls have not crossed. They begin again at site 2, when their INVITEs are repeated.
+}
+
+/// Half of the calls wait for their charges, and half for their reservations.
+fn site_dies_while_billing_thinks(mut stage: Stage, scenario: &str, early: bool) {
+    let [callee_at, billing_at] = install(&mut stage, "site", early);
+    let (billing, calls) = (Billing::default(), sized(5, 50));
+    billing.open(billing_at);
+    let mut sites = TwoSites::start(&stage, stage.address());
+    make_patient(&stage, &mut sites.balancer);
+    let callee = Sipp::callee(&stage, "uas_patient", callee_at, 2 * calls);
+
+    billing.hold(&["charge"]);
+    all_end_well(callers(&stage, "charging", "uac_hold_logged", sites.edge, calls), calls);
+    billing.wait_booked("charge", calls);
+    wait_hung_up(&callee, calls);
+    wait_crossed(&mut sites);
     billing.hold(&["reserve", "charge"]);
-    let reserving = callers(&stage, "reserving", "uac_repeating", sites.edge, calls);
+    let reserving = callers(&stage, "reserving", scenario, sites.edge, calls);
     billing.wait_booked("reserve", 2 * calls);
+    if early {
+        wait_crossed(&mut sites);
+    }
     sites.one.kill();
     billing.hold(&[]);
     sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
 
     all_end_well(reserving, calls);
     wait_counted(std::slice::from_mut(&mut sites.two), "replied", (3 * calls).into());
-    all_end_well(callee, 2 * calls);
+    wait_hung_up(&callee, 2 * calls);
     billing.assert_settled(2 * calls, 0);
     let [reserve, charge] = ["reserve", "charge"].map(|question| billing.repeated(question));
     stage.say(&format!(

@@ -23,17 +23,14 @@ fn a_call_crosses_when_all_its_applications_say_that_it_is_steady() {
          [service.billing]\nurl = 'http://{billing_at}/'\n"
     );
     stage.configure("site", more);
-    let sites = TwoSites::start(&stage, callee_at);
+    let mut sites = TwoSites::start(&stage, callee_at);
+    make_patient(&stage, &mut sites.balancer);
     let _callee = Sipp::callee(&stage, "uas_patient", callee_at, 1);
     let load = Load { calls: 1, per_second: 10, hold: 3 * SOON };
     let caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, sites.edge, &load);
     let (_, key) = wait_for("the answer", SOON, || caller.keys().pop_first());
     let story = |site: &Node| site.admin().get::<CallStory>(&format!("/v1/calls/{key}")).ok();
-    // A balancer on a busy machine may have sent the call to site 2.
-    let (home, backup) = wait_for("the home of the call", SOON, || {
-        let pairs = [(&sites.one, &sites.two), (&sites.two, &sites.one)];
-        pairs.into_iter().find(|(site, _)| story(site).is_some())
-    });
+    let (home, backup) = (&sites.one, &sites.two);
 
     let copy = try_wait_for(Duration::from_secs(3), || story(backup));
     assert!(copy.is_none(), "it crossed: {copy:?}");

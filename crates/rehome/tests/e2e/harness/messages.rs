@@ -1,6 +1,6 @@
 //! The messages that SIPp sent and received, and what is to be true of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One message (`-trace_shortmsg`).
 pub(crate) struct Line {
@@ -36,6 +36,12 @@ impl Line {
     fn request(&self) -> (&str, u32, &str) {
         (&self.call_id, self.number, &self.method)
     }
+}
+
+/// Requests of this method that were received, without their repetitions.
+pub(crate) fn received(lines: &[Line], method: &str) -> usize {
+    let lines = lines.iter().filter(|line| !line.is_sent && line.first.starts_with(method));
+    lines.map(Line::request).collect::<BTreeSet<_>>().len()
 }
 
 /// Requests that were sent and got more final answers than they were sent times, or different ones.
