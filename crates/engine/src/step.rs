@@ -2,12 +2,12 @@
 //!
 //! A panic is caught here. It costs the message that caused it, and the engine goes on.
 
-use std::any::Any;
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use call::{Call, Changed, DecodeError, Destination, Effect, Encoded, Question, Replied, Setting};
+use interface::host::said;
 use sip_message::{Message, Request};
 use tier_protocol::quarantine::shortened;
 use tier_protocol::{Hint, Record, RecordHeader, Veto};
@@ -102,7 +102,9 @@ pub(crate) enum Failure {
 pub(crate) fn work(job: &Job<'_>, resume: bool) -> Result<Outcome, Failure> {
     let at = Cell::new(None);
     let worked = catch_unwind(AssertUnwindSafe(|| job.run(&at, resume)));
-    worked.unwrap_or_else(|panic| Err(Failure::Panicked { over: at.get(), what: said(&*panic) }))
+    worked.unwrap_or_else(|panic| {
+        Err(Failure::Panicked { over: at.get(), what: shortened(said(&*panic)) })
+    })
 }
 
 /// Ends a call without its applications; the form of what lingers, `None` when nothing does.
@@ -118,14 +120,9 @@ pub(crate) fn tear_down(
         let form = (!call.is_over()).then(|| form(call, now, &step.effects));
         Ok((step.effects, form))
     }));
-    torn.unwrap_or_else(|panic| Err(Failure::Panicked { over: None, what: said(&*panic) }))
-}
-
-/// What a panic said.
-fn said(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    shortened(text.unwrap_or("a panic without words"))
+    torn.unwrap_or_else(|panic| {
+        Err(Failure::Panicked { over: None, what: shortened(said(&*panic)) })
+    })
 }
 
 /// Reads a call that is to go home; `None` when it is not at rest, or cannot be read.

@@ -12,8 +12,8 @@ use crate::{Call, Event, EventKind, Refused, Reply, Request, Target};
 /// stored; nothing of the lost run was sent. So a callback must not reach the outside by itself:
 /// it uses [`Call::ask`] and [`Call::tell`].
 ///
-/// A callback that returns an error ends the call, and the error is logged and counted. Only
-/// [`RefusedKind::TooLate`](crate::RefusedKind::TooLate) ends nothing but the callback.
+/// A callback that returns an error or panics ends the call, and the error is logged and counted.
+/// Only [`RefusedKind::TooLate`](crate::RefusedKind::TooLate) ends nothing but the callback.
 pub trait Application: Send + Sync + Sized + 'static {
     /// Its name in records, logs, metrics and `[application.NAME]`: letters, digits, `-` and `_`.
     const NAME: &'static str;

@@ -1,5 +1,6 @@
 //! What a container needs to run applications, whether they are in its process or behind HTTP.
 
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -160,6 +161,13 @@ fn call_back<A: Application>(
         Happened::Refused { refused, .. } => return Err(refused.clone()),
     };
     application.on_event(call, event)
+}
+
+/// What a panic said.
+#[must_use]
+pub fn said(panic: &(dyn Any + Send)) -> &str {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic without words")
 }
 
 /// A stored state, and those of its top-level fields that this version does not know.

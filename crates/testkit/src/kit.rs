@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use interface::host::{Deployed, Remote, Runs};
+use interface::host::{Deployed, Remote, Runs, said};
 use interface::{Application, EventKind, REGISTRATIONS};
 use serde_json::Value;
 use vocab::WallTime;
@@ -17,7 +17,7 @@ use crate::report::{Finding, Guarantee, Miss, Report};
 use crate::scene::Scene;
 use crate::services::Asked;
 use crate::sites::{Kill, Moment, Victim};
-use crate::subject::{Code, Subject, said};
+use crate::subject::{Code, Subject};
 use crate::unstored::Unstored;
 use crate::wind_down::{self, AFTERMATH};
 use crate::world::{Cast, World};

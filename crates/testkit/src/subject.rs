@@ -1,13 +1,12 @@
 //! An application under test, and the notes that are taken of each of its steps.
 
-use std::any::Any;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use interface::host::{Container, Deployed, Hosted, Ran, Runs};
+use interface::host::{Container, Deployed, Hosted, Ran, Runs, said};
 use interface::protocol::{Action, Outcome, Step};
 use interface::{Refused, RefusedKind, Request};
 use serde_json::Value;
@@ -127,12 +126,6 @@ fn sorted(value: &Value) -> Value {
         Value::Object(fields) => fields.iter().map(|(name, it)| (name, sorted(it))).collect(),
         other => other.clone(),
     }
-}
-
-/// What a panic said.
-pub(crate) fn said(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no text")
 }
 
 struct Noting<'a> {

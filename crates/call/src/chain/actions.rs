@@ -33,6 +33,8 @@ pub(super) struct Hearing<'c, 's, 'a> {
     pub(super) plans: Vec<(String, Plan)>,
     /// It has held, dialled or asked: its legs wait.
     pub(super) holds: bool,
+    /// An action is being carried out.
+    pub(super) is_acting: bool,
     /// It had a leg when it began to hear the event.
     pub(super) had_leg: bool,
     /// The timers that it has set.
@@ -49,6 +51,15 @@ fn too_late(what: &str) -> Refused {
 
 impl Container for Hearing<'_, '_, '_> {
     fn act(&mut self, action: Action) -> Result<(), Refused> {
+        self.is_acting = true;
+        let result = self.carry_out(action);
+        self.is_acting = false;
+        result
+    }
+}
+
+impl Hearing<'_, '_, '_> {
+    fn carry_out(&mut self, action: Action) -> Result<(), Refused> {
         let at = self.at;
         match action {
             Action::Next {} => self.give_away(Plan::Next { leaves: false })?,
@@ -96,9 +107,7 @@ impl Container for Hearing<'_, '_, '_> {
         }
         Ok(())
     }
-}
 
-impl Hearing<'_, '_, '_> {
     fn end(&self, name: &str) -> Result<&End, Refused> {
         let member = &self.chain.all.members[self.at];
         member.end(name).ok_or_else(|| {

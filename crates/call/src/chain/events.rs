@@ -1,10 +1,11 @@
 //! Events wait for their application in its record, and are heard one by one in their order: at
 //! once in Rust, and by a question to its server over HTTP.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::host::{Container, Hosted, Ran, Runs, WhenAway};
+use interface::host::{Container, Hosted, Ran, Runs, WhenAway, said};
 use interface::protocol::{Action, Happened, Outcome, Step};
 use interface::{CALLER, EventKind, Refused, RefusedKind, Value, Why};
 use sip_message::{Request, StatusCode};
@@ -157,6 +158,7 @@ impl<'s, 'a> Chain<'s, 'a> {
             had_leg,
             plans: Vec::new(),
             holds: false,
+            is_acting: false,
             timers: Vec::new(),
         }
     }
@@ -164,7 +166,18 @@ impl<'s, 'a> Chain<'s, 'a> {
     fn run_here(&mut self, at: usize, hosted: &dyn Hosted, version: &str) {
         let (step, setting) = (self.step_of(at), self.step.setting);
         let mut hearing = self.hearing(at);
-        match setting.watched(&step.application, &step.call, || hosted.run(&step, &mut hearing)) {
+        let run =
+            || setting.watched(&step.application, &step.call, || hosted.run(&step, &mut hearing));
+        // A panic of the author's code is an error like any other, so that the phones get their BYE
+        // and the other applications hear of the end. One of our own may have left half a change.
+        let ran = catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
+            if hearing.is_acting {
+                resume_unwind(panic);
+            }
+            let reason = format!("it panicked: {:.200}", said(&*panic));
+            Ran::Through(step.state.clone(), Err(Refused::new(RefusedKind::Invalid, reason)))
+        });
+        match ran {
             Ran::Through(state, result) => {
                 let kept = hearing.chain.keep(at, version, Some(&state));
                 // `on_begin` decides by itself, and a provisional answer lets the caller wait.

@@ -162,12 +162,16 @@ fn a_second_call_by_the_same_invite_is_charged_under_another_id() {
 #[test]
 fn a_callback_that_is_cut_short_by_a_leg_that_has_ended_is_not_silent() {
     let mut stage = Stage::talking(&["a"]);
-    host(&mut stage, 0, |event| match event {
-        Happened::Ended { leg, .. } if leg == "caller" => {
-            vec![drop_leg("next"), charge(), just("next")]
-        }
-        _ => Vec::new(),
-    });
+    host(
+        &mut stage,
+        0,
+        |event| match matches!(event, Happened::Ended { leg, .. } if leg == "caller") {
+            true => {
+                vec![drop_leg("next"), charge(), just("next")]
+            }
+            false => Vec::new(),
+        },
+    );
     stage.sends("alice", Bye);
     assert!(open(&stage, OpenKind::Tell).is_some());
     assert_eq!(stage.notices(NoticeKind::Refused).len(), 1);
@@ -233,9 +237,9 @@ fn a_leg_that_is_dialled_without_a_link_counts_the_hops_of_the_caller() {
 fn a_phone_that_is_linked_anew_as_it_answers_leaves_its_partner_on_hold() {
     let mut stage = Stage::called(&["a"]);
     stage.hears("a", "begin", &[]);
-    host(&mut stage, 0, |event| match event {
-        Happened::Answered { .. } => vec![dial("desk"), link("next", "desk")],
-        _ => Vec::new(),
+    host(&mut stage, 0, |event| match event.kind() == EventKind::Answered {
+        true => vec![dial("desk"), link("next", "desk")],
+        false => Vec::new(),
     });
     stage.responds("bob", Invite, 200);
     stage.sends("alice", Ack);
@@ -357,4 +361,14 @@ fn a_caller_that_waits_for_a_reply_crosses_if_its_application_is_early() {
     stage.hears("a", "taken_over", &[]);
     assert_eq!(stage.hears("a", "replied q", &[just("next")]), "INVITE>bob");
     assert_eq!(stage.responds("bob", Invite, 200), "200>alice");
+}
+
+#[test]
+fn a_panic_ends_the_call_and_the_other_applications_hear_of_it() {
+    let mut stage = Stage::talking(&["a", "b"]);
+    host(&mut stage, 1, |_| panic!("no such event"));
+    assert_eq!(stage.take_over(), "BYE>alice BYE>bob");
+    assert!(stage.notices(NoticeKind::Refused)[0].contains("it panicked: no such event"));
+    stage.hears("a", "taken_over", &[]);
+    stage.hears("a", "ended next application", &[]);
 }
