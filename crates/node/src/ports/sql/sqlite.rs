@@ -145,7 +145,7 @@ fn statements(connection: &Connection, job: &Job) -> Result<Rows, Failure> {
         while let Some(row) = rows.next()? {
             if is_reply {
                 let mut columns = Vec::new();
-                for (index, name) in row.as_ref().column_names().into_iter().enumerate() {
+                for (index, name) in row.as_ref().column_names().enumerate() {
                     columns.push((name, json(row.get_ref(index)?).to_string()));
                 }
                 reply.push(&columns)?;
