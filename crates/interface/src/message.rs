@@ -6,6 +6,7 @@ use sip_message::{HeaderName, Uri};
 
 /// A request of a phone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Request {
     /// Such as `INVITE`.
@@ -24,6 +25,7 @@ pub struct Request {
 
 /// Who sent a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Caller {
     /// The user or number of the From header, without escapes.
@@ -92,6 +94,7 @@ fn user_of(uri: &Uri) -> String {
 
 /// What an application puts into a message: headers, and perhaps a text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Body {
@@ -117,6 +120,7 @@ impl Body {
 
 /// A response of an application.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Reply {
@@ -150,6 +154,7 @@ impl Reply {
 
 /// Whom a request is sent to. A URI alone converts into it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Target {

@@ -12,6 +12,7 @@ use crate::{Body, EventKind, LegState, Refused, Reply, Request, Target, Unanswer
 
 /// Everything that an application needs to take one step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Step {
     /// The name of the application.
     pub application: String,
@@ -31,6 +32,7 @@ pub struct Step {
 
 /// What an application made of a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct Outcome {
     /// The version of the application that took the step.
@@ -44,6 +46,7 @@ pub struct Outcome {
 
 /// An event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Happened {
     /// A request begins something. Its sender is the leg `caller`.
@@ -123,6 +126,7 @@ pub enum Happened {
 
 /// Something that an application wants done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Action {
     /// Gives the waiting caller to the next application, which becomes the leg `next`.
@@ -255,3 +259,6 @@ impl Happened {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
