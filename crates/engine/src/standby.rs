@@ -6,9 +6,10 @@
 //! Deliberately absent: threads and clocks. The crate `node` decides when an engine is given up.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use call::Watch;
-use tier_protocol::{Command, GateMessage, Reply, StrikeKind};
+use tier_protocol::{Command, GateMessage, PullAnswer, Reply, StrikeKind};
 use vocab::{CallKey, Instant, LockToken};
 
 use crate::config::Config;
@@ -95,14 +96,24 @@ impl Standby {
 }
 
 impl Input {
-    /// What is left of an input that has waited for about the lease of a lock. A step under a lock
-    /// that old would be in vain, so a grant becomes the reply on which a turn asks again.
+    /// What an input is worth after it has waited: the records in it are older by as much. A step
+    /// under a lock whose `lease` is nearly over would be in vain, so such a grant becomes the
+    /// reply on which a turn asks again.
     #[must_use]
-    pub fn after_lease(mut self) -> Self {
+    pub fn after(mut self, waited: Duration, lease: Duration) -> Self {
         if let Self::Reply { view, reply, .. } = &mut self
             && matches!(reply, Reply::Granted { .. } | Reply::Unchanged { .. })
+            && waited > lease / 4 * 3
         {
             *reply = Reply::StaleView { key: reply.key(), current: *view };
+        } else if let Self::Reply { reply: Reply::Granted { record: Some(it), .. }, .. }
+        | Self::Gate(GateMessage::Pulled { answer: PullAnswer::Yours(it), .. }) =
+            &mut self
+        {
+            it.header.age = it.header.age.saturating_add(waited);
+        } else if let Self::Gate(GateMessage::Batch { waited_ms, .. }) = &mut self {
+            *waited_ms =
+                waited_ms.saturating_add(waited.as_millis().try_into().unwrap_or(u64::MAX));
         }
         self
     }

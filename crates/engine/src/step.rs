@@ -250,10 +250,15 @@ impl Job<'_> {
                 &kept
             }
         };
+        let mut left: Vec<usize> = (done..self.arrivals.len()).collect();
         if self.due {
+            // A reply that is here counts before the deadline of its question does.
+            for index in left.extract_if(.., |index| self.arrivals[*index].is_reply()) {
+                take(call.step_since(before, self.now, input(&self.arrivals[index]), self.setting));
+            }
             take(call.step_since(before, self.now, call::Input::Due, self.setting));
         }
-        let mut left: Vec<usize> = (done..self.arrivals.len()).collect();
+
         // In order of arrival, but for those that overtook others: they follow what they lack.
         while let Some(next) = left.iter().position(|index| !self.is_ahead(&call, *index)) {
             let index = left.remove(next);

@@ -357,7 +357,14 @@ impl Site {
             }
             Event::Ordered { .. } => debug_assert!(false, "a site gives no orders"),
             Event::Admin(Ask::Tell(tell), answer) if self.engine.is_some() => {
-                self.messages.extend(self.way_in.tell(now, *tell, answer).map(CoreInput::Engine));
+                // An engine that has not heard the gate would not ask the other sites for the call.
+                let is_serving = self.engine.as_ref().is_some_and(|seat| seat.is_serving);
+                match self.way_in.tell(now, *tell, answer) {
+                    Some(engine::Input::Told(told)) if !is_serving => {
+                        self.way_in.heard(told.ticket, call::Heard::NotNow);
+                    }
+                    input => self.messages.extend(input.map(CoreInput::Engine)),
+                }
             }
             Event::Admin(ask, answer) => {
                 let said = self.answer(now, ask);

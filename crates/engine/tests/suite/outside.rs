@@ -329,3 +329,34 @@ fn a_registration_that_cannot_be_read_gives_no_reply_and_holds_no_lock() {
     world.advance(Duration::from_secs(10));
     assert_eq!(asked(&world, "log"), [r#"{"contacts":["sip:bob@192.0.2.77"]}"#]);
 }
+
+#[test]
+fn a_grant_that_has_waited_is_older_and_a_reply_goes_before_its_deadline() {
+    let mut world = site(1);
+    tell(&mut world, "name", "1", ASK);
+    let (question, mut record) = (world.questions[0].clone(), world.last_put().clone());
+    let (key, token) = (question.key, record.header.stamp.token);
+    record.header.age = Duration::from_secs(19);
+    let (cause, record) = (tier_protocol::Cause::Due, Some(record));
+    let reply =
+        Reply::Granted { key, token, cause, record, dormant: false, resume: false, floor: None };
+    let grant = Input::Reply { from: ReplicaId(1), view: token.view, reply };
+    let [two, three] = [2, 3].map(Duration::from_secs);
+    assert!(matches!(
+        grant.clone().after(three, three),
+        Input::Reply { reply: Reply::StaleView { .. }, .. }
+    ));
+    // The question has 20 s, and the application tells the log what came of it.
+    for (is_replied, told) in [(false, r#""none""#), (true, r#""in time""#)] {
+        let (mut engine, now) = (world.lone_engine(9), world.site.now);
+        if is_replied {
+            let replied = Replied { id: question.id, result: Ok(told.into()) };
+            engine.handle_input(now, Input::Replied { key, replied });
+        }
+        engine.handle_input(now, grant.clone().after(two, three));
+        let Some(Command::Put { record, .. }) = world.commands_of(&mut engine).pop() else {
+            panic!("no put")
+        };
+        assert!(String::from_utf8_lossy(&record.crossing).contains(told));
+    }
+}

@@ -42,7 +42,7 @@ struct Content {
     /// What replicas and gate said, and when. It goes first and is never dropped: they answer what
     /// the engine has asked, and hand it a bounded number of calls and batches for each lease.
     inside: VecDeque<(Input, Instant)>,
-    /// All else, with its size.
+    /// All else, with its size. Replies of services stand in front.
     outside: VecDeque<(Input, usize)>,
     outside_bytes: usize,
     /// The datagram that the thread took last.
@@ -88,7 +88,10 @@ impl Mailbox {
             return Some(input);
         }
         content.outside_bytes += bytes;
-        content.outside.push_back((input, bytes));
+        match input {
+            Input::Replied { .. } => content.outside.push_front((input, bytes)),
+            _ => content.outside.push_back((input, bytes)),
+        }
         None
     }
 
@@ -139,8 +142,7 @@ impl Mailbox {
         let mut clocked = Clocked::new(engine);
         let (mut wake_at, mut batch_until) = (Instant::NEVER, Instant::default());
         while let Some((input, waited)) = self.next_input(number, clock, wake_at) {
-            let input = if waited > lease / 4 * 3 { input.after_lease() } else { input };
-            clocked.handle_input(clock.now(), input);
+            clocked.handle_input(clock.now(), input.after(waited, lease));
             let (engine, mut content) = (&mut clocked.engine, lock(&self.content));
             if content.serving != number {
                 return;
@@ -169,7 +171,9 @@ impl Mailbox {
         let mut content = lock(&self.content);
         while content.serving == number {
             let now = clock.now();
-            if let Some((input, at)) = content.inside.pop_front() {
+            // A reply that came in time must not be overtaken by the deadline of its question.
+            let has_reply = matches!(content.outside.front(), Some((Input::Replied { .. }, _)));
+            if !has_reply && let Some((input, at)) = content.inside.pop_front() {
                 return Some((input, now.since(at)));
             }
             if wake_at <= now {

@@ -10,6 +10,9 @@ use crate::partition::Partition;
 use crate::planted::Planted;
 use crate::values::{Ending, Waiter};
 
+/// Leases that may run out over a condemned call before it is removed without a BYE.
+const ENDINGS_MAX: u32 = 64;
+
 impl Partition {
     /// A turn asks for the lock of a call.
     pub(super) fn lock_and_get(&mut self, key: CallKey, waiter: Waiter) {
@@ -80,7 +83,14 @@ impl Partition {
         }
         // An engine was to end a condemned call, and did not.
         let was_to_end = lock.cause == Cause::Quarantined && !lock.has_put;
-        let is_condemned = |call: &Call| call.sentence() == Sentence::ToEnd;
+        // An engine that runs an author's code may only have been held up by another call's
+        // callback.
+        let is_retried = |call: &Call| {
+            ending == Ending::LeaseOver
+                && call.broken_locks() < ENDINGS_MAX
+                && call.record().is_some_and(|record| record.header.schema > 1)
+        };
+        let is_condemned = |call: &Call| call.sentence() == Sentence::ToEnd && !is_retried(call);
         if ending != Ending::Deleted && was_to_end && self.calls.get(key).is_some_and(is_condemned)
         {
             self.remove_condemned(key);

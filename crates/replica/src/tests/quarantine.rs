@@ -354,3 +354,16 @@ fn suspects_are_bounded() {
     let strikes = |number| bench.replica.get(bench.now, key(number)).expect("held").strikes;
     assert_eq!([1, 2, 3].map(strikes), [0, 1, 1]);
 }
+
+#[test]
+fn a_condemned_call_of_an_application_waits_for_an_engine_that_is_held_up() {
+    let mut bench = Bench::new();
+    bench.turn(key(1), BOUNDARY, |record| record.header.schema = 2);
+    bench.panic(A, key(1));
+    Bench::handed(&bench.panic(A, key(1)));
+    let again = grants(&bench.pass(ms(20_000)));
+    assert!(again.len() > 1 && again.iter().all(|grant| grant.3 == Cause::Quarantined));
+    assert!(bench.held(key(1)).is_some());
+    bench.pass(ms(7_200_000));
+    assert!(bench.held(key(1)).is_none());
+}
