@@ -135,7 +135,8 @@ pub enum Action {
     Pass {},
     /// Lets the legs wait, where they would go on or end by themselves after this step.
     Hold {},
-    /// Forwards the request of the waiting caller to all targets, as a proxy does.
+    /// Forwards the request of the waiting caller to all targets, as a proxy does. The application
+    /// leaves the call, unless it has a timer, a question or another leg: then it is back to back.
     Proxy {
         /// The targets.
         to: Vec<Target>,

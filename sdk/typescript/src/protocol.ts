@@ -47,7 +47,11 @@ export interface HoldAction {
   type: "hold";
 }
 
-/** Forwards the request of the waiting caller to all targets, as a proxy does. */
+/**
+ * Forwards the request of the waiting caller to all targets, as a proxy does. The
+ * application leaves the call, unless it has a timer, a question or another leg: then it is
+ * back to back.
+ */
 export interface ProxyAction {
   type: "proxy";
   /** The targets. */

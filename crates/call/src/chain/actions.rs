@@ -39,6 +39,8 @@ pub(super) struct Hearing<'c, 's, 'a> {
     pub(super) had_leg: bool,
     /// The timers that it has set.
     pub(super) timers: Vec<String>,
+    /// The legs for which it has set a header.
+    pub(super) edited: Vec<String>,
 }
 
 fn not_now<T>(reason: impl Into<String>) -> Result<T, Refused> {
@@ -121,6 +123,14 @@ impl Hearing<'_, '_, '_> {
             let reason = format!("there is no leg {name:?}; the legs are {:?}", member.leg_names());
             Refused::new(RefusedKind::Unknown, reason)
         })
+    }
+
+    /// A header may be set before its leg is dialled, so a wrong name shows only after the
+    /// callback.
+    pub(super) fn check_edited(&self) -> Result<(), Refused> {
+        let named = self.edited.iter().filter(|leg| *leg != NEXT);
+        let mut refused = named.filter_map(|leg| self.end(leg).err());
+        refused.find(|it| it.kind == RefusedKind::Unknown).map_or(Ok(()), Err)
     }
 
     /// The transaction of the caller, who must not have an answer yet.
@@ -321,6 +331,7 @@ impl Hearing<'_, '_, '_> {
         edits.retain(|(of, other)| *of != leg || is_other(other));
         at_most(edits.len() + 1, EDITS_MAX, "headers set in one call")?;
         edits.push((leg.clone(), edit.clone()));
+        self.edited.push(leg.clone());
         for phone in self.chain.all.phones(self.at, &leg) {
             if let Some(phone) = self.chain.step.call.crossing.leg_mut(phone) {
                 phone.edits.retain(is_other);

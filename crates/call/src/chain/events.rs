@@ -160,6 +160,7 @@ impl<'s, 'a> Chain<'s, 'a> {
             holds: false,
             is_acting: false,
             timers: Vec::new(),
+            edited: Vec::new(),
         }
     }
 
@@ -275,6 +276,23 @@ impl<'s, 'a> Chain<'s, 'a> {
         self.notice(at, kind, format!("{why}; {then}"));
     }
 
+    /// Says so when a caller waits and nothing is under way that could lead to its answer.
+    fn note_stranded(&mut self, at: usize, after: EventKind) {
+        let member = &self.all.members[at];
+        let is_stranded = member.is_open(CALLER)
+            && member.timers.is_empty()
+            && member.waiting.is_empty()
+            && !member.ends.iter().any(|end| member.is_calling(&end.name))
+            && !self.all.has_open(at, OpenKind::Ask);
+        if is_stranded {
+            let text = format!(
+                "after {after:?}: the caller is left waiting; link it, answer it or pass it on, \
+                 or say `hold` if it is meant to wait"
+            );
+            self.notice(at, NoticeKind::Refused, text);
+        }
+    }
+
     /// Forgets the events of a request that the application never took.
     fn forget_begin(&mut self, at: usize) {
         self.member(at)
@@ -317,7 +335,8 @@ impl Hearing<'_, '_, '_> {
     }
 
     /// Does what the application has left undone, and begins the legs that it has planned.
-    fn finish(mut self, mut result: Result<(), Refused>) {
+    fn finish(mut self, result: Result<(), Refused>) {
+        let mut result = result.and_then(|()| self.check_edited());
         let (at, kind) = (self.at, self.event.event.kind());
         let member = self.chain.member(at);
         let is_undecided = member.is_open(CALLER) && self.plans.is_empty() && !self.holds;
@@ -359,6 +378,9 @@ impl Hearing<'_, '_, '_> {
             && !event.is_own
         {
             chain.end_leftovers(at, mirrored(*why), leg != CALLER);
+        }
+        if !holds && matches!(kind, EventKind::Replied | EventKind::Timer | EventKind::Answered) {
+            chain.note_stranded(at, kind);
         }
         let member = chain.member(at);
         if (had_leg || matches!(kind, EventKind::Failed | EventKind::Ended))

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use interface::host::{Runs, WhenAway};
-use interface::protocol::{Happened, Outcome};
+use interface::protocol::{Action, Happened, Outcome};
 use interface::{EventKind, Refused, RefusedKind, Unanswered, Value};
 use sip_message::StatusCode;
 
@@ -224,7 +224,11 @@ impl Chain<'_, '_> {
 
 fn outcome(result: Result<Value, Unanswered>) -> Result<Outcome, Refused> {
     let outcome = result.map_err(|why| why.to_string()).and_then(|value| {
-        serde_json::from_value::<Option<Outcome>>(value).map_err(|error| error.to_string())
+        serde_json::from_value::<Option<Outcome>>(value.clone()).map_err(|error| {
+            let mut actions = value["actions"].as_array().into_iter().flatten();
+            let wrong = actions.find(|it| serde_json::from_value::<Action>((*it).clone()).is_err());
+            wrong.map_or(error.to_string(), |it| format!("{error}, in {:.200}", it.to_string()))
+        })
     });
     let refused = |why| Refused::new(RefusedKind::Invalid, format!("its server's answer: {why}"));
     outcome.map(Option::unwrap_or_default).map_err(refused)

@@ -73,6 +73,10 @@ pub(super) fn uri(text: &str) -> Result<Uri, Refused> {
 
 pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
     let uri = uri(&target.uri)?;
+    let transport = uri.param("transport").flatten().filter(|_| target.via.is_none());
+    if transport.is_some_and(|transport| !transport.eq_ignore_ascii_case(b"udp")) {
+        return Err(invalid(format!("{:?} cannot be reached: Rehome speaks only UDP", target.uri)));
+    }
     let hop = match &target.via {
         None => destination(&uri),
         // The name of a group of next hops need not be a valid host name.

@@ -65,7 +65,7 @@ pub(crate) fn as_our_own(step: &Stepper<'_>, response: &Response) -> Response {
     response
 }
 
-/// A branch had no final response: "the proxy MUST behave as if [it] received a 408" (§16.8).
+/// A branch had no final response: that counts as a 408 (§16.8).
 pub(crate) fn on_timeout(step: &mut Stepper<'_>, index: usize, serving: u16) {
     if let Some(timeout) = own(step, serving, StatusCode::REQUEST_TIMEOUT) {
         return take(step, index, serving, timeout);

@@ -64,7 +64,8 @@ class HoldAction(TypedDict):
 
 
 class ProxyAction(TypedDict):
-    """Forwards the request of the waiting caller to all targets, as a proxy does."""
+    """Forwards the request of the waiting caller to all targets, as a proxy does. The application
+    leaves the call, unless it has a timer, a question or another leg: then it is back to back."""
 
     type: Literal["proxy"]
     to: list[Target]

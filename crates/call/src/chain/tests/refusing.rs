@@ -16,6 +16,9 @@ fn each_mistake_is_named_and_ends_the_call() {
         (vec![header("f", "x")], "Rehome writes the header f itself"),
         (vec![header("X-A", "1\r\nVia: x")], "has a line break"),
         (vec![header("X-A: 1", "1")], "is no name of a header"),
+        (vec![to("sip:b@192.0.2.2;transport=tcp")], "only UDP"),
+        (vec![json!({ "type": "header", "leg": "callee", "name": "X-A" })], "no leg \"callee\""),
+        (vec![json!({ "type": "drop_leg", "leg": 1 })], "\"drop_leg\""),
         (vec![to("bob")], "is no URI"),
         (vec![to("tel:+1555")], "give `via`"),
         (vec![answer("caller", 99)], "99 is no status"),
@@ -46,4 +49,15 @@ fn an_application_that_hears_refusals_gets_a_second_try() {
     stage.world.setting.chain[0].events.insert(EventKind::Refused);
     assert_eq!(stage.hears("a", "begin", &[link("caller", "x"), just("next")]), "");
     assert_eq!(stage.hears("a", "refused", &[answer("caller", 404)]), "404>alice");
+}
+
+#[test]
+fn a_caller_that_is_forgotten_is_noticed() {
+    for (actions, notices) in [(vec![], 1), (vec![just("hold")], 0), (vec![timer(5)], 0)] {
+        let mut stage = Stage::called(&["a"]);
+        stage.hears("a", "begin", &[dial("desk")]);
+        stage.responds("desk", Method::Invite, 200);
+        stage.hears("a", "answered desk", &actions);
+        assert_eq!(stage.notices(NoticeKind::Refused).len(), notices);
+    }
 }
