@@ -38,7 +38,7 @@ pub enum ClientError {
     Refused {
         /// HTTP status.
         status: u16,
-        /// What it said.
+        /// What it said; for 401, what is amiss with the token.
         error: String,
     },
     /// The answer cannot be read.
@@ -59,9 +59,7 @@ impl fmt::Display for ClientError {
                     "no node answers at {host}: {error}; name its `admin.listen` with --admin"
                 )
             }
-            Self::Refused { status: 401, .. } => {
-                f.write_str("the node wants a token; give it with --token or REHOME_TOKEN")
-            }
+            Self::Refused { status: 401, error } => f.write_str(error),
             Self::Refused { status, error } => write!(f, "the node refused ({status}): {error}"),
             Self::Unreadable(why) => write!(f, "the node's answer cannot be read: {why}"),
             Self::Declined(why) => f.write_str(why),
@@ -142,6 +140,13 @@ impl Client {
         let status = head.split(' ').nth(1).and_then(|status| status.parse::<u16>().ok());
         match status {
             Some(200..=299) => Ok(body.into()),
+            Some(status @ 401) => {
+                let error = match self.token {
+                    Some(_) => "the token in --token or REHOME_TOKEN is wrong for this request",
+                    None => "the node wants a token; give it with --token or REHOME_TOKEN",
+                };
+                Err(ClientError::Refused { status, error: error.into() })
+            }
             Some(status) => {
                 let said = serde_json::from_str::<admin_api::ErrorReply>(body);
                 let error = said.map_or_else(|_| body.trim().to_owned(), |reply| reply.error);
@@ -209,6 +214,15 @@ mod tests {
         let asked = asked.join().unwrap();
         assert!(asked.starts_with("GET /v1/status HTTP/1.0\r\n"), "{asked}");
         assert!(asked.contains("\r\nAuthorization: Bearer secret\r\n"), "{asked}");
+    }
+
+    #[test]
+    fn a_wrong_token_is_told_from_a_missing_one() {
+        for (token, words) in [(None, "wants a token"), (Some("old".into()), "is wrong")] {
+            let (address, _asked) = node("HTTP/1.0 401 Unauthorized\r\n\r\n");
+            let error = Client::new(&address, token).unwrap().text("GET", "/", "").unwrap_err();
+            assert!(error.to_string().contains(words), "{error}");
+        }
     }
 
     #[test]

@@ -43,6 +43,7 @@ mod schema_file;
 #[cfg(test)]
 mod scratch;
 mod secret_file;
+mod seldom;
 pub mod serve;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/servers.rs"]

@@ -28,10 +28,10 @@ use tokio::sync::mpsc;
 use crate::config::Config;
 use crate::config::services::{Place, Service};
 use crate::event::Event;
+use crate::seldom::Seldom;
 use flights::{Flights, Unadmitted};
 use http::Http;
 use sql::Sql;
-use trouble::Seldom;
 
 pub use failure::Failure;
 pub use step_client::StepClient;
@@ -79,10 +79,12 @@ impl Ports {
                 Http::of_server(&server).map_err(|why| format!("[application.{name}]: {why}"))?;
             let port = Port::new("application", name, Way::Http(http), IN_FLIGHT_MAX);
             servers.insert(name.clone(), port.clone());
-            // An operator sees the versions before the first call.
+            // An operator sees the versions, and what is amiss, before the first call.
             tokio::spawn(async move {
                 if let Way::Http(http) = &port.way {
-                    http.learn_versions(server.within).await;
+                    for (url, what) in http.greet(&server).await {
+                        tracing::warn!(%url, "[application.{}] {what}", server.name);
+                    }
                 }
             });
         }

@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use std::rc::Rc;
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use interface::EventKind;
 use testkit::Kit;
 use testkit::usual::Course;
 
@@ -64,11 +65,24 @@ fn play(arguments: &Arguments) -> Result<Vec<Played>, String> {
     Ok(played)
 }
 
+fn events(arguments: &Arguments, server: &Server) -> Vec<EventKind> {
+    if !arguments.events.is_empty() {
+        return arguments.events.clone();
+    }
+    let mut events = server.events();
+    // A call reaches only those who hear `begin`. A node sends it also if it has no handler.
+    if arguments.tell.is_none() && !events.contains(&EventKind::Begin) {
+        events.push(EventKind::Begin);
+        if events.contains(&EventKind::Told) {
+            eprintln!("note: a caller begins each call; if a program should, use --tell");
+        }
+    }
+    events
+}
+
 fn kit(arguments: &Arguments, server: &Rc<Server>, bar: ProgressBar) -> Kit {
-    let events =
-        if arguments.events.is_empty() { server.events() } else { arguments.events.clone() };
     let mut kit = Kit::new()
-        .with_server(&arguments.name, &events, server.clone())
+        .with_server(&arguments.name, &events(arguments, server), server.clone())
         .kills_max(arguments.kills_max)
         .on_progress(move |done, all| {
             bar.set_length(all as u64);

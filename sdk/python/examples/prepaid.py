@@ -1,6 +1,7 @@
 """Reserves credit at billing.py, ends the call when that is used up, and charges what was used.
 
 The account is the name that the caller claims, so let only a proxy that has checked it call here.
+The SQL service of docs/operating/services.md can take the place of billing.py.
 
 [application.prepaid]
 url = "http://127.0.0.1:8000/"
@@ -29,19 +30,21 @@ app = Application(Credit, version="1")
 @app.on(Begin)
 def begin(call: Call[Credit], event: Begin) -> None:
     call.state.account = event.request.caller.user
-    call.ask("reserve", "billing", {"account": call.state.account}, within=10)
+    call.ask("reserve", "billing", {"call": call.id, "account": call.state.account}, within=10)
 
 
 @app.on(Replied, "reserve")
 def reserved(call: Call[Credit], event: Replied) -> None:
     if CALLER not in call.legs:
         return
+    # A database replies with rows, and with none for an unknown account.
+    rows = event.body if isinstance(event.body, list) else [event.body]
     if event.error:
         call.answer(CALLER, 503)
-    elif event.body["seconds"] == 0:
+    elif not rows or rows[0]["seconds"] == 0:
         call.answer(CALLER, 402)
     else:
-        call.state.seconds = event.body["seconds"]
+        call.state.seconds = rows[0]["seconds"]
         call.next()
 
 
@@ -60,7 +63,8 @@ def used_up(call: Call[Credit], event: Timer) -> None:
 def ended(call: Call[Credit], event: Ended) -> None:
     # A call that was never answered is charged 0 seconds, which frees what was reserved for it.
     used = min(call.state.seconds, math.ceil(call.now - (call.state.answered_at or call.now)))
-    call.tell("charge", "billing", {"account": call.state.account, "seconds": used})
+    charge = {"call": call.id, "account": call.state.account, "seconds": used}
+    call.tell("charge", "billing", charge)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,9 @@
 
 import json
 import unittest
+from typing import Any
 
+import prepaid
 from billing import Billing
 
 
@@ -22,3 +24,18 @@ class Charges(unittest.TestCase):
                 reply = billing.handle("POST", headers, b'{"account": "alice", "seconds": 7}')
             self.assertEqual(json.loads(reply.body), {"seconds": granted})
             self.assertEqual(json.loads(billing.handle("GET", {}, b"").body), {"alice": left})
+
+
+def actions(event: object) -> Any:
+    step = {"application": "a", "version": "", "call": "c", "now_ms": 0, "state": None}
+    body = json.dumps({**step, "legs": {"caller": "calling"}, "event": event}).encode()
+    return json.loads(prepaid.app.handle("POST", {}, body).body)["actions"]
+
+
+class Prepaid(unittest.TestCase):
+    def test_a_reply_is_an_object_or_rows(self) -> None:
+        replied = {"type": "replied", "name": "reserve"}
+        for body in ({"seconds": 5}, [{"seconds": 5}]):
+            self.assertEqual(actions({**replied, "body": body}), [{"type": "next"}])
+        for body in ({"seconds": 0}, [{"seconds": 0}], []):
+            self.assertEqual(actions({**replied, "body": body})[0]["reply"]["status"], 402)

@@ -60,7 +60,11 @@ export class Call<State = Record<string, unknown>> {
     this.actions.push({ type: "hold" });
   }
 
-  /** Forwards the caller's request to all targets; with `stay`, Rehome stays in the path. */
+  /**
+   * Forwards the caller's request to all targets; with `stay`, Rehome stays in the path.
+   * Either way the application leaves the call and hears nothing more of it, unless it has a
+   * timer, a question or another leg: then the call is connected back to back.
+   */
   proxy(to: (string | Target)[], { stay = false } = {}): void {
     this.actions.push({ type: "proxy", to: to.map(target), stay });
   }

@@ -7,14 +7,19 @@ pub(super) mod client;
 mod connections;
 mod signature;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use admin_api::PortAddress;
+use bytes::Bytes;
 use call::{Question, Whom};
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use interface::EventKind;
+use serde::Deserialize;
+use serde_json::Value;
 use tokio::time::{Instant, timeout};
 
 use super::failure::{Failure, Verdict};
@@ -166,8 +171,21 @@ impl Http {
         order
     }
 
+    /// Learns the versions at the start. Gives the addresses at which something is amiss, and what.
+    pub(super) async fn greet(&self, server: &Server) -> Vec<(&str, String)> {
+        let mut learned_at = self.learned_at.lock().await;
+        let answers =
+            join_all(self.addresses.iter().map(|address| address.describe(server.within))).await;
+        *learned_at = Some(Instant::now());
+        self.addresses
+            .iter()
+            .zip(answers)
+            .filter_map(|(at, answer)| Some((&*at.trouble.url, amiss(answer, &server.events)?)))
+            .collect()
+    }
+
     /// Asks all addresses for their versions, unless that was just done.
-    pub(super) async fn learn_versions(&self, within: Duration) {
+    async fn learn_versions(&self, within: Duration) {
         let Ok(mut learned_at) = timeout(within, self.learned_at.lock()).await else { return };
         if learned_at.is_some_and(|at| at.elapsed() < LEARN_EVERY) {
             return;
@@ -194,11 +212,29 @@ impl Address {
     }
 
     async fn learn_version(&self, within: Duration) {
-        if lock(&self.known).is_avoided() {
-            return;
-        }
-        if let Some(version) = self.client.describe(within).await.version {
-            lock(&self.known).version = version;
+        if !lock(&self.known).is_avoided() {
+            drop(self.describe(within).await);
         }
     }
+
+    /// Asks the server what it is, and notes its version.
+    async fn describe(&self, within: Duration) -> Result<Bytes, Failure> {
+        let answer = self.client.describe(within).await;
+        if let Some(version) = answer.version {
+            lock(&self.known).version = version;
+        }
+        answer.result
+    }
+}
+
+/// What an operator should know of a server's answer to a GET. A server need not describe itself.
+fn amiss(answer: Result<Bytes, Failure>, sent: &BTreeSet<EventKind>) -> Option<String> {
+    if let Err(Failure::Silent(why)) = answer {
+        return Some(format!("gives no reply to the first GET: {why}"));
+    }
+    let described: Value = serde_json::from_slice(&answer.ok()?).ok()?;
+    let handled = Vec::<EventKind>::deserialize(&described["events"]).ok()?;
+    let lacking: BTreeSet<_> = handled.iter().filter(|kind| !sent.contains(kind)).collect();
+    let names = serde_json::to_string(&lacking).ok()?;
+    (!lacking.is_empty()).then(|| format!("has handlers that never run: add {names} to `events`"))
 }

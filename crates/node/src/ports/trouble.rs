@@ -2,7 +2,6 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use admin_api::PortAddress;
 use bytes::Bytes;
@@ -10,31 +9,12 @@ use call::{Question, Whom};
 
 use super::failure::{Failure, Verdict};
 use super::lock;
-
-/// Between two lines of one kind.
-const LINE_EVERY: Duration = Duration::from_secs(10);
-
-/// When the last line of a kind was logged, and how many were left out since.
-#[derive(Default)]
-pub(super) struct Seldom(Mutex<(Option<Instant>, u64)>);
-
-impl Seldom {
-    /// Whether a line may be logged now; with how many were left out before it.
-    pub(super) fn admit(&self) -> Option<u64> {
-        let (last, left_out) = &mut *lock(&self.0);
-        if last.is_some_and(|last| last.elapsed() < LINE_EVERY) {
-            *left_out += 1;
-            return None;
-        }
-        *last = Some(Instant::now());
-        Some(std::mem::take(left_out))
-    }
-}
+use crate::seldom::Seldom;
 
 /// What is wrong at one address.
 #[derive(Default)]
 pub(super) struct Trouble {
-    url: String,
+    pub(super) url: String,
     why: Mutex<Option<String>>,
     log: Seldom,
     /// The last line about this address said that it is silent.

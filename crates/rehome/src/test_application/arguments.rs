@@ -38,14 +38,15 @@ pub(crate) struct Arguments {
     pub(super) registered: Vec<String>,
     /// An event of a program that begins each call, in place of the caller.
     #[arg(long, value_name = "JSON", value_parser = json)]
-    tell: Option<Value>,
+    pub(super) tell: Option<Value>,
     /// An event of a program that is told to each call once it is answered.
     #[arg(long, value_name = "JSON", value_parser = json)]
     tell_in_call: Option<Value>,
     /// A service, and what it replies to all questions or to those of one name. May be repeated.
     #[arg(long, value_name = "NAME[.QUESTION]=JSON", value_parser = reply)]
     pub(super) service: Vec<Reply>,
-    /// The events that the application hears. By default, those that the server names to a GET.
+    /// The events that the application hears. By default, those that the server names to a GET,
+    /// and `begin` unless --tell is given.
     #[arg(long, value_delimiter = ',', value_parser = named::<EventKind>)]
     pub(super) events: Vec<EventKind>,
     /// A file with the secret by which steps and answers are signed.

@@ -83,8 +83,11 @@ fn good_applications_keep_all_guarantees() {
     let mut python = in_repository(&stage, "python3");
     python.args(["-c", &format!("import application; application.app.serve({})", at.port())]);
     let _server = Running::listening_at(at, &mut python);
+    has(&ends_with(2, &mut command(&stage, at, &["--events=told"])), &["heard no event", "--tell"]);
+    // It has no handler for `begin`, and still hears the end of a caller's call.
+    let called = ["--service=page=null", "--only=answered", "--kills-max=5", "--verbose"];
+    has(&ends_with(0, &mut command(&stage, at, &called)), &["alice talks with bob", "use --tell"]);
     let mut click = command(&stage, at, &[sized("--kills-max=5", "--kills-max=500")]);
-    has(&ends_with(2, &mut click), &["heard no event", "--tell"]);
     click.arg(r#"--tell={"a": "sip:ann@192.0.2.1", "b": "sip:ben@192.0.2.2"}"#);
     has(&ends_with(1, &mut click), &["MISSED: no action is refused", "page"]);
     click.args(["--service=page=null", r#"--tell-in-call={"hang_up": true}"#, "--verbose"]);

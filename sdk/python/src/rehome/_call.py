@@ -55,7 +55,11 @@ class Call(Generic[State]):
         self.actions.append({"type": "hold"})
 
     def proxy(self, *to: str | Target, stay: bool = False) -> None:
-        """Forwards the caller's request to all targets; with `stay`, Rehome stays in the path."""
+        """Forwards the caller's request to all targets; with `stay`, Rehome stays in the path.
+
+        Either way the application leaves the call and hears nothing more of it, unless it has a
+        timer, a question or another leg: then the call is connected back to back.
+        """
         self.actions.append({"type": "proxy", "to": [_target(one) for one in to], "stay": stay})
 
     def retarget(self, uri: str) -> None:

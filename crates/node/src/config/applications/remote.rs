@@ -30,6 +30,8 @@ pub struct Server {
     pub urls: Vec<String>,
     /// What requests and answers are signed with.
     pub secret: Option<String>,
+    /// The events that are sent to it.
+    pub events: BTreeSet<EventKind>,
     /// How long a phone waits for it.
     pub within: Duration,
     /// The certificates that are trusted instead of those of the system.
@@ -83,12 +85,12 @@ pub(super) fn read(
         name: name.into(),
         version: String::new(),
         methods: methods(section, keys.methods, findings),
-        events,
+        events: events.clone(),
         services: services.clone(),
         runs: Runs::Remote(remote),
     };
     let secret = secret.map(|secret| secret.0);
-    let server = Server { name: name.into(), urls, secret, within: remote.within, ca_file };
+    let server = Server { name: name.into(), urls, secret, events, within: remote.within, ca_file };
     Some(Kind::Http(deployed, server))
 }
 

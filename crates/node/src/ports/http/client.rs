@@ -87,7 +87,7 @@ impl Client {
     }
 
     /// Asks the server of an application what it is. The answer is not signed; all that an engine
-    /// takes from it is the order in which it tries the addresses.
+    /// takes from it is the order in which it tries the addresses, and warnings for its log.
     pub(in crate::ports) async fn describe(&self, within: Duration) -> Answer {
         match self.send(self.request(Method::GET), Bytes::new(), within).await {
             Ok(response) => silence_of(&response).unwrap_or_else(|| Answer {
@@ -150,12 +150,14 @@ impl Client {
 /// The statuses that count as silence, because asking later or elsewhere may help.
 fn silence_of(response: &Response) -> Option<Answer> {
     let status = response.status();
+    let text = shortened(response.body().as_deref().unwrap_or_default());
     let remedy = match status.as_u16() {
         401 | 403 => "give both the same secret",
         404 => "mend the path in `url`",
         300..400 => "redirections are not followed, so write the final address in `url`",
         408 | 429 => "it is overloaded",
         200..500 => return None,
+        503 if !text.is_empty() => &text,
         _ => "see its log",
     };
     // A 500 may be due to this one question, which must not move other calls to another version.

@@ -2,6 +2,7 @@
 //!
 //! The file is its owner's. It is not created, and its journal mode is left as it is.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +23,9 @@ use crate::ports::failure::{Failure, shortened};
 /// For how long another writer of the file is waited for.
 const BUSY_MAX: Duration = Duration::from_secs(1);
 
+const REPLACED: &str = "the file was replaced or removed while it was open in WAL mode: stop all \
+    that use it, remove its -wal and -shm files, put the new file there again, and start them";
+
 const CREATE: &str = "
     CREATE TABLE IF NOT EXISTS rehome_replies (
         id TEXT PRIMARY KEY, at INTEGER NOT NULL, reply TEXT NOT NULL, rejected INTEGER NOT NULL);
@@ -37,7 +41,25 @@ const PRUNE: &str = "
 pub(super) struct Sqlite {
     file: PathBuf,
     /// Locked until the thread is done, so a disk that hangs costs one thread.
-    connection: Arc<Mutex<Option<Connection>>>,
+    connection: Arc<Mutex<Option<Opened>>>,
+}
+
+struct Opened {
+    connection: Connection,
+    file: PathBuf,
+    inode: Option<u64>,
+}
+
+impl Opened {
+    /// In the other journal modes, SQLite itself refuses to write to a file that was replaced.
+    fn is_replaced_in_wal_mode(&self) -> bool {
+        let mode = || self.connection.query_row("PRAGMA journal_mode", [], |row| row.get(0));
+        inode_of(&self.file) != self.inode && mode().is_ok_and(|mode: String| mode == "wal")
+    }
+}
+
+fn inode_of(file: &Path) -> Option<u64> {
+    file.metadata().ok().map(|metadata| metadata.ino())
 }
 
 impl Sqlite {
@@ -60,24 +82,28 @@ impl Sqlite {
 }
 
 async fn work(
-    place: &mut Option<Connection>,
+    place: &mut Option<Opened>,
     file: PathBuf,
     job: Job,
     given_up: impl Future,
 ) -> Result<Kept, Failure> {
     let lost = |error: JoinError| Failure::Silent(error.to_string());
-    let mut connection = match place.take() {
-        Some(connection) => connection,
+    let mut opened = match place.take() {
+        Some(opened) => opened,
         None => spawn_blocking(move || open(&file)).await.map_err(lost)??,
     };
-    let handle = Interrupt(connection.get_interrupt_handle());
+    let handle = Interrupt(opened.connection.get_interrupt_handle());
     let thread = spawn_blocking(move || {
-        let kept = match transact(&mut connection, &job, None) {
-            Err(Failure::Rejected(why)) => transact(&mut connection, &job, Some(why)),
+        // The new file is not opened, because SQLite would apply the log of the old one to it.
+        if opened.is_replaced_in_wal_mode() {
+            return (Some(opened), Err(Failure::Silent(REPLACED.into())));
+        }
+        let kept = match transact(&mut opened.connection, &job, None) {
+            Err(Failure::Rejected(why)) => transact(&mut opened.connection, &job, Some(why)),
             result => result,
         };
         // After a failure the file is opened anew: it may have been replaced.
-        (kept.is_ok().then_some(connection), kept)
+        (kept.is_ok().then_some(opened), kept)
     });
     // SQLite forgets an interruption that comes between two statements.
     let interrupt = async {
@@ -87,11 +113,11 @@ async fn work(
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    let (connection, kept) = tokio::select! {
+    let (opened, kept) = tokio::select! {
         ended = thread => ended.map_err(lost)?,
         never = interrupt => never,
     };
-    *place = connection;
+    *place = opened;
     kept
 }
 
@@ -104,12 +130,13 @@ impl Drop for Interrupt {
     }
 }
 
-fn open(file: &Path) -> Result<Connection, Failure> {
+fn open(file: &Path) -> Result<Opened, Failure> {
     let connection = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+    let inode = inode_of(file);
     connection.busy_timeout(BUSY_MAX)?;
     connection.set_prepared_statement_cache_capacity(256);
     connection.execute_batch(CREATE)?;
-    Ok(connection)
+    Ok(Opened { connection, file: file.into(), inode })
 }
 
 /// Runs the statements, or only keeps their `rejection`; unless the question has a reply.

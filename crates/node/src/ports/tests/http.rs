@@ -59,6 +59,8 @@ async fn an_answer_is_a_reply_a_rejection_or_silence() {
         web.answer(status, &[], "{}");
         assert_silent(desk.ask(&reserve()).await, &status.to_string());
     }
+    web.answer(503, &[], "the books\nare closed");
+    assert_silent(desk.ask(&reserve()).await, "503 Service Unavailable: the books are closed");
     web.answer(402, &[], "no\ncredit");
     assert_rejected(desk.ask(&reserve()).await, "402 Payment Required: no credit");
     assert_eq!(desk.status().addresses[0].trouble, None);
@@ -173,4 +175,27 @@ async fn https_needs_a_trusted_certificate_for_the_host() {
     assert_silent(at("https://localhost", &other.ca_file).await, "UnknownIssuer");
     assert_silent(at("https://127.0.0.1", &files.ca_file).await, "not valid for name");
     assert_eq!(web.posts(), 1);
+}
+
+#[tokio::test]
+async fn the_first_get_finds_silence_and_handlers_that_never_run() {
+    let web = Web::start("", None).await;
+    let server = crate::config::applications::Server {
+        name: "prepaid".into(),
+        urls: vec![web.url.clone()],
+        secret: None,
+        events: [interface::EventKind::Begin].into(),
+        within: SOON,
+        ca_file: None,
+    };
+    let http = Http::of_server(&server).unwrap();
+    for (status, body) in [(200, r#"{"events": ["begin"]}"#), (200, "hello"), (405, "")] {
+        web.answer(status, &[], body);
+        assert_eq!(http.greet(&server).await, []);
+    }
+    for (status, words) in [(200, r#"add ["request"] to `events`"#), (404, "gives no reply")] {
+        web.answer(status, &[], r#"{"events": ["begin", "request"]}"#);
+        let (url, what) = http.greet(&server).await.remove(0);
+        assert!(url == web.url && what.contains(words), "{url} {what}");
+    }
 }

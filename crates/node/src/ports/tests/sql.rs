@@ -122,3 +122,26 @@ async fn postgres_acts_once_for_each_question_also_over_a_crash() {
     assert_eq!(insist(&mut desk, &during).await, Ok(json!([{ "seconds": 88 }])));
     assert_eq!(desk.ask(&before).await, Ok(json!([{ "seconds": 89 }])));
 }
+
+#[tokio::test]
+async fn an_sqlite_file_that_was_replaced_is_not_used_further() {
+    let scratch = Scratch::in_memory("ports-sqlite-replaced");
+    for mode in ["wal", "delete"] {
+        let [file, new] = ["db", "new"].map(|end| scratch.path().join(format!("{mode}.{end}")));
+        for file in [&file, &new] {
+            let operator = rusqlite::Connection::open(file).unwrap();
+            operator.pragma_update(None, "journal_mode", mode).unwrap();
+            operator.execute_batch(TABLES).unwrap();
+        }
+        let url = format!("sqlite:{}", file.display());
+        let mut desk = Desk::new(&format!("[service.billing]\nurl = '{url}'\n{STATEMENTS}"));
+        desk.ask(&take("alice", 10)).await.unwrap();
+        std::fs::rename(new, file).unwrap();
+        let result = insist(&mut desk, &take("alice", 1)).await;
+        if mode == "wal" {
+            assert_silent(result, "was replaced");
+        } else {
+            assert_eq!(result, Ok(json!([{ "seconds": 99 }])));
+        }
+    }
+}
