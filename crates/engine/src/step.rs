@@ -251,12 +251,8 @@ impl Job<'_> {
             }
         };
         let mut left: Vec<usize> = (done..self.arrivals.len()).collect();
-        if self.due {
-            // A reply that is here counts before the deadline of its question does.
-            for index in left.extract_if(.., |index| self.arrivals[*index].is_reply()) {
-                take(call.step_since(before, self.now, input(&self.arrivals[index]), self.setting));
-            }
-            take(call.step_since(before, self.now, call::Input::Due, self.setting));
+        for input in self.due_inputs(&mut left) {
+            take(call.step_since(before, self.now, input, self.setting));
         }
 
         // In order of arrival, but for those that overtook others: they follow what they lack.
@@ -282,6 +278,14 @@ impl Job<'_> {
             false => self.next(call, &effects, resume.then_some(&unreleased)),
         };
         Ok(Outcome { effects, unreleased, changed, next, ahead: left })
+    }
+
+    /// What a deadline that has passed brings. A reply that is here counts before the deadline of
+    /// its question does, and is taken out of `left`.
+    fn due_inputs(&self, left: &mut Vec<usize>) -> Vec<call::Input<'_>> {
+        let replies = left.extract_if(.., |index| self.due && self.arrivals[*index].is_reply());
+        let replies = replies.map(|index| input(&self.arrivals[index]));
+        replies.chain(self.due.then_some(call::Input::Due)).collect()
     }
 
     /// The call as it is to be stored, with what has yet to leave: of the put before, too, when
