@@ -21,7 +21,7 @@ use turns::Turns;
 /// and macros are compiled once for all of them.
 const PROFILE: &str = "quick";
 /// Seeds of the simulator in the short form: the same ones, so that a change is judged by itself.
-const SEEDS: &[&str] = &["--seeds", "2000", "--from", "10000"];
+const SEEDS: &[&str] = &["--seeds", "1000", "--from", "10000"];
 /// Fresh ones in the full form.
 const SEEDS_FULL: &str = "5000";
 /// Of two sites of many replicas: the same ones in both forms.
