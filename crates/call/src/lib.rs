@@ -34,6 +34,7 @@ mod initial;
 mod invite;
 mod link;
 mod local;
+pub mod media;
 mod named_dialog;
 mod next_hop;
 mod order;

@@ -60,6 +60,8 @@ pub struct Setting {
     /// Routes that a request brings along are followed wherever they lead, not only back to its
     /// sender.
     pub follows_routes: bool,
+    /// `None` without relays.
+    pub media: Option<crate::media::MediaSetting>,
     /// Bounds on one call.
     pub limits: CallLimits,
 }
@@ -91,6 +93,7 @@ impl Setting {
             accounts: false,
             nat: Nat::default(),
             follows_routes: false,
+            media: None,
             limits: CallLimits::default(),
         }
     }

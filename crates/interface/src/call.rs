@@ -16,6 +16,11 @@ pub const NEXT: &str = "next";
 /// The service that Rehome is itself: asked `{"user": "sip:bob@example.com"}`, it replies
 /// `{"contacts": ["sip:bob@192.0.2.7"]}`, the best one first.
 pub const REGISTRATIONS: &str = "registrations";
+/// The service that knows the users of `[users]`. It is asked `{"user": "sip:bob@example.com"}`.
+pub const USERS: &str = "rehome.users";
+
+/// The service that keeps recordings, in `[storage]`.
+pub const STORAGE: &str = "rehome.storage";
 
 /// One call. What is asked for here is stored first and done then, by whichever engine or site is
 /// left. What cannot be done returns [`Refused`] and changes nothing.
@@ -155,6 +160,6 @@ impl<S> Call<'_, S> {
     }
 }
 
-fn ms(duration: Duration) -> u64 {
+pub(crate) fn ms(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

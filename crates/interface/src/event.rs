@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::Request;
+use crate::{Request, Verb};
 
 /// Something that happened. The first field of most events is the name of a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +37,18 @@ pub enum Event<'a> {
     Told(&'a Value),
     /// Another site has the call now. Legs, timers and questions go on by themselves.
     TakenOver,
+    /// All sounds of a leg were played to their end.
+    Played(&'a str),
+    /// Keys were collected, without the end key; none if the time ran out before the first.
+    Collected(&'a str, &'a str),
+    /// A recording is stored, under this key and with this length in milliseconds.
+    Recorded(&'a str, &'a str, u64),
+    /// The copy of a leg has begun.
+    Copying(&'a str),
+    /// A leg is in its conference.
+    Joined(&'a str),
+    /// A verb could not be done. The reason is logged, and the call goes on.
+    SoundFailed(&'a str, Verb, &'a str),
 }
 
 /// The events that an application can ask to hear.
@@ -68,6 +80,18 @@ pub enum EventKind {
     TakenOver,
     /// An action that came over HTTP was refused.
     Refused,
+    /// Sounds were played.
+    Played,
+    /// Keys were collected.
+    Collected,
+    /// A recording is stored.
+    Recorded,
+    /// A copy has begun.
+    Copying,
+    /// A leg is in its conference.
+    Joined,
+    /// A verb could not be done.
+    SoundFailed,
 }
 
 impl EventKind {
@@ -85,6 +109,12 @@ impl EventKind {
         Self::Told,
         Self::TakenOver,
         Self::Refused,
+        Self::Played,
+        Self::Collected,
+        Self::Recorded,
+        Self::Copying,
+        Self::Joined,
+        Self::SoundFailed,
     ];
 }
 

@@ -158,6 +158,12 @@ fn call_back<A: Application>(
         }
         Happened::Told { body } => Event::Told(body),
         Happened::TakenOver {} => Event::TakenOver,
+        Happened::Played { leg } => Event::Played(leg),
+        Happened::Collected { leg, digits } => Event::Collected(leg, digits),
+        Happened::Recorded { leg, key, length_ms } => Event::Recorded(leg, key, *length_ms),
+        Happened::Copying { leg } => Event::Copying(leg),
+        Happened::Joined { leg } => Event::Joined(leg),
+        Happened::SoundFailed { leg, verb, reason } => Event::SoundFailed(leg, *verb, reason),
         Happened::Refused { refused, .. } => return Err(refused.clone()),
     };
     application.on_event(call, event)

@@ -13,10 +13,12 @@ pub mod host;
 mod message;
 pub mod protocol;
 mod refused;
+mod sound;
 
 pub use application::{Application, Begin, Key, NoSettings};
-pub use call::{CALLER, Call, NEXT, REGISTRATIONS};
+pub use call::{CALLER, Call, NEXT, REGISTRATIONS, STORAGE, USERS};
 pub use event::{Event, EventKind, LegState, Unanswered, Why};
 pub use message::{Body, Caller, Reply, Request, Target};
 pub use refused::{Refused, RefusedKind};
 pub use serde_json::{Value, json};
+pub use sound::{Relay, Verb};

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Body, EventKind, LegState, Refused, Reply, Request, Target, Unanswered, Why};
+use crate::{
+    Body, EventKind, LegState, Refused, Relay, Reply, Request, Target, Unanswered, Verb, Why,
+};
 
 /// Everything that an application needs to take one step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,6 +117,46 @@ pub enum Happened {
     },
     /// Another site has the call now.
     TakenOver {},
+    /// All sounds of a leg were played to their end.
+    Played {
+        /// The name of the leg.
+        leg: String,
+    },
+    /// Keys were collected, without the end key; none if the time ran out before the first.
+    Collected {
+        /// The name of the leg.
+        leg: String,
+        /// The keys.
+        digits: String,
+    },
+    /// A recording is stored, under this key and with this length in milliseconds.
+    Recorded {
+        /// The name of the leg.
+        leg: String,
+        /// Its key in the storage.
+        key: String,
+        /// Its length.
+        length_ms: u64,
+    },
+    /// The copy of a leg has begun.
+    Copying {
+        /// The name of the leg.
+        leg: String,
+    },
+    /// A leg is in its conference.
+    Joined {
+        /// The name of the leg.
+        leg: String,
+    },
+    /// A verb could not be done. The reason is logged, and the call goes on.
+    SoundFailed {
+        /// The name of the leg.
+        leg: String,
+        /// The verb.
+        verb: Verb,
+        /// A sentence for the log.
+        reason: String,
+    },
     /// An action was refused. Unless the application hears this event, a mistake ends the call.
     Refused {
         /// The action. Those after it were not carried out, unless it only came too late.
@@ -238,6 +280,59 @@ pub enum Action {
     },
     /// Ends all legs of the application, and stops its timers.
     End {},
+    /// Says when the sound goes through a relay.
+    Relay {
+        /// In place of what the configuration says.
+        when: Relay,
+    },
+    /// Plays a sound to a leg, after those that were named before.
+    Play {
+        /// The name of the leg.
+        leg: String,
+        /// A file, a URL, `stored:KEY` or `tone:HERTZ/MILLISECONDS`.
+        sound: String,
+    },
+    /// Collects keys. A key stops what is played.
+    Collect {
+        /// The name of the leg.
+        leg: String,
+        /// How many at most.
+        digits: u8,
+        /// Each of these keys ends it.
+        end: String,
+        /// How long each key is waited for, once nothing is played.
+        within_ms: u64,
+    },
+    /// Records what a leg says, once nothing is played to it.
+    Record {
+        /// The name of the leg.
+        leg: String,
+        /// The key of the WAV file in the storage.
+        key: String,
+        /// How long at most.
+        max_ms: u64,
+    },
+    /// Copies what a leg says to somebody else.
+    Copy {
+        /// The name of the leg.
+        leg: String,
+        /// An `rtp://`, `ws://` or `wss://` URL.
+        to: String,
+    },
+    /// Takes a leg that is linked with no other into a conference.
+    Join {
+        /// The name of the leg.
+        leg: String,
+        /// The name of the conference.
+        room: String,
+    },
+    /// Stops a verb of a leg, if it runs.
+    Stop {
+        /// The name of the leg.
+        leg: String,
+        /// The verb.
+        verb: Verb,
+    },
 }
 
 impl Happened {
@@ -256,6 +351,12 @@ impl Happened {
             Self::Replied { .. } => EventKind::Replied,
             Self::Told { .. } => EventKind::Told,
             Self::TakenOver { .. } => EventKind::TakenOver,
+            Self::Played { .. } => EventKind::Played,
+            Self::Collected { .. } => EventKind::Collected,
+            Self::Recorded { .. } => EventKind::Recorded,
+            Self::Copying { .. } => EventKind::Copying,
+            Self::Joined { .. } => EventKind::Joined,
+            Self::SoundFailed { .. } => EventKind::SoundFailed,
             Self::Refused { .. } => EventKind::Refused,
         }
     }

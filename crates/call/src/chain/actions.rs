@@ -101,6 +101,15 @@ impl Hearing<'_, '_, '_> {
                 self.chain.ask_service(at, OpenKind::Tell, (name, service), &body, within)?;
             }
             Action::ChargeTo { payer } => self.charge_to(&payer)?,
+            Action::Relay { .. } => {}
+            Action::Play { .. }
+            | Action::Collect { .. }
+            | Action::Record { .. }
+            | Action::Copy { .. }
+            | Action::Join { .. }
+            | Action::Stop { .. } => {
+                return not_now("there is no relay: add [[media.relays]] to the configuration");
+            }
             Action::End {} => {
                 self.chain.blame(at);
                 self.chain.member(at).timers.clear();

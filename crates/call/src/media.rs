@@ -1,0 +1,33 @@
+//! Sound that goes through a relay.
+
+pub mod order;
+
+use interface::Relay;
+
+use crate::Destination;
+use order::Profile;
+
+/// The service that carries out an [`order::Order`]. No application can ask it.
+pub const SERVICE: &str = "rehome.media";
+
+/// `[media]`, as far as calls see it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MediaSetting {
+    /// When sound is relayed, unless an application or a route says otherwise.
+    pub relay: Relay,
+    /// The routes of the B2BUA in their order, and last its default next hop.
+    pub routes: Vec<RouteSound>,
+}
+
+/// What a route says about sound.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RouteSound {
+    /// Its next hop.
+    pub to: Destination,
+    /// What the user part of the Request-URI begins with; empty for all.
+    pub user_prefix: String,
+    /// In place of [`MediaSetting::relay`].
+    pub relay: Option<Relay>,
+    /// What a relay offers to the next hop, in place of plain RTP.
+    pub profile: Option<Profile>,
+}

@@ -1,0 +1,108 @@
+//! What a call asks of relays and mixers: the bodies of questions to [`SERVICE`](super::SERVICE)
+//! and of their replies, as JSON.
+//!
+//! Any engine of any site may carry an order, and the call repeats it under one id until it has a
+//! reply. So doing an order twice must have the effect of doing it once.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+/// One order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    /// The name of the relay. It is empty in the first order of a session: then a living relay is
+    /// chosen by the name of the session.
+    pub relay: String,
+    /// The name of the session at the relay: two phones, or one phone and the relay itself.
+    pub session: String,
+    /// The phone that the order is about. A phone that is alone is [`Party::A`].
+    pub party: Party,
+    /// What is to be done.
+    pub task: Task,
+}
+
+/// One of the two sides of a session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Party {
+    /// The first.
+    A,
+    /// The second.
+    B,
+}
+
+/// How a phone wants its sound.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Profile {
+    /// Plain RTP.
+    #[default]
+    Rtp,
+    /// SRTP with keys in the session description (RFC 4568).
+    Srtp,
+    /// ICE and DTLS-SRTP.
+    WebRtc,
+}
+
+/// What a relay is to do for a party.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the comment of each variant explains its fields")]
+pub enum Task {
+    /// The party, whose SIP came `from` there, offers `sdp`. [`Done::sdp`] is the offer for the
+    /// other party, in the profile `to`.
+    Offer { sdp: String, from: Option<IpAddr>, to: Profile },
+    /// The party answers, perhaps not for the first time. [`Done::sdp`] is for the other party.
+    Answer { sdp: String, from: Option<IpAddr> },
+    /// A party that is alone offers, perhaps not for the first time. [`Done::sdp`] is the relay's
+    /// own answer.
+    Meet { sdp: String, from: Option<IpAddr> },
+    /// [`Done::sdp`] is the relay's own offer to a party that is alone. `Answer` follows.
+    Greet { to: Profile },
+    /// Asks whether the relay still has the session.
+    Check,
+    /// Ends the session, with its copies and its place in a conference.
+    Delete,
+    /// Begins to play a sound. [`Done::ms`] is its length.
+    Play { sound: String },
+    /// Stops what is played.
+    Hush,
+    /// Asks for the keys that were pressed `after` this [`Done::cursor`], but at most `back_ms`
+    /// ago. There is no reply until there is a key.
+    Digits { after: u64, back_ms: u64 },
+    /// Begins to record, unless a recording with this `key` runs.
+    Record { key: String, max_ms: u64 },
+    /// Ends a recording, and replies when it is stored. [`Done::ms`] is its length. The session may
+    /// have been deleted.
+    Keep { key: String },
+    /// Begins to copy, unless that copy runs.
+    Copy { to: String },
+    /// Ends the copy.
+    Uncopy,
+    /// Takes a party that is alone into a `room`, which lists it as `who`, unless it is there and
+    /// its mixer lives. [`Done::mixer`] names the mixer.
+    Join { room: String, who: String },
+    /// Takes it out again.
+    Leave,
+}
+
+/// The reply to an order. An order that can never succeed is rejected instead, with the reason.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Done {
+    /// The relay is dead or has lost the session; if none was named, no relay lives.
+    pub is_gone: bool,
+    /// The relay that has the session.
+    pub relay: String,
+    /// A session description.
+    pub sdp: String,
+    /// The length of a sound.
+    pub ms: u64,
+    /// Keys, of `0`-`9`, `*`, `#` and `A`-`D`.
+    pub digits: String,
+    /// Stands for the last of them. It grows, also over a restart of whoever hears the keys.
+    pub cursor: u64,
+    /// The mixer that has the room.
+    pub mixer: String,
+}
