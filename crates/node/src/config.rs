@@ -18,6 +18,7 @@ mod resolve;
 pub mod services;
 pub mod spill;
 pub mod tls;
+pub mod users;
 pub mod witness;
 
 use std::cell::Cell;
@@ -116,6 +117,9 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
         toml::from_str(text).map_err(|error| vec![Mistake::of_toml(name, text, &error)])?;
     if let Some(role) = role {
         config.role = role;
+    }
+    if !config.user.is_empty() {
+        config.users.get_or_insert_default();
     }
     let lines = mistake::Lines::new(name, text);
     let mut findings = check::Findings::new(&lines);

@@ -160,6 +160,7 @@ pub(super) fn install(
     let retired: Vec<&str> = chainable.into_iter().filter(|name| !order.contains(name)).collect();
     let mut services: BTreeSet<String> = config.service.keys().cloned().collect();
     services.extend(config.registrar.as_ref().map(|_| REGISTRATIONS.to_owned()));
+    services.extend(config.users.as_ref().map(|_| interface::USERS.to_owned()));
 
     let mut entries = Vec::new();
     for name in order.iter().chain(&retired).chain(&running) {
@@ -265,6 +266,7 @@ fn check_entry(
         let what = format!("`{name}` asks the service `{service}`, which is not configured");
         let remedy = match service.as_str() {
             REGISTRATIONS => "add [registrar] with its `domains`".into(),
+            interface::USERS => "add [users], or a [[user]]".into(),
             _ => format!("add [service.{service}] with its `url`"),
         };
         match entry.is_retired {

@@ -16,6 +16,7 @@ use super::registrar::Registrar;
 use super::services::Service;
 use super::spill::Spill;
 use super::tls::TlsFiles;
+use super::users::{User, Users};
 use super::witness::Witness;
 
 /// What a process does.
@@ -123,6 +124,11 @@ pub struct Config {
     pub next_hops: Vec<Group>,
     /// Users that are registered here.
     pub registrar: Option<Registrar>,
+    /// Where the users are kept, who log in and are rung.
+    pub users: Option<Users>,
+    /// Users that stand in this file.
+    #[serde(default)]
+    pub user: Vec<User>,
     /// Bounds.
     #[serde(default)]
     pub limits: Limits,

@@ -84,6 +84,9 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
             "8 is the default",
         );
     }
+    if config.users.is_some() {
+        return;
+    }
     findings.warning(
         &["registrar"],
         "the registrar asks nobody for a password: whoever reaches it may register any user",
