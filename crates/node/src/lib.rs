@@ -15,6 +15,7 @@ mod accounting;
 mod admin;
 mod balancer_shell;
 mod blocking;
+mod built_in;
 mod callbacks;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/certificates.rs"]

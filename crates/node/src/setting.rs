@@ -7,11 +7,9 @@ use std::time::Duration;
 
 use applications::b2bua::{B2bua, Domain, Match, Route};
 use applications::faulty::Faulty;
-use applications::redirect::Redirect;
 use applications::registrar::Registrar;
 use bytes::Bytes;
 use call::{Edge, Nat, SessionTimers, Setting, SipTimers};
-use interface::host::Deployed;
 use replica::SpillAfter;
 use servlet::{Application, NextHop};
 use sip_message::Host;
@@ -258,13 +256,7 @@ fn install(config: &Config, setting: &mut Setting) {
         }
         setting.early.extend(entry.common.early.then(|| call::number_of(&entry.name)));
     }
-    // Behind a chain a call has a record of its own, from which the registrations are asked for.
-    if let Some(registrar) = &config.registrar {
-        let redirect = Deployed::of(Redirect { domains: registrar.resolved().domains });
-        if setting.chains_calls() {
-            setting.chain.push(redirect);
-        }
-    }
+    crate::built_in::install(config, setting);
 }
 
 /// The built-in applications. Each has its place among them as its number in every record.

@@ -1,0 +1,39 @@
+//! The built-in applications of the chain, which stand behind those of the operator.
+//!
+//! Their names begin with `rehome.`, which no operator's application can: a program that has a
+//! `ring` or a `menu` of its own keeps it.
+
+use applications::redirect::Redirect;
+use call::Setting;
+use interface::host::Deployed;
+
+use crate::config::Config;
+
+/// Those that the configuration asks for, in the order in which a request passes them.
+fn chain(config: &Config) -> Vec<Deployed> {
+    let all: [Option<Deployed>; _] = [
+        // A menu sends its callers on to any of the others.
+
+        // The number of a conference is no user's.
+
+        // The phones of a user ring.
+
+        // Voicemail takes whom nobody has answered.
+    ];
+    all.into_iter().flatten().collect()
+}
+
+/// Adds them to the end of the chain.
+pub(crate) fn install(config: &Config, setting: &mut Setting) {
+    let built_in = chain(config);
+    if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early) {
+        setting.early.extend(built_in.iter().map(|deployed| call::number_of(&deployed.name)));
+    }
+    setting.chain.extend(built_in);
+    // Behind a chain a call has a record of its own, from which the registrations are asked for.
+    if let Some(registrar) = &config.registrar
+        && setting.chains_calls()
+    {
+        setting.chain.push(Deployed::of(Redirect { domains: registrar.resolved().domains }));
+    }
+}
