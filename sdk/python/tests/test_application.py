@@ -96,6 +96,13 @@ class Handlers(unittest.TestCase):
             call.tell("n", "billing", None)
             call.charge_to("alice")
             call.end()
+            call.relay("always")
+            call.play("caller", "hello.wav")
+            call.collect("caller", 4)
+            call.record("caller", "box/1.wav", at_most=1.5)
+            call.copy("caller", "wss://speech.example/")
+            call.join("caller", "sales")
+            call.stop("caller", "record")
 
         self.assertEqual(outcome(app)["actions"], json.loads((SDK / "actions.json").read_bytes()))
 
@@ -124,6 +131,19 @@ class Handlers(unittest.TestCase):
         ]:
             replied = {"type": "replied", "name": "q", "body": None, "error": error}
             self.assertEqual(outcome(app, replied)["state"], {"it": seen})
+
+    def test_events_of_sound_reach_the_handler_of_their_leg(self) -> None:
+        app = Application()
+        app.on(rehome.Collected, "a")(lambda call, event: call.state.update(it=event.digits))
+        app.on(rehome.Recorded, "a")(lambda call, event: call.state.update(it=event.length_ms))
+        app.on(rehome.SoundFailed, "a")(lambda call, event: call.state.update(it=event.verb))
+        for event, seen in [
+            ({"type": "collected", "leg": "a", "digits": "007"}, "007"),
+            ({"type": "recorded", "leg": "a", "key": "k", "length_ms": 1200}, 1200),
+            ({"type": "sound_failed", "leg": "a", "verb": "play", "reason": "no file"}, "play"),
+            ({"type": "collected", "leg": "b", "digits": "1"}, None),
+        ]:
+            self.assertEqual(outcome(app, event, {"it": None})["state"], {"it": seen})
 
     def test_a_handler_with_a_name_goes_before_the_one_without(self) -> None:
         app = Application()

@@ -1,6 +1,6 @@
 // A call as a handler sees it.
 
-import type { Action, Body, LegState, Request, Step, Target } from "./protocol.js";
+import type { Action, Body, LegState, Relay, Request, Step, Target, Verb } from "./protocol.js";
 
 /** The leg of whoever began the call. */
 export const CALLER = "caller";
@@ -137,6 +137,52 @@ export class Call<State = Record<string, unknown>> {
   /** Names who pays in the accounting record; it is the caller otherwise. */
   chargeTo(payer: string): void {
     this.actions.push({ type: "charge_to", payer });
+  }
+
+  /** Says when the sound goes through a relay, in place of `media.relay` and the route. */
+  relay(when: Relay): void {
+    this.actions.push({ type: "relay", when });
+  }
+
+  /**
+   * Plays a sound, after those that were named before. "played" follows the last one.
+   *
+   * A sound is a file below `media.sounds`, an `http(s)://` URL, `stored:KEY` for a recording, or
+   * `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that still waits.
+   */
+  play(leg: string, sound: string): void {
+    this.actions.push({ type: "play", leg, sound });
+  }
+
+  /**
+   * Collects up to `digits` keys, until a key in `end` is pressed, or none for `withinMs`.
+   * The time runs while nothing is played; a key stops what is played. "collected" follows.
+   */
+  collect(leg: string, digits = 1, { end = "#", withinMs = 5000 } = {}): void {
+    this.actions.push({ type: "collect", leg, digits, end, within_ms: whole(withinMs) });
+  }
+
+  /**
+   * Records a leg once nothing is played to it, until `maxMs` is over, `stop` or the leg's end.
+   * "recorded" follows when the storage has the WAV file under `key`, also after the leg's end.
+   */
+  record(leg: string, key: string, { maxMs = 60_000 } = {}): void {
+    this.actions.push({ type: "record", leg, key, max_ms: whole(maxMs) });
+  }
+
+  /** Copies what a leg says to `rtp://HOST:PORT` or a `ws(s)://` URL. "copying" follows. */
+  copy(leg: string, to: string): void {
+    this.actions.push({ type: "copy", leg, to });
+  }
+
+  /** Takes a leg that is linked with no other into a conference. "joined" follows. */
+  join(leg: string, room: string): void {
+    this.actions.push({ type: "join", leg, room });
+  }
+
+  /** Stops a verb of a leg, if it runs. Only a recording has an event after that. */
+  stop(leg: string, verb: Verb): void {
+    this.actions.push({ type: "stop", leg, verb });
   }
 
   /** Ends all legs of the application, and stops its timers. */

@@ -32,6 +32,12 @@ export interface Reply {
   body?: Body;
 }
 
+/** When the sound of a call goes through a relay. */
+export type Relay = "never" | "nat" | "always";
+
+/** Something that is done with the sound of a leg. */
+export type Verb = "play" | "collect" | "record" | "copy" | "join";
+
 /** Gives the waiting caller to the next application, which becomes the leg `next`. */
 export interface NextAction {
   type: "next";
@@ -184,6 +190,73 @@ export interface EndAction {
   type: "end";
 }
 
+/** Says when the sound goes through a relay. */
+export interface RelayAction {
+  type: "relay";
+  /** In place of what the configuration says. */
+  when: Relay;
+}
+
+/** Plays a sound to a leg, after those that were named before. */
+export interface PlayAction {
+  type: "play";
+  /** The name of the leg. */
+  leg: string;
+  /** A file, a URL, `stored:KEY` or `tone:HERTZ/MILLISECONDS`. */
+  sound: string;
+}
+
+/** Collects keys. A key stops what is played. */
+export interface CollectAction {
+  type: "collect";
+  /** The name of the leg. */
+  leg: string;
+  /** How many at most. */
+  digits: number;
+  /** Each of these keys ends it. */
+  end: string;
+  /** How long each key is waited for, once nothing is played. */
+  within_ms: number;
+}
+
+/** Records what a leg says, once nothing is played to it. */
+export interface RecordAction {
+  type: "record";
+  /** The name of the leg. */
+  leg: string;
+  /** The key of the WAV file in the storage. */
+  key: string;
+  /** How long at most. */
+  max_ms: number;
+}
+
+/** Copies what a leg says to somebody else. */
+export interface CopyAction {
+  type: "copy";
+  /** The name of the leg. */
+  leg: string;
+  /** An `rtp://`, `ws://` or `wss://` URL. */
+  to: string;
+}
+
+/** Takes a leg that is linked with no other into a conference. */
+export interface JoinAction {
+  type: "join";
+  /** The name of the leg. */
+  leg: string;
+  /** The name of the conference. */
+  room: string;
+}
+
+/** Stops a verb of a leg, if it runs. */
+export interface StopAction {
+  type: "stop";
+  /** The name of the leg. */
+  leg: string;
+  /** The verb. */
+  verb: Verb;
+}
+
 /** Something that an application wants done. */
 export type Action =
   | NextAction
@@ -203,7 +276,14 @@ export type Action =
   | AskAction
   | TellAction
   | ChargeToAction
-  | EndAction;
+  | EndAction
+  | RelayAction
+  | PlayAction
+  | CollectAction
+  | RecordAction
+  | CopyAction
+  | JoinAction
+  | StopAction;
 
 /** What an application made of a step. */
 export interface Outcome {
@@ -372,6 +452,58 @@ export interface TakenOver {
   type: "taken_over";
 }
 
+/** All sounds of a leg were played to their end. */
+export interface Played {
+  type: "played";
+  /** The name of the leg. */
+  leg: string;
+}
+
+/** Keys were collected, without the end key; none if the time ran out before the first. */
+export interface Collected {
+  type: "collected";
+  /** The name of the leg. */
+  leg: string;
+  /** The keys. */
+  digits: string;
+}
+
+/** A recording is stored, under this key and with this length in milliseconds. */
+export interface Recorded {
+  type: "recorded";
+  /** The name of the leg. */
+  leg: string;
+  /** Its key in the storage. */
+  key: string;
+  /** Its length. */
+  length_ms: number;
+}
+
+/** The copy of a leg has begun. */
+export interface Copying {
+  type: "copying";
+  /** The name of the leg. */
+  leg: string;
+}
+
+/** A leg is in its conference. */
+export interface Joined {
+  type: "joined";
+  /** The name of the leg. */
+  leg: string;
+}
+
+/** A verb could not be done. The reason is logged, and the call goes on. */
+export interface SoundFailed {
+  type: "sound_failed";
+  /** The name of the leg. */
+  leg: string;
+  /** The verb. */
+  verb: Verb;
+  /** A sentence for the log. */
+  reason: string;
+}
+
 /** An action was refused. Unless the application hears this event, a mistake ends the call. */
 export interface RefusedEvent {
   type: "refused";
@@ -394,6 +526,12 @@ export type Happened =
   | Replied
   | Told
   | TakenOver
+  | Played
+  | Collected
+  | Recorded
+  | Copying
+  | Joined
+  | SoundFailed
   | RefusedEvent;
 
 /** Where a leg stands. */
@@ -429,5 +567,11 @@ export const EVENTS: readonly Happened["type"][] = [
   "replied",
   "told",
   "taken_over",
+  "played",
+  "collected",
+  "recorded",
+  "copying",
+  "joined",
+  "sound_failed",
   "refused",
 ];

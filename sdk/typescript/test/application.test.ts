@@ -60,9 +60,24 @@ test("every action is written as Rehome reads it", async () => {
     call.tell("n", "billing");
     call.chargeTo("alice");
     call.end();
+    call.relay("always");
+    call.play("caller", "hello.wav");
+    call.collect("caller", 4);
+    call.record("caller", "box/1.wav", { maxMs: 1500 });
+    call.copy("caller", "wss://speech.example/");
+    call.join("caller", "sales");
+    call.stop("caller", "record");
   });
   const all = JSON.parse(readFileSync("../actions.json", "utf8"));
   assert.deepEqual((await outcome(app)).actions, all);
+});
+
+test("events of sound reach the handler of their leg", async () => {
+  const app = new Application();
+  app.on("collected", "a", (call, event) => call.join(event.leg, event.digits));
+  const keys = { type: "collected", leg: "a", digits: "007" };
+  assert.deepEqual((await outcome(app, keys)).actions, [{ type: "join", leg: "a", room: "007" }]);
+  assert.deepEqual((await outcome(app, { ...keys, leg: "b" })).actions, []);
 });
 
 test("a handler with a name goes before the one without", async () => {

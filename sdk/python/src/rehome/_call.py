@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, Generic
 
-from .protocol import Action, Body, Reply, Step, Target
+from .protocol import Action, Body, Relay, Reply, Step, Target, Verb
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -127,6 +127,46 @@ class Call(Generic[State]):
     def charge_to(self, payer: str) -> None:
         """Names who pays in the accounting record; it is the caller otherwise."""
         self.actions.append({"type": "charge_to", "payer": payer})
+
+    def relay(self, when: Relay) -> None:
+        """Says when the sound goes through a relay, in place of `media.relay` and the route."""
+        self.actions.append({"type": "relay", "when": when})
+
+    def play(self, leg: str, sound: str) -> None:
+        """Plays a sound, after those that were named before. `Played` follows the last one.
+
+        A sound is a file below `media.sounds`, an `http(s)://` URL, `stored:KEY` for a recording,
+        or `tone:HERTZ/MILLISECONDS`. Like each verb of sound, it answers a caller that still waits.
+        """
+        self.actions.append({"type": "play", "leg": leg, "sound": sound})
+
+    def collect(self, leg: str, digits: int = 1, *, end: str = "#", within: float = 5) -> None:
+        """Collects up to `digits` keys, until a key in `end` is pressed, or none for `within`.
+
+        The time runs while nothing is played; a key stops what is played. `Collected` follows.
+        """
+        self.actions.append(
+            {"type": "collect", "leg": leg, "digits": digits, "end": end, "within_ms": _ms(within)}
+        )
+
+    def record(self, leg: str, key: str, *, at_most: float = 60) -> None:
+        """Records a leg once nothing is played to it, until the time, `stop` or the leg's end.
+
+        `Recorded` follows when the storage has the WAV file under `key`, also after the leg's end.
+        """
+        self.actions.append({"type": "record", "leg": leg, "key": key, "max_ms": _ms(at_most)})
+
+    def copy(self, leg: str, to: str) -> None:
+        """Copies what a leg says to `rtp://HOST:PORT` or a `ws(s)://` URL. `Copying` follows."""
+        self.actions.append({"type": "copy", "leg": leg, "to": to})
+
+    def join(self, leg: str, room: str) -> None:
+        """Takes a leg that is linked with no other into a conference. `Joined` follows."""
+        self.actions.append({"type": "join", "leg": leg, "room": room})
+
+    def stop(self, leg: str, verb: Verb) -> None:
+        """Stops a verb of a leg, if it runs. Only a recording has an event after that."""
+        self.actions.append({"type": "stop", "leg": leg, "verb": verb})
 
     def end(self) -> None:
         """Ends all legs of the application, and stops its timers."""

@@ -45,6 +45,24 @@ class Reply(TypedDict):
     """Its headers and text."""
 
 
+Relay = Literal[
+    "never",
+    "nat",
+    "always",
+]
+"""When the sound of a call goes through a relay."""
+
+
+Verb = Literal[
+    "play",
+    "collect",
+    "record",
+    "copy",
+    "join",
+]
+"""Something that is done with the sound of a leg."""
+
+
 class NextAction(TypedDict):
     """Gives the waiting caller to the next application, which becomes the leg `next`."""
 
@@ -212,6 +230,80 @@ class EndAction(TypedDict):
     type: Literal["end"]
 
 
+class RelayAction(TypedDict):
+    """Says when the sound goes through a relay."""
+
+    type: Literal["relay"]
+    when: Relay
+    """In place of what the configuration says."""
+
+
+class PlayAction(TypedDict):
+    """Plays a sound to a leg, after those that were named before."""
+
+    type: Literal["play"]
+    leg: str
+    """The name of the leg."""
+    sound: str
+    """A file, a URL, `stored:KEY` or `tone:HERTZ/MILLISECONDS`."""
+
+
+class CollectAction(TypedDict):
+    """Collects keys. A key stops what is played."""
+
+    type: Literal["collect"]
+    leg: str
+    """The name of the leg."""
+    digits: int
+    """How many at most."""
+    end: str
+    """Each of these keys ends it."""
+    within_ms: int
+    """How long each key is waited for, once nothing is played."""
+
+
+class RecordAction(TypedDict):
+    """Records what a leg says, once nothing is played to it."""
+
+    type: Literal["record"]
+    leg: str
+    """The name of the leg."""
+    key: str
+    """The key of the WAV file in the storage."""
+    max_ms: int
+    """How long at most."""
+
+
+class CopyAction(TypedDict):
+    """Copies what a leg says to somebody else."""
+
+    type: Literal["copy"]
+    leg: str
+    """The name of the leg."""
+    to: str
+    """An `rtp://`, `ws://` or `wss://` URL."""
+
+
+class JoinAction(TypedDict):
+    """Takes a leg that is linked with no other into a conference."""
+
+    type: Literal["join"]
+    leg: str
+    """The name of the leg."""
+    room: str
+    """The name of the conference."""
+
+
+class StopAction(TypedDict):
+    """Stops a verb of a leg, if it runs."""
+
+    type: Literal["stop"]
+    leg: str
+    """The name of the leg."""
+    verb: Verb
+    """The verb."""
+
+
 Action = (
     NextAction
     | PassAction
@@ -231,6 +323,13 @@ Action = (
     | TellAction
     | ChargeToAction
     | EndAction
+    | RelayAction
+    | PlayAction
+    | CollectAction
+    | RecordAction
+    | CopyAction
+    | JoinAction
+    | StopAction
 )
 """Something that an application wants done."""
 
@@ -558,6 +657,111 @@ class TakenOver:
 
 
 @dataclass(frozen=True)
+class Played:
+    """All sounds of a leg were played to their end."""
+
+    type: ClassVar[str] = "played"
+    leg: str
+    """The name of the leg."""
+
+    @classmethod
+    def read(cls, data: Any) -> Played:
+        return cls(
+            leg=data["leg"],
+        )
+
+
+@dataclass(frozen=True)
+class Collected:
+    """Keys were collected, without the end key; none if the time ran out before the first."""
+
+    type: ClassVar[str] = "collected"
+    leg: str
+    """The name of the leg."""
+    digits: str
+    """The keys."""
+
+    @classmethod
+    def read(cls, data: Any) -> Collected:
+        return cls(
+            leg=data["leg"],
+            digits=data["digits"],
+        )
+
+
+@dataclass(frozen=True)
+class Recorded:
+    """A recording is stored, under this key and with this length in milliseconds."""
+
+    type: ClassVar[str] = "recorded"
+    leg: str
+    """The name of the leg."""
+    key: str
+    """Its key in the storage."""
+    length_ms: int
+    """Its length."""
+
+    @classmethod
+    def read(cls, data: Any) -> Recorded:
+        return cls(
+            leg=data["leg"],
+            key=data["key"],
+            length_ms=data["length_ms"],
+        )
+
+
+@dataclass(frozen=True)
+class Copying:
+    """The copy of a leg has begun."""
+
+    type: ClassVar[str] = "copying"
+    leg: str
+    """The name of the leg."""
+
+    @classmethod
+    def read(cls, data: Any) -> Copying:
+        return cls(
+            leg=data["leg"],
+        )
+
+
+@dataclass(frozen=True)
+class Joined:
+    """A leg is in its conference."""
+
+    type: ClassVar[str] = "joined"
+    leg: str
+    """The name of the leg."""
+
+    @classmethod
+    def read(cls, data: Any) -> Joined:
+        return cls(
+            leg=data["leg"],
+        )
+
+
+@dataclass(frozen=True)
+class SoundFailed:
+    """A verb could not be done. The reason is logged, and the call goes on."""
+
+    type: ClassVar[str] = "sound_failed"
+    leg: str
+    """The name of the leg."""
+    verb: Verb
+    """The verb."""
+    reason: str
+    """A sentence for the log."""
+
+    @classmethod
+    def read(cls, data: Any) -> SoundFailed:
+        return cls(
+            leg=data["leg"],
+            verb=data["verb"],
+            reason=data["reason"],
+        )
+
+
+@dataclass(frozen=True)
 class RefusedEvent:
     """An action was refused. Unless the application hears this event, a mistake ends the call."""
 
@@ -587,6 +791,12 @@ Happened = (
     | Replied
     | Told
     | TakenOver
+    | Played
+    | Collected
+    | Recorded
+    | Copying
+    | Joined
+    | SoundFailed
     | RefusedEvent
     | Newer
 )
@@ -617,6 +827,18 @@ def read_happened(data: Any) -> Happened:
             return Told.read(data)
         case "taken_over":
             return TakenOver.read(data)
+        case "played":
+            return Played.read(data)
+        case "collected":
+            return Collected.read(data)
+        case "recorded":
+            return Recorded.read(data)
+        case "copying":
+            return Copying.read(data)
+        case "joined":
+            return Joined.read(data)
+        case "sound_failed":
+            return SoundFailed.read(data)
         case "refused":
             return RefusedEvent.read(data)
     return Newer(data["type"])
