@@ -41,6 +41,8 @@ pub enum Input<'a> {
     Due,
     /// The call's home is this site from this step on.
     Activate,
+    /// A relay or a mixer among [`Call::labels`](crate::Call::labels) may have died.
+    Nudged,
 }
 
 /// Something that a step decided and that the world must not see before the state is stored.

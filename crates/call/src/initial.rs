@@ -297,7 +297,7 @@ impl Stepper<'_> {
 
 /// Whether `leg` was begun by this request or a later one: a copy that outlived its transaction, at
 /// this site or at the one that the call came from.
-fn was_begun_by(leg: &Leg, request: &Request) -> bool {
+pub(crate) fn was_begun_by(leg: &Leg, request: &Request) -> bool {
     let headers = &request.headers;
     let (Ok(cseq), Ok(call_id)) = (headers.cseq(), headers.call_id()) else { return false };
     let remote = leg.dialogs.first();

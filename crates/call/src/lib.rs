@@ -32,6 +32,7 @@ mod headers;
 mod in_dialog;
 mod initial;
 mod invite;
+mod labels;
 mod link;
 mod local;
 pub mod media;

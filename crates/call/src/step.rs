@@ -89,6 +89,7 @@ impl Call {
             Input::Told(told) => stepper.news.push_back(News::Told(Box::new(told.clone()))),
             Input::Due => stepper.on_due(),
             Input::Activate => stepper.on_activate(),
+            Input::Nudged => {}
         })
     }
 

@@ -127,6 +127,7 @@ mod tests {
             crossing_deadline: None,
             hints: Vec::new(),
             crossed: Vec::new(),
+            labels: Box::default(),
             newer: tier_protocol::Newer::default(),
         };
         let call = Call::begin(key(number), 0, Instant(0));

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use call::{Account, Destination, Heard, Notice, Peer, Question, Replied, Told};
 use tier_protocol::{Command, EngineMessage, GateMessage, PartitionView, Reply};
-use vocab::{CallKey, Epoch, Instant, PartitionId, ReplicaId, SiteId, ViewNumber, WallTime};
+use vocab::{CallKey, Epoch, Instant, Label, PartitionId, ReplicaId, SiteId, ViewNumber, WallTime};
 
 /// What reaches an engine.
 #[derive(Clone, Debug)]
@@ -52,6 +52,9 @@ pub enum Input {
     },
     /// An event from a program. If no [`Output::Heard`] follows, the program has to tell it again.
     Told(Box<Told>),
+    /// A relay or a mixer has died: each call of the site that has this label gets a step with
+    /// [`call::Input::Nudged`], at most once a second however many engines say so.
+    Nudge(Label),
     /// What the wall clock shows at this moment.
     Clock(WallTime),
     /// Takes no calls that begin while `true`.

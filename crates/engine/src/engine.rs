@@ -104,6 +104,7 @@ impl Engine {
                 self.admit(now, key, Arrival::of_reply(replied, &self.config.setting.secret));
             }
             Input::Told(told) => self.on_told(now, *told, None),
+            Input::Nudge(label) => self.tier.nudge(label),
             Input::Clock(wall) => self.config.setting.wall = (now, wall),
             Input::Drain(draining) => self.draining = draining,
             Input::Wake => self.on_wake(now),
@@ -339,6 +340,7 @@ impl Engine {
             Reply::Quarantined { key, turn } => self.on_quarantined(key, turn),
             Reply::NotHere { key, turn } => self.on_not_here(now, key, turn),
             Reply::StaleView { key, current } => self.on_stale_view(now, from, key, current),
+            Reply::Counted { .. } => {}
             Reply::Confirmed { key, turn } if self.is_read(key, turn) => {
                 self.on_read(now, key, turn, Answer::Confirmed(from));
             }

@@ -39,6 +39,7 @@ pub(crate) fn find_home(record: &Record, dormant: bool, cause: Cause, sites: &Si
         Cause::Activate => Homing::Wake,
         Cause::Asked { .. }
         | Cause::Due
+        | Cause::Nudged
         | Cause::Resume
         | Cause::HandBack { .. }
         | Cause::Quarantined => {

@@ -37,6 +37,12 @@ impl PartitionMap {
         view.map_or((PartitionId(0), ViewNumber(0)), |view| (view.partition, view.number))
     }
 
+    /// A key of each partition, for commands that are about no single call.
+    pub(crate) fn a_key_of_each(&self) -> Vec<CallKey> {
+        let slots = self.views.iter().filter_map(|view| view.slots.iter().next());
+        slots.map(|slot| CallKey((u128::from(slot.0) << 112).to_be_bytes())).collect()
+    }
+
     /// Who takes the puts of a call.
     pub(crate) fn everybody(&self, key: CallKey) -> BTreeSet<ReplicaId> {
         self.view(key).into_iter().flat_map(PartitionView::everybody).collect()

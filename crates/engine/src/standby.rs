@@ -38,7 +38,11 @@ impl Standby {
             | Input::Drain(_) => true,
             Input::Gate(message) => matches!(message, GateMessage::Sites { .. }),
             Input::Reply { reply, .. } => matches!(reply, Reply::StaleView { .. }),
-            Input::Datagram { .. } | Input::Replied { .. } | Input::Told(_) | Input::Wake => false,
+            Input::Datagram { .. }
+            | Input::Replied { .. }
+            | Input::Told(_)
+            | Input::Nudge(_)
+            | Input::Wake => false,
         };
         if lasts {
             self.0.handle_input(now, input.clone());

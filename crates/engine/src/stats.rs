@@ -65,6 +65,8 @@ pub struct Stats {
     pub accounts: u64,
     /// Due calls worked.
     pub due: u64,
+    /// Calls that were stepped because a relay or a mixer of theirs died.
+    pub nudged: u64,
     /// Grants whose unreleased effects were sent again.
     pub resumed: u64,
     /// Requests answered 302, as their call lives at another site.

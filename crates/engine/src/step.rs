@@ -44,6 +44,8 @@ pub(crate) struct Job<'a> {
     pub(crate) start: Start<'a>,
     /// A deadline has passed.
     pub(crate) due: bool,
+    /// A relay or a mixer of the call has died.
+    pub(crate) nudged: bool,
     /// The record is to be put again, whatever changes.
     pub(crate) restores: bool,
     pub(crate) arrivals: &'a [Arrival],
@@ -280,12 +282,13 @@ impl Job<'_> {
         Ok(Outcome { effects, unreleased, changed, next, ahead: left })
     }
 
-    /// What a deadline that has passed brings. A reply that is here counts before the deadline of
+    /// What a passed deadline or a nudge brings. A reply that is here counts before the deadline of
     /// its question does, and is taken out of `left`.
     fn due_inputs(&self, left: &mut Vec<usize>) -> Vec<call::Input<'_>> {
         let replies = left.extract_if(.., |index| self.due && self.arrivals[*index].is_reply());
         let replies = replies.map(|index| input(&self.arrivals[index]));
-        replies.chain(self.due.then_some(call::Input::Due)).collect()
+        let nudged = self.nudged.then_some(call::Input::Nudged);
+        replies.chain(self.due.then_some(call::Input::Due)).chain(nudged).collect()
     }
 
     /// The call as it is to be stored, with what has yet to leave: of the put before, too, when

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use tier_protocol::{Command, PartitionView};
-use vocab::{CallKey, ReplicaId, ViewNumber};
+use vocab::{CallKey, Label, ReplicaId, ViewNumber};
 
 use crate::door::Output;
 use crate::partition_map::PartitionMap;
@@ -47,6 +47,13 @@ impl Tier {
         let Some((view, to)) = view.and_then(|view| Some((view, view.primary()?))) else { return };
         let (partition, command) = (view.partition, command(view.number));
         self.push(Output::Command { to, partition, command });
+    }
+
+    /// Has the calls with this label nudged, in every partition.
+    pub(crate) fn nudge(&mut self, label: Label) {
+        for key in self.map.a_key_of_each() {
+            self.tell_everybody(key, |view| Command::Nudge { view, key, labels: vec![label] });
+        }
     }
 
     /// Sends a command to all that take the puts of the call.

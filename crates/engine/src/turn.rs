@@ -155,6 +155,7 @@ pub(crate) struct Storing {
 
 /// The put or removal itself, to be sent again in another view.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "kept in a box, and most are `Put`")]
 pub(crate) enum What {
     Put { record: Record, base: Option<Stamp>, flags: PutFlags },
     Delete { tombstone: Tombstone, base: Stamp },

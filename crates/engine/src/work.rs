@@ -129,6 +129,7 @@ impl Engine {
                 | Cause::Activate
                 | Cause::Asked { .. }
                 | Cause::Due
+                | Cause::Nudged
                 | Cause::Resume
                 | Cause::Quarantined => self.work_active(now, key, turn, grant, record),
             },
@@ -228,19 +229,20 @@ impl Engine {
     fn step(&mut self, now: Instant, key: CallKey, mut turn: Turn, grant: Grant, start: Start<'_>) {
         let active = start.is_active();
         let due = active && grant.cause == Cause::Due;
+        let nudged = active && grant.cause == Cause::Nudged;
         let resume = active && (grant.resume || grant.cause == Cause::Resume);
         let work = Work { key, grant, start, due, resume };
         if let Some(purpose) = Purpose::of(&turn, &work, &self.sites) {
             return self.read(now, turn, &work, purpose);
         }
         loop {
-            if active && turn.arrivals.is_empty() && !due && !resume {
+            if active && turn.arrivals.is_empty() && !due && !nudged && !resume {
                 return self.unlock(key, grant.token);
             }
             let setting = &self.config.setting;
             let restores = resume && !self.tier.map.is_alone(key);
             let arrivals = &turn.arrivals;
-            let job = Job { key, now, setting, start, due, restores, arrivals };
+            let job = Job { key, now, setting, start, due, nudged, restores, arrivals };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
             let worked = step::work(&job, resume);
             self.on_step.iter().for_each(|tell| tell(None));
@@ -336,6 +338,7 @@ impl Engine {
             self.transmit(before.release(&Stored::by_grant(&grant)), epoch_of(&grant));
         }
         self.stats.due += u64::from(due);
+        self.stats.nudged += u64::from(grant.cause == Cause::Nudged);
         let stamp = self.next_stamp(work);
         let unsent = !effects.is_empty();
         let (what, call, became) = match (next, grant.base) {
@@ -478,6 +481,7 @@ impl Engine {
             crossing_deadline: encoded.crossing_deadline,
             hints,
             crossed: before.map(|before| before.crossed.clone()).unwrap_or_default(),
+            labels: call.labels().into(),
             newer: before.map(|before| before.newer.clone()).unwrap_or_default(),
         };
         (Record { header, crossing: encoded.crossing, local: encoded.local }, call)

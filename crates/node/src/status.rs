@@ -234,6 +234,7 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
         strays,
         repeated,
         overtook,
+        nudged,
         refused_overload,
         refused_registrations,
         refused_closed,

@@ -8,6 +8,7 @@ pub(crate) mod agenda;
 pub(crate) mod alarms;
 pub(crate) mod call;
 mod hand;
+mod labels;
 mod lock;
 mod put;
 mod removals;
@@ -24,6 +25,7 @@ use vocab::{CallKey, EngineId, Instant, SLOTS, SiteId, Slot, Stamp};
 use crate::calls::agenda::Agenda;
 use crate::calls::alarms::Alarms;
 use crate::calls::call::{Call, Place};
+use crate::calls::labels::Labels;
 use crate::calls::lock::Handed;
 use crate::calls::table::Table;
 use crate::config::Config;
@@ -50,6 +52,7 @@ pub(crate) struct Calls {
     bytes: usize,
     agenda: Agenda,
     alarms: Alarms,
+    labels: Labels,
     /// Every lock, once, by when its lease is to be looked at.
     leases: BTreeSet<(Instant, CallKey)>,
     engines: BTreeSet<EngineId>,
@@ -76,6 +79,7 @@ impl Calls {
             bytes: 0,
             agenda: Agenda::default(),
             alarms: Alarms::default(),
+            labels: Labels::new(),
             leases: BTreeSet::new(),
             engines: BTreeSet::new(),
             last_engine: None,
@@ -189,6 +193,14 @@ impl Calls {
         let bytes = call.record.as_ref().map_or(0, Record::body_bytes);
         self.bytes = self.bytes - call.counted_bytes + bytes;
         call.counted_bytes = bytes;
+        match call.header() {
+            // The index keeps the labels of a record that is in the database.
+            None if self.spilled.get(key).is_some() => {}
+            Some(_) if call.is_hollow() => {}
+            // An older engine carries the labels along beyond the call's end.
+            Some(header) if !call.has_ended() => self.labels.set(key, &header.labels),
+            Some(_) | None => self.labels.set(key, &[]),
+        }
         let (before, after) = (call.place, call.place_now(self.here));
         if before != after {
             call.place = after;

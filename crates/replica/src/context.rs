@@ -95,9 +95,14 @@ impl Context {
         let is_owned = self.owns(command.key());
         match command {
             // What has left has left, in whatever view, and what has happened has happened.
-            Command::Unlock { .. } | Command::Renew { .. } | Command::Poisoned { .. } => true,
+            Command::Unlock { .. }
+            | Command::Renew { .. }
+            | Command::Poisoned { .. }
+            | Command::Nudge { .. } => true,
             Command::LockAndGet { .. } => is_current && is_owned && self.leads(),
-            Command::Get { .. } => is_current && is_owned && !self.is_joining(),
+            Command::Get { .. } | Command::Count { .. } => {
+                is_current && is_owned && !self.is_joining()
+            }
             Command::Confirm { .. }
             | Command::Put { .. }
             | Command::Delete { .. }

@@ -10,6 +10,7 @@ mod bulk;
 mod copied;
 mod judge;
 mod lock;
+mod nudges;
 mod peers;
 mod put;
 mod remote;
@@ -112,6 +113,13 @@ impl Partition {
                 let dormant = call.is_some_and(|call| call.is_dormant());
                 cx.reply(engine, Reply::Got { key, turn, record, dormant });
             }
+            Command::Count { view: _, key, turn, labels } => {
+                let counts = self.calls.labels_mut().count(cx.now, &labels);
+                cx.reply(engine, Reply::Counted { key, turn, counts });
+            }
+            Command::Nudge { view: _, key: _, labels } => {
+                labels.into_iter().for_each(|label| self.calls.nudge(cx.now, label));
+            }
             Command::Confirm { view: _, key, turn } => {
                 cx.reply(engine, Reply::Confirmed { key, turn });
             }
@@ -163,6 +171,7 @@ impl Partition {
         }
         self.run_bulks();
         self.hand();
+        nudges::hand(self);
         let Self { cx, calls, outbound, homes, .. } = self;
         outbound.settle(cx, calls);
         outbound.send_batches(cx, calls, youngest);
@@ -174,9 +183,11 @@ impl Partition {
     pub(crate) fn wakes_primary(&self) -> impl Iterator<Item = (Option<Instant>, Reason)> {
         let Self { cx, calls, outbound, homes, spilling, quarantine: _ } = self;
         let may_fetch = spilling.may_want(cx.now);
+        let nudge_at = calls.labels().nudge_at(cx.now, may_fetch);
         let own = [
             (calls.first_lease(), Reason::Lease),
             (self.hand_at(), Reason::Hand),
+            (nudge_at.filter(|_| calls.may_hand(cx)), Reason::Hand),
             (homes.next_alarm(cx, calls, may_fetch).map(|(at, _, _)| at), Reason::Hand),
             (homes.bulk_at(cx, calls, outbound, may_fetch), Reason::Pace),
             (homes.refill_at(), Reason::Pace),

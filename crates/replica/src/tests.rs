@@ -86,6 +86,7 @@ fn record(key: CallKey, stamp: Stamp, origin: SiteId) -> Record {
         crossing_deadline: None,
         hints: vec![(1, Hint::Steady)],
         crossed: Vec::new(),
+        labels: Box::default(),
         newer: tier_protocol::Newer::default(),
     };
     let crossing = Bytes::from(format!("dialog of {} at {:?}", key.0[0], stamp.version));

@@ -56,6 +56,8 @@ impl Homes {
             | Command::LockAndGet { .. }
             | Command::Get { .. }
             | Command::Confirm { .. }
+            | Command::Count { .. }
+            | Command::Nudge { .. }
             | Command::Poisoned { .. } => {}
         }
     }
@@ -69,7 +71,7 @@ impl Homes {
     ) {
         match reply {
             Reply::Granted { key, cause, record, dormant, .. } => match cause {
-                Cause::Due => {
+                Cause::Due | Cause::Nudged => {
                     let elsewhere =
                         record.as_ref().is_some_and(|record| record.header.home() != site);
                     if *dormant || elsewhere {
@@ -91,6 +93,7 @@ impl Homes {
             | Reply::StaleView { .. }
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
+            | Reply::Counted { .. }
             | Reply::Dormant { .. } => {}
         }
     }

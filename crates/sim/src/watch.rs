@@ -137,6 +137,8 @@ impl Watch {
             }
             Command::Get { .. }
             | Command::Confirm { .. }
+            | Command::Count { .. }
+            | Command::Nudge { .. }
             | Command::Unlock { .. }
             | Command::Renew { .. }
             | Command::StoreDormant { .. }
@@ -185,6 +187,8 @@ impl Watch {
             | Command::LockAndGet { .. }
             | Command::Get { .. }
             | Command::Confirm { .. }
+            | Command::Count { .. }
+            | Command::Nudge { .. }
             | Command::Poisoned { .. } => {}
         }
     }
@@ -226,6 +230,7 @@ impl Watch {
             | Reply::StaleView { .. }
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
+            | Reply::Counted { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
         }
@@ -352,6 +357,7 @@ impl Watch {
             | Reply::StaleView { .. }
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
+            | Reply::Counted { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
         }
@@ -407,7 +413,7 @@ impl Watch {
 fn place_of(cause: &Cause) -> usize {
     match cause {
         Cause::Asked { .. } => 0,
-        Cause::Due => 1,
+        Cause::Due | Cause::Nudged => 1,
         Cause::Resume => 2,
         Cause::Activate => 3,
         Cause::HandBack { .. } => 4,

@@ -3,8 +3,8 @@
 //! Every command carries the view number the engine believes in; a member refuses one that is not
 //! its own view with `StaleView`, and the engine repeats it with the same stamp.
 
-use vocab::{CallKey, LockToken, Stamp, ViewNumber};
-use wire::{Known, Parts, choice, message};
+use vocab::{CallKey, Label, LockToken, Stamp, ViewNumber};
+use wire::{Known, List, Parts, choice, message};
 
 use crate::quarantine::Strike;
 use crate::record::{Record, Tombstone};
@@ -83,6 +83,29 @@ message! {
             key: CallKey = 3,
             /// Comes back in the reply.
             turn: u64 = 4,
+        },
+        /// Asks the primary for the calls of these labels: answered by `Counted`. An older release
+        /// takes it for [`Self::Confirm`].
+        Count = 9 with 21 {
+            /// View the engine believes in.
+            view: ViewNumber = 2,
+            /// Any key of the partition.
+            key: CallKey = 3,
+            /// Comes back in the reply.
+            turn: u64 = 4,
+            /// What is to be counted.
+            labels: Vec<Label> = 20 as List,
+        },
+        /// Has each call with one of these labels handed to an engine. Said to everybody of the
+        /// view, so that no change of primary forgets it. No reply. It holds in any view. An older
+        /// release takes it for a [`Self::Confirm`] that no turn waits for.
+        Nudge = 9 with 22 {
+            /// View the engine believes in.
+            view: ViewNumber = 2,
+            /// Any key of the partition.
+            key: CallKey = 3,
+            /// What has died.
+            labels: Vec<Label> = 20 as List,
         },
         /// Asks a member that is not the primary whether it serves this view: then what the primary
         /// said before is true.
@@ -174,6 +197,8 @@ impl Command {
         match self {
             Self::LockAndGet { key, .. }
             | Self::Get { key, .. }
+            | Self::Count { key, .. }
+            | Self::Nudge { key, .. }
             | Self::Confirm { key, .. }
             | Self::Unlock { key, .. }
             | Self::Renew { key, .. }
@@ -191,6 +216,8 @@ impl Command {
         match self {
             Self::LockAndGet { view, .. }
             | Self::Get { view, .. }
+            | Self::Count { view, .. }
+            | Self::Nudge { view, .. }
             | Self::Confirm { view, .. }
             | Self::Put { view, .. }
             | Self::Unlock { view, .. }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use vocab::{CallKey, EngineId, Epoch, LockToken, SiteId, Stamp, ViewNumber};
+use vocab::{CallKey, EngineId, Epoch, Label, LockToken, SiteId, Stamp, ViewNumber};
 use wire::{DecodeError, EightBytes, List, Number, Numbers, Parts, message};
 
 use crate::command::Veto;
@@ -135,6 +135,8 @@ message! {
         pub marks: Vec<SiteId> = 8 as Numbers,
         /// Time to the deadline for which a dormant call wakes if its silent home is routed here.
         pub wakes_in: Option<Duration> = 9,
+        /// The labels of its record.
+        pub labels: Vec<Label> = 10 as List,
     }
 }
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use vocab::{CallKey, Epoch, SiteId, Stamp};
+use vocab::{CallKey, Epoch, Label, SiteId, Stamp};
 use wire::{
-    DecodeError, Form, List, Message, Number, Numbers, Parts, Reader, Rest, Value, Writer, choice,
-    message,
+    DecodeError, Form, Frame, List, Message, Number, Numbers, Parts, Reader, Rest, Value, Writer,
+    choice, message,
 };
 
 /// The schema of records that every version reads, also one that does not say what it reads. Calls
@@ -54,9 +54,11 @@ message! {
         pub hints: Vec<(u16, Hint)> = 9 as Hints,
         /// The newest stamp that each remote site has acknowledged; at most one entry a site.
         pub crossed: Vec<(SiteId, Stamp)> = 10 as List,
+        /// What the call is counted and found by. A counted label is there once for each caller.
+        pub labels: Box<[Label]> = 13 as Labels,
         /// Fields that this build does not know, as a newer one wrote them: they go with the
         /// record, and with what replaces it. Empty, or valid protocol buffers.
-        pub newer: Newer = 13 as Rest,
+        pub newer: Newer = 14 as Rest,
     }
 }
 
@@ -102,6 +104,42 @@ impl Form<Vec<(u16, Hint)>> for Hints {
 
     fn absent() -> Result<Vec<(u16, Hint)>, DecodeError> {
         Ok(Vec::new())
+    }
+}
+
+/// A list that is written behind the sections of the record, as [`Rest`] is. Written with the other
+/// fields of the header, it would make every record pay for sorting its fields.
+struct Labels;
+
+impl Labels {
+    const NUMBER: u32 = 13;
+}
+
+impl Form<Box<[Label]>> for Labels {
+    const COUNT: u32 = 0;
+
+    fn write(_value: &Box<[Label]>, _number: u32, _out: &mut Writer<'_>) {}
+
+    fn write_rest(value: &Box<[Label]>, out: &mut Writer<'_>) {
+        List::write(&value.to_vec(), Self::NUMBER, out);
+    }
+
+    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Box<[Label]>, DecodeError> {
+        List::read(value, from).map(Vec::into_boxed_slice)
+    }
+
+    fn absent() -> Result<Box<[Label]>, DecodeError> {
+        Ok(Box::default())
+    }
+
+    fn end(
+        _: Option<Box<[Label]>>,
+        number: u32,
+        from: &Reader<'_>,
+    ) -> Result<Box<[Label]>, DecodeError> {
+        let behind = Frame::from(from.since(number)?);
+        let behind = Reader::new(&behind);
+        behind.find(number)?.map_or_else(Self::absent, |value| Self::read(value, &behind))
     }
 }
 

@@ -1,7 +1,7 @@
 //! What a replica says to an engine. Expected refusals are words, not errors.
 
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, ViewNumber};
-use wire::{Parts, message};
+use wire::{List, Parts, element, message};
 
 use crate::record::Record;
 
@@ -14,6 +14,9 @@ message! {
             /// The engine's number for the turn.
             turn: u64 = 2,
         },
+        /// What one of the call's labels names has died. An older release takes it for
+        /// [`Self::Due`].
+        Nudged = 2 with 4,
         /// A deadline in the record has passed.
         Due = 2,
         /// The record was put and not unlocked: its effects go out again, byte for byte.
@@ -67,6 +70,17 @@ message! {
     }
 }
 
+element! {
+    /// The calls of one label in one partition.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub struct Count {
+        /// Those that have not ended, active or dormant.
+        pub calls: u32,
+        /// Those that began at this site in the last minute.
+        pub begun: u32,
+    }
+}
+
 impl Reply {
     /// The call that the reply is about.
     #[must_use]
@@ -79,6 +93,7 @@ impl Reply {
             | Self::Quarantined { key, .. }
             | Self::StaleView { key, .. }
             | Self::Got { key, .. }
+            | Self::Counted { key, .. }
             | Self::Confirmed { key, .. }
             | Self::Stored { key, .. }
             | Self::Refused { key, .. }
@@ -159,6 +174,15 @@ message! {
             dormant: bool = 6,
             /// The engine's number.
             turn: u64 = 8,
+        },
+        /// Answer to `Count`.
+        Counted = 13 {
+            /// The key of the command.
+            key: CallKey = 2,
+            /// The engine's number.
+            turn: u64 = 8,
+            /// One for each label, in their order.
+            counts: Vec<Count> = 17 as List,
         },
         /// Answer to `Confirm`.
         Confirmed = 11 {

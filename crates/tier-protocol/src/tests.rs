@@ -35,7 +35,7 @@ samples! {
         let mut fields = BytesMut::new();
         let mut out = Writer::new(&mut fields);
         for _ in 0..from.below(3) {
-            let number = 13 + u32::from(u16::sample(from));
+            let number = 14 + u32::from(u16::sample(from));
             match bool::sample(from) {
                 true => out.number(number, u64::sample(from)),
                 false => out.bytes(number, &Bytes::sample(from)),

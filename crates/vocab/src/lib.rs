@@ -3,11 +3,13 @@
 //! This room holds names, their order and their printed forms. It decides nothing.
 
 pub mod id;
+pub mod label;
 pub mod stamp;
 pub mod time;
 pub mod token;
 
 pub use id::{CallKey, EngineId, PartitionId, ReplicaId, SLOTS, SiteId, Slot};
+pub use label::{Label, LabelKind};
 pub use stamp::{Epoch, LockToken, Stamp, Version, ViewNumber};
 pub use time::{Instant, WallTime};
 pub use token::{Token, TokenKind, TokenSecret};

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost::encoding::{decode_varint, encoded_len_varint};
-use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version, ViewNumber};
+use vocab::{CallKey, Epoch, Label, LockToken, SiteId, Stamp, Version, ViewNumber};
 
 use crate::{DecodeError, Form, Number, Reader, Value, Writer, element};
 
@@ -127,6 +127,7 @@ macro_rules! numbers {
 numbers! {
     u32 as u32: |value| *value, |value| value;
     u64 as u64: |value| *value, |value| value;
+    Label as u64: |label| label.0, Label;
     SiteId as u16: |site| site.0, SiteId;
     ViewNumber as u64: |view| view.0, ViewNumber;
     Version as u64: |version| version.0, Version;

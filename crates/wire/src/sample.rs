@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use vocab::{
-    CallKey, EngineId, Epoch, LockToken, PartitionId, ReplicaId, SLOTS, SiteId, Slot, Stamp,
+    CallKey, EngineId, Epoch, Label, LockToken, PartitionId, ReplicaId, SLOTS, SiteId, Slot, Stamp,
     Version, ViewNumber,
 };
 
@@ -60,6 +60,8 @@ samples! {
     EngineId: |from| Self(u64::sample(from));
     ReplicaId: |from| Self(u64::sample(from));
     ViewNumber: |from| Self(u64::sample(from));
+    Label: |from| Self(u64::sample(from));
+    Box<[Label]>: |from| few::<Label, _>(from);
     Version: |from| Self(u64::sample(from));
     Slot: |from| Self(u16::sample(from) % SLOTS);
     Epoch: |from| Self { n: u64::sample(from), site: SiteId::sample(from) };

@@ -81,6 +81,7 @@ fn record(home: SiteId, with_body: bool) -> Record {
         crossing_deadline: None,
         hints: Vec::new(),
         crossed: Vec::new(),
+        labels: Box::default(),
         newer: tier_protocol::Newer::default(),
     };
     let crossing = if with_body { Bytes::from_static(b"state") } else { Bytes::new() };

@@ -329,6 +329,8 @@ impl World {
             }
             Command::LockAndGet { .. }
             | Command::Confirm { .. }
+            | Command::Count { .. }
+            | Command::Nudge { .. }
             | Command::Get { .. }
             | Command::Unlock { .. }
             | Command::Renew { .. }

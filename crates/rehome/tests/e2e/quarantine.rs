@@ -149,6 +149,7 @@ fn record(number: u8) -> Entry {
         crossing_deadline: None,
         hints: vec![(0, Hint::Steady)],
         crossed: Vec::new(),
+        labels: Box::default(),
         newer: tier_protocol::Newer::default(),
     };
     let crossing = Bytes::from_static(b"\xff\xff\xff");

@@ -3,11 +3,15 @@
 //! Only the calls of applications have such an alarm: their timers are promises to the second. The
 //! alarms are ordered by home, so a change of route touches no call, and they stay in memory while
 //! a record is in the database. Whether a home is routed here is for `homes` to say.
+//!
+//! A call with a relay is due at once, because its sound may have died with its home.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use hashbrown::HashMap;
-use vocab::{CallKey, Instant};
+use tier_protocol::RecordHeader;
+use vocab::{CallKey, Instant, LabelKind};
 
 use crate::calls::Calls;
 use crate::values::Line;
@@ -61,7 +65,7 @@ impl Calls {
         let header = call.header().filter(|header| {
             call.has_application() && call.is_dormant() && header.home() != self.here
         });
-        match header.and_then(|header| Some((header.home(), header.crossing_deadline?))) {
+        match header.and_then(|header| Some((header.home(), wakes_after(header)?))) {
             Some((home, after)) => {
                 let at = call.after_put(after).max(call.not_before);
                 self.alarms.set(key, Line { home, is_spilled: false }, at);
@@ -69,4 +73,10 @@ impl Calls {
             None => self.alarms.clear(key),
         }
     }
+}
+
+/// From the put to the alarm.
+fn wakes_after(header: &RecordHeader) -> Option<Duration> {
+    let has_relay = header.labels.iter().any(|label| label.is(LabelKind::Relay));
+    if has_relay { Some(Duration::ZERO) } else { header.crossing_deadline }
 }

@@ -19,6 +19,9 @@ impl Calls {
     /// be given to another site.
     pub(crate) fn rearm(&mut self, cx: &Context, key: CallKey, goes_away: bool) {
         self.reset_alarm(key);
+        if self.labels.settle(key) {
+            self.owe_nudge(key);
+        }
         let Some(call) = self.held.get_mut(&key) else {
             return;
         };

@@ -158,6 +158,7 @@ impl Calls {
                 | Cause::Due
                 | Cause::Resume
                 | Cause::Activate
+                | Cause::Nudged
                 | Cause::HandBack { .. }
                 | Cause::Quarantined,
                 _,
@@ -197,7 +198,8 @@ impl Calls {
                 // A resume needs no put to be done, and an application's question that was lost
                 // with its engine has too little time for a pause.
                 let goes_on = lock.cause == Cause::Resume && call.has_application();
-                if is_handed(lock.cause) && !lock.has_put && !goes_on {
+                let is_done = lock.has_put || lock.cause == Cause::Nudged;
+                if is_handed(lock.cause) && !is_done && !goes_on {
                     // Still due, asleep or abroad: not again at once, or two would spin.
                     call.not_before = cx.now + retry_after;
                 }
@@ -222,6 +224,9 @@ impl Calls {
         if is_woken_again && lock.cause == Cause::Activate && sleeps {
             let at = call.not_before;
             self.agenda.set(&mut call.armed, Kind::Activate, key, at);
+        }
+        if lock.cause == Cause::Nudged && ending != Ending::Unlocked && !lock.has_put {
+            self.owe_nudge(key);
         }
         Some(lock)
     }
@@ -389,6 +394,7 @@ fn is_handed(cause: Cause) -> bool {
         Cause::Due
         | Cause::Resume
         | Cause::Activate
+        | Cause::Nudged
         | Cause::HandBack { .. }
         | Cause::Quarantined => true,
     }

@@ -68,6 +68,9 @@ impl Calls {
         let is_fresh = is_home && record.header.origin == self.here && stamp.version == FIRST;
         let is_moved = base.is_none_or(|base| base.epoch != stamp.epoch);
         let call = self.held.get_mut(&key)?;
+        if !flags.ended && (is_fresh || !is_moved && call.record.is_some()) {
+            self.labels.note_begun(cx.now, key, &record.header.labels);
+        }
         match call.record.take() {
             // What was known of them is in a row that is void from here on.
             Some(old) if old.header.schema == HOLLOW_SCHEMA => {}
@@ -330,11 +333,11 @@ impl Calls {
     /// Puts what stays in memory of a spilled call in the place of the call.
     pub(crate) fn pack(&mut self, key: CallKey, parts: &Parts) {
         let alarm = self.alarms.of(key);
+        self.spilled.insert(self.here, key, Spilled::new(parts));
         self.remove(key);
         if let Some(at) = alarm {
             self.alarms.set(key, Line { home: parts.stamp.epoch.site, is_spilled: true }, at);
         }
-        self.spilled.insert(self.here, key, Spilled::new(parts));
     }
 
     /// The record of a call that was unpacked came back from the database.
@@ -391,6 +394,7 @@ impl Call {
             crossing_deadline: left,
             hints: Vec::new(),
             crossed: Vec::new(),
+            labels: Box::default(),
             newer: tier_protocol::Newer::default(),
         };
         let (crossing, local) = (bytes::Bytes::new(), bytes::Bytes::new());

@@ -218,7 +218,7 @@ impl Partition {
             Cause::Due => cx.counts.due += 1,
             Cause::Activate => cx.counts.activate_handed += 1,
             Cause::HandBack { .. } => cx.counts.hand_back_handed += 1,
-            Cause::Resume | Cause::Asked { .. } | Cause::Quarantined => {}
+            Cause::Resume | Cause::Asked { .. } | Cause::Quarantined | Cause::Nudged => {}
         }
         calls.grant(cx, key, engine, cause, None);
     }

@@ -31,6 +31,7 @@ fn stub(key: CallKey, epoch: Epoch, here: SiteId) -> Record {
         crossing_deadline: None,
         hints: Vec::new(),
         crossed: Vec::new(),
+        labels: Box::default(),
         newer: Newer::default(),
     };
     Record { header, crossing: Bytes::new(), local: Bytes::new() }

@@ -393,6 +393,7 @@ fn print_reply(reply: &Reply) -> String {
         Reply::Granted { key, cause, record, dormant, resume, .. } => {
             let cause = match cause {
                 Cause::Asked { .. } => "asked".into(),
+                Cause::Nudged => "nudged".into(),
                 Cause::Due => "due".into(),
                 Cause::Resume => "resume".into(),
                 Cause::Activate => "activate".into(),
@@ -406,6 +407,7 @@ fn print_reply(reply: &Reply) -> String {
         }
         Reply::Busy { key, .. } => format!("{} busy", call_of(key)),
         Reply::NotHere { key, .. } => format!("{} not here", call_of(key)),
+        Reply::Counted { counts, .. } => format!("counted {counts:?}"),
         Reply::Confirmed { key, .. } => format!("{} confirmed", call_of(key)),
         Reply::Stored { key, stamp } => format!("{} stored {}", call_of(key), shown(*stamp)),
         Reply::Refused { key, why, .. } => {

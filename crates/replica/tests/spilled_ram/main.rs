@@ -67,6 +67,7 @@ fn call(key: u64) -> SpilledCall {
         activated_from: None,
         marks: Vec::new(),
         wakes_in: None,
+        labels: Vec::new(),
     }
 }
 

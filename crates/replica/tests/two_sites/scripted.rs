@@ -146,7 +146,7 @@ impl Scripted {
                 let (intent, _) = self.intents.remove(&turn).expect("asked");
                 return self.asked(key, token, intent, record, dormant);
             }
-            Cause::Due => {
+            Cause::Due | Cause::Nudged => {
                 if let Some(old) = record.filter(|old| old.local == LINGERS) {
                     return self.delete(key, token, old.header.stamp);
                 }
@@ -337,6 +337,7 @@ fn fresh(key: CallKey, site: SiteId) -> Record {
         crossing_deadline: None,
         hints: vec![(1, Hint::Steady)],
         crossed: Vec::new(),
+        labels: Box::default(),
         newer: tier_protocol::Newer::default(),
     };
     Record { header, crossing: Bytes::from_static(b"dialog"), local: Bytes::new() }

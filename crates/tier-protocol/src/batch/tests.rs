@@ -133,6 +133,7 @@ fn call(n: u64) -> Record {
         crossing_deadline: Some(Duration::from_secs(1800)),
         hints: vec![(1, Hint::Steady)],
         crossed: Vec::new(),
+        labels: Box::default(),
         newer: crate::Newer::default(),
     };
     Record { header, crossing: Bytes::from(crossing), local: Bytes::new() }
@@ -179,7 +180,7 @@ fn d44_a_newer_versions_fields_stay_with_the_record() {
     let mut bytes = BytesMut::new();
     call(7).encode(&mut bytes);
     let mut newer = Vec::new();
-    prost::encoding::bytes::encode(13, &Bytes::from_static(b"of the header"), &mut newer);
+    prost::encoding::bytes::encode(14, &Bytes::from_static(b"of the header"), &mut newer);
     prost::encoding::uint64::encode(4000, &0, &mut newer);
     bytes.extend_from_slice(&newer);
     let bytes = bytes.freeze();

@@ -24,6 +24,7 @@ fn original() -> Record {
             crossing_deadline: Some(Duration::from_secs(900)),
             hints: vec![(0, Hint::Steady)],
             crossed: vec![(SiteId(2), stamp)],
+            labels: Box::default(),
             newer: tier_protocol::Newer::default(),
         },
         crossing: Bytes::from_static(b"crossing"),

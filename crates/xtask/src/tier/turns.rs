@@ -142,6 +142,7 @@ impl Turns<'_> {
             | Reply::NotHere { .. }
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
+            | Reply::Counted { .. }
             | Reply::Quarantined { .. }
             | Reply::Dormant { .. } => {}
         }

@@ -48,6 +48,7 @@ fn record() -> Record {
         crossing_deadline: Some(Duration::from_secs(1800)),
         hints: vec![(0, Hint::Steady), (4096, Hint::Busy)],
         crossed: vec![(SiteId(1), BASE)],
+        labels: Box::default(),
         newer: crate::Newer::default(),
     };
     let (crossing, local) = (Bytes::from_static(b"crossing"), Bytes::from_static(b"local"));
@@ -313,6 +314,7 @@ fn spilled() -> SpilledCall {
         activated_from: Some(EPOCH),
         marks: vec![SiteId(1)],
         wakes_in: None,
+        labels: Vec::new(),
     }
 }
 

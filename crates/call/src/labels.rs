@@ -1,0 +1,50 @@
+//! What a call tells its engine for the labels in the header of its record.
+
+use servlet::Side;
+use sip_message::Request;
+use vocab::Label;
+
+use crate::call::Call;
+use crate::crossing::LegState;
+use crate::initial::was_begun_by;
+use crate::local::ServerMachine;
+use crate::transaction::ServerKey;
+
+impl Call {
+    /// The relays and mixers that the call uses. When one of them dies, the call gets
+    /// [`Input::Nudged`](crate::Input::Nudged).
+    #[must_use]
+    pub fn labels(&self) -> Vec<Label> {
+        Vec::new()
+    }
+
+    /// The callers that wait or talk. Several INVITEs can share a Call-ID and a From tag, and so a
+    /// record.
+    #[must_use]
+    pub fn callers(&self) -> usize {
+        let legs = self.crossing.legs.iter().filter(|leg| leg.state != LegState::Leaving);
+        let undecided = self.local.servings.iter().filter(|serving| {
+            matches!(serving.machine, ServerMachine::Invite(_))
+                && serving.is_deferred
+                && serving.leg.is_none()
+        });
+        let proxied = self.crossing.proxied.iter().filter(|proxied| proxied.caller.is_some());
+        legs.filter(|leg| leg.side == Side::Uas).count() + undecided.count() + proxied.count()
+    }
+
+    /// How many calls the record counts as for bounds: one for each caller, and one while a callee
+    /// talks on without its caller.
+    #[must_use]
+    pub fn places(&self) -> usize {
+        let talks = self.crossing.legs.iter().any(|leg| leg.state == LegState::Confirmed);
+        self.callers().max(usize::from(talks))
+    }
+
+    /// Whether the call has taken this first request already.
+    #[must_use]
+    pub fn has_seen(&self, request: &Request) -> bool {
+        let is_served = |key| self.local.servings.iter().any(|serving| *serving.key() == key);
+        ServerKey::of(request).is_some_and(is_served)
+            || self.crossing.legs.iter().any(|leg| was_begun_by(leg, request))
+    }
+}

@@ -1,0 +1,190 @@
+//! The calls of the partition by their labels: how many each has, and which are owed a nudge.
+//!
+//! Every member keeps this index from the headers that it holds, so a new primary needs no message
+//! for it. It stays in memory while a record is in the database. A call without labels is not in it.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use hashbrown::HashMap;
+use tier_protocol::Count;
+use vocab::{CallKey, Instant, Label};
+
+use crate::calls::Calls;
+use crate::calls::call::Call;
+use crate::pace::Pacer;
+
+const MINUTE: Duration = Duration::from_secs(60);
+/// Beginnings that are remembered, one for each counted label of a call. Beyond it the oldest are
+/// forgotten before their minute is over.
+const BEGUN_MAX: usize = 1 << 20;
+/// Every engine reports the same death, so a call takes no second nudge of a label for this long.
+const QUIET_FOR: Duration = Duration::from_secs(1);
+/// Each nudged call may send two re-INVITEs, and new calls must get through beside them.
+const NUDGES_PER_S: u32 = 1_000;
+
+/// The lines in which calls wait for their nudge, in the order in which they are served. Spilled
+/// calls come last, so that a database that is away delays no other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Talking,
+    SettingUp,
+    Spilled,
+}
+
+/// The index.
+#[derive(Debug)]
+pub(crate) struct Labels {
+    by_key: HashMap<CallKey, Box<[Label]>>,
+    counts: BTreeMap<Label, Count>,
+    /// The calls that began in the last minute, the oldest first.
+    begun: VecDeque<(Instant, Label)>,
+    /// The calls that can be nudged, and from when on.
+    users: BTreeMap<(Label, CallKey), Instant>,
+    /// The calls that are owed a nudge. One that is locked or being fetched leaves `waiting`, and
+    /// returns to it when it is free.
+    owed: BTreeMap<CallKey, Rank>,
+    waiting: BTreeSet<(Rank, CallKey)>,
+    pacer: Pacer,
+}
+
+impl Labels {
+    pub(super) fn new() -> Self {
+        Self {
+            by_key: HashMap::new(),
+            counts: BTreeMap::new(),
+            begun: VecDeque::new(),
+            users: BTreeMap::new(),
+            owed: BTreeMap::new(),
+            waiting: BTreeSet::new(),
+            pacer: Pacer::new(NUDGES_PER_S),
+        }
+    }
+
+    pub(crate) fn of(&self, key: CallKey) -> &[Label] {
+        self.by_key.get(&key).map_or(&[], |labels| labels)
+    }
+
+    /// Replaces the labels of a call.
+    pub(crate) fn set(&mut self, key: CallKey, labels: &[Label]) {
+        if self.of(key) == labels {
+            return;
+        }
+        for label in self.by_key.remove(&key).unwrap_or_default() {
+            if label.is_counted() {
+                self.change(label, |count| count.calls -= 1);
+            } else if !labels.contains(&label) {
+                self.users.remove(&(label, key));
+            }
+        }
+        for label in labels {
+            if label.is_counted() {
+                self.change(*label, |count| count.calls += 1);
+            } else {
+                self.users.entry((*label, key)).or_default();
+            }
+        }
+        if labels.iter().all(|label| label.is_counted()) {
+            self.settle(key);
+        }
+        if !labels.is_empty() {
+            self.by_key.insert(key, labels.into());
+        }
+    }
+
+    fn change(&mut self, label: Label, change: impl FnOnce(&mut Count)) {
+        let count = self.counts.entry(label).or_default();
+        change(count);
+        if *count == Count::default() {
+            self.counts.remove(&label);
+        }
+    }
+
+    /// A record is about to have these labels. Each counted one that it gains is a call that begins.
+    pub(super) fn note_begun(&mut self, now: Instant, key: CallKey, labels: &[Label]) {
+        for (at, label) in labels.iter().enumerate().filter(|(_, label)| label.is_counted()) {
+            let times = |among: &[Label]| among.iter().filter(|other| *other == label).count();
+            if times(&labels[..=at]) > times(self.of(key)) {
+                self.begun.push_back((now, *label));
+                self.change(*label, |count| count.begun += 1);
+                self.forget_begun(now);
+            }
+        }
+    }
+
+    fn forget_begun(&mut self, now: Instant) {
+        while let Some((at, label)) = self.begun.front().copied()
+            && (at + MINUTE <= now || self.begun.len() > BEGUN_MAX)
+        {
+            self.begun.pop_front();
+            self.change(label, |count| count.begun -= 1);
+        }
+    }
+
+    /// The count of each of these labels.
+    pub(crate) fn count(&mut self, now: Instant, labels: &[Label]) -> Vec<Count> {
+        self.forget_begun(now);
+        labels.iter().map(|label| self.counts.get(label).copied().unwrap_or_default()).collect()
+    }
+
+    /// The call is owed no nudge any more. Whether it was.
+    pub(crate) fn settle(&mut self, key: CallKey) -> bool {
+        let Some(rank) = self.owed.remove(&key) else { return false };
+        self.waiting.remove(&(rank, key));
+        true
+    }
+
+    fn first(&self, may_fetch: bool) -> Option<&(Rank, CallKey)> {
+        self.waiting.first().filter(|(rank, _)| may_fetch || *rank != Rank::Spilled)
+    }
+
+    /// When the next call is to be nudged. `may_fetch`: a spilled call can be fetched now.
+    pub(crate) fn nudge_at(&self, now: Instant, may_fetch: bool) -> Option<Instant> {
+        self.first(may_fetch).map(|_| self.pacer.wake_at(now))
+    }
+
+    /// The call whose turn has come. It is owed its nudge until [`Self::settle`].
+    pub(crate) fn next_nudge(&mut self, now: Instant, may_fetch: bool) -> Option<CallKey> {
+        self.first(may_fetch)?;
+        self.pacer.take(now).then(|| self.waiting.pop_first())?.map(|(_, key)| key)
+    }
+}
+
+impl Calls {
+    pub(crate) fn labels(&self) -> &Labels {
+        &self.labels
+    }
+
+    pub(crate) fn labels_mut(&mut self) -> &mut Labels {
+        &mut self.labels
+    }
+
+    /// Owes a nudge to each call with this label.
+    pub(crate) fn nudge(&mut self, now: Instant, label: Label) {
+        let all = (label, CallKey([0; 16]))..=(label, CallKey([u8::MAX; 16]));
+        let mut keys = Vec::new();
+        for ((_, key), from) in self.labels.users.range_mut(all) {
+            if *from <= now {
+                *from = now + QUIET_FOR;
+                keys.push(*key);
+            }
+        }
+        keys.into_iter().for_each(|key| self.owe_nudge(key));
+    }
+
+    /// Lets a call wait for its nudge, if it lives here.
+    pub(super) fn owe_nudge(&mut self, key: CallKey) {
+        self.labels.settle(key);
+        let is_user = self.labels.of(key).iter().any(|label| !label.is_counted());
+        if !is_user || self.brief(key).is_none_or(|call| call.is_dormant) {
+            return;
+        }
+        let rank = match self.get(key).map(Call::was_at_boundary) {
+            Some(true) => Rank::Talking,
+            Some(false) => Rank::SettingUp,
+            None => Rank::Spilled,
+        };
+        self.labels.owed.insert(key, rank);
+        self.labels.waiting.insert((rank, key));
+    }
+}

@@ -1,0 +1,49 @@
+//! Labels: what calls have in common, so that replicas can count and find them without decoding.
+
+use siphasher::sip::SipHasher24;
+
+/// The bits of a label below its kind.
+const HASH_BITS: u32 = 60;
+
+/// What a label names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum LabelKind {
+    /// The user who made the call.
+    User = 1,
+    /// The trusted peer that it came from.
+    Peer = 2,
+    /// The address that it came from.
+    Source = 3,
+    /// The emergency calls of strangers.
+    Emergency = 4,
+    /// A relay that carries its sound.
+    Relay = 8,
+    /// A mixer that has its conference.
+    Mixer = 9,
+}
+
+/// A kind in the highest four bits, and the hash of a name. It is stored, so the hash never changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Label(pub u64);
+
+impl Label {
+    /// The label of a name: the same in every process of every site.
+    #[must_use]
+    pub fn new(kind: LabelKind, name: &str) -> Self {
+        let hash = SipHasher24::new().hash(name.as_bytes());
+        Self((kind as u64) << HASH_BITS | hash >> (u64::BITS - HASH_BITS))
+    }
+
+    /// Whether it is of this kind.
+    #[must_use]
+    pub fn is(self, kind: LabelKind) -> bool {
+        self.0 >> HASH_BITS == kind as u64
+    }
+
+    /// Whether its calls are counted for a bound. The calls of every other label can be nudged.
+    #[must_use]
+    pub fn is_counted(self) -> bool {
+        self.0 >> HASH_BITS < LabelKind::Relay as u64
+    }
+}
