@@ -17,6 +17,7 @@ pub mod route;
 pub mod statistics;
 pub mod status;
 pub mod steer;
+pub mod storage;
 
 pub use application::{Application, ApplicationState, ApplicationsReply, Callbacks, ToldReply};
 pub use backup::{
@@ -40,6 +41,7 @@ pub use steer::{
     EvacuateOrder, Evacuation, Retarget, RetargetOrder, ReturnOrder, ReturnStatus, ReturnWord,
     SweepOrder, SweepStatus,
 };
+pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};
 
 use serde::{Deserialize, Serialize};
 

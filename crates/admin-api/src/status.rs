@@ -11,6 +11,7 @@ use crate::partitions::ViewStatus;
 use crate::port::PortStatus;
 use crate::route::Health;
 use crate::steer::{Evacuation, Retarget, ReturnStatus, SweepStatus};
+use crate::storage::StorageStatus;
 
 /// Answer to `GET /v1/status`. What a role does not have is zero, empty or absent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -88,6 +89,8 @@ pub struct StatusReply {
     pub database: Option<DatabaseStatus>,
     /// What keeps batches of other sites: a server, or a file. Absent without other sites.
     pub queue: Option<QueueStatus>,
+    /// The folder of recordings, if this process keeps one.
+    pub storage: Option<StorageStatus>,
     /// How long the certificate of the links to other sites is valid still; absent without TLS.
     pub certificate_ends_in_s: Option<u64>,
     /// What the engines of this process did.

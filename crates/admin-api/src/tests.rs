@@ -48,6 +48,9 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("LagRange", &LagRange::default());
     check("DatabaseStatus", &DatabaseStatus::default());
     check("QueueStatus", &QueueStatus::default());
+    check("StorageStatus", &StorageStatus::default());
+    check("VoicemailReply", &VoicemailReply::default());
+    check("VoicemailMessage", &VoicemailMessage::default());
     check("EngineStatus", &EngineStatus::default());
     check("Application", &Application::default());
     check("ApplicationsReply", &ApplicationsReply::default());

@@ -17,6 +17,7 @@ pub mod registrar;
 mod resolve;
 pub mod services;
 pub mod spill;
+pub mod storage;
 pub mod tls;
 pub mod users;
 pub mod witness;
@@ -128,6 +129,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     resolve::database_password(&mut config, &mut findings);
     resolve::queue_secrets(&mut config, &mut findings);
     services::check(&mut config, &mut findings);
+    storage::check(&mut config, &mut findings);
     config.application_names = applications::names(&config, compiled);
     config.installed = applications::install(&config, compiled, &mut findings);
     check::check(&config, &mut findings);

@@ -9,7 +9,6 @@
 //!                (flights)            └─ sql: one transaction ──────────────┘
 //! ```
 
-mod failure;
 mod flights;
 mod http;
 mod sql;
@@ -22,18 +21,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use admin_api::PortStatus;
 use call::{Question, Replied, Whom};
+use interface::STORAGE;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use crate::config::Config;
 use crate::config::services::{Place, Service};
 use crate::event::Event;
+use crate::failure;
 use crate::seldom::Seldom;
+use crate::storage::{self, Storage};
 use flights::{Flights, Unadmitted};
 use http::Http;
 use sql::Sql;
+use trouble::Trouble;
 
-pub use failure::Failure;
+pub use crate::failure::Failure;
 pub use step_client::StepClient;
 
 /// Questions that may wait at one port, unless configured. Over HTTP each has a connection.
@@ -61,6 +64,7 @@ struct Port {
 enum Way {
     Http(Http),
     Sql(Box<Sql>),
+    Storage(Storage, Trouble),
 }
 
 impl Ports {
@@ -71,6 +75,10 @@ impl Ports {
             let way = Way::to(service).map_err(|why| format!("[service.{name}]: {why}"))?;
             let in_flight_max = service.in_flight_max.unwrap_or(IN_FLIGHT_MAX);
             services.insert(name.clone(), Port::new("service", name, way, in_flight_max));
+        }
+        if let Some((storage, section)) = config.opened_storage()?.zip(config.storage.as_ref()) {
+            let way = Way::Storage(storage, Trouble::at(section.shown()));
+            services.insert(STORAGE.into(), Port::new("service", STORAGE, way, IN_FLIGHT_MAX));
         }
         let mut servers = BTreeMap::new();
         for server in config.servers() {
@@ -120,6 +128,10 @@ impl Ports {
                 Way::Http(http) => http.ask(&question).await,
                 // Boxed, so that the task of every question is not as large as this future.
                 Way::Sql(sql) => Box::pin(sql.ask(&question)).await,
+                Way::Storage(storage, trouble) => {
+                    let answer = Box::pin(storage::service::answer(storage, &question.body));
+                    trouble.note(&question, answer.await)
+                }
             };
             flight.count(result.as_ref());
             let Some(result) = result else { return };
@@ -170,6 +182,7 @@ impl Port {
         let addresses = match &self.way {
             Way::Http(http) => http.addresses(),
             Way::Sql(sql) => vec![sql.address()],
+            Way::Storage(_, trouble) => vec![trouble.status(String::new())],
         };
         PortStatus {
             kind: self.kind.into(),

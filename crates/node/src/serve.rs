@@ -281,6 +281,8 @@ async fn serve_site(config: Config) -> Result<(), StartError> {
     let disk = data_dir.map(|dir| Disk::open(dir)).transpose()?;
     let start = disk.as_ref().map_or(0, |disk| disk.start);
     let id = engine_id(config.role, start);
+    let storage = config.opened_storage().map_err(io::Error::other);
+    let _served = storage.named(|| "[storage] cannot be used".into())?;
     let engine = if config.role.has_engine() {
         Some(engine_seat(&config, &sender, clock, id, start)?)
     } else {

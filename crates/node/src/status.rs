@@ -45,6 +45,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         site: site.config.site.id,
         start: site.start,
         uptime_ms: ms(site.clock.uptime()),
+        storage: crate::storage::status(&site.config),
         ..StatusReply::default()
     };
     if let Some(seat) = &site.engine {

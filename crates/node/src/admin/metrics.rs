@@ -3,6 +3,7 @@
 
 mod applications;
 mod ports;
+mod storage;
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
@@ -58,6 +59,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     }
     ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);
+    storage::print(&mut page, status.storage.as_ref());
     applications::print(&mut page, &status.applications);
     if let Some(balancer) = &status.balancer {
         page.gauge("policy_version", "Version of the routing policy.", balancer.policy_version);

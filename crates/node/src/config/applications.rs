@@ -161,6 +161,7 @@ pub(super) fn install(
     let mut services: BTreeSet<String> = config.service.keys().cloned().collect();
     services.extend(config.registrar.as_ref().map(|_| REGISTRATIONS.to_owned()));
     services.extend(config.users.as_ref().map(|_| interface::USERS.to_owned()));
+    services.extend(config.storage.as_ref().map(|_| interface::STORAGE.to_owned()));
 
     let mut entries = Vec::new();
     for name in order.iter().chain(&retired).chain(&running) {
@@ -267,6 +268,7 @@ fn check_entry(
         let remedy = match service.as_str() {
             REGISTRATIONS => "add [registrar] with its `domains`".into(),
             interface::USERS => "add [users], or a [[user]]".into(),
+            interface::STORAGE => "add [storage] with a `folder`".into(),
             _ => format!("add [service.{service}] with its `url`"),
         };
         match entry.is_retired {

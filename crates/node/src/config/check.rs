@@ -426,6 +426,8 @@ fn addresses(config: &Config, findings: &mut Findings<'_>) {
         tcp.push((&["sites", "listen"], sites.listen));
     }
     tcp.extend(config.admin.as_ref().map(|admin| (["admin", "listen"].as_slice(), admin.listen)));
+    let storage = config.storage.as_ref().and_then(|storage| storage.listen);
+    tcp.extend(storage.map(|listen| (["storage", "listen"].as_slice(), listen)));
     for list in [udp, tcp] {
         for (index, (path, address)) in list.iter().enumerate() {
             let before = list[..index].iter().find(|(_, other)| other == address);

@@ -116,6 +116,8 @@ pub struct Config {
     pub spill: Option<Spill>,
     /// Where calls that ended are written down.
     pub accounting: Option<Accounting>,
+    /// Where recordings are kept.
+    pub storage: Option<super::storage::Section>,
     /// Whom applications may ask and tell, by name.
     #[serde(default)]
     pub service: BTreeMap<String, Service>,

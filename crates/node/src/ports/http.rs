@@ -4,7 +4,6 @@
 //! waited for while the next one is asked, and the first answer counts. Load is not spread.
 
 pub(super) mod client;
-mod connections;
 mod signature;
 
 use std::collections::BTreeSet;

@@ -13,9 +13,9 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use tokio::time::timeout;
 
-use super::connections::Connections;
 use super::signature::Signer;
 use crate::config::services::HttpUrl;
+use crate::connections::Connections;
 use crate::ports::failure::{Failure, shortened};
 
 static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -24,8 +24,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use crate::config::services::{self, HttpUrl};
-use crate::ports::failure::with_causes;
-use crate::ports::lock;
+use crate::failure::with_causes;
 
 /// Bytes that are read of a head, and of a body. It is more than a reply may have, so that the
 /// signature of one that is somewhat too large can be checked.
@@ -42,8 +41,9 @@ const FOUND_FOR: Duration = Duration::from_secs(1);
 /// When a host was looked up, and its addresses.
 type Found = (Instant, Vec<SocketAddr>);
 
-pub(super) struct Connections {
-    pub(super) url: HttpUrl,
+pub(crate) struct Connections {
+    pub(crate) url: HttpUrl,
+    body_bytes_max: usize,
     tls: Option<(TlsConnector, ServerName<'static>)>,
     /// The oldest first. There are never more than there were questions in flight.
     idle: Mutex<VecDeque<(Instant, Connection)>>,
@@ -58,14 +58,20 @@ struct Connection {
 }
 
 impl Connections {
-    pub(super) fn new(url: HttpUrl, ca_file: Option<&Path>) -> Result<Self, String> {
+    pub(crate) fn new(url: HttpUrl, ca_file: Option<&Path>) -> Result<Self, String> {
         let tls = url.is_https.then(|| tls(&url, ca_file)).transpose()?;
-        Ok(Self { url, tls, idle: Mutex::default(), found: Arc::default() })
+        let (idle, found) = Default::default();
+        Ok(Self { url, body_bytes_max: READ_BYTES_MAX, tls, idle, found })
+    }
+
+    /// Reads bodies of up to this size, for answers that are files.
+    pub(crate) fn reading(self, body_bytes_max: usize) -> Self {
+        Self { body_bytes_max, ..self }
     }
 
     /// Sends a request and reads its answer, whose body is `None` if it is too large. The request
     /// may be sent twice.
-    pub(super) async fn exchange(
+    pub(crate) async fn exchange(
         &self,
         request: Request<Full<Bytes>>,
     ) -> Result<Response<Option<Bytes>>, String> {
@@ -80,12 +86,16 @@ impl Connections {
     }
 
     /// After silence on one connection, the others are likely to be dead, too.
-    pub(super) fn close_idle(&self) {
-        lock(&self.idle).clear();
+    pub(crate) fn close_idle(&self) {
+        self.idle().clear();
+    }
+
+    fn idle(&self) -> MutexGuard<'_, VecDeque<(Instant, Connection)>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn kept(&self) -> Option<Connection> {
-        let mut idle = lock(&self.idle);
+        let mut idle = self.idle();
         while idle.front().is_some_and(|(since, _)| since.elapsed() > IDLE_MAX) {
             idle.pop_front();
         }
@@ -102,9 +112,9 @@ impl Connections {
         connection.sender.ready().await.map_err(broken)?;
         let (head, body) =
             connection.sender.send_request(request).await.map_err(broken)?.into_parts();
-        match Limited::new(body, READ_BYTES_MAX).collect().await {
+        match Limited::new(body, self.body_bytes_max).collect().await {
             Ok(body) => {
-                lock(&self.idle).push_back((Instant::now(), connection));
+                self.idle().push_back((Instant::now(), connection));
                 Ok(Response::from_parts(head, Some(body.to_bytes())))
             }
             Err(error) if error.is::<LengthLimitError>() => Ok(Response::from_parts(head, None)),

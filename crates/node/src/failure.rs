@@ -11,7 +11,7 @@ use call::REPLY_BYTES_MAX;
 const TEXT_MAX: usize = 200;
 
 /// What a call is told: a reply, or why asking again would not help.
-pub(super) type Verdict = Result<Bytes, String>;
+pub(crate) type Verdict = Result<Bytes, String>;
 
 /// Why a question got no reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,11 +23,11 @@ pub enum Failure {
 }
 
 impl Failure {
-    pub(super) fn late(within: Duration) -> Self {
+    pub(crate) fn late(within: Duration) -> Self {
         Self::Silent(format!("no answer within {} ms", within.as_millis()))
     }
 
-    pub(super) fn too_large() -> Self {
+    pub(crate) fn too_large() -> Self {
         Self::Rejected(format!("the reply has more than {REPLY_BYTES_MAX} bytes"))
     }
 }
@@ -42,13 +42,13 @@ impl fmt::Display for Failure {
 impl Error for Failure {}
 
 /// An error with its causes, since libraries often say little in the outermost one.
-pub(super) fn with_causes(error: &(dyn Error + 'static)) -> String {
+pub(crate) fn with_causes(error: &(dyn Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |&error| error.source());
     shortened(causes.map(ToString::to_string).collect::<Vec<_>>().join(": ").as_bytes())
 }
 
 /// The beginning of a server's text, on one line.
-pub(super) fn shortened(text: &[u8]) -> String {
+pub(crate) fn shortened(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
     text.trim().chars().take(TEXT_MAX).map(|c| if c.is_control() { ' ' } else { c }).collect()
 }

@@ -1,0 +1,130 @@
+//! Keeps recordings and other objects by key: in a bucket of S3, or in a folder at each site.
+//!
+//! ```text
+//! Storage ─┬─ s3 ───────────────────────────► a bucket
+//!          ├─ keeper ─┬─ folder               this process has the folder
+//!          │          └─ channel ─► server ─► the keeper of the other site, its mirror
+//!          └─ remote ─── channel ─► server ─► the first keeper that answers
+//! ```
+//!
+//! Doing anything twice has the effect of doing it once. Nothing is deleted by age.
+
+mod channel;
+mod folder;
+mod keeper;
+mod object;
+mod remote;
+mod s3;
+mod server;
+pub(crate) mod service;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use admin_api::StorageStatus;
+use bytes::Bytes;
+
+use crate::config::Config;
+use crate::config::storage::Section;
+use crate::failure::Failure;
+use keeper::Keeper;
+pub(crate) use object::{OBJECT_BYTES_MAX, Object, Page};
+use remote::Remote;
+use s3::S3;
+
+/// The folders that this process has open. All parts of it must share the one index of each.
+static KEEPERS: Mutex<BTreeMap<PathBuf, Weak<Keeper>>> = Mutex::new(BTreeMap::new());
+
+/// The storage of `[storage]`. After [`Failure::Silent`] it is worth trying again.
+#[derive(Clone)]
+pub(crate) struct Storage(Place);
+
+#[derive(Clone)]
+enum Place {
+    Here(Arc<Keeper>),
+    Remote(Arc<Remote>),
+    S3(Arc<S3>),
+}
+
+impl Config {
+    /// The storage, if one is configured. A folder is served for as long as anybody holds it.
+    pub(crate) fn opened_storage(&self) -> Result<Option<Storage>, String> {
+        let Some(section) = &self.storage else { return Ok(None) };
+        let secret = self.secret_bytes().ok_or("the site has no secret")?;
+        Storage::open(section, secret).map(Some)
+    }
+}
+
+/// How the folder of this process does, if it has one.
+pub(crate) fn status(config: &Config) -> Option<StorageStatus> {
+    let keepers = KEEPERS.lock().unwrap_or_else(PoisonError::into_inner);
+    Some(keepers.get(config.storage.as_ref()?.folder.as_ref()?)?.upgrade()?.status())
+}
+
+impl Storage {
+    fn open(section: &Section, secret: [u8; 32]) -> Result<Self, String> {
+        if let Some(bucket) = &section.s3 {
+            return Ok(Self(Place::S3(Arc::new(S3::new(bucket)?))));
+        }
+        let Some(path) = &section.folder else {
+            return Ok(Self(Place::Remote(Arc::new(Remote::new(&section.servers, secret)))));
+        };
+        let mut keepers = KEEPERS.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(keeper) = keepers.get(path).and_then(Weak::upgrade) {
+            return Ok(Self(Place::Here(keeper)));
+        }
+        let keeper = Keeper::start(path, section, secret)
+            .map_err(|error| format!("`storage.folder` {}: {error}", path.display()))?;
+        if let Some(address) = section.listen {
+            server::start(address, &keeper, secret).map_err(|error| {
+                format!("`storage.listen`: TCP {address} cannot be bound: {error}")
+            })?;
+        }
+        keepers.insert(path.clone(), Arc::downgrade(&keeper));
+        Ok(Self(Place::Here(keeper)))
+    }
+
+    /// Returns when the object is on the disks of both sites, or of one while the other is away.
+    pub(crate) async fn put(&self, key: &str, content: Bytes) -> Result<(), Failure> {
+        object::check_key(key)?;
+        if content.len() > OBJECT_BYTES_MAX {
+            let why = format!("an object has at most {OBJECT_BYTES_MAX} bytes");
+            return Err(Failure::Rejected(why));
+        }
+        match &self.0 {
+            Place::Here(keeper) => keeper.change(key, Some(content)).await,
+            Place::Remote(remote) => remote.put(key, content).await,
+            Place::S3(bucket) => bucket.put(key, content).await,
+        }
+    }
+
+    /// `None` if there is no such object.
+    pub(crate) async fn get(&self, key: &str) -> Result<Option<Bytes>, Failure> {
+        object::check_key(key)?;
+        match &self.0 {
+            Place::Here(keeper) => keeper.get(key).await,
+            Place::Remote(remote) => remote.get(key).await,
+            Place::S3(bucket) => bucket.get(key).await,
+        }
+    }
+
+    /// The first objects whose keys begin with `prefix` and are greater than `after`.
+    pub(crate) async fn list(&self, prefix: &str, after: &str) -> Result<Page, Failure> {
+        match &self.0 {
+            Place::Here(keeper) => Ok(keeper.folder.list(prefix, after)),
+            Place::Remote(remote) => remote.list(prefix, after).await,
+            Place::S3(bucket) => bucket.list(prefix, after).await,
+        }
+    }
+
+    /// It is no failure if there is no such object.
+    pub(crate) async fn delete(&self, key: &str) -> Result<(), Failure> {
+        object::check_key(key)?;
+        match &self.0 {
+            Place::Here(keeper) => keeper.change(key, None).await,
+            Place::Remote(remote) => remote.delete(key).await,
+            Place::S3(bucket) => bucket.delete(key).await,
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! `storage.listen`: where a keeper answers its mirror, and processes that have no folder.
+
+use std::collections::VecDeque;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tokio::net::TcpListener;
+use tokio::task::{AbortHandle, JoinSet};
+
+use super::channel::{Answer, Channel, Request};
+use super::keeper::Keeper;
+use crate::failure::Failure;
+
+/// Connections that have yet to prove the secret. The oldest one gives way to a new one.
+const UNPROVEN_MAX: usize = 128;
+/// Requests that are served at a time. The connection of a further one is closed.
+const REQUESTS_MAX: usize = 256;
+/// After an accept that failed, most likely for lack of descriptors.
+const PAUSE: Duration = Duration::from_secs(1);
+
+pub(super) fn start(address: SocketAddr, keeper: &Arc<Keeper>, secret: [u8; 32]) -> io::Result<()> {
+    let listener = std::net::TcpListener::bind(address)?;
+    listener.set_nonblocking(true)?;
+    let listener = TcpListener::from_std(listener)?;
+    keeper.state().tasks.spawn(listen(listener, Arc::downgrade(keeper), secret));
+    Ok(())
+}
+
+async fn listen(listener: TcpListener, keeper: Weak<Keeper>, secret: [u8; 32]) {
+    let (mut greetings, mut requests) = (JoinSet::new(), JoinSet::new());
+    let mut unproven: VecDeque<AbortHandle> = VecDeque::new();
+    loop {
+        tokio::select! {
+            biased;
+            Some(_) = requests.join_next() => {}
+            Some(greeted) = greetings.join_next() => {
+                let Some(keeper) = keeper.upgrade() else { return };
+                match greeted {
+                    Ok(Ok(channel)) if requests.len() < REQUESTS_MAX => {
+                        requests.spawn(serve(channel, keeper));
+                    }
+                    Ok(_) | Err(_) => keeper.state().turned_away += 1,
+                }
+            }
+            accepted = listener.accept() => {
+                let Ok((stream, _)) = accepted else {
+                    tokio::time::sleep(PAUSE).await;
+                    continue;
+                };
+                unproven.retain(|greeting| !greeting.is_finished());
+                if unproven.len() >= UNPROVEN_MAX && let Some(oldest) = unproven.pop_front() {
+                    oldest.abort();
+                }
+                let greeting = async move { Channel::greet(stream, &secret, false).await };
+                unproven.push_back(greetings.spawn(greeting));
+            }
+        }
+    }
+}
+
+async fn serve(mut channel: Channel, keeper: Arc<Keeper>) -> io::Result<()> {
+    let (request, content) = channel.receive().await?;
+    let done = |()| Answer::Done;
+    let answer = match request {
+        Request::Get { key } => match keeper.get(&key).await {
+            Ok(Some(content)) => return channel.send(&Answer::Done, &content).await,
+            absent => absent.map(|_| Answer::Absent),
+        },
+        Request::Put { key } => keeper.change(&key, Some(content)).await.map(done),
+        Request::Delete { key } => keeper.change(&key, None).await.map(done),
+        Request::List { prefix, after } => Ok(Answer::Page(keeper.folder.list(&prefix, &after))),
+        Request::Offer { versions } => Ok(keeper.wanted(&versions)),
+        Request::Copy { key, version } => keeper.take(key, version, content).await.map(done),
+    };
+    let answer = answer.unwrap_or_else(|failure| match failure {
+        Failure::Rejected(why) => Answer::Rejected(why),
+        Failure::Silent(why) => Answer::Failed(why),
+    });
+    channel.send(&answer, &[]).await
+}
