@@ -33,6 +33,9 @@ impl Call {
         let gap = setting.cseq_gap;
         let crossing = &mut self.crossing;
         crossing.next_ordinal = crossing.next_ordinal.wrapping_add(ORDINAL_GAP).max(1);
+        if let Some(sound) = &mut crossing.sound {
+            sound.step_over(gap);
+        }
         for leg in &mut crossing.legs {
             leg.sdp_offset = leg.sdp_offset.saturating_add(gap.into());
             for dialog in &mut leg.dialogs {

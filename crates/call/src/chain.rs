@@ -6,11 +6,13 @@
 //! hear them, and then connects the phones as the links of the applications say.
 
 mod actions;
+mod answered_caller;
 mod begin;
 mod dial;
 mod events;
 mod legs;
 mod questions;
+mod sound;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;
@@ -73,6 +75,11 @@ pub(crate) enum News {
         serving: u16,
         decided: Decided,
     },
+    /// What came of a verb of this member.
+    Sound {
+        member: u64,
+        event: Box<Happened>,
+    },
     Replied(Replied),
     Told(Box<Told>),
     Due,
@@ -132,8 +139,9 @@ pub(crate) fn run(step: &mut Stepper<'_>) {
             }
         }
     }
+    chain.aim_verbs();
     let Chain { step, mut all, .. } = chain;
-    all.forget_idle();
+    all.forget_idle(step.call.crossing.sound.as_ref().map_or(&[], |sound| &sound.doings));
     step.call.crossing.chain = all;
 }
 
@@ -158,6 +166,7 @@ impl Chain<'_, '_> {
                 self.gone(at, &name, legs::why_of(why));
             }
             News::Request { leg, serving, request } => {
+                crate::media::note_info(self.step, leg, &request);
                 let from = self.all.find(To::Leg { leg });
                 self.carry_request(from, serving, &request);
             }
@@ -176,6 +185,7 @@ impl Chain<'_, '_> {
                 let heard = self.on_told(&told);
                 self.step.effects.push(Effect::Heard { ticket: told.ticket, heard });
             }
+            News::Sound { member, event } => self.on_sound(member, *event),
             News::Due => self.on_due(),
             News::TakenOver => self.on_taken_over(),
         }

@@ -14,17 +14,23 @@ use wire::{Clock, Frame, Message, Reader, Writer};
 
 use crate::local::Purpose;
 use crate::{Call, Effect};
+pub(crate) use outbox::stored;
 
 mod chain;
 mod crossing;
 mod local;
 mod outbox;
+mod sound;
 #[cfg(test)]
 mod tests;
 
 /// The highest schema that this version writes and reads. A record's schema is
 /// the lowest version that can read it: fields that an older version may pass over do not raise it.
-pub const SCHEMA: u32 = 2;
+pub const SCHEMA: u32 = SCHEMA_SOUND;
+/// The schema of records with applications of the chain.
+pub(crate) const SCHEMA_CHAIN: u32 = 2;
+/// The schema of records whose sound is relayed.
+pub(crate) const SCHEMA_SOUND: u32 = 3;
 
 /// The field of the crossing section that has the transactions of legs that ring and may cross, as
 /// the local section has them.
@@ -93,6 +99,11 @@ impl Call {
     /// Schema 1 knows the two built-in applications, and calls that they alone steer.
     fn schema(&self) -> u32 {
         let crossing = &self.crossing;
+        let is_of_sound = crossing.sound.as_ref().is_some_and(|sound| sound.is_relayed())
+            || crossing.chain.members.iter().any(|member| member.has_used_sound);
+        if is_of_sound {
+            return SCHEMA_SOUND;
+        }
         let is_plain = crossing.chain.is_empty()
             && crossing.proxied.is_empty()
             && crossing.legs.iter().all(|leg| !leg.is_steered && leg.edits.is_empty())
@@ -100,7 +111,7 @@ impl Call {
             && self.local.askings.iter().all(|asking| {
                 matches!(asking.purpose, Purpose::Relay { .. } | Purpose::Refresh | Purpose::Ending)
             });
-        if is_plain { 1 } else { 2 }
+        if is_plain { 1 } else { SCHEMA_CHAIN }
     }
 
     /// The call as bytes, with the effects that were decided and not yet released.

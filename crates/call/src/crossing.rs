@@ -16,6 +16,7 @@ use crate::Flow;
 use crate::account::Bill;
 use crate::chain::state::Applications;
 use crate::headers::Edit;
+use crate::media::state::Sound;
 use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::SessionTimer;
@@ -35,6 +36,8 @@ pub(crate) struct Crossing {
     /// All other applications.
     pub(crate) chain: Applications,
     pub(crate) proxied: Vec<Proxied>,
+    /// `None` without relays.
+    pub(crate) sound: Option<Box<Sound>>,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,
 }
@@ -171,6 +174,7 @@ impl Crossing {
             applications,
             chain: Applications::default(),
             proxied: Vec::new(),
+            sound: None,
             newer: Bytes::new(),
         }
     }
@@ -270,6 +274,12 @@ impl Crossing {
 
     /// The next deadline that another site would have to keep.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        let sound = self.sound.as_ref().and_then(|sound| sound.next_deadline());
+        self.next_deadline_of_sip().into_iter().chain(sound).min()
+    }
+
+    /// The same without those of sound, which are looked at after every step.
+    pub(crate) fn next_deadline_of_sip(&self) -> Option<Instant> {
         let sessions = self.legs.iter().filter_map(|leg| leg.timer?.next_deadline());
         let timers = self.applications.iter().flat_map(|state| state.timers.values().copied());
         let glares = self
@@ -287,6 +297,7 @@ impl Crossing {
             && self.applications.iter().all(|state| state.timers.is_empty())
             && self.chain.is_empty()
             && self.proxied.is_empty()
+            && self.sound.is_none()
     }
 
     pub(crate) fn session_views(&self) -> Vec<SessionView> {

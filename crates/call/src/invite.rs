@@ -23,7 +23,7 @@ const UNKNOWN_REQUESTS: u32 = 1 << 20;
 impl Known<'_> {
     /// The INVITE whose 2xx this ACK acknowledges: "the sequence number of the CSeq header field in
     /// the ACK MUST be the same as the INVITE being acknowledged" (§13.2.2.4).
-    fn accepted_invite(&self, ack: &Request) -> Option<u16> {
+    pub(crate) fn accepted_invite(&self, ack: &Request) -> Option<u16> {
         let (leg, _) = self.find_dialog(ack)?;
         let cseq = ack.headers.cseq().ok()?.number;
         let mut servings = self.call.local.servings.iter();

@@ -1,8 +1,10 @@
 //! What a call tells its engine for the labels in the header of its record.
 
+use std::collections::BTreeSet;
+
 use servlet::Side;
 use sip_message::Request;
-use vocab::Label;
+use vocab::{Label, LabelKind};
 
 use crate::call::Call;
 use crate::crossing::LegState;
@@ -15,7 +17,12 @@ impl Call {
     /// [`Input::Nudged`](crate::Input::Nudged).
     #[must_use]
     pub fn labels(&self) -> Vec<Label> {
-        Vec::new()
+        let Some(sound) = &self.crossing.sound else { return Vec::new() };
+let relays = sound.sessions.iter().map(|session| (LabelKind::Relay, &session.relay));
+let mixers = sound.doings.iter().map(|doing| (LabelKind::Mixer, &doing.mixer));
+let named = relays.chain(mixers).filter(|(_, name)| !name.is_empty());
+let labels: BTreeSet<_> = named.map(|(kind, name)| Label::new(kind, name)).collect();
+labels.into_iter().collect()
     }
 
     /// The callers that wait or talk. Several INVITEs can share a Call-ID and a From tag, and so a

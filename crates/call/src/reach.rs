@@ -51,7 +51,7 @@ impl Nat {
 }
 
 /// Whether only hosts of one network, or of one machine, can reach an address.
-fn is_private(ip: IpAddr) -> bool {
+pub(crate) fn is_private(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => {
             let [first, second, ..] = ip.octets();

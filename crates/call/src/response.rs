@@ -20,7 +20,7 @@ use crate::{link, number_of, proxy, session_description};
 
 impl Known<'_> {
     /// Ordinal and salt of the branch, if it is one of this call's.
-    fn branch_of(&self, response: &Response) -> Option<(u16, u32)> {
+    pub(crate) fn branch_of(&self, response: &Response) -> Option<(u16, u32)> {
         let branch = response.headers.top_branch().ok()??;
         let token = self.setting.secret.read(branch.strip_prefix(MAGIC.as_bytes())?)?;
         let is_ours = token.kind == TokenKind::Branch && token.key == self.call.key;

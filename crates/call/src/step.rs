@@ -77,7 +77,7 @@ impl Call {
         input: Input<'_>,
         setting: &Setting,
     ) -> Step {
-        self.stepped(before, now, setting, |stepper| match input {
+        let sip = |stepper: &mut Stepper<'_>| match input {
             Input::Request { request, source } => stepper.on_request(request, source),
             Input::Aimed { request, source, to } => {
                 stepper.is_aimed = true;
@@ -90,7 +90,8 @@ impl Call {
             Input::Due => stepper.on_due(),
             Input::Activate => stepper.on_activate(),
             Input::Nudged => {}
-        })
+        };
+        self.stepped(before, now, setting, |stepper| crate::media::around(stepper, input, sip))
     }
 
     /// Runs one step. Whether it changed something is found by comparing: no path can forget to say
@@ -157,7 +158,8 @@ impl Stepper<'_> {
     /// Lets every deadline that has passed do its work.
     fn on_due(&mut self) {
         for _ in 0..DUE_ROUNDS_MAX {
-            if self.call.next_deadline().is_none_or(|at| at > self.now) {
+            let next = [self.call.crossing.next_deadline_of_sip(), self.call.local.next_deadline()];
+            if next.into_iter().flatten().all(|at| at > self.now) {
                 return;
             }
             self.fire_servings();

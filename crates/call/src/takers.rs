@@ -11,7 +11,7 @@ use sip_message::{Method, Request};
 use vocab::CallKey;
 
 use crate::setting::{FIRST_NAMED, REGISTRAR};
-use crate::{Effect, Notice, NoticeKind, SCHEMA, Setting, number_of};
+use crate::{Effect, Notice, NoticeKind, Setting, number_of};
 
 /// What a callback's log lines name as their call while that is being looked for.
 const NO_CALL: &str = "none yet";
@@ -98,7 +98,7 @@ impl Setting {
         let text = "a call is refused, because an engine of this site or another one is too old to \
                     read its record: upgrade all engines, or take the application out until then";
         let notice = || Notice::effect(application, key, NoticeKind::OlderEngines, text.into());
-        (self.schema_max < SCHEMA).then(notice)
+        (self.schema_max < crate::codec::SCHEMA_CHAIN).then(notice)
     }
 }
 

@@ -107,7 +107,9 @@ impl Veto {
                     || pending_askings().any(Asking::is_invite)
             }
             Self::Transaction => {
-                pending_servings().next().is_some() || pending_askings().next().is_some()
+                pending_servings().next().is_some()
+                    || pending_askings().next().is_some()
+                    || call.crossing.sound.as_ref().is_some_and(|sound| !sound.held.is_empty())
             }
             Self::Application => {
                 hints(|hint| hint == Some(Hint::Busy))

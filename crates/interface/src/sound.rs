@@ -1,7 +1,8 @@
 //! What an application can do with the sound of a call. A relay of `[media]` does the work.
 //!
 //! Each verb is stored with the call before it is done, and begun again if its relay dies. A verb
-//! answers a caller that still waits.
+//! answers a caller that waits and is linked with nobody; on a leg that rings, it waits for the
+//! answer.
 
 use std::time::Duration;
 

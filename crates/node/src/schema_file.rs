@@ -66,8 +66,8 @@ fn log_changes(before: &Schemas, after: &Schemas) {
             (false, true) => tracing::warn!(
                 site = site.0,
                 schema,
-                "a site runs an older version: new calls of applications other than the built-in \
-                 ones get 503 until all its processes are upgraded"
+                "a site runs an older version: until all its processes are upgraded, no sound is \
+                 relayed, and at schema 1 new calls of applications and of [users] get 503"
             ),
             (true, false) => tracing::info!(site = site.0, schema, "a site is upgraded"),
             (true, true) | (false, false) => {}

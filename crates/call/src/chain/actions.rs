@@ -16,6 +16,7 @@ use super::{Chain, questions};
 use crate::headers::Edit;
 use crate::link;
 use crate::local::Purpose;
+use crate::media::state::Kind;
 use crate::step::kept_request;
 
 /// Phones of one record whose legs applications steer: a caller, and all contacts of a user.
@@ -37,13 +38,15 @@ pub(super) struct Hearing<'c, 's, 'a> {
     pub(super) is_acting: bool,
     /// It had a leg when it began to hear the event.
     pub(super) had_leg: bool,
+    /// It has asked for a verb of sound on the leg `caller`.
+    pub(super) has_verb_for_caller: bool,
     /// The timers that it has set.
     pub(super) timers: Vec<String>,
     /// The legs for which it has set a header.
     pub(super) edited: Vec<String>,
 }
 
-fn not_now<T>(reason: impl Into<String>) -> Result<T, Refused> {
+pub(super) fn not_now<T>(reason: impl Into<String>) -> Result<T, Refused> {
     Err(Refused::new(RefusedKind::NotNow, reason))
 }
 
@@ -69,7 +72,7 @@ impl Hearing<'_, '_, '_> {
             Action::Hold {} => self.holds = true,
             Action::Proxy { to, stay } => self.proxy(&to, stay)?,
             Action::Retarget { uri } => {
-                self.waiting_caller()?;
+                self.free_caller()?;
                 self.chain.member(at).next_uri = valid::uri(&uri)?.as_bytes().clone();
             }
             Action::Dial { leg, to, ring_ms } => self.dial(leg, &to, ring_ms)?,
@@ -101,15 +104,18 @@ impl Hearing<'_, '_, '_> {
                 self.chain.ask_service(at, OpenKind::Tell, (name, service), &body, within)?;
             }
             Action::ChargeTo { payer } => self.charge_to(&payer)?,
-            Action::Relay { .. } => {}
-            Action::Play { .. }
-            | Action::Collect { .. }
-            | Action::Record { .. }
-            | Action::Copy { .. }
-            | Action::Join { .. }
-            | Action::Stop { .. } => {
-                return not_now("there is no relay: add [[media.relays]] to the configuration");
+            Action::Relay { when } => self.relay(when),
+            Action::Play { leg, sound } => self.verb(Kind::Play, leg, sound, (0, 0))?,
+            Action::Collect { leg, digits, end, within_ms } => {
+                self.hears(EventKind::Collected, "collected")?;
+                self.verb(Kind::Collect, leg, end, (digits, within_ms))?;
             }
+            Action::Record { leg, key, max_ms } => {
+                self.verb(Kind::Record, leg, key, (0, max_ms))?
+            }
+            Action::Copy { leg, to } => self.verb(Kind::Copy, leg, to, (0, 0))?,
+            Action::Join { leg, room } => self.verb(Kind::Join, leg, room, (0, 0))?,
+            Action::Stop { leg, verb } => self.stop(&leg, verb)?,
             Action::End {} => {
                 self.chain.blame(at);
                 self.chain.member(at).timers.clear();
@@ -119,7 +125,7 @@ impl Hearing<'_, '_, '_> {
         Ok(())
     }
 
-    fn end(&self, name: &str) -> Result<&End, Refused> {
+    pub(super) fn end(&self, name: &str) -> Result<&End, Refused> {
         let member = &self.chain.all.members[self.at];
         member.end(name).ok_or_else(|| {
             let is_to_hear = member.waiting.iter().any(|waiting| {
@@ -156,6 +162,24 @@ impl Hearing<'_, '_, '_> {
         }
     }
 
+    /// The caller waits, or was answered here and talks with nobody.
+    fn free_caller(&self) -> Result<(), Refused> {
+        self.end(CALLER)?;
+        let member = &self.chain.all.members[self.at];
+        let is_kept = member.first.as_ref().is_some_and(|first| !first.answered.is_empty());
+        match is_kept && member.partners(CALLER).iter().all(|leg| member.is_calling(leg)) {
+            true => Ok(()),
+            false => self.waiting_caller().map(drop),
+        }
+    }
+
+    fn waiting_request(&self) -> Result<(u16, Request), Refused> {
+        let serving = self.waiting_caller()?;
+        let first = self.chain.all.members[self.at].first.as_ref();
+        let kept = first.and_then(|first| kept_request(&first.answered));
+        kept.map_or_else(|| self.request_of(Some(serving)), |request| Ok((serving, request)))
+    }
+
     fn request_of(&self, serving: Option<u16>) -> Result<(u16, Request), Refused> {
         let serving = serving.and_then(|id| self.chain.step.call.local.serving(id));
         let kept = serving.and_then(|it| Some((it.id, kept_request(it.request.as_ref()?)?)));
@@ -190,7 +214,7 @@ impl Hearing<'_, '_, '_> {
     }
 
     fn give_away(&mut self, plan: Plan) -> Result<(), Refused> {
-        self.waiting_caller()?;
+        self.free_caller()?;
         self.has_room_for(1)?;
         self.plan(End::calling(NEXT, To::Planned, None), plan)?;
         self.chain.member(self.at).links.push((CALLER.into(), NEXT.into()));
@@ -198,7 +222,7 @@ impl Hearing<'_, '_, '_> {
     }
 
     fn proxy(&mut self, to: &[Target], stay: bool) -> Result<(), Refused> {
-        let (_, request) = self.request_of(Some(self.waiting_caller()?))?;
+        let (_, request) = self.waiting_request()?;
         if to.is_empty() || to.iter().any(|target| target.caller_id.is_some()) {
             let reason = "a proxy needs at least one target, and cannot change the caller id";
             return Err(Refused::new(RefusedKind::Invalid, reason));
@@ -268,7 +292,7 @@ impl Hearing<'_, '_, '_> {
         Ok(())
     }
 
-    fn answer(&mut self, name: &str, reply: &Reply) -> Result<(), Refused> {
+    pub(super) fn answer(&mut self, name: &str, reply: &Reply) -> Result<(), Refused> {
         let at = self.at;
         if matches!(&self.event.event, Happened::Request { leg, .. } if leg == name) {
             let (serving, request) = self.request_of(self.event.serving)?;
@@ -283,7 +307,7 @@ impl Hearing<'_, '_, '_> {
             self.end(name)?;
             return not_now(format!("no request of the leg {name:?} waits for an answer"));
         }
-        let (serving, request) = self.request_of(Some(self.waiting_caller()?))?;
+        let (serving, request) = self.waiting_request()?;
         let is_call = request.method == Method::Invite;
         let answer = valid::reply(reply, is_call)?;
         let status = answer.status;
@@ -297,6 +321,7 @@ impl Hearing<'_, '_, '_> {
             self.chain.step.respond(serving, answer);
             self.chain.ringing(at, CALLER);
         } else if status.is_success() && is_call {
+            self.chain.keep_first_request(at, &request);
             self.chain.answered(at, CALLER);
             link::answer_here(self.chain.step, serving, &request, answer);
         } else {

@@ -56,7 +56,10 @@ impl Chain<'_, '_> {
 
     /// The first request as an application sees it; `None` once it is answered.
     pub(super) fn first_request(&self, first: &First) -> Option<Request> {
-        let kept = self.step.call.local.serving(first.serving)?.request.as_ref()?;
+        let kept = match first.answered.is_empty() {
+            true => self.step.call.local.serving(first.serving)?.request.as_ref()?,
+            false => &first.answered,
+        };
         let mut request = kept_request(kept)?;
         if !first.uri.is_empty() {
             request.uri = Uri::parse(&first.uri).ok()?;
@@ -71,6 +74,8 @@ impl Chain<'_, '_> {
         ends.iter().all(|end| end.name == CALLER || end.name == NEXT)
             && timers.is_empty()
             && !is_busy
+            && self.all.members[at].is_open(CALLER)
+            && self.doings(at).next().is_none()
             && !self.all.has_open(at, OpenKind::Ask)
     }
 
@@ -136,7 +141,7 @@ impl Chain<'_, '_> {
     }
 
     /// Lets the leg `next` of the member that `from` names lead to `to`.
-    fn point_next(&mut self, from: To, to: To) -> Option<()> {
+    pub(super) fn point_next(&mut self, from: To, to: To) -> Option<()> {
         let To::Member { id } = from else { return None };
         let at = self.all.position(id)?;
         self.member(at).end_mut(NEXT)?.to = to;
@@ -146,7 +151,13 @@ impl Chain<'_, '_> {
     fn turn_away(&mut self, offer: &Offer, application: &str, kind: NoticeKind, text: &str) {
         let call = CallId(self.step.call.key, offer.origin);
         self.step.effects.push(Notice::effect(application, call, kind, text.into()));
-        self.step.respond(offer.first.serving, Answer::new(StatusCode::SERVICE_UNAVAILABLE));
+        let refusal = Answer::new(StatusCode::SERVICE_UNAVAILABLE);
+        if let To::Member { id } = offer.from
+            && let Some(at) = self.all.position(id).filter(|_| !offer.first.answered.is_empty())
+        {
+            return self.failed(at, NEXT, refusal);
+        }
+        self.step.respond(offer.first.serving, refusal);
     }
 
     /// Refuses a first request that requires what Rehome does not speak, as it is about to become
@@ -156,6 +167,9 @@ impl Chain<'_, '_> {
     }
 
     fn give_to_servlet(&mut self, offer: &Offer, request: &Request) {
+        if !offer.first.answered.is_empty() {
+            return self.route_answered(offer.from, &offer.first, request);
+        }
         let (setting, serving) = (self.step.setting, offer.first.serving);
         let is_steered = self.point_next(offer.from, To::Servlet { serving }).is_some();
         if self.lacks_extension(serving, request) {

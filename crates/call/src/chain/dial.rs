@@ -41,7 +41,8 @@ impl Chain<'_, '_> {
         let member = &self.all.members[at];
         let (edits, partners) = (member.edits_of(name), member.partners(name));
         let uri = &callee.outbound.target;
-        let leg = if partners == [CALLER] && member.is_open(CALLER) {
+        let has_offer = member.first.as_ref().is_some_and(|first| first.answered.is_empty());
+        let leg = if partners == [CALLER] && member.is_open(CALLER) && has_offer {
             let first = First { edits: edits.clone(), ..member.first.clone()? };
             let mut request = self.first_request(&first)?;
             if self.lacks_extension(first.serving, &request) {

@@ -159,6 +159,7 @@ impl<'s, 'a> Chain<'s, 'a> {
             plans: Vec::new(),
             holds: false,
             is_acting: false,
+            has_verb_for_caller: false,
             timers: Vec::new(),
             edited: Vec::new(),
         }
@@ -336,7 +337,8 @@ impl Hearing<'_, '_, '_> {
 
     /// Does what the application has left undone, and begins the legs that it has planned.
     fn finish(mut self, result: Result<(), Refused>) {
-        let mut result = result.and_then(|()| self.check_edited());
+        let mut result =
+            result.and_then(|()| self.check_edited()).and_then(|()| self.answer_for_verbs());
         let (at, kind) = (self.at, self.event.event.kind());
         let member = self.chain.member(at);
         let is_undecided = member.is_open(CALLER) && self.plans.is_empty() && !self.holds;

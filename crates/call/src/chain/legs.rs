@@ -191,7 +191,11 @@ impl Chain<'_, '_> {
                 Happened::Failed { .. } | Happened::Answered { .. } | Happened::Replied { .. }
             )
         });
-        let waits = may_ring && (rings || hears_more || self.all.has_open(at, OpenKind::Ask));
+        let waits = may_ring
+            && (rings
+                || hears_more
+                || self.awaits_verb(at)
+                || self.all.has_open(at, OpenKind::Ask));
         if waits || !member.links.is_empty() {
             return;
         }

@@ -10,6 +10,7 @@ use vocab::{CallKey, Instant};
 
 use crate::Destination;
 use crate::headers::Edit;
+use crate::media::state::Doing;
 
 /// The applications of one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -63,6 +64,8 @@ pub(crate) struct Member {
     /// Part of the ids of its questions once the caller is answered. A caller may send the same
     /// INVITE again tomorrow, and that call's charge must not pass for a repetition.
     pub(crate) answered_as: u64,
+    /// Its events and its first request may be of kinds that schema 2 does not know.
+    pub(crate) has_used_sound: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -80,6 +83,8 @@ pub(crate) struct First {
     pub(crate) aimed_at: Option<Destination>,
     /// Its Max-Forwards. Every leg that is dialled for it has one less, so that loops end.
     pub(crate) forwards: u8,
+    /// The request without its offer, once an application has answered it.
+    pub(crate) answered: Bytes,
 }
 
 /// A leg as one application sees it.
@@ -237,11 +242,12 @@ impl Applications {
         self.questions.iter().any(|open| open.kind == kind && open.member == self.members[at].id)
     }
 
-    pub(super) fn forget_idle(&mut self) {
+    pub(super) fn forget_idle(&mut self, doings: &[Doing]) {
         for at in (0..self.members.len()).rev() {
             let Member { ends, timers, waiting, .. } = &self.members[at];
             let is_idle = ends.is_empty() && timers.is_empty() && waiting.is_empty();
-            if is_idle && !self.has_open(at, OpenKind::Ask) {
+            let has_verb = doings.iter().any(|doing| doing.member == self.members[at].id);
+            if is_idle && !has_verb && !self.has_open(at, OpenKind::Ask) {
                 self.members.remove(at);
             }
         }

@@ -10,6 +10,7 @@ mod naming;
 mod proxying;
 mod random;
 mod refusing;
+mod sound;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

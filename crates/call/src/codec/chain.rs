@@ -51,7 +51,8 @@ message! {
         payer: Bytes = 21,
         steps: u32 = 22,
         answered_as: u64 = 23,
-        newer: Bytes = 24 as Rest,
+        has_used_sound: bool = 24,
+        newer: Bytes = 25 as Rest,
     }
 }
 
@@ -63,6 +64,7 @@ message! {
         rest: Vec<Bytes> = 4,
         aimed_at: Option<Destination> = 5,
         forwards: u8 = 6,
+        answered: Bytes = 7,
     }
 }
 

@@ -20,6 +20,7 @@ use crate::account::Bill;
 use crate::chain::state::Applications;
 use crate::crossing::{ApplicationState, Crossing, Dialog, Leg, LegState};
 use crate::headers::Edit;
+use crate::media::state::Sound;
 use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::{Refresher, SessionTimer};
@@ -34,7 +35,8 @@ message! {
         // 6 has the transactions of legs that ring and may cross, as the local section has them.
         chain: Applications = 7 as UnlessDefault,
         proxied: Vec<Proxied> = 8,
-        newer: Bytes = 9 as Rest,
+        sound: Option<Box<Sound>> = 9,
+        newer: Bytes = 10 as Rest,
     }
 }
 

@@ -51,7 +51,7 @@ message! {
 }
 
 /// Every message that the local section holds, in the order in which it is written.
-pub(super) fn stored(local: &Local) -> Vec<&Bytes> {
+pub(crate) fn stored(local: &Local) -> Vec<&Bytes> {
     let mut all = Vec::new();
     for serving in &local.servings {
         match &serving.machine {

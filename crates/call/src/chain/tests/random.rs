@@ -1,11 +1,11 @@
-//! Servers that do anything, and phones that do anything, from fixed seeds: nothing panics, no
+//! Servers, relays and phones that do anything, from fixed seeds: nothing panics, no
 //! phone is left alone in a call, and the record ends.
 
 use std::collections::BTreeSet;
 
 use super::*;
 
-const SEEDS: u64 = 250;
+const SEEDS: u64 = 3000;
 const LEGS: [&str; 5] = ["caller", "caller", "next", "desk", "mobile"];
 
 struct Dice(u64);
@@ -34,6 +34,9 @@ impl Dice {
             vec![json!({ "type": "drop_leg", "leg": leg })],
             vec![json!({ "type": "send", "leg": leg, "method": "INFO", "body": {} })],
             vec![proxying::proxy(true)],
+vec![sound::play(), sound::collect()], vec![sound::record()],
+vec![json!({ "type": "join", "leg": leg, "room": "r" })],
+vec![json!({ "type": "copy", "leg": leg, "to": "rtp://192.0.2.9:4000" })],
         ])
     }
 }
@@ -41,7 +44,14 @@ impl Dice {
 /// Lets a server or a phone do one thing.
 fn play(stage: &mut Stage, dice: &mut Dice, answered: &mut BTreeSet<Bytes>) -> Option<String> {
     let (phone, name) = (dice.pick(&PHONES), dice.pick(&["a", "b"]));
-    match dice.pick(&[0, 0, 0, 0, 1, 1, 1, 1, 1, 1, 2, 3, 4]) {
+    let orders = stage.orders();
+if !orders.is_empty() && dice.pick(&[true, false]) {
+let mut done = sound::port(dice.pick(&[30_000, 30_002]));
+(done["ms"], done["digits"], done["cursor"]) = (900.into(), "1".into(), dice.pick(&[1, 2]).into());
+let done = match dice.pick(&[0, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2]) { 0 => sound::gone(), 1 => json!("no reply of a relay"), _ => done };
+return Some(stage.replies(dice.pick(&orders).0, &done));
+}
+match dice.pick(&[0, 0, 0, 0, 1, 1, 1, 1, 1, 1, 2, 3, 4]) {
         0 => {
             let (id, step) = stage.step(name)?;
             let actions =
@@ -99,8 +109,12 @@ fn whatever_servers_and_phones_do_the_caller_is_answered_once_and_the_record_end
         for deployed in &mut stage.world.setting.chain {
             deployed.events.insert(EventKind::Refused);
         }
-        println!("seed {seed}");
-        for _ in 0..150 {
+        if seed % 2 == 1 {
+let relay = dice.pick(&[interface::Relay::Never, interface::Relay::Always]);
+stage.world.setting.media = Some(crate::media::MediaSetting { relay, routes: Vec::new() });
+}
+println!("seed {seed}");
+        for _ in 0..200 {
             if let Some(sent) = play(&mut stage, &mut dice, &mut answered) {
                 print!("[{sent}] ");
                 assert_sound(&stage);

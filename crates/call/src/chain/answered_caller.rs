@@ -1,0 +1,76 @@
+//! A caller whom an application has answered, and then gives to the next one, as a menu does.
+//!
+//! To the applications behind it the caller still waits, and they see its first request. But that
+//! has no transaction and no offer any more, so phones are called without one and linked later.
+
+use servlet::{Decision, NextHop};
+use sip_message::{HeaderName, Request, StatusCode};
+
+use super::state::{First, To};
+use super::{Chain, NO_SERVLET};
+use crate::compose::{Answer, at, destination, untagged};
+use crate::{Destination, link};
+
+/// In place of the name of a transaction.
+const NO_SERVING: u16 = u16::MAX;
+
+impl Chain<'_, '_> {
+    /// Keeps the first request of a caller who is answered here, where there is sound to hear.
+    pub(super) fn keep_first_request(&mut self, at: usize, request: &Request) {
+        let has_sound = self.step.setting.media.is_some()
+            && self.step.setting.schema_max >= crate::codec::SCHEMA_SOUND;
+        self.member(at).has_used_sound |= has_sound;
+        if let Some(first) = self.member(at).first.as_mut().filter(|_| has_sound) {
+            let mut request = request.clone();
+            request.body.clear();
+            request.headers.remove(&HeaderName::ContentType);
+            (first.serving, first.answered) = (NO_SERVING, request.print());
+        }
+    }
+
+    /// Asks the routes where such a caller goes. `from` is the member that waits for the result.
+    pub(super) fn route_answered(&mut self, from: To, first: &First, request: &Request) {
+        let To::Member { id } = from else { return };
+        let Some(member) = self.all.position(id) else { return };
+        let (number, _) = self.step.setting.servlet_for(request);
+        let (decision, _) =
+            self.step.consult(number, None, |servlet, cx| servlet.on_initial_request(cx, request));
+        let mut refusal = Answer::new(StatusCode::NOT_FOUND);
+        match decision {
+            Some(Decision::BackToBack(outbound)) => {
+                if let Some(leg) = self.call_for(first, request, &outbound) {
+                    self.point_next(from, To::Leg { leg });
+                    return;
+                }
+            }
+            Some(Decision::Respond(reply)) if reply.status.code() >= 300 => refusal = reply.into(),
+            Some(Decision::Respond(_) | Decision::Defer) | None => {}
+        }
+        self.failed(member, interface::NEXT, refusal);
+    }
+
+    fn call_for(
+        &mut self,
+        first: &First,
+        request: &Request,
+        outbound: &servlet::OutboundLeg,
+    ) -> Option<u16> {
+        let to = match &outbound.next_hop {
+            Some(NextHop::Addr(addr)) => Destination::from(*addr),
+            Some(NextHop::Host { host, port }) => at(host.clone(), *port),
+            None => destination(&outbound.target)?,
+        };
+        let (from, forwards) =
+            (untagged(request.headers.from().ok()?), first.forwards.checked_sub(1)?);
+        let leg = link::call_without_offer(
+            self.step,
+            &outbound.target,
+            to,
+            from,
+            &first.edits,
+            forwards,
+        )?;
+        self.step.call.crossing.leg_mut(leg)?.application = NO_SERVLET;
+        Some(leg)
+    }
+}

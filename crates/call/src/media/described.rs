@@ -1,0 +1,102 @@
+//! Notes what phones say about their sound, in the messages that the call has accepted.
+
+use std::net::IpAddr;
+
+use bytes::Bytes;
+use sip_message::Method;
+
+use super::Media;
+use super::order::Profile;
+use super::state::{Carries, Held};
+use crate::step::Known;
+use crate::{Input, session_description as sdp};
+
+/// The leg of a response or an ACK that is awaited. It is asked before the step, after which a
+/// repetition could not be told from the first one.
+pub(super) fn awaited_on(known: Known<'_>, input: Input<'_>) -> Option<u16> {
+    let local = &known.call.local;
+    if let Input::Response { response, .. } = input {
+        let (branch, method) = (known.branch_of(response)?.0, response.headers.cseq().ok()?.method);
+        let mut askings = local.askings.iter().filter(|it| it.is_pending());
+        let asking = askings.find(|it| it.branch() == branch && *it.method() == method)?;
+        return matches!(method, Method::Invite | Method::Update).then_some(asking.leg);
+    }
+    let Input::Request { request, .. } = input else { return None };
+    let ack = Some(request).filter(|it| it.method == Method::Ack)?;
+    local.serving(known.accepted_invite(ack)?)?.leg
+}
+
+impl Media<'_, '_> {
+    pub(super) fn note_message(&mut self, leg: u16, input: Input<'_>) -> Option<()> {
+        self.step.call.crossing.leg(leg)?;
+        let phone = self.sound.phone(leg);
+        let (said, is_offer, source) = if let Input::Response { response, source } = input {
+            if response.status.code() >= 300 {
+                self.on_refusal(leg);
+                return None;
+            }
+            let to_invite = response.headers.cseq().ok()?.method == Method::Invite;
+            (sdp::of(&response.headers, &response.body), to_invite && phone.is_offer_late, source)
+        } else if let Input::Request { request, source } | Input::Aimed { request, source, .. } =
+            input
+        {
+            let said = sdp::of(&request.headers, &request.body);
+            let is_answer = request.method == Method::Ack && phone.is_offer_late;
+            if request.method == Method::Invite {
+                phone.is_offer_late = said.is_empty();
+            } else if request.method != Method::Update && !is_answer {
+                return None;
+            }
+            (said, !is_answer, source)
+        } else {
+            return None;
+        };
+        if said.is_empty() {
+            return None;
+        }
+        let (text, from) = (String::from_utf8_lossy(&said), source.addr.ip().to_canonical());
+        phone.profile = Some(profile_of(&text));
+        phone.from = from.to_string();
+        phone.is_behind_nat |= is_behind_nat(&text, from);
+        phone.streams = u8::try_from(sdp::streams(&said)).unwrap_or(u8::MAX);
+        if is_offer {
+            phone.offer = said;
+        } else {
+            self.hold_answer(leg, said);
+        }
+        Some(())
+    }
+
+    fn hold_answer(&mut self, leg: u16, bytes: Bytes) {
+        // Of many provisional answers that wait for a slow relay, the newest is the one that counts.
+        let mut waiting = self.sound.held.iter_mut().skip(1);
+        match waiting.find(|it| it.to.is_none() && it.leg == leg) {
+            Some(earlier) => earlier.bytes = bytes,
+            None => {
+                self.sound.held.push(Held {
+                    to: None,
+                    bytes,
+                    carries: Carries::Answer,
+                    leg,
+                    of: None,
+                });
+            }
+        }
+    }
+}
+
+fn profile_of(described: &str) -> Profile {
+    let audio = described.lines().find(|line| line.starts_with("m=audio")).unwrap_or_default();
+    match (audio.contains("SAVP"), described.contains("\na=fingerprint:")) {
+        (true, true) => Profile::WebRtc,
+        (true, false) => Profile::Srtp,
+        (false, _) => Profile::Rtp,
+    }
+}
+
+/// Many phones learn their public address for their Contact, and still name the private one here.
+fn is_behind_nat(described: &str, from: IpAddr) -> bool {
+    let lines = described.lines().filter(|line| line.starts_with("c="));
+    let mut named = lines.filter_map(|line| line.trim_end().rsplit(' ').next()?.parse().ok());
+    named.any(|ip: IpAddr| ip != from && crate::reach::is_private(ip))
+}

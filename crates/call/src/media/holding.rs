@@ -1,0 +1,279 @@
+//! Holds a message back until a relay has rewritten its session description.
+//!
+//! The rest of the crate passes on the descriptions of the phones themselves. Here each one is
+//! exchanged for the relay's as it leaves, also in the transaction that will repeat it. Messages
+//! keep their order, so those behind a held one wait, too.
+
+use bytes::Bytes;
+use sip_message::{Headers, Message, Method, Request};
+
+use super::Media;
+use super::order::{Done, Task};
+use super::state::{Aim, Carries, Held, Session};
+use crate::local::{ClientMachine, Local, Purpose, ServerMachine};
+use crate::step::kept_message;
+use crate::transaction::{invite_server, server};
+use crate::{Destination, Effect, NoticeKind, session_description as sdp};
+
+/// Beyond this many held messages, only the offers and answers that transactions repeat are held.
+/// Others are dropped, as the network may drop them.
+const HELD_MAX: usize = 64;
+
+fn parts(message: &mut Message) -> (&Headers, &mut Bytes) {
+    match message {
+        Message::Request(request) => (&request.headers, &mut request.body),
+        Message::Response(response) => (&response.headers, &mut response.body),
+    }
+}
+
+fn description_in(bytes: &Bytes) -> Bytes {
+    let Some(mut message) = kept_message(bytes) else { return Bytes::new() };
+    let (headers, body) = parts(&mut message);
+    sdp::of(headers, body)
+}
+
+fn with_description(bytes: &Bytes, described: &[u8]) -> Option<Bytes> {
+    let mut message = kept_message(bytes)?;
+    let (headers, body) = parts(&mut message);
+    let at = sdp::find(headers, body)?;
+    *body = [&body[..at.start], described, &body[at.end..]].concat().into();
+    Some(message.print())
+}
+
+/// Lets the transactions repeat `new` where they would repeat `old`.
+fn exchange(local: &mut Local, old: &Bytes, new: &Bytes) {
+    let mut kept: Vec<&mut Bytes> = Vec::new();
+    for serving in &mut local.servings {
+        kept.extend(serving.unacknowledged.as_mut().map(|it| &mut it.response.bytes));
+        match &mut serving.machine {
+            ServerMachine::Invite(machine) => {
+                if let invite_server::State::Proceeding { last } = &mut machine.state {
+                    kept.extend(last);
+                }
+            }
+            ServerMachine::Other(machine) => {
+                if let server::State::Completed { last, .. } = &mut machine.state {
+                    kept.push(last);
+                }
+            }
+        }
+    }
+    for asking in &mut local.askings {
+        kept.extend(asking.acks.iter_mut().map(|acked| &mut acked.packet.bytes));
+        kept.push(match &mut asking.machine {
+            ClientMachine::Invite(machine) => &mut machine.request.bytes,
+            ClientMachine::Other(machine) => &mut machine.request.bytes,
+        });
+    }
+    kept.into_iter().filter(|bytes| **bytes == *old).for_each(|bytes| *bytes = new.clone());
+}
+
+impl Media<'_, '_> {
+    /// Takes the messages that the step has made so far.
+    pub(super) fn hold_messages(&mut self) {
+        for effect in std::mem::take(&mut self.step.effects) {
+            let Effect::Transmit { to, bytes } = effect else {
+                self.out.push(effect);
+                continue;
+            };
+            let to = Some(to);
+            if self.sound.held.iter().any(|held| held.bytes == bytes && held.to == to) {
+                continue;
+            }
+            let mut held = Held { to, bytes, carries: Carries::Nothing, leg: 0, of: None };
+            if !self.repeatable.contains(&held.bytes) {
+                self.examine(&mut held);
+            }
+            let may_be_lost =
+                held.carries == Carries::Nothing || held.bytes.starts_with(b"SIP/2.0 1");
+            if may_be_lost && self.sound.held.len() >= HELD_MAX {
+                let text = "a message was dropped, because too many wait for the relay";
+                self.notice(NoticeKind::Full, text.into());
+            } else {
+                self.sound.held.push(held);
+            }
+        }
+    }
+
+    /// Finds out whether a new message carries an offer or an answer, and whose.
+    fn examine(&mut self, held: &mut Held) -> Option<()> {
+        let mut message = kept_message(&held.bytes)?;
+        let (headers, body) = parts(&mut message);
+        let (method, described) = (headers.cseq().ok()?.method, sdp::of(headers, body));
+        let (known, call_id) = (self.step.known(), headers.call_id().ok()?);
+        let leg = known.call.crossing.legs.iter().rfind(|leg| known.call_id(leg) == *call_id)?;
+        if !matches!(method, Method::Invite | Method::Update | Method::Ack) {
+            return None;
+        }
+        // Of several callees that ring for a caller, it is the one that has just spoken.
+        let speaker = self.heard_on.and_then(|id| known.call.crossing.leg(id));
+        let speaker = speaker.filter(|it| it.peer == Some(leg.id)).map(|it| it.id);
+        let offering = self.offering_to(leg.id).filter(|_| held.bytes.starts_with(b"INVITE"));
+        (held.leg, held.of) = (leg.id, offering.or(speaker).or(leg.peer));
+        let is_first = leg.is_opening_callee();
+        let is_offer = match &message {
+            Message::Request(request) if method == Method::Invite => {
+                if is_first {
+                    self.note_route(held, request);
+                }
+                self.sound.phone(held.leg).is_offer_late = described.is_empty();
+                true
+            }
+            Message::Request(_) => method == Method::Update,
+            Message::Response(response) if response.status.code() >= 300 => return None,
+            Message::Response(_) => {
+                method == Method::Invite && self.sound.phone(held.leg).is_offer_late
+            }
+        };
+        // An INVITE for a further next hop is made of one that has the relay's description.
+        let is_rewritten = is_first && described == self.sound.phone(held.leg).sent;
+        if !described.is_empty() && !is_rewritten {
+            held.carries = if is_offer { Carries::Offer } else { Carries::Answer };
+        }
+        Some(())
+    }
+
+    /// The leg whose offer is on its way to this one, while applications link the two.
+    pub(super) fn offering_to(&self, leg: u16) -> Option<u16> {
+        let local = &self.step.call.local;
+        let Purpose::Offer { of } = local.askings[local.open_invite_to(leg)?].purpose else {
+            return None;
+        };
+        Some(of)
+    }
+
+    fn note_route(&mut self, held: &Held, invite: &Request) -> Option<()> {
+        let user = invite.uri.decoded_user().unwrap_or_default();
+        let to = match held.to.clone()? {
+            Destination::Peer(peer) => peer.addr.into(),
+            Destination::Host { name, port, .. } => Destination::host(name, port),
+        };
+        let mut routes = self.step.setting.media.as_ref()?.routes.iter();
+        let route = routes.find(|it| it.to == to && user.starts_with(it.user_prefix.as_bytes()))?;
+        let phone = self.sound.phone(held.leg);
+        (phone.when, phone.profile) = (route.relay, route.profile);
+        Some(())
+    }
+
+    /// Sends held messages, up to the first one that needs the relay.
+    pub(super) fn release_messages(&mut self) {
+        while let Some(held) = self.sound.held.first().cloned() {
+            if self.sound.orders.iter().any(|order| order.aim == Aim::Held) {
+                return;
+            }
+            match held.carries {
+                Carries::Nothing => self.release(0, None),
+                Carries::Offer => self.on_offer(&held),
+                Carries::Answer if held.to.is_some() => self.on_answer(&held),
+                Carries::Answer => self.on_answer_of_phone(&held),
+            }
+        }
+    }
+
+    fn on_offer(&mut self, held: &Held) {
+        let described = description_in(&held.bytes);
+        let to = self.sound.phone(held.leg).profile.unwrap_or_default();
+        match held.of {
+            Some(of) if self.has_or_wants_session(of, Some(held.leg)) => {
+                let (sdp, from) = self.said_by(of, &described);
+                self.order_for_held(of, Some(held.leg), Task::Offer { sdp, from, to });
+            }
+            None if self.is_alone_at_relay(held.leg, &described) => {
+                self.order_for_held(held.leg, None, Task::Greet { to });
+            }
+            Some(_) | None => self.release(0, None),
+        }
+    }
+
+    fn on_answer(&mut self, held: &Held) {
+        let phone = self.sound.phone(held.leg).clone();
+        let meets = match (held.of, self.sound.between(held.leg, held.of).cloned()) {
+            (Some(_), Some(session)) => {
+                // Without a new answer, an application has answered in the other phone's place.
+                let answer = [session.answer, phone.sent].into_iter().find(|it| !it.is_empty());
+                return self.release(answer.as_ref().map_or(0, |_| session.id), answer);
+            }
+            // The relay has died since the offer, and this phone cannot use the other's answer.
+            (Some(of), None) => {
+                self.sound.phone(of).profile != phone.profile && self.wants(held.leg, held.of)
+            }
+            (None, _) => self.is_alone_at_relay(held.leg, &description_in(&held.bytes)),
+        };
+        if !meets || phone.offer.is_empty() {
+            return self.release(0, None);
+        }
+        let (sdp, from) = self.said_by(held.leg, &phone.offer);
+        self.order_for_held(held.leg, None, Task::Meet { sdp, from });
+    }
+
+    fn on_answer_of_phone(&mut self, held: &Held) {
+        let offered = self.sound.phone(held.leg).offered;
+        let Some(session) = self.sound.session(offered).cloned() else {
+            return self.release(offered, None);
+        };
+        let (sdp, from) = self.said_by(held.leg, &held.bytes);
+        self.order(Aim::Held, 0, (&session, held.leg), Task::Answer { sdp, from });
+    }
+
+    fn said_by(&mut self, leg: u16, described: &[u8]) -> (String, Option<std::net::IpAddr>) {
+        (String::from_utf8_lossy(described).into(), self.sound.phone(leg).from.parse().ok())
+    }
+
+    fn has_or_wants_session(&mut self, leg: u16, other: Option<u16>) -> bool {
+        self.sound.between(leg, other).is_some() || self.wants(leg, other)
+    }
+
+    /// A phone that knows a relay is put on hold there: it may not understand another description.
+    fn is_alone_at_relay(&mut self, leg: u16, described: &[u8]) -> bool {
+        let knows_relay = !self.sound.phone(leg).sent.is_empty();
+        self.has_or_wants_session(leg, None)
+            || knows_relay && sdp::is_on_hold(described) && self.lack().is_none()
+    }
+
+    fn order_for_held(&mut self, a: u16, b: Option<u16>, task: Task) {
+        let session = self.sound.between(a, b).cloned().unwrap_or_else(|| {
+            let session = Session { id: self.sound.fresh(), a, b, ..Session::default() };
+            self.sound.sessions.push(session.clone());
+            session
+        });
+        self.order(Aim::Held, 0, (&session, a), task);
+    }
+
+    /// The relay has done what the first held message waited for.
+    pub(super) fn on_rewritten(&mut self, id: u32, done: Done) -> Option<()> {
+        let has_come = self.sound.held.first()?.to.is_none();
+        let (session, described) = (self.sound.session(id)?, Bytes::from(done.sdp));
+        if session.relay.is_empty() {
+            session.relay = done.relay;
+        }
+        session.answer = if has_come { described.clone() } else { Bytes::new() };
+        self.release(id, Some(described));
+        Some(())
+    }
+
+    /// Sends the first held message, with the relay's description if it has made one.
+    fn release(&mut self, session: u32, rewritten: Option<Bytes>) {
+        let Held { to, mut bytes, carries, leg, .. } = self.sound.held.remove(0);
+        if carries != Carries::Nothing {
+            let phone = self.sound.phone(leg);
+            if carries == Carries::Offer {
+                phone.offered = session;
+            } else if std::mem::replace(&mut phone.agreed, session) != session {
+                // A new session has keys of its own, and the phone may be offered the next at once.
+                (phone.cursor, phone.again_at, phone.tries) = (0, None, 0);
+            }
+            if to.is_some() && (rewritten.is_some() || !phone.sent.is_empty()) {
+                // To the phone it is one session, whoever writes the descriptions (RFC 3264 §8).
+                let own = description_in(&bytes);
+                let last = if phone.sent.is_empty() { &own } else { &phone.sent };
+                phone.sent =
+                    sdp::continued(last, rewritten.as_ref().unwrap_or(&own), phone.streams);
+                if let Some(new) = with_description(&bytes, &phone.sent) {
+                    exchange(&mut self.step.call.local, &bytes, &new);
+                    bytes = new;
+                }
+            }
+        }
+        self.out.extend(to.map(|to| Effect::Transmit { to, bytes }));
+    }
+}

@@ -1,0 +1,131 @@
+//! Orders to relays. Like any question they are state of the call: whoever has the call sends them
+//! again under the same id, until they have a reply or their time is over.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::order::{Done, Order, Task};
+use super::state::{Aim, Ordered, Session};
+use super::{Media, SERVICE};
+use crate::{Effect, Question, QuestionId, Replied, Whom};
+
+impl Aim {
+    /// How long a reply is waited for, and the pause between two tries.
+    fn times(self) -> (Duration, Duration) {
+        let (within_s, pause_ms) = match self {
+            Self::Held | Self::Check | Self::Delete => (3, 250),
+            Self::Verb => (15, 500),
+            Self::Keep => (120, 1_000),
+            // It ends with its verb.
+            Self::Digits => (u32::MAX.into(), 1_000),
+        };
+        (Duration::from_secs(within_s), Duration::from_millis(pause_ms))
+    }
+}
+
+fn printed(order: &Order) -> Bytes {
+    serde_json::to_vec(order).expect("an order has only text as keys").into()
+}
+
+/// An order for keys looks back to the same moment, however late it is repeated.
+fn aged(body: &Bytes, age: Duration) -> Option<Bytes> {
+    let mut order: Order = serde_json::from_slice(body).ok()?;
+    let Task::Digits { back_ms, .. } = &mut order.task else { return None };
+    *back_ms += super::ms(age);
+    Some(printed(&order))
+}
+
+impl Media<'_, '_> {
+    pub(super) fn order(&mut self, aim: Aim, doing: u32, about: (&Session, u16), task: Task) {
+        let ((session, leg), call) = (about, &*self.step.call);
+        let name = format!("{}-{:x}-{:x}", call.key, call.crossing.salt, session.id);
+        let number = self.sound.fresh().to_be_bytes();
+        let id = self.step.setting.secret.call_key(&[b"order", name.as_bytes(), &number]);
+        let (relay, party) = (session.relay.clone(), session.party(leg));
+        let body = printed(&Order { relay, session: name, party, task });
+        let (session, since, again_at) = (session.id, None, None);
+        self.sound.orders.push(Ordered { id, aim, session, doing, body, since, again_at });
+    }
+
+    /// Asks the relay of each session whether it still has it.
+    pub(super) fn check_sessions(&mut self) {
+        for session in self.sound.sessions.clone() {
+            self.sound.orders.retain(|it| (it.aim, it.session) != (Aim::Check, session.id));
+            if !session.relay.is_empty() {
+                self.order(Aim::Check, 0, (&session, session.a), Task::Check);
+            }
+        }
+    }
+
+    /// Sends the orders that are new or due. Verbs of one session go one by one, so that a sound
+    /// is not stopped by the order that was meant for the sound before it.
+    pub(super) fn send_orders(&mut self) {
+        let (now, key, call) = (self.step.now, self.step.call.key, self.call_id());
+        let mut busy = Vec::new();
+        for order in &mut self.sound.orders {
+            if order.aim == Aim::Verb {
+                if busy.contains(&order.session) {
+                    continue;
+                }
+                busy.push(order.session);
+            }
+            if order.again_at.is_some_and(|at| at > now) {
+                continue;
+            }
+            let (age, (within, pause)) =
+                (now.since(*order.since.get_or_insert(now)), order.aim.times());
+            order.again_at = Some(now + pause);
+            let (body, within) = match order.aim == Aim::Digits {
+                true => (aged(&order.body, age).unwrap_or_default(), pause * 3),
+                false => (order.body.clone(), within.saturating_sub(age)),
+            };
+            let whom =
+                Whom::Service { service: SERVICE.into(), name: SERVICE.into(), is_tell: false };
+            let (id, call, application) = (QuestionId(order.id), call.clone(), SERVICE.into());
+            let question = Question { key, id, call, application, whom, body, within };
+            self.out.push(Effect::Ask(Box::new(question)));
+        }
+    }
+
+    pub(super) fn give_up_late_orders(&mut self) {
+        let now = self.step.now;
+        let is_late = |it: &Ordered| it.since.is_some_and(|at| now.since(at) >= it.aim.times().0);
+        while let Some(at) = self.sound.orders.iter().position(is_late) {
+            let order = self.sound.orders.remove(at);
+            self.close(&order, Err("the relay or its tap did not answer in time".into()));
+        }
+    }
+
+    pub(super) fn on_replied(&mut self, replied: &Replied) {
+        let found = self.sound.orders.iter().position(|order| order.id == replied.id.0);
+        let Some(order) = found.map(|at| self.sound.orders.remove(at)) else { return };
+        let result = replied.result.clone().and_then(|json| match json.is_empty() {
+            true => Ok(Done::default()),
+            false => serde_json::from_slice(&json).map_err(|error| error.to_string()),
+        });
+        self.close(&order, result);
+    }
+
+    fn close(&mut self, order: &Ordered, result: Result<Done, String>) {
+        match (order.aim, result) {
+            (Aim::Delete, _) => {}
+            (Aim::Keep, Ok(done)) if done.is_gone => {
+                self.on_verb_done(order, Err("the relay died with the recording".into()));
+            }
+            (_, Ok(done)) if done.is_gone => {
+                if self.end_session(order.session).is_some_and(|it| it.relay.is_empty()) {
+                    self.go_without("no relay lives");
+                }
+            }
+            (Aim::Held, Ok(done)) => _ = self.on_rewritten(order.session, done),
+            (Aim::Held, Err(why)) => {
+                self.end_session(order.session);
+                self.go_without(&why);
+            }
+            (Aim::Check, Ok(_)) => self.repeat_lasting_verbs(order.session),
+            (Aim::Check, Err(_)) => drop(self.end_session(order.session)),
+            (Aim::Verb | Aim::Digits | Aim::Keep, result) => self.on_verb_done(order, result),
+        }
+    }
+}

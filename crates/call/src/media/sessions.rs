@@ -1,0 +1,164 @@
+//! Which phones need a session at a relay, and how they are moved to one.
+//!
+//! After each step, what the phones have agreed to is compared with the sessions that there are and
+//! should be. A phone that differs gets a re-INVITE. So the death of a relay, a verb in the middle
+//! of a call and a NAT that shows late all take one path, from wherever an engine left it.
+
+use std::time::Duration;
+
+use interface::Relay;
+
+use super::Media;
+use super::order::{Profile, Task};
+use super::state::{Aim, Session};
+use crate::NoticeKind;
+use crate::codec::SCHEMA_SOUND;
+use crate::crossing::LegState;
+
+/// How often a phone is offered its session before it is left as it is.
+const TRIES_MAX: u8 = 5;
+/// In place of the session that a phone has agreed to: it has refused what the relay has heard.
+const DISAGREED: u32 = u32::MAX;
+
+/// 1 s, 2 s, 4 s and so on, up to about four minutes.
+fn pause(tries: u8) -> Duration {
+    Duration::from_secs(1 << tries.min(8))
+}
+
+impl Media<'_, '_> {
+    /// Why no new session can be had at the moment.
+    pub(super) fn lack(&self) -> Option<&'static str> {
+        if self.step.setting.media.is_none() {
+            Some("this engine has no [media]")
+        } else if self.step.setting.schema_max < SCHEMA_SOUND {
+            Some("an engine of this site or another one is too old for sound: upgrade all engines")
+        } else {
+            self.sound.without_until.map(|_| "no relay took the call")
+        }
+    }
+
+    /// Whether two legs, or one alone, should get a session.
+    pub(super) fn wants(&mut self, leg: u16, other: Option<u16>) -> bool {
+        let crossing = &self.step.call.crossing;
+        let legs = || [Some(leg), other].into_iter().flatten();
+        if self.lack().is_some() || legs().any(|leg| crossing.leg(leg).is_none()) {
+            return false;
+        } else if legs().any(|leg| self.sound.has_verb(leg)) {
+            return true;
+        }
+        let Some(other) = other else { return false };
+        let [one, two] = [leg, other].map(|leg| self.sound.phone(leg).clone());
+        let usual = self.step.setting.media.as_ref().map(|media| media.relay);
+        let when = self.sound.when.or(one.when.max(two.when)).or(usual);
+        let mut dialogs = legs().filter_map(|leg| crossing.leg(leg)).flat_map(|leg| &leg.dialogs);
+        let cannot_meet = dialogs.any(|dialog| dialog.at.is_some())
+            || [&one, &two]
+                .iter()
+                .any(|it| it.is_behind_nat || it.profile == Some(Profile::WebRtc))
+            || one.profile.zip(two.profile).is_some_and(|(one, two)| one != two);
+        when == Some(Relay::Always) || when == Some(Relay::Nat) && cannot_meet
+    }
+
+    /// The session that carries the sound of a leg, once its phones have agreed to it.
+    pub(super) fn settled_session(&mut self, leg: u16) -> Option<Session> {
+        let state =
+            self.step.call.crossing.leg(leg).filter(|it| it.state == LegState::Confirmed)?;
+        let session = self.sound.between(leg, state.peer)?.clone();
+        // A phone listens when it has sent its ACK.
+        let is_open = self.step.call.local.open_invite_from(leg).is_some();
+        (!is_open && self.sound.phone(leg).agreed == session.id).then_some(session)
+    }
+
+    /// Forgets the sessions and phones that the call has no use for.
+    pub(super) fn forget_unused(&mut self) {
+        for session in self.sound.sessions.clone() {
+            let peer_of = |leg| self.step.call.crossing.leg(leg).map(|leg| leg.peer);
+            let is_used = match session.b {
+                Some(b) => [(session.a, b), (b, session.a)].into_iter().any(|(one, other)| {
+                    peer_of(one) == Some(Some(other)) || self.offering_to(one) == Some(other)
+                }),
+                None => peer_of(session.a) == Some(None),
+            };
+            if !is_used {
+                self.end_session(session.id);
+            }
+        }
+        let call = &*self.step.call;
+        self.sound.sessions.iter_mut().for_each(|session| session.answer.clear());
+        self.sound.phones.retain(|phone| call.crossing.leg(phone.leg).is_some());
+        if call.local.is_quiet() {
+            self.sound.phones.iter_mut().for_each(|phone| phone.offer.clear());
+        }
+    }
+
+    /// Forgets a session. A relay that only seemed dead is told to forget it, too.
+    pub(super) fn end_session(&mut self, id: u32) -> Option<Session> {
+        let at = self.sound.sessions.iter().position(|session| session.id == id)?;
+        let session = self.sound.sessions.remove(at);
+        self.sound.orders.retain(|order| order.session != id || order.aim == Aim::Keep);
+        if !session.relay.is_empty() {
+            self.order(Aim::Delete, 0, (&session, session.a), Task::Delete);
+        }
+        Some(session)
+    }
+
+    /// No relay takes the call. The phones try to reach each other, and a relay is asked for later.
+    pub(super) fn go_without(&mut self, why: &str) {
+        self.sound.without_until = Some(self.step.now + pause(self.sound.misses));
+        if self.sound.misses == 0 {
+            self.notice(NoticeKind::Away, format!("the sound is not relayed for now: {why}"));
+        }
+        self.sound.misses = self.sound.misses.saturating_add(1);
+    }
+
+    /// The relay has heard an offer that the phone refused. Unless the offer is made again soon, as
+    /// after a challenge or a 491, the session as it was is offered.
+    pub(super) fn on_refusal(&mut self, leg: u16) {
+        let phone = self.sound.phone(leg);
+        if phone.offered != 0 && phone.offered == phone.agreed {
+            (phone.agreed, phone.again_at) = (DISAGREED, Some(self.step.now + pause(3)));
+        }
+    }
+
+    /// Sends a re-INVITE to one phone whose sound does not go where it should.
+    pub(super) fn move_a_phone(&mut self) {
+        let (call, now) = (&*self.step.call, self.step.now);
+        let answered = call.crossing.legs.iter().filter(|leg| leg.state == LegState::Confirmed);
+        let is_busy = answered.clone().any(|leg| {
+            call.local.open_invite_to(leg.id).is_some()
+                || call.local.open_invite_from(leg.id).is_some()
+        });
+        if is_busy {
+            return;
+        }
+        // The callee is first, so that the relay hears offer and answer as at the call's beginning.
+        let legs: Vec<_> = answered.rev().map(|it| (it.id, it.peer, it.sdp.is_empty())).collect();
+        let mut is_settled = !legs.is_empty() && self.sound.without_until.is_none();
+        for (leg, peer, is_undescribed) in legs {
+            let session = self.sound.between(leg, peer).map_or(0, |session| session.id);
+            let lacks_session = session == 0 && self.wants(leg, peer);
+            let phone = self.sound.phone(leg);
+            if phone.agreed == session && !lacks_session {
+                (phone.again_at, phone.tries) = (None, 0);
+                continue;
+            }
+            is_settled = false;
+            if phone.again_at.is_some() {
+                // Until this phone has accepted, the other one keeps the sound that it has.
+                return;
+            } else if phone.tries >= TRIES_MAX || is_undescribed {
+                for leg in [Some(leg), peer].into_iter().flatten() {
+                    self.fail_unbegun(leg, "a phone does not accept the relay's offer");
+                }
+                return;
+            }
+            phone.tries += 1;
+            phone.again_at = Some(now + pause(phone.tries + 1));
+            self.step.call.crossing.leg_mut(leg).expect("it was just listed").has_news = true;
+            return self.step.refresh(leg);
+        }
+        if is_settled {
+            self.sound.misses = 0;
+        }
+    }
+}

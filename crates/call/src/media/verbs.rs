@@ -1,0 +1,186 @@
+//! Carries out the verbs of applications. A verb waits until its phone has a session at a relay,
+//! and begins again whenever that is another one.
+
+use interface::protocol::Happened;
+
+use super::order::{Done, Task};
+use super::state::{Aim, Doing, Kind, Ordered, Session};
+use super::{Media, ms};
+use crate::NoticeKind;
+use crate::chain::News;
+
+impl Media<'_, '_> {
+    pub(super) fn work_verbs(&mut self) {
+        // One verb that ends lets others begin, also those that stand before it.
+        loop {
+            let before = self.sound.doings.clone();
+            for doing in &before {
+                if let Some(at) = self.sound.doings.iter().position(|it| it.id == doing.id) {
+                    self.work(at);
+                }
+            }
+            if self.sound.doings == before {
+                return;
+            }
+        }
+    }
+
+    fn work(&mut self, at: usize) -> Option<()> {
+        let now = self.step.now;
+        let doing = self.sound.doings[at].clone();
+        if doing.is_stopped {
+            return self.stop(at);
+        }
+        let leg = doing.leg?;
+        let is_placed = doing.place.is_some_and(|it| self.sound.session(it.id).is_some());
+        if !is_placed {
+            self.sound.doings[at].until = None;
+            let peer = self.step.call.crossing.leg(leg)?.peer;
+            let lack = self.lack().filter(|_| self.sound.between(leg, peer).is_none());
+            match self.settled_session(leg) {
+                // A leg that is linked with another one has left its conference.
+                Some(session) if doing.kind == Kind::Join && session.b.is_some() => {
+                    self.fail(at, "the leg is linked with another one");
+                }
+                Some(session) if self.is_next(at) => self.begin(at, &session),
+                None if doing.kind == Kind::Record && doing.has_begun && lack.is_some() => {
+                    self.sound.doings[at].is_stopped = true;
+                }
+                Some(_) | None => self.fail(at, lack?),
+            }
+        } else if doing.kind == Kind::Collect {
+            self.collect(at, leg);
+        } else if doing.until? > now {
+            return None;
+        } else if doing.kind == Kind::Record {
+            self.sound.doings[at].is_stopped = true;
+        } else {
+            self.sound.doings.remove(at);
+            if !self.plays(leg).any(|it| it.member == doing.member) {
+                self.tell(doing.member, Happened::Played { leg: doing.name });
+            }
+        }
+        Some(())
+    }
+
+    /// The sounds that a phone has yet to hear to their end.
+    pub(super) fn plays(&self, leg: u16) -> impl Iterator<Item = &Doing> {
+        self.sound.doings.iter().filter(move |it| it.kind == Kind::Play && it.leg == Some(leg))
+    }
+
+    /// Sounds are played one after the other, and a recording begins after them.
+    fn is_next(&self, at: usize) -> bool {
+        let doing = &self.sound.doings[at];
+        let first = doing.leg.and_then(|leg| self.plays(leg).next());
+        match doing.kind {
+            Kind::Play | Kind::Record => first.is_none_or(|first| first.id >= doing.id),
+            Kind::Collect | Kind::Copy | Kind::Join => true,
+        }
+    }
+
+    fn begin(&mut self, at: usize, session: &Session) {
+        let doing = &mut self.sound.doings[at];
+        doing.place = Some(session.clone());
+        let (id, leg, what) = (doing.id, doing.leg.unwrap_or_default(), doing.what.clone());
+        let task = match doing.kind {
+            Kind::Collect => return self.ask_for_keys(id, session, leg),
+            Kind::Play => Task::Play { sound: what },
+            Kind::Record => Task::Record { key: what, max_ms: ms(doing.time) },
+            Kind::Copy => Task::Copy { to: what },
+            Kind::Join => {
+                let remote = self.step.call.crossing.leg(leg).map(|leg| &leg.remote);
+                let who = remote.and_then(|it| sip_message::NameAddr::parse(it).ok());
+                Task::Join { room: what, who: who.map(|it| it.uri.to_string()).unwrap_or_default() }
+            }
+        };
+        self.order(Aim::Verb, id, (session, leg), task);
+    }
+
+    /// The relay lives, but its tap or a mixer may have lost what they were doing.
+    pub(super) fn repeat_lasting_verbs(&mut self, session: u32) {
+        for (at, doing) in self.sound.doings.clone().into_iter().enumerate() {
+            let lasts = matches!(doing.kind, Kind::Record | Kind::Copy | Kind::Join);
+            let is_ordered = self.sound.orders.iter().any(|order| order.doing == doing.id);
+            let place = doing.place.filter(|it| it.id == session && !doing.is_stopped);
+            if let Some(place) = place.filter(|_| lasts && !is_ordered) {
+                self.begin(at, &place);
+            }
+        }
+    }
+
+    fn stop(&mut self, at: usize) -> Option<()> {
+        self.sound.doings[at].until = None;
+        let Doing { id, kind, what, leg, place, has_begun, .. } = self.sound.doings[at].clone();
+        if kind == Kind::Record && self.sound.orders.iter().any(|order| order.doing == id) {
+            return None;
+        } else if kind == Kind::Record && has_begun {
+            self.order(Aim::Keep, id, (&place?, leg?), Task::Keep { key: what });
+            return None;
+        }
+        let was_unsent = self.sound.orders.iter().any(|it| it.doing == id && it.since.is_none());
+        self.forget(at);
+        let session = self.sound.session(place?.id).filter(|_| has_begun || !was_unsent)?.clone();
+        let task = match kind {
+            Kind::Play => Task::Hush,
+            Kind::Copy => Task::Uncopy,
+            Kind::Join => Task::Leave,
+            Kind::Collect | Kind::Record => return None,
+        };
+        self.order(Aim::Verb, 0, (&session, leg?), task);
+        Some(())
+    }
+
+    /// Forgets a verb. An order that may be beginning it stays, so that its stop comes after it.
+    pub(super) fn forget(&mut self, at: usize) -> Doing {
+        let doing = self.sound.doings.remove(at);
+        let orders = &mut self.sound.orders;
+        orders.retain(|it| it.doing != doing.id || it.aim == Aim::Verb && it.since.is_some());
+        doing
+    }
+
+    pub(super) fn on_verb_done(&mut self, order: &Ordered, result: Result<Done, String>) {
+        let Some(at) = self.sound.doings.iter().position(|it| it.id == order.doing) else { return };
+        let done = match result {
+            Ok(done) => done,
+            Err(why) if order.aim == Aim::Digits => {
+                return self.notice(NoticeKind::Refused, format!("only keys by INFO count: {why}"));
+            }
+            Err(why) => return self.fail(at, &why),
+        };
+        let (now, doing) = (self.step.now, &mut self.sound.doings[at]);
+        let is_new = !std::mem::replace(&mut doing.has_begun, true);
+        let (member, leg) = (doing.member, doing.name.clone());
+        doing.mixer.clone_from(&done.mixer);
+        match doing.kind {
+            Kind::Play => doing.until = Some(now + std::time::Duration::from_millis(done.ms)),
+            Kind::Collect => _ = self.on_keys(at, &done),
+            Kind::Record if order.aim == Aim::Keep => {
+                let key = self.forget(at).what;
+                self.tell(member, Happened::Recorded { leg, key, length_ms: done.ms });
+            }
+            Kind::Record => doing.until = doing.until.or(Some(now + doing.time)),
+            Kind::Copy if is_new => self.tell(member, Happened::Copying { leg }),
+            Kind::Join if is_new => self.tell(member, Happened::Joined { leg }),
+            Kind::Copy | Kind::Join => {}
+        }
+    }
+
+    fn fail(&mut self, at: usize, why: &str) {
+        let Doing { member, name: leg, kind, .. } = self.forget(at);
+        self.tell(member, Happened::SoundFailed { leg, verb: kind.verb(), reason: why.into() });
+    }
+
+    /// Gives up the verbs of a leg that wait for a session.
+    pub(super) fn fail_unbegun(&mut self, leg: u16, why: &str) {
+        for (at, doing) in self.sound.doings.clone().into_iter().enumerate().rev() {
+            let is_placed = doing.place.is_some_and(|it| self.sound.session(it.id).is_some());
+            if doing.leg == Some(leg) && !is_placed && !doing.is_stopped {
+                self.fail(at, why);
+            }
+        }
+    }
+
+    pub(super) fn tell(&mut self, member: u64, event: Happened) {
+        self.step.news.push_back(News::Sound { member, event: Box::new(event) });
+    }
+}
