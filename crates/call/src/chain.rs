@@ -134,7 +134,7 @@ pub(crate) fn run(step: &mut Stepper<'_>) {
             let wanted = chain.wanted_links();
             link::connect(chain.step, &wanted);
             chain.step.tell_ended();
-            if chain.step.news.is_empty() {
+            if chain.step.news.is_empty() && !chain.end_without_phones() {
                 break;
             }
         }

@@ -18,11 +18,11 @@ impl Call {
     #[must_use]
     pub fn labels(&self) -> Vec<Label> {
         let Some(sound) = &self.crossing.sound else { return Vec::new() };
-let relays = sound.sessions.iter().map(|session| (LabelKind::Relay, &session.relay));
-let mixers = sound.doings.iter().map(|doing| (LabelKind::Mixer, &doing.mixer));
-let named = relays.chain(mixers).filter(|(_, name)| !name.is_empty());
-let labels: BTreeSet<_> = named.map(|(kind, name)| Label::new(kind, name)).collect();
-labels.into_iter().collect()
+        let relays = sound.sessions.iter().map(|session| (LabelKind::Relay, &session.relay));
+        let mixers = sound.doings.iter().map(|doing| (LabelKind::Mixer, &doing.mixer));
+        let named = relays.chain(mixers).filter(|(_, name)| !name.is_empty());
+        let labels: BTreeSet<_> = named.map(|(kind, name)| Label::new(kind, name)).collect();
+        labels.into_iter().collect()
     }
 
     /// The callers that wait or talk. Several INVITEs can share a Call-ID and a From tag, and so a

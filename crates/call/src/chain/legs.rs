@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use interface::protocol::Happened;
-use interface::{CALLER, LegState, Why};
+use interface::{CALLER, LegState, NEXT, Why};
 use servlet::EndReason;
 use sip_message::{HeaderName, StatusCode};
 
@@ -204,6 +204,18 @@ impl Chain<'_, '_> {
             self.step.ended_by = failure.by.clone();
         }
         self.hang_up_all(at, why, failure.and_then(Failure::into_answer));
+    }
+
+    /// Parts two applications that are left with each other, without a phone and with nothing to
+    /// wait for: no event would ever end their record.
+    pub(super) fn end_without_phones(&mut self) -> bool {
+        let members = &self.all.members;
+        let is_dead = self.step.call.crossing.legs.is_empty()
+            && members.iter().all(|member| member.timers.is_empty() && member.waiting.is_empty())
+            && self.all.questions.iter().all(|open| open.kind == OpenKind::Tell);
+        let left =
+            members.iter().position(|it| is_dead && it.end(NEXT).is_some() && !it.is_open(NEXT));
+        left.map(|at| self.hang_up(at, NEXT, Why::Lost, None)).is_some()
     }
 
     pub(super) fn waited_too_long(&mut self, at: usize, name: &str) {

@@ -133,7 +133,7 @@ impl Media<'_, '_> {
         }
         // The callee is first, so that the relay hears offer and answer as at the call's beginning.
         let legs: Vec<_> = answered.rev().map(|it| (it.id, it.peer, it.sdp.is_empty())).collect();
-        let mut is_settled = !legs.is_empty() && self.sound.without_until.is_none();
+        let is_settled = !legs.is_empty() && self.sound.without_until.is_none();
         for (leg, peer, is_undescribed) in legs {
             let session = self.sound.between(leg, peer).map_or(0, |session| session.id);
             let lacks_session = session == 0 && self.wants(leg, peer);
@@ -142,7 +142,7 @@ impl Media<'_, '_> {
                 (phone.again_at, phone.tries) = (None, 0);
                 continue;
             }
-            is_settled = false;
+
             if phone.again_at.is_some() {
                 // Until this phone has accepted, the other one keeps the sound that it has.
                 return;

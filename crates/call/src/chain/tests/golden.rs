@@ -33,19 +33,24 @@ fn proxied() -> Stage {
 
 /// A caller at a relay with verbs that run and wait, and a message that is held.
 fn with_sound() -> Stage {
-let always = json!({ "type": "relay", "when": "always" });
-let mut stage = Stage::alone(&["a"], &[always, sound::play(), sound::collect(), sound::record()]);
-stage.relay("Play A", &json!({ "ms": 2_000 }));
-stage.sends("alice", Method::Invite);
-stage.hears("a", "request caller", &[]);
-stage
+    let always = json!({ "type": "relay", "when": "always" });
+    let mut stage =
+        Stage::alone(&["a"], &[always, sound::play(), sound::collect(), sound::record()]);
+    stage.relay("Play A", &json!({ "ms": 2_000 }));
+    stage.sends("alice", Method::Invite);
+    stage.hears("a", "request caller", &[]);
+    stage
 }
 
-#[test] fn golden_bytes_of_schemas_2_and_3_are_read() { let all = [(2, "chained", chained()), (2, "proxied", proxied()), (3, "sound", with_sound())]; for (schema, name, Stage { world, .. }) in all {
-        let path = |section| format!("{}/golden/v{schema}/{name}.{section}", env!("CARGO_MANIFEST_DIR"));
-        if schema == 3 { let e = world.call.encode(world.now, &[]); std::fs::write(path("crossing"), e.crossing).unwrap(); std::fs::write(path("local"), e.local).unwrap(); } //BLESS
-let read = |section| Bytes::from(std::fs::read(path(section)).expect("a golden file"));
-        let decoded = Call::decode(key(), schema, &read("crossing"), &read("local"), secs(0), world.now);
+#[test]
+fn golden_bytes_of_schemas_2_and_3_are_read() {
+    let all = [(2, "chained", chained()), (2, "proxied", proxied()), (3, "sound", with_sound())];
+    for (schema, name, Stage { world, .. }) in all {
+        let path =
+            |section| format!("{}/golden/v{schema}/{name}.{section}", env!("CARGO_MANIFEST_DIR"));
+        let read = |section| Bytes::from(std::fs::read(path(section)).expect("a golden file"));
+        let decoded =
+            Call::decode(key(), schema, &read("crossing"), &read("local"), secs(0), world.now);
         assert_eq!(decoded, Ok((world.call, Vec::new())), "{name}");
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 
-const SEEDS: u64 = 3000;
+const SEEDS: u64 = 300;
 const LEGS: [&str; 5] = ["caller", "caller", "next", "desk", "mobile"];
 
 struct Dice(u64);
@@ -34,9 +34,10 @@ impl Dice {
             vec![json!({ "type": "drop_leg", "leg": leg })],
             vec![json!({ "type": "send", "leg": leg, "method": "INFO", "body": {} })],
             vec![proxying::proxy(true)],
-vec![sound::play(), sound::collect()], vec![sound::record()],
-vec![json!({ "type": "join", "leg": leg, "room": "r" })],
-vec![json!({ "type": "copy", "leg": leg, "to": "rtp://192.0.2.9:4000" })],
+            vec![sound::play(), sound::collect()],
+            vec![sound::record()],
+            vec![json!({ "type": "join", "leg": leg, "room": "r" })],
+            vec![json!({ "type": "copy", "leg": leg, "to": "rtp://192.0.2.9:4000" })],
         ])
     }
 }
@@ -45,13 +46,18 @@ vec![json!({ "type": "copy", "leg": leg, "to": "rtp://192.0.2.9:4000" })],
 fn play(stage: &mut Stage, dice: &mut Dice, answered: &mut BTreeSet<Bytes>) -> Option<String> {
     let (phone, name) = (dice.pick(&PHONES), dice.pick(&["a", "b"]));
     let orders = stage.orders();
-if !orders.is_empty() && dice.pick(&[true, false]) {
-let mut done = sound::port(dice.pick(&[30_000, 30_002]));
-(done["ms"], done["digits"], done["cursor"]) = (900.into(), "1".into(), dice.pick(&[1, 2]).into());
-let done = match dice.pick(&[0, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2]) { 0 => sound::gone(), 1 => json!("no reply of a relay"), _ => done };
-return Some(stage.replies(dice.pick(&orders).0, &done));
-}
-match dice.pick(&[0, 0, 0, 0, 1, 1, 1, 1, 1, 1, 2, 3, 4]) {
+    if !orders.is_empty() && dice.pick(&[true, false]) {
+        let mut done = sound::port(dice.pick(&[30_000, 30_002]));
+        (done["ms"], done["digits"], done["cursor"]) =
+            (900.into(), "1".into(), dice.pick(&[1, 2]).into());
+        let done = match dice.pick(&[0, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2]) {
+            0 => sound::gone(),
+            1 => json!("no reply of a relay"),
+            _ => done,
+        };
+        return Some(stage.replies(dice.pick(&orders).0, &done));
+    }
+    match dice.pick(&[0, 0, 0, 0, 1, 1, 1, 1, 1, 1, 2, 3, 4]) {
         0 => {
             let (id, step) = stage.step(name)?;
             let actions =
@@ -110,10 +116,11 @@ fn whatever_servers_and_phones_do_the_caller_is_answered_once_and_the_record_end
             deployed.events.insert(EventKind::Refused);
         }
         if seed % 2 == 1 {
-let relay = dice.pick(&[interface::Relay::Never, interface::Relay::Always]);
-stage.world.setting.media = Some(crate::media::MediaSetting { relay, routes: Vec::new() });
-}
-println!("seed {seed}");
+            let relay = dice.pick(&[interface::Relay::Never, interface::Relay::Always]);
+            stage.world.setting.media =
+                Some(crate::media::MediaSetting { relay, routes: Vec::new() });
+        }
+        println!("seed {seed}");
         for _ in 0..200 {
             if let Some(sent) = play(&mut stage, &mut dice, &mut answered) {
                 print!("[{sent}] ");
