@@ -8,6 +8,7 @@
 pub mod application;
 pub mod backup;
 pub mod call;
+pub mod directory;
 pub mod health;
 pub mod next_hop;
 pub mod partitions;
@@ -24,6 +25,7 @@ pub use backup::{
     ActivateOrder, BackupOrder, BackupReply, DormantOfSite, OrderReply, ReplicationOrder, StopOrder,
 };
 pub use call::{CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDecision, HintLine};
+pub use directory::DirectoryStatus;
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, WitnessStatus};
 pub use next_hop::{HopState, NextHop};
 pub use partitions::{

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::application::Application;
+use crate::directory::DirectoryStatus;
 use crate::health::{SiteHealth, WitnessStatus};
 use crate::next_hop::NextHop;
 use crate::partitions::ViewStatus;
@@ -99,6 +100,8 @@ pub struct StatusReply {
     pub ports: Vec<PortStatus>,
     /// The next hops of this engine that stand in a group or in a list.
     pub next_hops: Vec<NextHop>,
+    /// The files and the database that this engine reads users from.
+    pub directory: Vec<DirectoryStatus>,
     /// The applications of this engine.
     pub applications: Vec<Application>,
     /// What this balancer sees.

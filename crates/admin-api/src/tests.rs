@@ -47,6 +47,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("CrossingLag", &CrossingLag::default());
     check("LagRange", &LagRange::default());
     check("DatabaseStatus", &DatabaseStatus::default());
+    check("DirectoryStatus", &DirectoryStatus::default());
     check("QueueStatus", &QueueStatus::default());
     check("StorageStatus", &StorageStatus::default());
     check("VoicemailReply", &VoicemailReply::default());

@@ -63,6 +63,17 @@ fn peer((site, peer): (&u16, &Peer)) -> String {
     format!("site {site} {state}")
 }
 
+fn directory(source: &admin_api::DirectoryStatus) -> String {
+    let mut line = format!("{} from {}", source.users, source.source);
+    if source.left_out > 0 {
+        line += &format!(", {} rows LEFT OUT", source.left_out);
+    }
+    if let Some(why) = source.trouble.as_ref().and_then(|why| why.lines().next()) {
+        line += &format!(", NOT READ for {}: {why}", span(source.age_ms));
+    }
+    line
+}
+
 pub(crate) fn status(status: &StatusReply) -> String {
     let mut lines = Lines(String::new());
     lines.add("role", &status.role);
@@ -85,6 +96,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
         lines.add("refused, dropped", format!("{}, {}", engine.refused, engine.dropped));
         lines.add("forwarded", engine.forwarded);
     }
+    status.directory.iter().for_each(|source| lines.add("users", directory(source)));
     applications::add(&mut lines, &status.applications);
     next_hops::add(&mut lines, &status.next_hops);
     if let Some(balancer) = &status.balancer {

@@ -45,7 +45,11 @@ pub type Checked = Result<(Config, Vec<Warning>), Vec<Mistake>>;
 /// Reads and checks a configuration file. `role` overrides the one in the file.
 pub fn load(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
     let (name, text) = read(path)?;
-    parse_with(&name, &text, role, compiled)
+    let (mut config, warnings) = parse_with(&name, &text, role, compiled)?;
+    if let Some(users) = &mut config.users {
+        users.configuration = path.is_file().then(|| path.into());
+    }
+    Ok((config, warnings))
 }
 
 /// The same for a person who asks: names are looked up, too, and a node whose calls would come back
@@ -63,6 +67,7 @@ fn examine_text(
     look_up: &dyn Fn(&str, u16) -> Vec<SocketAddr>,
 ) -> Checked {
     let (config, warnings) = parse_with(name, text, role, compiled)?;
+    users::check::examine(&config)?;
     let lines = mistake::Lines::new(name, text);
     let mut findings = check::Findings::new(&lines);
     for own in next_hops::itself(&config, look_up) {

@@ -25,6 +25,7 @@ pub mod config;
 mod connections;
 mod coordination;
 mod database;
+pub mod directory;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/disk.rs"]
 mod disk;

@@ -27,6 +27,7 @@ use tokio::sync::mpsc;
 
 use crate::config::Config;
 use crate::config::services::{Place, Service};
+use crate::directory::Directory;
 use crate::event::Event;
 use crate::failure;
 use crate::seldom::Seldom;
@@ -44,6 +45,8 @@ const IN_FLIGHT_MAX: usize = 256;
 
 /// All ports of an engine.
 pub(crate) struct Ports {
+    /// It answers at once, and so needs no port.
+    pub(crate) directory: Directory,
     services: BTreeMap<String, Arc<Port>>,
     servers: BTreeMap<String, Arc<Port>>,
     runtime: Handle,
@@ -68,7 +71,7 @@ enum Way {
 }
 
 impl Ports {
-    /// The ports of a checked configuration, on the current runtime. It waits for no connection.
+    /// The ports of a checked configuration, on the current runtime. It waits for no service.
     pub(crate) fn open(config: &Config, events: mpsc::Sender<Event>) -> Result<Self, String> {
         let mut services = BTreeMap::new();
         for (name, service) in &config.service {
@@ -97,7 +100,16 @@ impl Ports {
             });
         }
         let (unknown, unknown_log) = Default::default();
-        Ok(Self { services, servers, runtime: Handle::current(), events, unknown, unknown_log })
+        let directory = Directory::open(config)?;
+        Ok(Self {
+            directory,
+            services,
+            servers,
+            runtime: Handle::current(),
+            events,
+            unknown,
+            unknown_log,
+        })
     }
 
     /// Sends a question on its way, or drops it. It never waits.

@@ -282,6 +282,10 @@ impl Site {
                 }
                 engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
                 engine::Output::Notice(notice) => self.notices.note(now, *notice),
+                engine::Output::Ask(question) if seat.ports.directory.is_asked(&question) => {
+                    let reply = seat.ports.directory.reply(&question);
+                    self.messages.extend(reply.map(CoreInput::Engine));
+                }
                 engine::Output::Ask(question) => seat.ports.ask(question),
                 engine::Output::Bounce { source, bytes, to } => {
                     seat.door.bounce(now, source, to, bytes);

@@ -55,6 +55,8 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
             site.tier.is_some() || site.uplinks.as_ref().is_some_and(Uplinks::any_up),
         ));
         status.applications = applications::of(site, seat);
+        status.directory = seat.ports.directory.status();
+        seat.ports.directory.count(&mut status.counters);
         status.next_hops = next_hops::of(&seat.hops, now);
         status.ports = seat.ports.status();
         status.counters.insert("ports_unknown".into(), seat.ports.unknown());

@@ -9,7 +9,7 @@ use node::config::applications::Compiled;
 use node::config::{self, Role};
 use tracing_subscriber::EnvFilter;
 
-use crate::test_application;
+use crate::{test_application, users};
 
 /// A SIP application server that keeps calls alive when a whole site dies.
 #[derive(Debug, Parser)]
@@ -32,6 +32,9 @@ enum Command {
     /// Plays calls against an application's server, kills what can die, and says what it misses.
     #[command(after_help = test_application::EXAMPLES)]
     TestApplication(Box<test_application::Arguments>),
+    /// Adds, lists, removes and checks users.
+    #[command(subcommand)]
+    Users(users::Command),
     #[command(flatten)]
     Operator(cli::Command),
 }
@@ -81,6 +84,7 @@ pub(crate) fn run(compiled: &Compiled) -> ExitCode {
         Command::Serve(arguments) => serve(&arguments, compiled),
         Command::Check(arguments) => check(&arguments, compiled),
         Command::TestApplication(arguments) => test_application::run(&arguments),
+        Command::Users(command) => users::run(&command, compiled),
         Command::Operator(command) => {
             if matches!(command, cli::Command::Demo(_)) && compiled.names().next().is_some() {
                 eprintln!("The demo makes plain calls, which pass no application of this program.");

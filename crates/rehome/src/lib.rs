@@ -37,6 +37,7 @@
 mod command_line;
 mod program;
 mod test_application;
+mod users;
 
 pub use bytes::{self, Bytes};
 pub use interface::{

@@ -2,6 +2,7 @@
 //! `rehome_`.
 
 mod applications;
+mod directory;
 mod ports;
 mod storage;
 
@@ -60,6 +61,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);
     storage::print(&mut page, status.storage.as_ref());
+    directory::print(&mut page, &status.directory);
     applications::print(&mut page, &status.applications);
     if let Some(balancer) = &status.balancer {
         page.gauge("policy_version", "Version of the routing policy.", balancer.policy_version);

@@ -86,6 +86,7 @@ pub fn check(config: &Config, findings: &mut Findings<'_>) {
         sip(config, findings);
         timers(config, findings);
         registrar::check(config, findings);
+        super::users::check::check(config, findings);
         registrations(config, findings);
     }
     accounting(config, findings);

@@ -94,7 +94,8 @@ impl Service {
     }
 }
 
-fn database(url: &str) -> Result<Place, String> {
+/// Reads the URL of a database; the error says what is wrong with it.
+pub(crate) fn database(url: &str) -> Result<Place, String> {
     let no_file = || Err("it names no file".into());
     if let Some(path) = url.strip_prefix("sqlite://").or_else(|| url.strip_prefix("sqlite:")) {
         return if matches!(path, "" | ":memory:") {

@@ -2,12 +2,18 @@
 //!
 //! A file of users holds the same `[[user]]` entries, and a row of a database the same fields.
 
+pub(crate) mod account;
+pub(super) mod check;
+pub(crate) mod entries;
+
 use std::path::PathBuf;
 
 use interface::Relay;
 use serde::{Deserialize, Serialize};
 
 use super::file::Secret;
+use super::services::Statement;
+use entries::UsersFile;
 
 /// `[users]`. With it, phones log in and are rung. A `[[user]]` implies it.
 #[derive(Clone, Debug, Deserialize)]
@@ -27,6 +33,9 @@ pub struct Users {
     pub calls_max: u32,
     /// Calls a minute of a user whose entry does not say.
     pub calls_per_minute: u32,
+    /// The file that this section stands in, whose `[[user]]` entries are watched, too.
+    #[serde(skip)]
+    pub configuration: Option<PathBuf>,
 }
 
 impl Default for Users {
@@ -39,6 +48,28 @@ impl Default for Users {
             home_prefixes: Vec::new(),
             calls_max: 4,
             calls_per_minute: 20,
+            configuration: None,
+        }
+    }
+}
+
+impl Users {
+    fn own_file(&self) -> Option<UsersFile> {
+        self.file.clone().map(|path| UsersFile { path, is_configuration: false })
+    }
+
+    /// The configuration, and then the file of users.
+    pub(crate) fn files(&self) -> impl Iterator<Item = UsersFile> {
+        let inline = self.configuration.clone();
+        let inline = inline.map(|path| UsersFile { path, is_configuration: true });
+        inline.into_iter().chain(self.own_file())
+    }
+
+    /// `query` as a database gets it; the error says what is wrong with it.
+    pub(crate) fn statement(&self) -> Result<Option<String>, &'static str> {
+        match self.query.as_deref().map(Statement::parse).transpose()? {
+            Some(statement) if !statement.fields.is_empty() => Err("it has a parameter"),
+            statement => Ok(statement.map(|statement| statement.text)),
         }
     }
 }

@@ -1,0 +1,151 @@
+//! The users as an engine knows them: a copy of all of them in memory, which threads keep fresh.
+//!
+//! No message of a phone leads to a disk or to a database. So a name that does not exist costs one
+//! look into a table and leaves nothing behind. And while a database is away, an engine still knows
+//! every user, also those whom it has never served, and still tells them from outside numbers.
+//!
+//! ```text
+//! [[user]] of the configuration ─► a thread ─► Kept ─┬─► who logs in (`engine::Output::WhoIs`)
+//! a file, SQLite or PostgreSQL ──► a thread ─► Kept ─┴─► applications (`interface::USERS`)
+//! ```
+
+mod change;
+mod database;
+mod edit;
+mod kept;
+mod manage;
+mod postgres;
+mod rows;
+mod sqlite;
+mod watch;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use admin_api::DirectoryStatus;
+use call::{Question, Replied, Whom};
+use serde_json::{Value, json};
+use sip_message::Uri;
+
+use crate::config::Config;
+use crate::config::users::account::{self, Account};
+use crate::config::users::{Users, entries};
+use database::Database;
+use kept::Kept;
+
+pub use manage::{Listing, Manager, Password, Written, random_password};
+
+/// The users of an engine. Its threads end soon after it is dropped.
+#[derive(Default)]
+pub(crate) struct Directory {
+    section: Users,
+    domains: Vec<String>,
+    /// The first that has a user counts.
+    sources: Vec<Arc<Kept>>,
+    known: u64,
+    unknown: u64,
+    unanswered: u64,
+}
+
+enum Found {
+    User(Account),
+    Nobody,
+    /// The database has not answered since this process started.
+    NotYet,
+}
+
+impl Directory {
+    /// Reads the users. A file with a mistake is an error; a database that is away is none.
+    pub(crate) fn open(config: &Config) -> Result<Self, String> {
+        let (Some(section), Some(registrar)) = (&config.users, &config.registrar) else {
+            return Ok(Self::default());
+        };
+        let domains = registrar.domains.clone();
+        let mut sources = Vec::new();
+        if section.configuration.is_none() {
+            // The configuration came through a pipe, which cannot be read again.
+            let kept = Kept::new("[[user]]".into());
+            kept.replace(entries::accounts(config.user.clone(), &domains).unwrap_or_default(), 0);
+            sources.push(kept);
+        }
+        for file in section.files() {
+            sources.push(watch::file(file, domains.clone())?);
+        }
+        if let Some(database) = Database::of(section)? {
+            sources.push(watch::database(database, domains.clone())?);
+        }
+        Ok(Self { section: section.clone(), domains, sources, ..Self::default() })
+    }
+
+    fn find(&mut self, name: &str, domain: &str) -> Found {
+        let address = account::address(name, domain);
+        let is_ours = self.domains.iter().any(|ours| ours.eq_ignore_ascii_case(domain));
+        for source in self.sources.iter().filter(|_| is_ours) {
+            match source.with(|accounts| accounts.get(&address).cloned()) {
+                Some(Some(account)) => {
+                    self.known += 1;
+                    return Found::User(account);
+                }
+                Some(None) => {}
+                None => {
+                    self.unanswered += 1;
+                    return Found::NotYet;
+                }
+            }
+        }
+        self.unknown += 1;
+        Found::Nobody
+    }
+
+    /// Whether [`Self::reply`] is the one to answer this question.
+    pub(crate) fn is_asked(&self, question: &Question) -> bool {
+        matches!(&question.whom, Whom::Service { service, .. } if service == interface::USERS)
+            && !self.sources.is_empty()
+    }
+
+    /// The reply to a question to [`interface::USERS`]; none while it cannot be known.
+    pub(crate) fn reply(&mut self, question: &Question) -> Option<engine::Input> {
+        let body: Value = serde_json::from_slice(&question.body).unwrap_or_default();
+        let result = match body["user"].as_str().and_then(|uri| uri.parse::<Uri>().ok()) {
+            Some(uri) => Ok(self.describe(&uri)?.to_string().into()),
+            None => Err("the question must be {\"user\": \"sip:name@domain\"}".into()),
+        };
+        let replied = Replied { id: question.id, result };
+        Some(engine::Input::Replied { key: question.key, replied })
+    }
+
+    fn describe(&mut self, uri: &Uri) -> Option<Value> {
+        let name = uri.decoded_user().unwrap_or_default();
+        let name = String::from_utf8_lossy(&name);
+        let domain = uri.host().map(ToString::to_string).unwrap_or_default();
+        let is_outside = name.starts_with('+')
+            || self.section.home_prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
+        match self.find(&name, &domain) {
+            Found::User(Account { forward, ring, ring_s, relay, dial, .. }) => Some(json!({
+                "known": true, "forward": forward, "ring": ring, "ring_s": ring_s, "relay": relay,
+                "dial": dial,
+            })),
+            Found::NotYet if !is_outside => None,
+            Found::NotYet | Found::Nobody => Some(json!({
+                "known": false, "forward": [], "ring": "all", "ring_s": null, "relay": null,
+                "dial": [],
+            })),
+        }
+    }
+
+    /// How each source does.
+    pub(crate) fn status(&self) -> Vec<DirectoryStatus> {
+        self.sources.iter().map(|source| source.status()).collect()
+    }
+
+    pub(crate) fn count(&self, counters: &mut BTreeMap<String, u64>) {
+        if !self.sources.is_empty() {
+            counters.insert("directory_known".into(), self.known);
+            counters.insert("directory_unknown".into(), self.unknown);
+            counters.insert("directory_unanswered".into(), self.unanswered);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

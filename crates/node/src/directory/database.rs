@@ -1,0 +1,108 @@
+//! Users in a database: the statements, which are the same for SQLite and PostgreSQL.
+//!
+//! Every method blocks. Values are always bound, and never become part of a statement.
+
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+use super::change::{Change, Verb};
+use super::postgres::Postgres;
+use super::rows::{COLUMNS, Reading};
+use super::sqlite;
+use crate::config::services::{self, Place};
+use crate::config::users::Users;
+
+const CREATE: &str = "CREATE TABLE IF NOT EXISTS rehome_users (
+    name text NOT NULL, domain text NOT NULL, md5 text, sha256 text, dial text,
+    calls_max bigint, calls_per_minute bigint, forward text, ring text, ring_s bigint, relay text,
+    PRIMARY KEY (name, domain))";
+
+pub(super) struct Database {
+    /// The URL, without its options.
+    pub(super) name: String,
+    /// The operator's own.
+    query: Option<String>,
+    server: Server,
+}
+
+enum Server {
+    Sqlite(PathBuf),
+    Postgres(Box<Postgres>),
+}
+
+impl Database {
+    /// The database that the section names, if any. Nothing is opened yet.
+    pub(super) fn of(section: &Users) -> Result<Option<Self>, String> {
+        let Some(url) = &section.url else { return Ok(None) };
+        let server = match services::database(url)? {
+            Place::Sqlite(file) => Server::Sqlite(file),
+            Place::Postgres(url) => {
+                Server::Postgres(Box::new(Postgres::new(&url, section.password_file.clone())))
+            }
+            Place::Http(_) => return Err("`users.url` names no database".into()),
+        };
+        let name = url.split('?').next().unwrap_or_default().into();
+        Ok(Some(Self { name, query: section.statement()?, server }))
+    }
+
+    /// Reads all users, unless their checksum is `last`.
+    pub(super) fn read(
+        &mut self,
+        last: Option<u64>,
+        domains: &[String],
+    ) -> Result<Reading, String> {
+        let built_in = format!("SELECT {COLUMNS} FROM rehome_users");
+        let query = self.query.as_ref().unwrap_or(&built_in);
+        match &mut self.server {
+            Server::Sqlite(file) => sqlite::read(file, query, last, domains),
+            Server::Postgres(postgres) => postgres.read(query, last, domains),
+        }
+    }
+
+    /// Changes the built-in table, and makes it if it is not there.
+    pub(super) fn change(&mut self, change: &Change) -> Result<(), String> {
+        if self.query.is_some() {
+            return Err("the users come from `users.query`: change them in your own tables".into());
+        }
+        let (statement, values) = statement(change);
+        let changed = match &mut self.server {
+            Server::Sqlite(file) => sqlite::execute(file, CREATE, &statement, &values),
+            Server::Postgres(postgres) => postgres.execute(CREATE, &statement, &values),
+        };
+        match changed.map_err(|why| format!("{}: {why}", self.name))? {
+            0 => Err(change.refusal()),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The parameters appear in the order of their numbers, since SQLite counts them as they come.
+fn statement(change: &Change) -> (String, Vec<Option<String>>) {
+    let (mut columns, mut places, mut values) = (Vec::new(), Vec::new(), Vec::new());
+    for column in COLUMNS.split(", ") {
+        let value = match (column, change.fields.get(column)) {
+            ("name", _) => Some(change.name.clone()),
+            ("domain", _) => Some(change.domain.clone()),
+            (_, None) => continue,
+            (_, Some(Value::Null)) => None,
+            (_, Some(Value::String(text))) => Some(text.clone()),
+            (_, Some(other)) => Some(other.to_string()),
+        };
+        values.push(value);
+        columns.push(column);
+        let is_number = matches!(column, "calls_max" | "calls_per_minute" | "ring_s");
+        let kind = if is_number { "bigint" } else { "text" };
+        places.push(format!("CAST(${} AS {kind})", values.len()));
+    }
+    let (columns, places) = (columns.join(", "), places.join(", "));
+    let which = "WHERE name = $1 AND lower(domain) = $2";
+    let statement = match change.verb {
+        Verb::Add => {
+            format!("INSERT INTO rehome_users ({columns}) VALUES ({places}) ON CONFLICT DO NOTHING")
+        }
+        Verb::Update => format!("UPDATE rehome_users SET ({columns}) = ({places}) {which}"),
+        Verb::Remove => format!("DELETE FROM rehome_users {which}"),
+    };
+    (statement, values)
+}

@@ -1,0 +1,75 @@
+//! The users of one source as they were read last, shared between its thread and the engine.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use admin_api::DirectoryStatus;
+
+use crate::config::users::account::Accounts;
+use crate::seldom::Seldom;
+
+pub(super) struct Kept {
+    source: String,
+    /// The engine waits for this lock, so nothing is logged or freed under it.
+    state: Mutex<State>,
+    log: Seldom,
+}
+
+struct State {
+    accounts: Option<Accounts>,
+    left_out: u64,
+    /// When the source was last seen to hold these users.
+    confirmed: Instant,
+    trouble: Option<String>,
+}
+
+impl Kept {
+    pub(super) fn new(source: String) -> Arc<Self> {
+        let trouble = Some("it has not answered yet".into());
+        let state = State { accounts: None, left_out: 0, confirmed: Instant::now(), trouble };
+        Arc::new(Self { source, state: Mutex::new(state), log: Seldom::default() })
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Looks at the users, if they have ever been read.
+    pub(super) fn with<T>(&self, look: impl FnOnce(&Accounts) -> T) -> Option<T> {
+        self.state().accounts.as_ref().map(look)
+    }
+
+    pub(super) fn replace(&self, accounts: Accounts, left_out: u64) {
+        let users = accounts.len();
+        let new =
+            State { accounts: Some(accounts), left_out, confirmed: Instant::now(), trouble: None };
+        let old = std::mem::replace(&mut *self.state(), new);
+        if users > 0 || old.accounts.is_some() {
+            tracing::info!(source = %self.source, users, "the users were read");
+        }
+    }
+
+    /// The source has not changed.
+    pub(super) fn confirm(&self) {
+        self.state().confirmed = Instant::now();
+    }
+
+    pub(super) fn fail(&self, why: String) {
+        if self.log.admit().is_some() {
+            let source = &self.source;
+            tracing::warn!(%source, ?why, "the users cannot be read; those known before go on");
+        }
+        self.state().trouble = Some(why);
+    }
+
+    pub(super) fn status(&self) -> DirectoryStatus {
+        let state = self.state();
+        DirectoryStatus {
+            source: self.source.clone(),
+            users: state.accounts.as_ref().map_or(0, Accounts::len) as u64,
+            left_out: state.left_out,
+            age_ms: state.confirmed.elapsed().as_millis().try_into().unwrap_or(u64::MAX),
+            trouble: state.trouble.clone(),
+        }
+    }
+}

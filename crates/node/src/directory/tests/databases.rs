@@ -1,0 +1,98 @@
+//! Users in SQLite and in PostgreSQL.
+
+use std::os::unix::fs::MetadataExt;
+
+use super::*;
+use crate::servers::postgres::Postgres;
+
+/// The operator's own table, with what such tables hold.
+fn reads_an_operators_query(office: &Office, url: &str, run: impl Fn(&str)) {
+    run("CREATE TABLE lines (ext integer, secret text, allowed text, seconds text, paid integer);
+         INSERT INTO lines VALUES (101, 'one', '+44, 001', ' 9', 1), (102, NULL, '', NULL, 1),
+         (103, 'x', 'every where', NULL, 1), (104, 'x', '', '', 1), (104, 'y', '', '', 1)");
+    let query = "SELECT ext AS name, secret AS password, allowed AS dial, seconds AS ring_s \
+                 FROM lines WHERE paid = 1; -- who pays";
+    office.configure(&format!("[users]\nurl = '{url}'\nquery = '{query}'"));
+    let mut directory = office.open();
+    wait(|| ask(&mut directory, "101")["ring_s"] == 9);
+    assert_eq!(ask(&mut directory, "101")["dial"], json!(["+44", "001"]));
+    assert_eq!((last_source(&directory).users, last_source(&directory).left_out), (2, 3));
+    assert_eq!(office.manager().has_password("101", "one"), Ok(true));
+    assert_eq!(office.manager().has_password("102", ""), Ok(false));
+    assert!(office.manager().list().expect("it answers").mistakes[0].contains("row of 103"));
+    assert!(office.add("105").is_err_and(|why| why.contains("your own tables")));
+    run("UPDATE lines SET paid = 0 WHERE ext = 101");
+    wait(|| ask(&mut directory, "101")["known"] == false);
+
+    for query in
+        ["SELECT ext AS name, 1 AS call_max FROM lines", "DELETE FROM lines RETURNING 1 AS name"]
+    {
+        office.configure(&format!("[users]\nurl = '{url}'\nquery = '{query}'"));
+        assert!(office.manager().list().is_err(), "{query}");
+    }
+    run("DROP TABLE lines");
+    wait_for_trouble(&directory, "lines");
+    assert_eq!(ask(&mut directory, "102")["known"], true);
+}
+
+#[test]
+fn users_in_sqlite() {
+    let office = Office::new("sqlite", "users.url = 'sqlite:FOLDER/users.db'");
+    adds_changes_and_removes(&office, &mut office.open());
+    assert_eq!(office.path("users.db").metadata().expect("a file").mode() & 0o777, 0o600);
+    let connection = rusqlite::Connection::open(office.path("users.db")).expect("a database");
+    connection.busy_timeout(rows::WAIT_MAX).expect("a setting");
+    let run = |sql: &str| connection.execute_batch(sql).expect("good SQL");
+    reads_an_operators_query(&office, "sqlite:FOLDER/users.db", run);
+}
+
+#[test]
+fn users_in_postgresql_go_on_while_it_is_slow_or_away() {
+    let office = Office::new("postgres", "");
+    let mut server = Postgres::start(office.0.path());
+    office.configure(&format!("[users]\nurl = '{}'\nhome_prefixes = ['0']", server.url()));
+    let mut directory = office.open();
+    adds_changes_and_removes(&office, &mut directory);
+
+    std::thread::scope(|scope| {
+        scope.spawn(|| server.query("BEGIN; LOCK rehome_users; SELECT pg_sleep(120)"));
+        wait(|| {
+            server
+                .query("SELECT 1 FROM pg_locks WHERE NOT granted AND mode = 'AccessShareLock'")
+                .is_some_and(|rows| !rows.is_empty())
+        });
+        for stranger in 0..5_000 {
+            assert_eq!(ask(&mut directory, &format!("x{stranger}"))["known"], false);
+        }
+        assert_eq!(ask(&mut directory, "u5")["known"], true, "nobody has asked for u5 before");
+        let cancel =
+            "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+        wait(|| server.query(cancel).is_some_and(|rows| rows == "t"));
+    });
+
+    server.kill();
+    wait_for_trouble(&directory, "");
+    assert_eq!(ask(&mut directory, "u6")["known"], true);
+    assert_eq!(ask(&mut directory, "5551234")["known"], false);
+    let mut restarted = office.open();
+    assert_eq!(ask(&mut restarted, "u6"), Value::Null, "it cannot know");
+    assert_eq!(ask(&mut restarted, "0301234")["known"], false);
+    server.start_again();
+    wait(|| ask(&mut restarted, "u6")["known"] == true);
+    drop(restarted);
+
+    let run = |sql: &str| drop(server.query(sql).expect("good SQL"));
+    let is_full = std::env::var("REHOME_TEST_SIZE").is_ok_and(|size| size == "full");
+    let many = if is_full { 100_000 } else { 1_000 };
+    run(&format!(
+        "INSERT INTO rehome_users (name, domain, md5) \
+         SELECT n, 'a.example', md5(n::text) FROM generate_series(1, {many}) n"
+    ));
+    wait(|| last_source(&directory).users == many + 8);
+    run("DELETE FROM rehome_users WHERE name = 'u6'");
+    let took = wait(|| ask(&mut directory, "u6")["known"] == false);
+    println!("among {many} users, a removal counted after {took:?}");
+    assert!(!is_full || took < Duration::from_secs(10));
+    drop(directory);
+    reads_an_operators_query(&office, &server.url(), run);
+}

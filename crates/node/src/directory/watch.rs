@@ -1,0 +1,129 @@
+//! The threads that read a source of users again when it has changed.
+//!
+//! Each source has its own, so a disk or a database that hangs delays neither calls nor the other
+//! source. Files are polled, which also works on network file systems and through links.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, mpsc};
+use std::time::{Duration, Instant};
+
+use super::change::told;
+use super::database::Database;
+use super::kept::Kept;
+use crate::config::Mistake;
+use crate::config::users::account::Accounts;
+use crate::config::users::entries::UsersFile;
+
+const FILE_EVERY: Duration = Duration::from_millis(250);
+/// A file that never rests, because a script adds user after user, is read after so many looks.
+const RESTLESS_LOOKS_MAX: u32 = 8;
+const DATABASE_EVERY: Duration = Duration::from_secs(1);
+/// A source that takes long is left alone for so many times as long, up to [`PAUSE_MAX`].
+const PAUSE_FACTOR: u32 = 10;
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// A start waits so long for the database, so that the first phones are not sent away.
+const START_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// Calls `look` again and again, for as long as somebody else holds `kept`.
+fn repeat(
+    kept: &Arc<Kept>,
+    every: Duration,
+    mut look: impl FnMut(&Kept) + Send + 'static,
+) -> Result<(), String> {
+    let kept = Arc::downgrade(kept);
+    let thread = std::thread::Builder::new().name("users".into()).spawn(move || {
+        while let Some(kept) = kept.upgrade() {
+            let began = Instant::now();
+            look(&kept);
+            std::thread::sleep((began.elapsed() * PAUSE_FACTOR).clamp(every, PAUSE_MAX));
+        }
+    });
+    thread.map(drop).map_err(|error| format!("no thread can be started: {error}"))
+}
+
+/// What changes when a file is written or replaced; `None` if it is not there.
+type Stamp = Option<(u64, u64, i64, i64)>;
+
+fn stamp(path: &Path) -> Stamp {
+    path.metadata().ok().map(|file| (file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
+}
+
+struct FileWatch {
+    file: UsersFile,
+    domains: Vec<String>,
+    /// The file and the files of its passwords, as they were at the last look.
+    stamps: Vec<(PathBuf, Stamp)>,
+    /// Looks since the first change that has not been read.
+    behind: u32,
+}
+
+impl FileWatch {
+    fn read(&mut self) -> Result<Accounts, Vec<Mistake>> {
+        let stamped = |path: &PathBuf| (path.clone(), stamp(path));
+        self.stamps = vec![stamped(&self.file.path)];
+        let text = self.file.text()?;
+        let entries = self.file.entries(&text)?;
+        self.stamps.extend(entries.iter().flat_map(|entry| &entry.password_file).map(stamped));
+        self.file.accounts(&text, entries, &self.domains)
+    }
+
+    fn look(&mut self, kept: &Kept) {
+        let mut has_changed = false;
+        for (path, last) in &mut self.stamps {
+            let before = std::mem::replace(last, stamp(path));
+            has_changed |= before != *last;
+        }
+        // An editor may have written only half of the file so far.
+        if has_changed && self.behind < RESTLESS_LOOKS_MAX {
+            self.behind += 1;
+        } else if self.behind == 0 {
+            kept.confirm();
+        } else {
+            let read = self.read();
+            self.behind = u32::from(read.is_err());
+            match read {
+                Ok(accounts) => kept.replace(accounts, 0),
+                Err(mistakes) => kept.fail(told(mistakes)),
+            }
+        }
+    }
+}
+
+/// Reads a file, and watches it. One that does not exist yet has no users.
+pub(super) fn file(file: UsersFile, domains: Vec<String>) -> Result<Arc<Kept>, String> {
+    let kept = Kept::new(file.path.display().to_string());
+    let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
+    let accounts = if watch.file.is_absent() { Ok(Accounts::new()) } else { watch.read() };
+    kept.replace(accounts.map_err(told)?, 0);
+    repeat(&kept, FILE_EVERY, move |kept| watch.look(kept))?;
+    Ok(kept)
+}
+
+/// Watches a database.
+pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<Arc<Kept>, String> {
+    let kept = Kept::new(database.name.clone());
+    let (tried, first_try) = mpsc::channel::<()>();
+    let (mut tried, mut last) = (Some(tried), None);
+    repeat(&kept, DATABASE_EVERY, move |kept| {
+        match database.read(last.take(), &domains) {
+            Ok((checksum, None)) => {
+                last = Some(checksum);
+                kept.confirm();
+            }
+            Ok((checksum, Some(rows))) => {
+                last = Some(checksum);
+                if let Some(first) = rows.mistakes.first() {
+                    let rows = rows.left_out;
+                    tracing::warn!(rows, ?first, "users are left out: see `rehome users check`");
+                }
+                kept.replace(rows.accounts, rows.left_out);
+            }
+            Err(why) => kept.fail(why),
+        }
+        drop(tried.take());
+    })?;
+    // Nothing is ever sent: the wait ends when the sender is dropped.
+    let _ended = first_try.recv_timeout(START_WAIT_MAX);
+    Ok(kept)
+}

@@ -1,0 +1,155 @@
+//! `rehome users add`, `list`, `remove` and `check`: asks for passwords and prints what was done.
+
+mod arguments;
+
+use std::io::{self, BufRead, IsTerminal, Read, Write};
+use std::process::ExitCode;
+
+use console::Term;
+use node::config::{self, applications::Compiled};
+use node::directory::{Manager, Password, Written, random_password};
+use serde_json::{Value, json};
+
+use arguments::Add;
+pub(crate) use arguments::Command;
+
+const PASSWORD_BYTES_MAX: usize = 256;
+
+/// What a command has to say, to people and to programs.
+struct Report {
+    text: String,
+    json: Value,
+    is_good: bool,
+}
+
+pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
+    let common = match command {
+        Command::Add(add) => &add.common,
+        Command::List(common) | Command::Remove { common, .. } | Command::Check { common, .. } => {
+            common
+        }
+    };
+    let report = config::load(&common.config, None, compiled)
+        .map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
+        .and_then(|(config, _)| carry_out(command, &mut Manager::of(&config)?))
+        .unwrap_or_else(|text| Report { json: json!({ "error": text }), text, is_good: false });
+    let printed = match (common.json, report.is_good) {
+        (true, _) => writeln!(io::stdout(), "{}", report.json),
+        (false, true) => writeln!(io::stdout(), "{}", report.text),
+        (false, false) => writeln!(io::stderr(), "{}", report.text),
+    };
+    if report.is_good && printed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn carry_out(command: &Command, users: &mut Manager) -> Result<Report, String> {
+    match command {
+        Command::Add(arguments) => add(arguments, users),
+        Command::Remove { user, .. } => Ok(written(&users.remove(user)?, "removed from")),
+        Command::List(_) => {
+            let listing = users.list()?;
+            listing.mistakes.iter().for_each(|mistake| eprintln!("warning: {mistake}"));
+            let users: Vec<Value> = listing.users().collect();
+            Ok(Report { text: table(&users), json: json!({ "users": users }), is_good: true })
+        }
+        Command::Check { user: None, .. } => {
+            let listing = users.list()?;
+            let (count, mistakes) = (listing.users().len(), &listing.mistakes);
+            let lines: String = mistakes.iter().map(|mistake| format!("{mistake}\n")).collect();
+            Ok(Report {
+                text: format!("{lines}users that can be used: {count}"),
+                json: json!({ "users": count, "mistakes": mistakes }),
+                is_good: mistakes.is_empty(),
+            })
+        }
+        Command::Check { user: Some(user), password_stdin, .. } => {
+            let password = if *password_stdin { from_stdin()? } else { ask("Password: ")? };
+            let is_good = users.has_password(user, &password)?;
+            let text =
+                format!("this is {}the password of {user}", if is_good { "" } else { "not " });
+            Ok(Report { text, json: json!({ "user": user, "password_fits": is_good }), is_good })
+        }
+    }
+}
+
+fn add(add: &Add, users: &mut Manager) -> Result<Report, String> {
+    let mut fields = json!(add.fields).as_object().cloned().unwrap_or_default();
+    fields.retain(|key, value| !value.is_null() || add.unset.contains(key));
+    let generated = add.generate.then(random_password).transpose()?;
+    let password = || match &generated {
+        Some(password) => Ok(Password::Set(password.clone())),
+        None if add.password_stdin => from_stdin().map(Password::Set),
+        None if add.no_password => Ok(Password::Remove),
+        None if add.change && !add.ask_password => Ok(Password::Keep),
+        None => match (ask("Password: ")?, ask("The same again: ")?) {
+            (first, second) if first == second => Ok(Password::Set(first)),
+            _ => Err("the two passwords differ; nothing was changed".into()),
+        },
+    };
+    let done = users.put(&add.user, add.change, fields, password)?;
+    let mut report = written(&done, if add.change { "changed in" } else { "added to" });
+    if let Some(password) = generated {
+        report.text += &format!("\npassword, shown only now: {password}");
+        report.json["password"] = password.into();
+    }
+    Ok(report)
+}
+
+fn written(Written { user, source, was_public }: &Written, how: &str) -> Report {
+    if *was_public {
+        eprintln!(
+            "note: only its owner can read {source} now; if the server runs as another user, give \
+             the file to that user"
+        );
+    }
+    let json = json!({ "user": user, "source": source });
+    Report { text: format!("{user} was {how} {source}"), json, is_good: true }
+}
+
+fn ask(prompt: &str) -> Result<String, String> {
+    let terminal = Term::stderr();
+    if !terminal.is_term() || !io::stdin().is_terminal() {
+        return Err("there is no terminal to ask for the password: add --password-stdin".into());
+    }
+    checked(terminal.write_str(prompt).and_then(|()| terminal.read_secure_line()))
+}
+
+fn from_stdin() -> Result<String, String> {
+    let mut lines = io::stdin().lock().take(2 * PASSWORD_BYTES_MAX as u64).lines();
+    checked(lines.next().transpose().map(Option::unwrap_or_default))
+}
+
+fn checked(line: io::Result<String>) -> Result<String, String> {
+    let line = line.map_err(|error| format!("the password cannot be read: {error}"))?;
+    let password = line.trim_start_matches('\u{feff}');
+    match password.len() {
+        1..=PASSWORD_BYTES_MAX => Ok(password.into()),
+        _ => Err(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")),
+    }
+}
+
+/// The columns are called as the keys of the JSON.
+fn table(users: &[Value]) -> String {
+    const KEYS: &str = "user algorithms dial calls_max calls_per_minute ring ring_s forward relay";
+    if users.is_empty() {
+        return "there is no user yet: `rehome users add` makes one".into();
+    }
+    let mut lines = vec![String::new(); 1 + users.len()];
+    for key in KEYS.split(' ') {
+        let cells = std::iter::once(key.to_owned()).chain(users.iter().map(|it| cell(&it[key])));
+        let cells: Vec<String> = cells.collect();
+        let width = cells.iter().map(|cell| cell.chars().count()).max().unwrap_or(0);
+        for (line, cell) in lines.iter_mut().zip(cells) {
+            *line += &format!("{cell:<width$}  ");
+        }
+    }
+    lines.iter().map(|line| line.trim_end()).collect::<Vec<_>>().join("\n")
+}
+
+fn cell(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Number(number) => number.to_string(),
+        Value::Array(all) if !all.is_empty() => all.iter().map(cell).collect::<Vec<_>>().join(","),
+        _ => "-".into(),
+    }
+}

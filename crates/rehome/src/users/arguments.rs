@@ -1,0 +1,105 @@
+//! The arguments of the commands that keep users. None takes a password, since other users of the
+//! machine can see arguments.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use serde::Serialize;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Adds a user, or changes one. Only hashes of the password are stored.
+    #[command(after_help = "Examples:\n  rehome users add carol --config office.toml\n  \
+        rehome users add dave@example.com -c office.toml --generate --dial +44,0044\n  \
+        rehome users add erin -c office.toml --password-stdin < password.txt\n  \
+        rehome users add carol -c office.toml --change --forward dave --unset ring_s")]
+    Add(Box<Add>),
+    /// Lists all users, registered or not, and what they may do.
+    #[command(after_help = "Examples:\n  rehome users list --config office.toml\n  \
+        rehome users list --config office.toml --json")]
+    List(Common),
+    /// Removes a user. Calls that have begun go on.
+    #[command(after_help = "Examples:\n  rehome users remove carol --config office.toml")]
+    Remove {
+        /// NAME or NAME@DOMAIN.
+        user: String,
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Reads all users as a server does and says what is wrong, or tries the password of one.
+    #[command(after_help = "Examples:\n  rehome users check --config office.toml\n  \
+        rehome users check carol --config office.toml")]
+    Check {
+        /// NAME or NAME@DOMAIN, whose password is asked for.
+        user: Option<String>,
+        /// Takes the password from the first line of the standard input.
+        #[arg(long, requires = "user")]
+        password_stdin: bool,
+        #[command(flatten)]
+        common: Common,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Common {
+    /// The configuration of an engine, which says where the users are kept.
+    #[arg(long, short)]
+    pub(super) config: PathBuf,
+    /// Prints one JSON object.
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Add {
+    /// NAME, which is of the first domain of the registrar, or NAME@DOMAIN.
+    pub(super) user: String,
+    #[command(flatten)]
+    pub(super) common: Common,
+    /// Changes a user who exists. What no option names stays as it is, also the password.
+    #[arg(long)]
+    pub(super) change: bool,
+    /// Asks for the password, as is done for a new user anyway.
+    #[arg(long, group = "password")]
+    pub(super) ask_password: bool,
+    /// Takes the password from the first line of the standard input.
+    #[arg(long, group = "password")]
+    pub(super) password_stdin: bool,
+    /// Makes a random password, and prints it once.
+    #[arg(long, group = "password")]
+    pub(super) generate: bool,
+    /// No phone can log in as this user; calls to the user are forwarded.
+    #[arg(long, group = "password")]
+    pub(super) no_password: bool,
+    #[command(flatten)]
+    pub(super) fields: Fields,
+    /// Takes keys out of the entry, so that their defaults count again.
+    #[arg(long, requires = "change", value_name = "KEYS", value_delimiter = ',', value_parser =
+        ["dial", "calls_max", "calls_per_minute", "forward", "ring", "ring_s", "relay"])]
+    pub(super) unset: Vec<String>,
+}
+
+#[derive(Debug, Args, Serialize)]
+pub(super) struct Fields {
+    /// Beginnings of the numbers that the user may dial beside `home_prefixes`.
+    #[arg(long, value_name = "PREFIXES", value_delimiter = ',')]
+    dial: Option<Vec<String>>,
+    /// Calls at once.
+    #[arg(long, value_name = "N")]
+    calls_max: Option<u32>,
+    /// Calls a minute.
+    #[arg(long, value_name = "N")]
+    calls_per_minute: Option<u32>,
+    /// Users, numbers or URIs that are tried in turn when no phone takes a call.
+    #[arg(long, value_name = "TARGETS", value_delimiter = ',')]
+    forward: Option<Vec<String>>,
+    /// How several phones ring.
+    #[arg(long, value_parser = ["all", "in_order"])]
+    ring: Option<String>,
+    /// For how long the phones ring.
+    #[arg(long, value_name = "SECONDS")]
+    ring_s: Option<u32>,
+    /// When the sound of the user's calls goes through a relay.
+    #[arg(long, value_parser = ["never", "nat", "always"])]
+    relay: Option<String>,
+}
