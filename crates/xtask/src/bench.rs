@@ -7,6 +7,7 @@ mod crossing;
 mod load;
 mod memory;
 pub(crate) mod process;
+mod register;
 pub(crate) mod site;
 mod tier;
 
@@ -64,6 +65,10 @@ enum What {
         #[arg(long)]
         json: bool,
     },
+    /// CPU time per registration with a password, beside Kamailio; fails above the bound.
+    #[command(after_help = "Examples:\n  cargo xtask bench register --json\n  \
+                  cargo xtask bench register --rates 5000 --profile target/register.perf")]
+    Register(register::Options),
     /// CPU and time of a turn at the state tier with 1, 2 and 3 replicas, beside Redis.
     #[command(after_help = "Examples:\n  cargo xtask bench tier\n  \
                   cargo xtask bench tier --seconds 10 --json")]
@@ -85,6 +90,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
         Ok(Cli { what: What::Call { seconds, json } }) => call::run(root, seconds, json),
         Ok(Cli { what: What::Crossing(options) }) => crossing::run(root, &options),
         Ok(Cli { what: What::Memory { calls, json } }) => memory::run(root, calls, json),
+        Ok(Cli { what: What::Register(options) }) => register::run(root, &options),
         Ok(Cli { what: What::Tier { seconds, json } }) => tier::run(root, seconds, json),
         Err(help) => {
             let _ = help.print();

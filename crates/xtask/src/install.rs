@@ -57,9 +57,13 @@ struct Wheel {
 pub(crate) const BENCH: &[Program] = &[
     LOAD,
     Program { name: "etcd", package: "etcd-server", what_for: "where state processes agree" },
-    Program { name: "kamailio", package: "kamailio", what_for: "the peer of `bench call`" },
+    PEER,
     Program { name: "redis-server", package: "redis-server", what_for: "the peer of `bench tier`" },
 ];
+
+/// What calls and registrations are compared with.
+pub(crate) const PEER: Program =
+    Program { name: "kamailio", package: "kamailio", what_for: "the peer of two benches" };
 
 /// What places the calls of every bench.
 pub(crate) const LOAD: Program =

@@ -100,6 +100,10 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
     if arguments.first().is_some_and(|name| name == "application") {
         return install::ensure(&[install::LOAD]).and_then(|()| bench::run(root, arguments));
     }
+    if arguments.first().is_some_and(|name| name == "register") {
+        install::ensure(&[install::LOAD, install::PEER])?;
+        return bench::run(root, arguments);
+    }
     if cfg!(debug_assertions) {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "bench"];
         return run::cargo(root, &again, arguments);

@@ -236,7 +236,8 @@ impl Drop for HangUp {
     }
 }
 
-fn sipp(folder: &Path) -> Command {
+/// SIPp without a terminal, which leaves its files in `folder`.
+pub(super) fn sipp(folder: &Path) -> Command {
     let mut command = Command::new("sipp");
     command
         .current_dir(folder)
@@ -249,7 +250,7 @@ fn sipp(folder: &Path) -> Command {
 }
 
 /// The last line of SIPp's statistics, by the names of its first.
-fn read(csv: &Path) -> Result<Outcome, String> {
+pub(super) fn read(csv: &Path) -> Result<Outcome, String> {
     let text = std::fs::read_to_string(csv)
         .map_err(|error| format!("sipp left no statistics ({}): {error}", csv.display()))?;
     let mut lines = text.lines();

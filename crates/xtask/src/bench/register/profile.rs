@@ -1,0 +1,42 @@
+//! Where a server spends its time, as `perf` sees it.
+
+use std::path::Path;
+use std::process::{Child, Command};
+
+use crate::bench::process::Server;
+use crate::run;
+
+/// Functions that are printed.
+const LINES: usize = 40;
+
+/// A recording, which ends when its server does.
+pub(super) struct Profile<'a> {
+    perf: Child,
+    file: &'a Path,
+}
+
+impl<'a> Profile<'a> {
+    pub(super) fn start(server: &Server, file: &'a Path) -> Result<Self, String> {
+        let mut perf = Command::new("perf");
+        perf.args(["record", "--quiet", "--no-buildid-cache", "--pid", &server.id().to_string()]);
+        let perf = perf.arg("--output").arg(file).spawn();
+        let perf =
+            perf.map_err(|error| format!("perf did not start: {error}; install linux-perf"))?;
+        Ok(Self { perf, file })
+    }
+
+    /// The shares of the threads and of the kernel, and the functions that took longest.
+    pub(super) fn top(mut self) -> Result<String, String> {
+        self.perf.wait().map_err(|error| format!("perf: {error}"))?;
+        let mut top = String::new();
+        for by in ["comm,dso", "symbol"] {
+            let mut perf = Command::new("perf");
+            perf.args(["report", "--stdio", "--quiet", "--sort", by, "--input"]).arg(self.file);
+            let report = run::capture(perf)?;
+            top.extend(
+                report.lines().take(LINES).map(|line| format!("{:.140}\n", line.trim_end())),
+            );
+        }
+        Ok(top)
+    }
+}
