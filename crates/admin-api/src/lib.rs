@@ -14,6 +14,7 @@ pub mod next_hop;
 pub mod partitions;
 pub mod port;
 pub mod quarantine;
+mod relay;
 pub mod route;
 pub mod statistics;
 pub mod status;
@@ -33,6 +34,7 @@ pub use partitions::{
 };
 pub use port::{PortAddress, PortStatus};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
+pub use relay::RelayStatus;
 pub use route::{Health, RouteOrder, RouteReply};
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PortStatus {
-    /// `service` or `application`.
+    /// `service`, `application`, or `media` for a kind of orders to relays.
     pub kind: String,
     /// Its name in the configuration.
     pub name: String,

@@ -10,6 +10,7 @@ use crate::health::{SiteHealth, WitnessStatus};
 use crate::next_hop::NextHop;
 use crate::partitions::ViewStatus;
 use crate::port::PortStatus;
+use crate::relay::RelayStatus;
 use crate::route::Health;
 use crate::steer::{Evacuation, Retarget, ReturnStatus, SweepStatus};
 use crate::storage::StorageStatus;
@@ -102,6 +103,8 @@ pub struct StatusReply {
     pub next_hops: Vec<NextHop>,
     /// The files and the database that this engine reads users from.
     pub directory: Vec<DirectoryStatus>,
+    /// The relays of sound, as this engine sees them.
+    pub relays: Vec<RelayStatus>,
     /// The applications of this engine.
     pub applications: Vec<Application>,
     /// What this balancer sees.

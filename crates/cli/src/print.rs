@@ -4,6 +4,7 @@ pub(crate) mod applications;
 mod health;
 mod next_hops;
 pub(crate) mod partitions;
+mod relays;
 pub(crate) mod statistics;
 
 use std::collections::BTreeMap;
@@ -99,6 +100,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
     status.directory.iter().for_each(|source| lines.add("users", directory(source)));
     applications::add(&mut lines, &status.applications);
     next_hops::add(&mut lines, &status.next_hops);
+    relays::add(&mut lines, &status.relays);
     if let Some(balancer) = &status.balancer {
         lines.add("policy version", balancer.policy_version);
         for engine in &balancer.engines {

@@ -152,6 +152,7 @@ impl BalancerShell {
             | Event::Database(_)
             | Event::Queue(_)
             | Event::Replied { .. }
+            | Event::Nudge(_)
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a balancer has no links, no store, no queue and no names");
             }

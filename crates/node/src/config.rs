@@ -10,6 +10,7 @@ pub mod applications;
 pub mod check;
 pub mod database;
 pub mod file;
+pub mod media;
 pub mod mistake;
 pub mod next_hops;
 pub mod queue;
@@ -73,7 +74,8 @@ fn examine_text(
     for own in next_hops::itself(&config, look_up) {
         findings.mistake(&own.path(), own.what.clone(), own.remedy);
     }
-    findings.into_result().map(|_| (config, warnings))
+    media::examine(&config, &mut findings);
+    findings.into_result().map(|more| (config, [warnings, more].concat()))
 }
 
 /// Asks the system for the addresses of hosts, as long as it answers.

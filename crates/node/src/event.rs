@@ -30,6 +30,8 @@ pub(crate) enum Event {
     Queue(queue::Told),
     /// A service or the server of an application has answered a question of this call.
     Replied { key: vocab::CallKey, replied: call::Replied },
+    /// Something has happened to what the calls with this label depend on.
+    Nudge(vocab::Label),
     /// A host name was looked up; nothing was found when the list is empty.
     Resolved { name: Bytes, found: Vec<IpAddr> },
     /// What a site said to a balancer's order to wake the calls of `home`.

@@ -34,15 +34,21 @@ mod edge;
 mod engine_core;
 mod event;
 mod failure;
+mod flights;
 mod hops;
 mod link;
 mod log_budget;
+mod media;
 mod names;
+mod ng;
 mod notices;
 mod order;
 pub mod ports;
 mod queue;
 mod refusals;
+#[cfg(test)]
+#[path = "../../rehome/tests/e2e/harness/rtp.rs"]
+mod rtp;
 mod schema_file;
 #[cfg(test)]
 mod scratch;

@@ -9,7 +9,6 @@
 //!                (flights)            └─ sql: one transaction ──────────────┘
 //! ```
 
-mod flights;
 mod http;
 mod sql;
 mod step_client;
@@ -30,9 +29,10 @@ use crate::config::services::{Place, Service};
 use crate::directory::Directory;
 use crate::event::Event;
 use crate::failure;
+use crate::flights::{Flights, Unadmitted};
+use crate::media::{self, Media};
 use crate::seldom::Seldom;
 use crate::storage::{self, Storage};
-use flights::{Flights, Unadmitted};
 use http::Http;
 use sql::Sql;
 use trouble::Trouble;
@@ -47,6 +47,7 @@ const IN_FLIGHT_MAX: usize = 256;
 pub(crate) struct Ports {
     /// It answers at once, and so needs no port.
     pub(crate) directory: Directory,
+    pub(crate) media: Option<Arc<Media>>,
     services: BTreeMap<String, Arc<Port>>,
     servers: BTreeMap<String, Arc<Port>>,
     runtime: Handle,
@@ -99,10 +100,12 @@ impl Ports {
                 }
             });
         }
+        let media = Media::open(config, &events)?;
         let (unknown, unknown_log) = Default::default();
         let directory = Directory::open(config)?;
         Ok(Self {
             directory,
+            media,
             services,
             servers,
             runtime: Handle::current(),
@@ -114,6 +117,9 @@ impl Ports {
 
     /// Sends a question on its way, or drops it. It never waits.
     pub(crate) fn ask(&self, question: Box<Question>) {
+        if let Some(media) = self.media.as_ref().filter(|_| media::is_order(&question)) {
+            return media.ask(question);
+        }
         let (ports, kind, name, is_tell) = match &question.whom {
             Whom::Server { .. } => (&self.servers, "application", &question.application, false),
             Whom::Service { service, is_tell, .. } => {

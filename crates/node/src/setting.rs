@@ -9,6 +9,7 @@ use applications::b2bua::{B2bua, Domain, Match, Route};
 use applications::faulty::Faulty;
 use applications::registrar::Registrar;
 use bytes::Bytes;
+use call::media::{MediaSetting, RouteSound};
 use call::{Edge, Nat, SessionTimers, Setting, SipTimers};
 use replica::SpillAfter;
 use servlet::{Application, NextHop};
@@ -191,6 +192,7 @@ pub(crate) fn engine(
     setting.early = is_early.then(|| call::number_of("b2bua")).into_iter().collect();
     install(config, &mut setting);
     setting.accounts = config.accounting.is_some();
+    setting.media = media(config);
     if let Some(sip) = &config.sip {
         setting.nat = match sip.nat {
             file::Nat::Auto => Nat::Auto,
@@ -294,6 +296,30 @@ pub(crate) fn b2bua_config(b2bua: &file::B2bua) -> applications::b2bua::Config {
         default_next_hop: b2bua.next_hop.as_ref().map(next_hop),
         default_host: host(&b2bua.host),
     }
+}
+
+pub(crate) fn media(config: &Config) -> Option<MediaSetting> {
+    let sound = |hop, prefix: Option<&str>, relay: Option<_>, profile: Option<_>| RouteSound {
+        to: match next_hop(hop) {
+            NextHop::Addr(address) => address.into(),
+            NextHop::Host { host, port } => call::Destination::host(host.to_string().into(), port),
+        },
+        user_prefix: match prefix.map(Match::prefix) {
+            Some(Match::UserPrefix(decoded)) => decoded,
+            Some(Match::Domain(_)) | None => String::new(),
+        },
+        relay: relay.or(profile.map(|_| interface::Relay::Always)),
+        profile,
+    };
+    let b2bua = config.b2bua.as_ref();
+    let routes = (b2bua.iter().flat_map(|b2bua| &b2bua.routes))
+        .map(|of| sound(&of.next_hop, of.user_prefix.as_deref(), of.relay, of.profile));
+    let default =
+        b2bua.and_then(|of| Some(sound(of.next_hop.as_ref()?, None, of.relay, of.profile)));
+    Some(MediaSetting {
+        relay: config.media.as_ref()?.relay,
+        routes: routes.chain(default).collect(),
+    })
 }
 
 /// A group, and a list of several, is called by a name that [`hops`] knows.

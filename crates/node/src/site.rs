@@ -355,6 +355,9 @@ impl Site {
             Event::Replied { key, replied } => {
                 self.messages.push_back(CoreInput::Engine(engine::Input::Replied { key, replied }));
             }
+            Event::Nudge(label) => {
+                self.messages.push_back(CoreInput::Engine(engine::Input::Nudge(label)));
+            }
             Event::Resolved { name, found } => {
                 let heard = self.engine.as_mut().map(|seat| seat.found(now, &name, found));
                 self.messages.extend(heard.into_iter().flatten().map(CoreInput::Engine));

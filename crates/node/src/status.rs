@@ -59,6 +59,9 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         seat.ports.directory.count(&mut status.counters);
         status.next_hops = next_hops::of(&seat.hops, now);
         status.ports = seat.ports.status();
+        if let Some(media) = &seat.ports.media {
+            media.report(&mut status);
+        }
         status.counters.insert("ports_unknown".into(), seat.ports.unknown());
         engine_counters(seat, &mut status.counters);
         next_hops::counters(seat, &mut status.counters);

@@ -28,6 +28,8 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "postgres", package: "postgresql", what_for: "the database behind a store" },
     Program { name: "linphonec", package: "linphone-cli", what_for: "one of the real phones" },
     Program { name: "kamailio", package: "kamailio", what_for: "the carrier of the phones" },
+    Program { name: "rtpengine", package: "rtpengine-daemon", what_for: "the relay of sound" },
+    Program { name: "janus", package: "janus", what_for: "the mixer of conferences" },
     Program { name: "nft", package: "nftables", what_for: "the NAT of a phone" },
     Program { name: "chromium", package: "chromium", what_for: "the page of click to call" },
     Program { name: "npm", package: "npm", what_for: "the package for TypeScript" },

@@ -4,6 +4,7 @@
 mod applications;
 mod directory;
 mod ports;
+mod relays;
 mod storage;
 
 use std::collections::BTreeMap;
@@ -60,6 +61,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     }
     ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);
+    relays::print(&mut page, &status.relays);
     storage::print(&mut page, status.storage.as_ref());
     directory::print(&mut page, &status.directory);
     applications::print(&mut page, &status.applications);

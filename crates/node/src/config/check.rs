@@ -85,6 +85,7 @@ pub fn check(config: &Config, findings: &mut Findings<'_>) {
     if config.role.has_engine() {
         sip(config, findings);
         timers(config, findings);
+        super::media::check(config, findings);
         registrar::check(config, findings);
         super::users::check::check(config, findings);
         registrations(config, findings);

@@ -121,6 +121,8 @@ pub struct Config {
     /// Whom applications may ask and tell, by name.
     #[serde(default)]
     pub service: BTreeMap<String, Service>,
+    /// The relays of sound.
+    pub media: Option<super::media::Media>,
     /// Next hops under one name.
     #[serde(default)]
     pub next_hops: Vec<Group>,
@@ -274,6 +276,10 @@ pub struct B2bua {
     pub next_hop: Option<NextHop>,
     /// What that next hop wants as the host of the Request-URI.
     pub host: Option<String>,
+    /// When the sound of calls to that next hop is relayed, in place of `media.relay`.
+    pub relay: Option<interface::Relay>,
+    /// How that next hop wants its sound. With it, every call there is relayed.
+    pub profile: Option<call::media::order::Profile>,
     /// The first one that matches wins.
     #[serde(default)]
     pub routes: Vec<Route>,
@@ -294,6 +300,10 @@ pub struct Route {
     pub next_hop: NextHop,
     /// What that next hop wants as the host of the Request-URI.
     pub host: Option<String>,
+    /// When the sound of calls to that next hop is relayed, in place of `media.relay`.
+    pub relay: Option<interface::Relay>,
+    /// How that next hop wants its sound. With it, every call there is relayed.
+    pub profile: Option<call::media::order::Profile>,
 }
 
 /// `[tier]`.

@@ -1,6 +1,7 @@
 //! Mistakes are told with file, line and remedy; the golden texts are in `config/golden`.
 
 mod applications;
+mod media;
 mod next_hops;
 
 use std::collections::BTreeMap;

@@ -25,6 +25,7 @@ pub(crate) mod phones;
 pub(crate) mod process;
 pub(crate) mod relay;
 pub(crate) mod round_robin;
+pub(crate) mod rtp;
 pub(crate) mod servers;
 pub(crate) mod sipp;
 pub(crate) mod stage;

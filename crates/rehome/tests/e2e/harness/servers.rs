@@ -1,5 +1,5 @@
-//! Real servers for tests: etcd, PostgreSQL and NATS, each with its own folder and ports on
-//! loopback.
+//! Real servers for tests: etcd, PostgreSQL, NATS and rtpengine, each with its own folder and ports
+//! on loopback.
 //!
 //! Nothing here depends on the end-to-end tests, so that unit tests can include it by its path. A
 //! server is ended by its process id when it is dropped, and by the kernel when the thread that
@@ -13,6 +13,8 @@ pub(crate) mod etcd;
 pub(crate) mod nats;
 #[path = "servers/postgres.rs"]
 pub(crate) mod postgres;
+#[path = "servers/rtpengine.rs"]
+pub(crate) mod rtpengine;
 
 #[cfg(test)]
 #[path = "servers/tests.rs"]

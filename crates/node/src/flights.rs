@@ -2,16 +2,15 @@
 //! of them.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use admin_api::PortStatus;
 use call::QuestionId;
 
-use super::failure::Verdict;
-use super::lock;
+use crate::failure::Verdict;
 
-pub(super) struct Flights {
+pub(crate) struct Flights {
     max: usize,
     state: Mutex<State>,
 }
@@ -30,14 +29,14 @@ struct State {
 }
 
 /// Why a question is dropped.
-pub(super) enum Unadmitted {
+pub(crate) enum Unadmitted {
     /// It is on its way already.
     Repeated,
     Full,
 }
 
 /// The place of one question, until this is dropped.
-pub(super) struct Flight {
+pub(crate) struct Flight {
     flights: Arc<Flights>,
     id: QuestionId,
     is_tell: bool,
@@ -45,13 +44,13 @@ pub(super) struct Flight {
 }
 
 impl Flights {
-    pub(super) fn new(max: usize) -> Self {
+    pub(crate) fn new(max: usize) -> Self {
         Self { max, state: Mutex::default() }
     }
 
     /// Tells get half of the places at most: those that piled up while a service was away must not
     /// keep out the questions that callers wait for.
-    pub(super) fn admit(
+    pub(crate) fn admit(
         self: &Arc<Self>,
         id: QuestionId,
         is_tell: bool,
@@ -71,7 +70,7 @@ impl Flights {
     }
 
     /// The figures of a status.
-    pub(super) fn status(&self) -> PortStatus {
+    pub(crate) fn status(&self) -> PortStatus {
         let state = lock(&self.state);
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let questions = [
@@ -93,7 +92,7 @@ impl Flights {
 
 impl Flight {
     /// Counts what came of the question; `None` is silence.
-    pub(super) fn count(&self, verdict: Option<&Verdict>) {
+    pub(crate) fn count(&self, verdict: Option<&Verdict>) {
         let mut state = lock(&self.flights.state);
         match verdict {
             Some(Ok(_)) => state.replied += 1,
@@ -114,4 +113,8 @@ impl Drop for Flight {
         state.ids.remove(&self.id);
         state.tells -= usize::from(self.is_tell);
     }
+}
+
+fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,0 +1,28 @@
+//! The metrics of the relays of sound.
+
+use admin_api::{HopState, RelayStatus};
+
+use super::Page;
+
+pub(super) fn print(page: &mut Page, relays: &[RelayStatus]) {
+    if relays.is_empty() {
+        return;
+    }
+    let labels = |relay: &RelayStatus| format!(r#"{{relay="{}"}}"#, relay.name);
+    page.family("relay_up", "gauge", "Whether a relay answers.");
+    for relay in relays.iter().filter(|relay| relay.state != HopState::Unknown) {
+        page.sample("relay_up", &labels(relay), u64::from(relay.state == HopState::Alive));
+    }
+    page.family("relay_sessions", "counter", "Sessions that this engine began at a relay.");
+    for relay in relays {
+        page.sample("relay_sessions_total", &labels(relay), relay.sessions);
+    }
+    page.family("relay_full", "counter", "Sessions that a relay had no room for.");
+    for relay in relays {
+        page.sample("relay_full_total", &labels(relay), relay.full);
+    }
+    page.family("relay_losses", "counter", "How often a relay died or started again.");
+    for relay in relays {
+        page.sample("relay_losses_total", &labels(relay), relay.losses);
+    }
+}

@@ -1,0 +1,171 @@
+//! Carries the orders of calls to relays, and watches the relays.
+//!
+//! Like a port, this keeps nothing of a call and may drop any order: the call repeats it. When a
+//! relay dies, its calls are only nudged. Each then asks for its session, and moves by itself.
+//!
+//! ```text
+//! Output::Ask ─► admitted? ─► a task ─► relays ─┬─ rtpengine ─┬─► Event::Replied
+//!                (flights)                      └─ its tap ───┘
+//! a watch for each relay ─► dead, back or restarted ─► Event::Nudge
+//! ```
+
+mod lone;
+mod relay;
+mod relays;
+mod session;
+mod sounds;
+mod watch;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use admin_api::{PortStatus, StatusReply};
+use call::media::order::{Order, Task};
+use call::{Question, Replied, Whom};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use vocab::{Label, LabelKind};
+
+use crate::config::Config;
+use crate::event::Event;
+use crate::failure::Failure;
+use crate::flights::Flights;
+use crate::seldom::Seldom;
+use relay::Relay;
+use relays::Relays;
+use sounds::Sounds;
+use watch::Watch;
+
+/// The kinds of orders, and how many of each may be on their way. Callers who are waited for to
+/// press a key, and slow downloads, must not keep a new call from its session.
+const LANES: [(&str, usize); 4] =
+    [("sessions", 256), ("sounds", 64), ("taps", 256), ("digits", 4_096)];
+/// An order is dropped after this, so that the call's repetition gets a new attempt.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// The relays of an engine.
+pub(crate) struct Media {
+    relays: Relays,
+    lanes: [Arc<Flights>; LANES.len()],
+    runtime: Handle,
+    events: mpsc::Sender<Event>,
+    silent_log: Seldom,
+    rejected_log: Seldom,
+}
+
+/// Whether a question is for [`Media::ask`].
+pub(crate) fn is_order(question: &Question) -> bool {
+    matches!(&question.whom, Whom::Service { service, .. } if service == call::media::SERVICE)
+}
+
+impl Media {
+    /// Begins to watch the relays of a checked configuration, on the current runtime.
+    pub(crate) fn open(
+        config: &Config,
+        events: &mpsc::Sender<Event>,
+    ) -> Result<Option<Arc<Self>>, String> {
+        let Some(section) = &config.media else { return Ok(None) };
+        let all = section.relays.iter().map(Relay::new).collect::<Result<_, _>>()?;
+        let sounds = Sounds::new(section, config.opened_storage()?);
+        let media = Arc::new(Self {
+            relays: Relays { here: config.site.id, all, sounds },
+            lanes: LANES.map(|(_, max)| Arc::new(Flights::new(max))),
+            runtime: Handle::current(),
+            events: events.clone(),
+            silent_log: Seldom::default(),
+            rejected_log: Seldom::default(),
+        });
+        let dead_after = Duration::from_millis(section.dead_after_ms.into());
+        for index in 0..section.relays.len() {
+            tokio::spawn(media.clone().watch(index, dead_after));
+        }
+        Ok(Some(media))
+    }
+
+    async fn watch(self: Arc<Self>, index: usize, dead_after: Duration) {
+        let relay = &self.relays.all[index];
+        let mut watch = Watch::new(relay.ng.clone(), dead_after);
+        let label = Label::new(LabelKind::Relay, &relay.config.name);
+        loop {
+            relay.watch_for_news(&mut watch).await;
+            if self.events.send(Event::Nudge(label)).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Sends an order on its way, or drops it. It never waits.
+    pub(crate) fn ask(self: &Arc<Self>, question: Box<Question>) {
+        // An order of a later version waits for an engine that knows it.
+        let order: Order = match serde_json::from_slice(&question.body) {
+            Ok(order) => order,
+            Err(error) => return self.log(&question, "", &Failure::Silent(error.to_string())),
+        };
+        let Ok(flight) = self.lane(&order.task).admit(question.id, false) else { return };
+        let media = self.clone();
+        self.runtime.spawn(async move {
+            let carried = tokio::time::timeout(WAIT_MAX, media.relays.carry(question.id, &order));
+            let Ok(outcome) = carried.await else { return flight.count(None) };
+            let result = match outcome {
+                Ok(done) => serde_json::to_vec(&done).ok().map(|json| Ok(json.into())),
+                // Nobody has pressed a key.
+                Err(Failure::Silent(_)) if matches!(order.task, Task::Digits { .. }) => None,
+                Err(failure) => {
+                    media.log(&question, &order.relay, &failure);
+                    matches!(failure, Failure::Rejected(_)).then(|| Err(failure.to_string()))
+                }
+            };
+            flight.count(result.as_ref());
+            let Some(result) = result else { return };
+            let replied = Replied { id: question.id, result };
+            // It fails only while the process ends.
+            drop(media.events.send(Event::Replied { key: question.key, replied }).await);
+        });
+    }
+
+    fn lane(&self, task: &Task) -> &Arc<Flights> {
+        let [sessions, sounds, taps, digits] = &self.lanes;
+        match task {
+            Task::Offer { .. }
+            | Task::Answer { .. }
+            | Task::Meet { .. }
+            | Task::Greet { .. }
+            | Task::Check
+            | Task::Hush => sessions,
+            Task::Play { .. } => sounds,
+            Task::Delete
+            | Task::Record { .. }
+            | Task::Keep { .. }
+            | Task::Copy { .. }
+            | Task::Uncopy
+            | Task::Join { .. }
+            | Task::Leave => taps,
+            Task::Digits { .. } => digits,
+        }
+    }
+
+    fn log(&self, question: &Question, relay: &str, failure: &Failure) {
+        let (log, what, why) = match failure {
+            Failure::Silent(why) => (&self.silent_log, "gets no reply", why),
+            Failure::Rejected(why) => (&self.rejected_log, "is rejected", why),
+        };
+        if let Some(left_out) = log.admit() {
+            tracing::warn!(call = %question.call, relay, ?why, left_out, "an order of sound {what}");
+        }
+    }
+
+    /// Adds the relays, and what became of orders.
+    pub(crate) fn report(&self, status: &mut StatusReply) {
+        status.relays = self.relays.all.iter().map(Relay::status).collect();
+        for ((name, _), lane) in LANES.into_iter().zip(&self.lanes) {
+            status.ports.push(PortStatus {
+                kind: "media".into(),
+                name: name.into(),
+                ..lane.status()
+            });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,155 @@
+//! Finds the file that a sound names: in the folder, at a URL, in the storage, or as a tone.
+//!
+//! The relay gets the bytes, so it needs neither the folder nor a way to the web. Nothing is
+//! cached, and no redirection is followed.
+
+use std::collections::BTreeMap;
+use std::f64::consts::TAU;
+use std::io::{Cursor, Read};
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::Request;
+use hyper::header::HOST;
+use tokio::sync::Mutex;
+
+use crate::config::media::Media;
+use crate::config::services::HttpUrl;
+use crate::connections::Connections;
+use crate::failure::Failure;
+use crate::storage::Storage;
+
+/// Bytes of one sound: 17 minutes of a recording.
+const BYTES_MAX: usize = 16 << 20;
+const DOWNLOAD_MAX: Duration = Duration::from_secs(4);
+/// Web servers to which connections are kept.
+const SERVERS_MAX: usize = 16;
+const TONE_MS_MAX: u32 = 60_000;
+/// Samples in a second of a tone.
+const RATE: u32 = 8_000;
+
+/// Whether it is `https`, host and port.
+type Origin = (bool, String, u16);
+
+pub(super) struct Sounds {
+    folder: Option<PathBuf>,
+    ca_file: Option<PathBuf>,
+    pub(super) storage: Option<Storage>,
+    servers: Mutex<BTreeMap<Origin, Arc<Connections>>>,
+}
+
+impl Sounds {
+    pub(super) fn new(section: &Media, storage: Option<Storage>) -> Self {
+        let (folder, ca_file) = (section.sounds.clone(), section.ca_file.clone());
+        Self { folder, ca_file, storage, servers: Mutex::default() }
+    }
+
+    pub(super) async fn fetch(&self, sound: &str) -> Result<Bytes, Failure> {
+        let found = match sound.split_once(':') {
+            Some(("tone", which)) => {
+                let which = which.to_owned();
+                aside(move || tone(&which)).await
+            }
+            Some(("http" | "https", _)) => {
+                let download = tokio::time::timeout(DOWNLOAD_MAX, Box::pin(self.download(sound)));
+                download.await.unwrap_or_else(|_| Err(format!("it takes over {DOWNLOAD_MAX:?}")))
+            }
+            Some(("stored", key)) => match &self.storage {
+                Some(storage) => storage.get(key).await?.ok_or("the storage lacks it".into()),
+                None => Err("there is no [storage]".into()),
+            },
+            Some(_) | None => {
+                let (folder, name) = (self.folder.clone(), PathBuf::from(sound));
+                aside(move || file(&folder.ok_or("[media] names no `sounds`")?, &name)).await
+            }
+        };
+        // The query of a URL may hold a key.
+        let shown: String = sound.chars().take_while(|letter| *letter != '?').take(100).collect();
+        found.and_then(playable).map_err(|why| Failure::Rejected(format!("`{shown}`: {why}")))
+    }
+
+    async fn download(&self, url: &str) -> Result<Bytes, String> {
+        let url = HttpUrl::parse(url)?;
+        let request = Request::get(url.target.clone()).header(HOST, &url.host_header);
+        let request = request.body(Bytes::new().into()).map_err(|error| error.to_string())?;
+        let response = self.server(url).await?.exchange(request).await?;
+        if !response.status().is_success() {
+            return Err(format!("its server answers {}", response.status()));
+        }
+        response.into_body().ok_or_else(too_long)
+    }
+
+    async fn server(&self, url: HttpUrl) -> Result<Arc<Connections>, String> {
+        let key = (url.is_https, url.host.clone(), url.port);
+        let mut servers = self.servers.lock().await;
+        if let Some(known) = servers.get(&key) {
+            return Ok(known.clone());
+        }
+        let ca_file = self.ca_file.clone();
+        let new = aside(move || Connections::new(url, ca_file.as_deref())).await?;
+        if servers.len() >= SERVERS_MAX {
+            servers.pop_first();
+        }
+        Ok(servers.entry(key).or_insert(Arc::new(new.reading(BYTES_MAX))).clone())
+    }
+}
+
+/// Does on another thread what would hold up the calls on this one.
+async fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> Result<T, String> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())?
+}
+
+/// An application may have made `name` of what a caller sent. Not even a link leads out of `folder`.
+fn file(folder: &Path, name: &Path) -> Result<Bytes, String> {
+    let outside = || Err("it is no file below `media.sounds`".into());
+    if !name.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
+        return outside();
+    }
+    let unread = |error: std::io::Error| format!("it cannot be read in `media.sounds`: {error}");
+    let path = folder.join(name).canonicalize().map_err(unread)?;
+    if !path.starts_with(folder.canonicalize().map_err(unread)?) || !path.is_file() {
+        return outside();
+    }
+    let mut bytes = Vec::new();
+    let file = std::fs::File::open(path).map_err(unread)?;
+    file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes).map_err(unread)?;
+    Ok(bytes.into())
+}
+
+/// A WAV file of `HERTZ/MILLISECONDS`. At 0 Hz it is a pause.
+fn tone(which: &str) -> Result<Bytes, String> {
+    let numbers = which.split_once('/').map(|(hertz, ms)| (hertz.parse::<u32>(), ms.parse()));
+    let Some((Ok(hertz @ ..4_000), Ok(ms @ 20..=TONE_MS_MAX))) = numbers else {
+        return Err("write a tone like `tone:440/500`: below 4000 Hz, for 20 to 60000 ms".into());
+    };
+    let (sample_rate, sample_format) = (RATE, hound::SampleFormat::Int);
+    let form = hound::WavSpec { channels: 1, sample_rate, bits_per_sample: 16, sample_format };
+    let mut file = Cursor::new(Vec::new());
+    let written = hound::WavWriter::new(&mut file, form).and_then(|mut writer| {
+        for index in 0..ms * (RATE / 1_000) {
+            let phase = TAU * f64::from(hertz) * f64::from(index) / f64::from(RATE);
+            writer.write_sample((phase.sin() * 8_000.0) as i16)?;
+        }
+        writer.finalize()
+    });
+    written.map(|()| file.into_inner().into()).map_err(|error| error.to_string())
+}
+
+/// The relay would open all that FFmpeg knows, also a playlist that names other files.
+fn playable(file: Bytes) -> Result<Bytes, String> {
+    match file[..] {
+        _ if file.len() > BYTES_MAX => Err(too_long()),
+        [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'A', b'V', b'E', ..]
+        | [b'I', b'D', b'3', ..]
+        | [0xff, 0xe0..=0xfb, ..] => Ok(file),
+        _ => Err("it is neither WAV nor MP3".into()),
+    }
+}
+
+fn too_long() -> String {
+    format!("it has more than {} MiB", BYTES_MAX >> 20)
+}

@@ -1,0 +1,104 @@
+//! Sessions of two phones, and of one.
+
+use super::*;
+use crate::rtp::address_in;
+use Party::{A, B};
+
+fn talk(a: &Endpoint, b: &Endpoint) {
+    a.forget();
+    b.forget();
+    a.wait(700, 5);
+    b.wait(400, 5);
+}
+
+#[tokio::test]
+async fn two_phones_hear_each_other_behind_nat_after_a_fork_and_after_hold() {
+    let scratch = Scratch::new("media-two");
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let mut desk = Desk::new(&format!("{PATIENT}{}", relay.section()));
+    let [a, private, early, b] = [400, 0, 700, 700].map(Endpoint::new);
+    // The caller's packets come from another port than the one that it names.
+    let offer = desk.offer("/s", A, &private.sdp(), Profile::Rtp).await;
+    assert_eq!(offer, desk.offer("/s", A, &private.sdp(), Profile::Rtp).await);
+    early.send_to(&offer.sdp);
+    a.send_to(desk.answer("r/s", B, &early.sdp()).await.sdp);
+    talk(&a, &early);
+    drop(early);
+    desk.answer("r/s", B, &b.sdp()).await;
+    b.send_to(&offer.sdp);
+    talk(&a, &b);
+
+    for hold in [("sendrecv", "sendonly"), ("c=IN IP4 127.0.0.1", "c=IN IP4 0.0.0.0")] {
+        let held = desk.offer("r/s", B, &b.sdp().replace(hold.0, hold.1), Profile::Rtp).await.sdp;
+        assert!(held.contains("a=sendonly") && address_in(&held).is_some(), "{held}");
+        let answer = desk.answer("r/s", A, &private.sdp().replace("sendrecv", "recvonly")).await;
+        assert!(answer.sdp.contains("a=recvonly"), "{answer:?}");
+        desk.offer("r/s", B, &b.sdp(), Profile::Rtp).await;
+        desk.answer("r/s", A, &private.sdp()).await;
+        talk(&a, &b);
+    }
+
+    assert!(!desk.is_gone("r/s").await && desk.is_gone("unknown/s").await);
+    for at in ["/s", "r/s"] {
+        desk.order(at, A, Task::Delete).await.unwrap();
+        relay.wait_sessions(0);
+    }
+    assert!(desk.is_gone("r/s").await && desk.answer("r/s", B, &b.sdp()).await.is_gone);
+}
+
+/// Two relays in a row: what the first makes of plain RTP, the second makes plain again.
+#[tokio::test]
+async fn sound_is_converted_to_srtp_and_to_webrtc_and_back() {
+    let scratch = Scratch::new("media-profiles");
+    let [r, q] = ["r", "q"].map(|name| Rtpengine::start(scratch.path(), name));
+    let mut desk = Desk::new(&format!("{PATIENT}{}{}", r.section(), q.section()));
+    for (profile, mark) in [(Profile::Srtp, "a=crypto"), (Profile::WebRtc, "a=fingerprint")] {
+        let [a, b] = [400, 700].map(Endpoint::new);
+        let [first, second] = ["r", "q"].map(|relay| format!("{relay}/{profile:?}"));
+        let offer = desk.offer(&first, A, &a.sdp(), profile).await.sdp;
+        assert!(offer.contains(mark) && !offer.contains("NULL") && offer.len() < 700, "{offer}");
+        let plain = desk.offer(&second, A, &offer, Profile::Rtp).await.sdp;
+        let answer = desk.answer(&second, B, &b.sdp()).await.sdp;
+        assert!(answer.contains(mark), "{answer}");
+        for (phone, sdp) in [(&b, plain), (&a, desk.answer(&first, B, &answer).await.sdp)] {
+            assert!(sdp.contains(" RTP/AVP ") && !sdp.contains(mark), "{sdp}");
+            assert!(!sdp.contains("a=ice-"), "{sdp}");
+            phone.send_to(sdp);
+        }
+        talk(&a, &b);
+    }
+}
+
+#[tokio::test]
+async fn a_phone_that_is_alone_gets_an_answer_or_an_offer_of_the_relay() {
+    let scratch = Scratch::new("media-lone");
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let mut desk = Desk::new(&format!("{PATIENT}{}", relay.section()));
+    let phone = Endpoint::new(400);
+    let with = |number: u8, codec: &str| {
+        let sdp = phone.sdp().replace("AVP 0", &format!("AVP {number}"));
+        sdp.replace("0 PCMU", &format!("{number} {codec}"))
+    };
+    let unknown = desk.meet("/s", &with(99, "unheard-of")).await.unwrap_err();
+    assert_eq!(unknown, "the relay knows none of the phone's codecs");
+    assert_eq!(desk.meet("/s", "hello").await.unwrap_err(), "the phone offers no sound");
+    relay.wait_sessions(0);
+
+    let video = format!("m=video {} RTP/AVP 31\r\n", phone.address.port());
+    let offer = with(8, "PCMA") + &video;
+    let answer = desk.meet("/s", &offer).await.unwrap().sdp;
+    for line in ["RTP/AVP 8 101\r", "a=sendrecv", "m=video 0 "] {
+        assert!(answer.contains(line), "{answer}");
+    }
+    let held = desk.meet("r/s", &offer.replace("sendrecv", "sendonly")).await.unwrap().sdp;
+    assert_eq!(held, answer.replace("sendrecv", "recvonly"));
+    assert_eq!(desk.meet("r/s", &offer).await.unwrap().sdp, answer);
+    desk.play("r/s", "tone:600/2000").await.unwrap();
+    phone.wait(600, 5);
+
+    let offer = desk.order("/g", A, Task::Greet { to: Profile::Rtp }).await.unwrap().sdp;
+    assert!(offer.contains("a=sendrecv") && address_in(&offer).is_some(), "{offer}");
+    desk.answer("r/g", A, &with(8, "PCMA")).await;
+    desk.play("r/g", "tone:900/2000").await.unwrap();
+    phone.wait(900, 5);
+}

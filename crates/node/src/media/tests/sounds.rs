@@ -1,0 +1,87 @@
+//! What can be played, and what cannot.
+
+use axum::routing::get;
+
+use super::*;
+
+#[tokio::test]
+async fn files_urls_recordings_and_tones_are_played_however_long() {
+    let scratch = Scratch::new("media-sounds");
+    let [folder, store] = ["sounds", "store"].map(|name| scratch.path().join(name));
+    std::fs::create_dir_all(folder.join("de")).unwrap();
+    std::fs::create_dir_all(&store).unwrap();
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let section = relay.section();
+    let mut desk =
+        Desk::new(&format!("{PATIENT}sounds = {folder:?}{section}[storage]\nfolder = {store:?}"));
+    let sounds = &desk.media.relays.sounds;
+    let tone = async |hertz| sounds.fetch(&format!("tone:{hertz}/60000")).await.unwrap();
+    std::fs::write(folder.join("de/Grüß Gott.wav"), tone(500).await).unwrap();
+    sounds.storage.as_ref().unwrap().put("bob/1.wav", tone(700).await).await.unwrap();
+    let web = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", web.local_addr().unwrap());
+    let pages = axum::Router::new().route("/a.wav", get(tone(900).await));
+    tokio::spawn(axum::serve(web, pages).into_future());
+
+    let phone = Endpoint::new(400);
+    phone.send_to(desk.meet("/s", &phone.sdp()).await.unwrap().sdp);
+    desk.order("r/s", Party::A, Task::Hush).await.unwrap();
+    for (sound, hertz) in [
+        ("de/Grüß Gott.wav", 500),
+        ("stored:bob/1.wav", 700),
+        (&format!("{url}/a.wav?key=1"), 900),
+        ("tone:1100/60000", 1_100),
+    ] {
+        assert_eq!(desk.play("r/s", sound).await.unwrap().ms, 60_000, "{sound}");
+        phone.wait(hertz, 5);
+    }
+    desk.order("r/s", Party::A, Task::Hush).await.unwrap();
+    let mut counts = Vec::new();
+    desk.until("silence", |_| {
+        counts.push(phone.heard(1_100).packets);
+        matches!(counts[..], [.., before, _, _, now] if before == now)
+    })
+    .await;
+    assert!(desk.play("r/other", "tone:400/100").await.unwrap().is_gone);
+
+    let missing = desk.play("r/s", &format!("{url}/b.wav?key=1")).await.unwrap_err();
+    assert_eq!(missing, format!("`{url}/b.wav`: its server answers 404 Not Found"));
+    assert!(desk.play("r/s", "stored:bob/2.wav").await.unwrap_err().contains("lacks it"));
+}
+
+#[tokio::test]
+async fn what_cannot_be_played_is_rejected_with_the_reason() {
+    let scratch = Scratch::new("media-unplayed");
+    let [folder, private] = ["sounds", "private.wav"].map(|name| scratch.path().join(name));
+    std::fs::create_dir_all(&folder).unwrap();
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let without_http = relay.section().replace("http =", "# http =");
+    let mut desk = Desk::new(&format!("{PATIENT}sounds = {folder:?}{without_http}"));
+    let wav = desk.media.relays.sounds.fetch("tone:400/100").await.unwrap();
+    std::fs::write(&private, &wav).unwrap();
+    std::os::unix::fs::symlink(&private, folder.join("link.wav")).unwrap();
+    std::fs::write(folder.join("cut.wav"), &wav[..20]).unwrap();
+    std::fs::write(folder.join("list.wav"), "#EXTM3U\n").unwrap();
+    std::fs::File::create(folder.join("huge.wav")).unwrap().set_len(17 << 20).unwrap();
+    let phone = Endpoint::new(400);
+    desk.meet("/s", &phone.sdp()).await.unwrap();
+    for (sound, why) in [
+        ("../private.wav", "no file below"),
+        (private.to_str().unwrap(), "no file below"),
+        ("link.wav", "no file below"),
+        ("", "no file below"),
+        ("missing.wav", "cannot be read"),
+        ("cut.wav", "Failed to start"),
+        ("list.wav", "neither WAV nor MP3"),
+        ("huge.wav", "more than 16 MiB"),
+        ("tone:440", "write a tone like"),
+        ("tone:440/60001", "write a tone like"),
+        ("tone:440/5000", "give `r` its `http`"),
+        ("stored:a.wav", "no [storage]"),
+    ] {
+        let said = desk.play("r/s", sound).await.unwrap_err();
+        assert!(said.contains(why), "{sound}: {said}");
+    }
+    assert_eq!(desk.play("r/s", "tone:600/3500").await.unwrap().ms, 3_500);
+    phone.wait(600, 5);
+}
