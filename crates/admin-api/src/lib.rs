@@ -15,6 +15,7 @@ pub mod partitions;
 pub mod port;
 pub mod quarantine;
 mod relay;
+pub mod registration;
 pub mod route;
 pub mod statistics;
 pub mod status;
@@ -35,6 +36,7 @@ pub use partitions::{
 pub use port::{PortAddress, PortStatus};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
 pub use relay::RelayStatus;
+pub use registration::{RegisteredPhone, RegistrationsReply};
 pub use route::{Health, RouteOrder, RouteReply};
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{
@@ -58,6 +60,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/sites"),
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
+    ("get", "/v1/registrations"),
     ("get", "/v1/applications"),
     ("post", "/v1/applications/{name}/{key}"),
     ("get", "/v1/quarantine"),

@@ -70,6 +70,8 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("SitesReply", &SitesReply::default());
     check("CallLine", &CallLine::default());
     check("CallsReply", &CallsReply::default());
+    check("RegistrationsReply", &RegistrationsReply::default());
+    check("RegisteredPhone", &RegisteredPhone::default());
     check("CallStory", &CallStory::default());
     check("HintLine", &HintLine::default());
     check("HintDecision", &HintDecision::default());

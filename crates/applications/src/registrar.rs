@@ -8,20 +8,20 @@
 //!
 //! Deliberately absent:
 //!
-//! - authentication and authorisation (§10.3 steps 3 and 4): whoever reaches it may register
-//!   anything;
+//! - authentication and authorisation (§10.3 steps 3 and 4), which come before any application;
 //! - proxying to other domains (step 1);
 //! - Date in the answer, because a core has no wall clock;
-//! - Path (RFC 3327), outbound (RFC 5626), and contact parameters other than `q` and `expires`.
+//! - outbound (RFC 5626) beyond `+sip.instance` and `reg-id`, and GRUUs (RFC 5627).
 
 use std::time::Duration;
 
-use servlet::{Application, Cx, Decision, KeyView, Reply};
-use sip_message::{Bytes, HeaderName, Headers, Method, NameAddr, Request, StatusCode, Uri};
+use servlet::{Application, Cx, Decision, KeyView, Phone, Reply};
+use sip_message::{Bytes, HeaderName, Headers, Method, Request, StatusCode, Uri};
 
 mod binding;
+mod phone;
 
-use binding::{Binding, all, keep};
+use binding::{Binding, NO_SLOT, all, give_slots, keep};
 
 /// The methods that are understood of a request to a domain itself, for `Allow`.
 pub const ALLOW: &str = "REGISTER, OPTIONS, ACK, CANCEL";
@@ -41,8 +41,12 @@ pub struct Config {
     pub expires_min: u32,
     /// What is longer is shortened to this, in seconds.
     pub expires_max: u32,
-    /// Bindings of one user; what goes beyond is refused. At most [`CONTACTS_MAX`].
+    /// Bindings of one user. At most [`CONTACTS_MAX`].
     pub contacts_max: usize,
+    /// When a user has no room for a new binding, the oldest one goes. Otherwise it is refused.
+    pub evicts: bool,
+    /// Path is kept, and named in the answer (RFC 3327). Otherwise it is ignored.
+    pub has_path: bool,
 }
 
 impl Default for Config {
@@ -53,6 +57,8 @@ impl Default for Config {
             expires_min: 60,
             expires_max: 7_200,
             contacts_max: 8,
+            evicts: false,
+            has_path: false,
         }
     }
 }
@@ -68,6 +74,7 @@ struct Wanted {
     uri: Uri,
     q: Option<u16>,
     expires: u32,
+    instance: Bytes,
 }
 
 impl Registrar {
@@ -84,14 +91,19 @@ impl Registrar {
     }
 
     fn register(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
-        match self.registered(cx, request) {
-            Ok(()) => Decision::Respond(with_bindings(Reply::new(StatusCode::OK), &all(cx))),
-            Err(refusal) => Decision::Respond(refusal),
+        let mut reply = match self.registered(cx, request) {
+            Ok(bindings) => with_bindings(Reply::new(StatusCode::OK), &bindings),
+            Err(refusal) => return Decision::Respond(refusal),
+        };
+        // RFC 3327 §5.3: the answer has the Path of the request.
+        for path in request.headers.get_all(&HeaderName::Path).filter(|_| self.config.has_path) {
+            reply.headers.push(HeaderName::Path, path.clone());
         }
+        Decision::Respond(reply)
     }
 
     /// §10.3, by its steps; 1 is [`Application::session_key`], 2 the container's.
-    fn registered(&self, cx: &mut Cx<'_>, request: &Request) -> Result<(), Reply> {
+    fn registered(&self, cx: &mut Cx<'_>, request: &Request) -> Result<Vec<Binding>, Reply> {
         let refusal = |status| Err(Reply::new(status));
         let headers = &request.headers;
         let Ok(to) = headers.to().map(|to| to.uri) else {
@@ -133,15 +145,46 @@ impl Registrar {
         } else {
             let wanted = self.wanted(headers)?;
             if wanted.is_empty() {
-                return Ok(());
+                return Ok(before);
             }
-            self.updated(&before, wanted, call_id, cseq.number)?
+            Self::updated(&before, wanted, call_id, cseq.number)?
         };
-        // "the binding updates MUST be committed … if and only if all … succeed".
-        match keep(cx, &before, &after) {
-            true => Ok(()),
-            false => Err(too_many()),
+        self.commit(cx, &before, after, &phone::described(headers, &to, self.config.has_path)?)
+    }
+
+    /// "the binding updates MUST be committed … if and only if all … succeed". Returns the bindings
+    /// that there is room for.
+    fn commit(
+        &self,
+        cx: &mut Cx<'_>,
+        before: &[Binding],
+        mut after: Vec<Binding>,
+        sender: &Phone,
+    ) -> Result<Vec<Binding>, Reply> {
+        let phone_of = |binding: &Binding| Phone {
+            contact: binding.uri.as_bytes().clone(),
+            instance: binding.instance.clone(),
+            ..sender.clone()
+        };
+        if after.iter().any(|binding| binding.age == 0 && !phone_of(binding).fits()) {
+            return Err(too_many());
         }
+        let room = self.config.contacts_max.min(CONTACTS_MAX).max(before.len());
+        let mut evicted = Vec::new();
+        while after.len() > room || !give_slots(&mut after) || !keep(cx, before, &after) {
+            let earlier = (0..after.len()).filter(|at| self.config.evicts && after[*at].age > 0);
+            let oldest = earlier.max_by_key(|at| after[*at].staleness()).ok_or_else(too_many)?;
+            evicted.push(after.remove(oldest));
+        }
+        evicted.iter().for_each(|binding| cx.report_evicted(binding.uri.as_bytes().clone()));
+        // The first contact of the request counts as the newest.
+        for binding in after.iter().rev().filter(|binding| binding.age == 0) {
+            let timer = binding::name(binding.slot).into();
+            let is_kept = cx.keep_phone(Phone { timer, ..phone_of(binding) });
+            debug_assert!(is_kept, "it was seen to fit");
+        }
+        binding::sort(&mut after);
+        Ok(after)
     }
 
     /// Step 7, "the registrar now processes each contact address in the Contact header field in
@@ -152,7 +195,7 @@ impl Registrar {
         };
         let for_all = headers.expires().ok().flatten();
         let wanted = contacts.into_iter().map(|contact| {
-            let NameAddr { uri, params, display: _ } = contact;
+            let (instance, uri, params) = (phone::instance(&contact), contact.uri, contact.params);
             // "malformed values SHOULD be treated as equivalent to 3600" (§20.10).
             let own = params.get("expires").map(|value| value.and_then(seconds).unwrap_or(3_600));
             let expires = own.or(for_all).unwrap_or(self.config.expires_default);
@@ -165,43 +208,49 @@ impl Registrar {
                 return Err(refusal.with(HeaderName::MinExpires, least));
             }
             let expires = expires.min(self.config.expires_max);
-            Ok(Wanted { uri, q: params.value("q").and_then(binding::thousandths), expires })
+            let q = params.value("q").and_then(binding::thousandths);
+            Ok(Wanted { uri, q, expires, instance })
         });
         wanted.collect()
     }
 
-    /// The bindings as `wanted` leaves them.
+    /// The bindings as `wanted` leaves them, however many they are.
     fn updated(
-        &self,
         before: &[Binding],
         wanted: Vec<Wanted>,
         call_id: &Bytes,
         cseq: u32,
     ) -> Result<Vec<Binding>, Reply> {
         let mut after = before.to_vec();
-        for Wanted { uri, q, expires } in wanted {
+        for Wanted { uri, q, expires, instance } in wanted {
             // "the registrar then searches the list of current bindings using the URI comparison
             // rules. … If the binding does exist, the registrar checks the Call-ID value. … if they
             // are the same and the value of CSeq is higher, the registrar MUST [update or remove].
             // If not, the update MUST be aborted and the request fails."
-            let known = before.iter().find(|binding| binding.uri.equivalent(&uri));
-            if known.is_some_and(|binding| !binding.yields_to(call_id, cseq)) {
+            let is_named = |binding: &Binding| binding.uri.equivalent(&uri);
+            // A removal goes by the address alone: phones take their old address back after they
+            // have registered the new one, both with the same instance.
+            let is_replaced = |binding: &Binding| {
+                expires > 0
+                    && binding.age > 0
+                    && !instance.is_empty()
+                    && binding.instance == instance
+            };
+            let mut known = before.iter().filter(|it| is_named(it) || is_replaced(it));
+            if known.any(|binding| !binding.yields_to(call_id, cseq)) {
                 return Err(Reply::new(StatusCode::SERVER_INTERNAL_ERROR));
             }
-            let at = after.iter().position(|binding| binding.uri.equivalent(&uri));
-            if expires == 0 {
-                at.map(|at| after.remove(at));
-                continue;
+            let slot = after.iter().find(|it| is_named(it)).map_or(NO_SLOT, |named| named.slot);
+            after.retain(|binding| !is_named(binding) && !is_replaced(binding));
+            if expires > 0 {
+                let (left, call_id) = (Duration::from_secs(expires.into()), call_id.clone());
+                let (age, is_silent) = (0, false);
+                after.push(Binding { slot, uri, q, call_id, cseq, left, instance, age, is_silent });
             }
-            let slot = match at {
-                Some(at) => after.remove(at).slot,
-                None => Binding::free_slot(&after).ok_or_else(too_many)?,
-            };
-            let left = Duration::from_secs(expires.into());
-            after.push(Binding { slot, uri, q, call_id: call_id.clone(), cseq, left });
-        }
-        if after.len() > self.config.contacts_max.min(CONTACTS_MAX) && after.len() > before.len() {
-            return Err(too_many());
+            // More could not all be kept, and each one is compared with all others.
+            if after.len() > 2 * CONTACTS_MAX {
+                return Err(too_many());
+            }
         }
         Ok(after)
     }
@@ -264,7 +313,7 @@ impl Application for Registrar {
 fn redirect(cx: &Cx<'_>, request: &Request) -> Decision {
     let mut bindings = all(cx);
     // "A redirect server MUST NOT redirect a request to a URI equal to the one in the Request-URI".
-    bindings.retain(|binding| !binding.uri.equivalent(&request.uri));
+    bindings.retain(|binding| !binding.uri.equivalent(&request.uri) && !binding.is_silent);
     if bindings.is_empty() {
         return Decision::Respond(Reply::new(StatusCode::NOT_FOUND));
     }

@@ -18,7 +18,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use vocab::{CallKey, Instant, SiteId, Token, TokenKind, TokenSecret};
 
-use crate::choice::sites_for;
+use crate::choice::sites_of_request;
 use crate::copies::Copies;
 use crate::edge_frame::{EdgeFrame, MESSAGE_BYTES_MAX, Report};
 use crate::engines::Engines;
@@ -416,8 +416,8 @@ impl Balancer {
 
     /// A request without a token, or what an engine should answer with 400.
     fn begin(&mut self, now: Instant, message: Message, scan: &Scan<'_>) {
-        let (source, call_id) = (message.source, scan.call_id.unwrap_or_default());
-        let sites = sites_for(&self.policy, source.ip(), call_id);
+        let source = message.source;
+        let sites = sites_of_request(&self.policy, source.ip(), scan);
         let healthy = |engines: &Engines, sites: &[SiteId]| {
             sites.iter().copied().find(|&site| engines.is_healthy(site))
         };
@@ -439,7 +439,7 @@ impl Balancer {
         };
         let before = self.before.as_ref().filter(|before| now < before.forget_at);
         let earlier = before.and_then(|before| {
-            let sites = sites_for(&before.policy, source.ip(), call_id);
+            let sites = sites_of_request(&before.policy, source.ip(), scan);
             healthy(&self.engines, sites.get(..1).unwrap_or_default())
         });
         match earlier {
@@ -584,7 +584,7 @@ impl Balancer {
             self.send_to_site(to, None, message);
             return;
         }
-        let sites = sites_for(&self.policy, source.ip(), scan.call_id.unwrap_or_default());
+        let sites = sites_of_request(&self.policy, source.ip(), &scan);
         match sites.into_iter().find(|&site| self.engines.is_healthy(site)) {
             Some(site) => self.send_to_site(site, None, message),
             None => self.drops.no_engine += 1,

@@ -2,15 +2,34 @@
 //!
 //! The choice is a pure function of the policy, the source address and the Call-ID, and uses
 //! integers only. So every balancer of a deployment, on any machine, chooses the same site. When a
-//! site leaves, only its own share moves.
+//! site leaves, only its own share moves. A REGISTER goes by its user instead, so that all phones
+//! of a user meet at one site.
 
 use std::hash::Hasher;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
+use sip_message::{Bytes, NameAddr};
 use siphasher::sip::SipHasher24;
 use vocab::SiteId;
 
 use crate::Policy;
+use crate::scan::{Kind, Scan};
+
+/// The sites for a request from `source`, in the order of [`sites_for`].
+pub(crate) fn sites_of_request(policy: &Policy, source: IpAddr, scan: &Scan<'_>) -> Vec<SiteId> {
+    match registered_user(scan) {
+        Some(user) => sites_for(policy, Ipv4Addr::UNSPECIFIED.into(), &user),
+        None => sites_for(policy, source, scan.call_id.unwrap_or_default()),
+    }
+}
+
+/// The To address of a REGISTER, the same for all its spellings (RFC 3261 §10.3, step 5).
+fn registered_user(scan: &Scan<'_>) -> Option<Vec<u8>> {
+    let to = scan.to.filter(|_| matches!(scan.kind, Kind::Request { method: b"REGISTER", .. }))?;
+    let uri = NameAddr::parse(&Bytes::copy_from_slice(to)).ok()?.uri;
+    let host = uri.host()?.to_string().to_ascii_lowercase();
+    Some([host.as_bytes(), b"@", &uri.user_unescaped()?[..]].concat())
+}
 
 /// The sites with a share under `policy`, the chosen one first, then the stand-ins in order.
 pub(crate) fn sites_for(policy: &Policy, source: IpAddr, call_id: &[u8]) -> Vec<SiteId> {

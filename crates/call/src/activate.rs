@@ -13,6 +13,7 @@ use crate::Call;
 use crate::b2bua::CSEQ_MAX;
 use crate::chain::News;
 use crate::crossing::LegState;
+use crate::phones::keep_alive;
 use crate::proxy;
 use crate::session_timer::Refresher;
 use crate::setting::Setting;
@@ -50,6 +51,7 @@ impl Stepper<'_> {
         self.call.local = self.call.early_transactions().unwrap_or_default();
         self.call.step_over(self.setting);
         self.spread_deadlines();
+        keep_alive::take_over(self);
         if !self.call.crossing.chain.is_empty() {
             self.news.push_back(News::TakenOver);
         }

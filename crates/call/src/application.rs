@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use servlet::container::{Action, Scene};
+use servlet::container::{Action, PhoneChanges, Scene};
 use servlet::{Application, Cx, Decision, EndReason, Reply};
 use sip_message::StatusCode;
 
@@ -24,6 +24,7 @@ fn is_missing(state: &ApplicationState, setting: &Setting) -> bool {
 pub(crate) struct Asked {
     pub(crate) reply: Option<Reply>,
     pub(crate) is_absorbed: bool,
+    pub(crate) phones: PhoneChanges,
     end: bool,
     decision: Option<Decision>,
 }
@@ -62,13 +63,13 @@ impl Stepper<'_> {
             timers: &state.timers,
             limits: self.setting.limits.application,
         };
-        let mut cx = Cx::new(&scene);
+        let mut cx = Cx::new(&scene).with_phones(state.phones.iter().map(|kept| &kept.phone));
         let answer = match index < FIRST_NAMED {
             true => run(application, &mut cx),
             false => setting.watched(application.name(), &key, || run(application, &mut cx)),
         };
-        let actions = cx.into_actions();
-        (Some(answer), self.keep(index, actions))
+        let (phones, actions) = (cx.take_phone_changes(), cx.into_actions());
+        (Some(answer), Asked { phones, ..self.keep(index, actions) })
     }
 
     /// Runs a callback that is about no message, and carries out all it asks for.
@@ -111,6 +112,7 @@ impl Stepper<'_> {
                 Action::Decide(decision) => asked.decision = Some(decision),
             }
         }
+        state.forget_phones_without_timer();
         asked
     }
 

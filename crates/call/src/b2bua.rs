@@ -13,6 +13,7 @@ use crate::crossing::{Dialog, Leg};
 use crate::local::{Asking, Cancel, ClientMachine, Purpose};
 use crate::named_dialog::way_to_a_dialog;
 use crate::next_hop::Fallback;
+use crate::reach::Way;
 use crate::step::{Known, Stepper};
 use crate::transaction::{Client, ClientKey, InviteClient, Packet, Reliability};
 use crate::{headers, session_description};
@@ -53,6 +54,7 @@ impl Stepper<'_> {
         serving: u16,
         request: &Request,
         outbound: OutboundLeg,
+        to_phone: Option<&Way>,
     ) -> Option<u16> {
         let Some(forwards) = remaining_forwards(request) else {
             self.respond(serving, Answer::new(StatusCode::TOO_MANY_HOPS));
@@ -60,6 +62,7 @@ impl Stepper<'_> {
         };
         // A request for the phone that has a dialog goes there, whoever the routes would call.
         let way = way_to_a_dialog(request, &self.setting.secret);
+        let to_phone = to_phone.filter(|it| it.is_the_only() && way.is_none());
         let (to, outbound, routes) = match way {
             Some((target, routes)) => {
                 let to = self.aimed_at.clone().or_else(|| destination(&hop(&target, &routes)?));
@@ -76,14 +79,18 @@ impl Stepper<'_> {
                 (to, outbound, self.known().remaining_routes(serving, request))
             }
         };
-        let Some(to) = to else {
+        let Some(to) = to_phone.map(|way| way.to.clone()).or(to) else {
             self.respond(serving, Answer::new(StatusCode::UNSUPPORTED_URI_SCHEME));
             return None;
         };
         let legs = self.open_pair(serving, request, &outbound);
         let launch = legs.and_then(|(callee, fork)| {
             let branch = self.fresh_branch();
-            self.call.crossing.dialog_mut(callee, fork)?.routes = routes;
+            let dialog = self.call.crossing.dialog_mut(callee, fork)?;
+            match to_phone {
+                Some(way) => way.lead(dialog),
+                None => dialog.routes = routes,
+            }
             let leg = self.call.crossing.leg(callee)?;
             let method = request.method.clone();
             let (mut made, _) =

@@ -109,7 +109,13 @@ impl Call {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let deadlines = [self.crossing.next_deadline(), self.local.next_deadline()];
-        deadlines.into_iter().flatten().min()
+        deadlines.into_iter().flatten().chain(self.crossing.next_ping()).min()
+    }
+
+    /// Whether it pings phones, which cannot be reached for long when nobody does.
+    #[must_use]
+    pub fn keeps_alive(&self) -> bool {
+        self.crossing.next_ping().is_some()
     }
 }
 

@@ -17,6 +17,7 @@ use crate::account::Bill;
 use crate::chain::state::Applications;
 use crate::headers::Edit;
 use crate::media::state::Sound;
+use crate::phones::Kept;
 use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::SessionTimer;
@@ -160,7 +161,15 @@ pub(crate) struct ApplicationState {
     pub(crate) attributes: BTreeMap<String, Bytes>,
     /// Bounded by `servlet::Limits`.
     pub(crate) timers: BTreeMap<String, Instant>,
+    /// The newest first; at most one for each timer.
+    pub(crate) phones: Vec<Kept>,
     pub(crate) newer: Bytes,
+}
+
+impl ApplicationState {
+    pub(crate) fn forget_phones_without_timer(&mut self) {
+        self.phones.retain(|kept| self.timers.contains_key(&kept.phone.timer));
+    }
 }
 
 impl Crossing {
@@ -238,6 +247,7 @@ impl Crossing {
                     hint: None,
                     attributes: BTreeMap::new(),
                     timers: BTreeMap::new(),
+                    phones: Vec::new(),
                     newer: Bytes::new(),
                 });
                 self.applications.len() - 1
@@ -254,6 +264,7 @@ impl Crossing {
         let cseq_step = (cseq_gap / 2).max(1);
         let ordinal_step = crate::activate::ORDINAL_GAP / 2;
         if self.legs.len() != before.legs.len()
+            || self.applications.len() != before.applications.len()
             || self.next_ordinal / ordinal_step != before.next_ordinal / ordinal_step
         {
             return false;
@@ -269,7 +280,17 @@ impl Crossing {
                 dialog.remote_cseq = newer.remote_cseq;
             }
         }
+        for (state, newer) in told.applications.iter_mut().zip(&self.applications) {
+            for (kept, newer) in state.phones.iter_mut().zip(&newer.phones) {
+                (kept.ping_at, kept.unanswered) = (newer.ping_at, newer.unanswered);
+            }
+        }
         told == *self
+    }
+
+    /// When the next phone is to be pinged.
+    pub(crate) fn next_ping(&self) -> Option<Instant> {
+        self.applications.iter().flat_map(|state| &state.phones).filter_map(|it| it.ping_at).min()
     }
 
     /// The next deadline that another site would have to keep.

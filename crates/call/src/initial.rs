@@ -17,7 +17,7 @@ use crate::named_dialog::{dialogs_named, is_for_a_dialog};
 use crate::setting::FIRST_NAMED;
 use crate::step::{Known, Stepper};
 use crate::transaction::{ServerKey, invite_server, server};
-use crate::{Notice, NoticeKind, proxy};
+use crate::{Notice, NoticeKind, phones, proxy};
 
 /// The extension that each leg speaks by itself (RFC 4028). Others may be required of the far end.
 const SUPPORTED: &str = "timer";
@@ -44,7 +44,10 @@ impl Known<'_> {
         }
         // A proxy leaves Require to the callee (§16.3), so a chain is asked first.
         let is_chained = self.setting.takers(&request.method).next().is_some();
-        if let Some(answer) = unsupported(request).filter(|_| !is_chained) {
+        let has_path = self.setting.phones.has_path && request.method == Method::Register;
+        if let Some(answer) =
+            unsupported_beside(request, has_path.then_some("path")).filter(|_| !is_chained)
+        {
             return Some(answer);
         }
         if request.method != Method::Invite {
@@ -182,9 +185,10 @@ impl Stepper<'_> {
                 String::new(),
             ));
         }
-        let (decision, asked) = self.consult(application, None, |application, cx| {
+        let (decision, mut asked) = self.consult(application, None, |application, cx| {
             application.on_initial_request(cx, request)
         });
+        phones::change(self, application, serving, request, std::mem::take(&mut asked.phones));
         // A container without applications serves nobody.
         let nobody = || Decision::Respond(servlet::Reply::new(StatusCode::NOT_FOUND));
         self.decide(serving, request, decision.unwrap_or_else(nobody));
@@ -217,11 +221,15 @@ impl Stepper<'_> {
                 if !is_answered {
                     account::note_refusal(self, serving, request);
                 }
-                self.respond(serving, answer);
+                match request.method == Method::Register {
+                    // They come by the thousand, and this saves parsing the request again.
+                    true => self.respond_to(serving, request, answer),
+                    false => self.respond(serving, answer),
+                }
             }
             Decision::BackToBack(outbound) => {
                 decided = self
-                    .open_callee(serving, request, outbound)
+                    .open_callee(serving, request, outbound, None)
                     .map(|leg| Decided::Dialled { leg });
             }
             Decision::Defer => self.defer(serving, request),
@@ -327,9 +335,15 @@ fn refuses_sdp(headers: &Headers) -> bool {
 }
 
 pub(crate) fn unsupported(request: &Request) -> Option<Answer> {
+    unsupported_beside(request, None)
+}
+
+fn unsupported_beside(request: &Request, also: Option<&str>) -> Option<Answer> {
     let tags = request.headers.option_tags(&HeaderName::Require);
-    let is_understood =
-        |tag: &Bytes| tag.eq_ignore_ascii_case(SUPPORTED.as_bytes()) || goes_through(tag);
+    let is_understood = |tag: &Bytes| {
+        let mut ours = also.into_iter().chain([SUPPORTED]);
+        ours.any(|ours| tag.eq_ignore_ascii_case(ours.as_bytes())) || goes_through(tag)
+    };
     let unknown: Vec<Bytes> = tags.into_iter().filter(|tag| !is_understood(tag)).collect();
     if unknown.is_empty() {
         return None;

@@ -41,6 +41,7 @@ mod next_hop;
 mod order;
 mod outside;
 mod peer;
+mod phones;
 mod proxy;
 mod reach;
 mod refers;
@@ -70,6 +71,7 @@ pub use outside::{
     record_of_call,
 };
 pub use peer::{Destination, Flow, Peer, Transport};
+pub use phones::{KeepAlive, PhoneSetting};
 pub use reach::Nat;
 pub use setting::{CallLimits, Edge, SessionTimers, Setting, number_of};
 pub use summary::{LegSummary, Summary};

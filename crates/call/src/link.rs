@@ -11,13 +11,13 @@ use bytes::Bytes;
 use servlet::{EndReason, Side};
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Response, StatusCode, Uri};
 
-use crate::Destination;
 use crate::b2bua::Launch;
 use crate::chain::{NO_SERVLET, News};
 use crate::compose::{Answer, Outgoing};
 use crate::crossing::{Dialog, Leg, LegState};
 use crate::headers::Edit;
 use crate::local::Purpose;
+use crate::reach::Way;
 use crate::session_description as sdp;
 use crate::step::{Stepper, kept_request};
 
@@ -28,7 +28,7 @@ const AFTER_GLARE: Duration = Duration::from_millis(2_600);
 pub(crate) fn call_without_offer(
     step: &mut Stepper<'_>,
     uri: &Uri,
-    to: Destination,
+    way: &Way,
     from: Bytes,
     edits: &[Edit],
     forwards: u8,
@@ -36,20 +36,21 @@ pub(crate) fn call_without_offer(
     let crossing = &mut step.call.crossing;
     let (id, tag) = (crossing.fresh_ordinal(), crossing.fresh_ordinal());
     let addresses = (from, NameAddr::new(uri.clone()).print());
-    let leg = Leg {
+    let mut leg = Leg {
         dialogs: vec![Dialog { local_cseq: 1, ..Dialog::begin(tag, uri.as_bytes().clone()) }],
         is_steered: true,
         keeps_origin: true,
         edits: edits.to_vec(),
         ..Leg::open(id, step.setting.here, Side::Uac, NO_SERVLET, addresses)
     };
+    way.lead(&mut leg.dialogs[0]);
     let branch = step.fresh_branch();
     let (mut request, _) =
         step.known().along_dialog(&leg, &leg.dialogs[0], Method::Invite, 1, branch)?;
     step.call.crossing.legs.push(leg);
     request.headers.set(HeaderName::MaxForwards, forwards.to_string());
     step.known().propose_session(id, &Method::Invite, &mut request.headers);
-    let (outgoing, purpose) = (Outgoing { request, to }, Purpose::Own);
+    let (outgoing, purpose) = (Outgoing { request, to: way.to.clone() }, Purpose::Own);
     step.launch(Launch {
         outgoing,
         branch,

@@ -132,6 +132,10 @@ pub enum NoticeKind {
     Full,
     /// Something that was told did not reach its service, and is given up.
     Undelivered,
+    /// A phone has made room for a newer one of its user.
+    PhoneEvicted,
+    /// A phone has stopped answering pings.
+    PhoneSilent,
     /// A call was refused, because an engine of an older release could not read its record.
     OlderEngines,
 }

@@ -22,6 +22,7 @@ use crate::compose::{Answer, Outgoing, aside, hop, packet, reply_peer};
 use crate::crossing::Dialog;
 use crate::headers::{self, Edit};
 use crate::local::{Purpose, ServerMachine};
+use crate::reach::Way;
 use crate::step::Stepper;
 use crate::transaction::{ServerKey, invite_server};
 use crate::{Account, Destination, Peer};
@@ -57,7 +58,7 @@ pub(crate) struct Proxied {
 /// What an application wants forwarded.
 pub(crate) struct Order {
     pub(crate) application: String,
-    pub(crate) targets: Vec<(Uri, Destination)>,
+    pub(crate) targets: Vec<(Uri, Way)>,
     pub(crate) edits: Vec<Edit>,
     pub(crate) stay: bool,
 }
@@ -100,9 +101,14 @@ pub(crate) fn begin(step: &mut Stepper<'_>, serving: u16, request: &Request, ord
         until: step.now + SILENCE_MAX,
         newer: Bytes::new(),
     });
-    for (fork, (uri, to)) in (0..).zip(targets) {
-        let request = Request { uri, ..copy.clone() };
-        launch(step, serving, Some(fork), request, next_route.clone().unwrap_or(to));
+    for (fork, (uri, way)) in (0..).zip(targets) {
+        let mut request = Request { uri, ..copy.clone() };
+        if way.is_the_only() {
+            request.headers.remove(&HeaderName::Route);
+            way.path.iter().for_each(|hop| request.headers.push(HeaderName::Route, hop.clone()));
+        }
+        let to = next_route.clone().filter(|_| !way.is_the_only()).unwrap_or(way.to);
+        launch(step, serving, Some(fork), request, to);
     }
 }
 

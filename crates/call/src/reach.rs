@@ -16,6 +16,31 @@ use crate::crossing::Dialog;
 use crate::step::Stepper;
 use crate::{Destination, Peer};
 
+/// How the first request to a callee gets there.
+#[derive(Clone, Debug)]
+pub(crate) struct Way {
+    pub(crate) to: Destination,
+    /// Its Route headers.
+    pub(crate) path: Vec<Bytes>,
+    pub(crate) is_behind_nat: bool,
+}
+
+impl Way {
+    /// Whether no other way leads to the callee, whatever routes the caller has brought along.
+    pub(crate) fn is_the_only(&self) -> bool {
+        let has_flow = matches!(self.to, Destination::Peer(Peer { flow: Some(_), .. }));
+        has_flow || self.is_behind_nat || !self.path.is_empty()
+    }
+
+    /// Has a dialog that begins go this way.
+    pub(crate) fn lead(&self, dialog: &mut Dialog) {
+        dialog.routes.clone_from(&self.path);
+        if let Destination::Peer(peer) = self.to {
+            (dialog.at, dialog.flow) = (self.is_behind_nat.then_some(peer.addr), peer.flow);
+        }
+    }
+}
+
 /// When a peer is taken to be behind NAT.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Nat {

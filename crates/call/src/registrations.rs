@@ -3,14 +3,36 @@
 //! The registrar is shown a request for the user on a copy of the user's record, and the contacts
 //! of its redirect are the reply. So nothing here knows how the registrar keeps them.
 
-use interface::{Value, json};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use interface::{Target, Value, json};
 use servlet::container::Scene;
-use servlet::{Cx, Decision, KeyView};
-use sip_message::{Method, Request, Uri};
+use servlet::{Application, Cx, Decision, KeyView, Phone};
+use sip_message::{HeaderName, Method, NameAddr, Request, Uri};
 use vocab::{CallKey, Instant};
 
+use crate::crossing::ApplicationState;
+use crate::phones::Kept;
 use crate::setting::REGISTRAR;
-use crate::{Call, Question, Replied, Setting};
+use crate::{Call, Question, REPLY_BYTES_MAX, Replied, Setting};
+
+/// One contact of a user.
+#[derive(Clone, Debug)]
+pub struct Registered {
+    /// The way to it.
+    pub target: Target,
+    /// Its preference in thousandths.
+    pub q: u16,
+    /// What it said of itself; empty if an older version registered it.
+    pub phone: Phone,
+    /// Where its REGISTER came from.
+    pub source: Option<SocketAddr>,
+    /// Since when it is there, by the wall clock.
+    pub since_ms: Option<u64>,
+    /// Time until it expires.
+    pub left: Duration,
+}
 
 fn request_for(question: &Question) -> Result<Request, String> {
     let body: Value = serde_json::from_slice(&question.body).unwrap_or_default();
@@ -36,25 +58,99 @@ pub fn record(question: &Question, setting: &Setting) -> Result<Option<CallKey>,
 #[must_use]
 pub fn reply(question: &Question, call: Option<&Call>, now: Instant, setting: &Setting) -> Replied {
     let result = request_for(question).map(|request| {
-        let contacts = call.and_then(|call| contacts(&request, call, now, setting));
-        json!({ "contacts": contacts.unwrap_or_default() }).to_string().into()
+        let asked = call.zip(setting.servlet(REGISTRAR));
+        let found = asked.and_then(|(call, registrar)| contacts(&request, call, now, registrar));
+        let mut found = found.unwrap_or_default();
+        loop {
+            let contacts: Vec<_> = found.iter().map(|it| &it.target.uri).collect();
+            let phones: Vec<_> = found.iter().map(Registered::told).collect();
+            let text = json!({ "contacts": contacts, "phones": phones }).to_string();
+            if text.len() <= REPLY_BYTES_MAX {
+                return text.into();
+            }
+            found.pop();
+        }
     });
     Replied { id: question.id, result }
+}
+
+/// All contacts in a record, silent ones too: what a REGISTER without Contact is told (§10.2.3).
+#[must_use]
+pub fn listed(call: &Call, now: Instant, registrar: &dyn Application) -> Vec<Registered> {
+    let mut query = Request::new(Method::Register, "sip:invalid".parse().expect("it is a URI"));
+    query.headers.push(HeaderName::To, "<sip:user@invalid>");
+    query.headers.push(HeaderName::CallId, "query");
+    query.headers.push(HeaderName::CSeq, "1 REGISTER");
+    contacts(&query, call, now, registrar).unwrap_or_default()
+}
+
+/// Where the REGISTERs of a record's phones came from.
+pub fn sources(call: &Call) -> impl Iterator<Item = SocketAddr> {
+    of_registrar(call).into_iter().flat_map(|state| &state.phones).filter_map(|kept| kept.source)
+}
+
+/// The registrations of a record that have not expired, and nothing else of it. `None` without any.
+#[must_use]
+pub fn remaining(call: &Call, now: Instant) -> Option<Call> {
+    let mut state = of_registrar(call)?.clone();
+    state.timers.retain(|_, until| *until > now);
+    state.attributes.retain(|name, _| state.timers.contains_key(name));
+    state.forget_phones_without_timer();
+    let mut rest = Call::begin(call.key, call.crossing.salt, call.crossing.begun_at);
+    rest.crossing.applications.push(state);
+    (!rest.is_over()).then_some(rest)
+}
+
+fn of_registrar(call: &Call) -> Option<&ApplicationState> {
+    call.crossing.applications.iter().find(|state| state.index == REGISTRAR)
 }
 
 fn contacts(
     request: &Request,
     call: &Call,
     now: Instant,
-    setting: &Setting,
-) -> Option<Vec<String>> {
-    let state = call.crossing.applications.iter().find(|state| state.index == REGISTRAR)?;
+    registrar: &dyn Application,
+) -> Option<Vec<Registered>> {
     // The timers of a dormant copy do not fire, so it may hold bindings that have expired.
-    let mut attributes = state.attributes.clone();
-    attributes.retain(|name, _| state.timers.get(name).is_none_or(|until| *until > now));
-    let (attributes, timers, limits) = (&attributes, &state.timers, setting.limits.application);
+    let call = remaining(call, now)?;
+    let ApplicationState { attributes, timers, phones, .. } = of_registrar(&call)?;
+    let limits = servlet::Limits::default();
     let scene = Scene { now, sessions: &[], current: None, attributes, timers, limits };
-    let decision = setting.servlet(REGISTRAR)?.on_initial_request(&mut Cx::new(&scene), request);
-    let Decision::Respond(redirect) = decision else { return None };
-    Some(redirect.headers.contacts().ok()?.iter().map(|it| it.uri.to_string()).collect())
+    let mut cx = Cx::new(&scene).with_phones(phones.iter().map(|kept| &kept.phone));
+    let Decision::Respond(reply) = registrar.on_initial_request(&mut cx, request) else {
+        return None;
+    };
+    let registered = |contact: &NameAddr| {
+        Registered::of(contact, phones.iter().find(|it| it.phone.contact == contact.uri.as_bytes()))
+    };
+    Some(reply.headers.contacts().ok()?.iter().map(registered).collect())
+}
+
+impl Registered {
+    fn of(contact: &NameAddr, kept: Option<&Kept>) -> Self {
+        let text = |name| str::from_utf8(contact.params.value(name)?).ok();
+        let q = text("q").and_then(|q| format!("{:0<4}", q.replace('.', "")).parse().ok());
+        let mut target = Target::new(contact.uri.to_string());
+        if let Some(kept) = kept {
+            let path = kept.phone.path.iter().filter_map(|proxy| NameAddr::parse(proxy).ok());
+            target.path = path.map(|proxy| proxy.uri.to_string()).collect();
+            target.via = kept.source.filter(|_| kept.is_at_source).map(|it| it.to_string());
+            target.edge = kept.flow.map(|flow| flow.edge.to_string());
+            target.behind_nat = kept.is_behind_nat();
+        }
+        Self {
+            target,
+            q: q.unwrap_or(1000),
+            phone: kept.map(|kept| kept.phone.clone()).unwrap_or_default(),
+            source: kept.and_then(|kept| kept.source),
+            since_ms: kept.map(|kept| kept.since_ms),
+            left: Duration::from_secs(text("expires").and_then(|it| it.parse().ok()).unwrap_or(0)),
+        }
+    }
+
+    fn told(&self) -> Value {
+        let Self { target, q, phone, source, since_ms, left: _ } = self;
+        let agent = String::from_utf8_lossy(&phone.agent);
+        json!({ "target": target, "q": q, "agent": agent, "source": source, "since_ms": since_ms })
+    }
 }

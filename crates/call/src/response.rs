@@ -14,6 +14,7 @@ use crate::compose::{Answer, MAGIC, Outgoing, reversed_routes};
 use crate::contact;
 use crate::crossing::{Dialog, LegState};
 use crate::local::{Cancel, ClientMachine, Purpose};
+use crate::phones::keep_alive;
 use crate::step::{Known, Stepper, forms_dialog, kept_request};
 use crate::transaction::{Event, client, invite_client};
 use crate::{link, number_of, proxy, session_description};
@@ -51,6 +52,9 @@ impl Stepper<'_> {
             is_ours && asking.branch() == branch && *asking.method() == cseq.method
         });
         let Some(index) = found else {
+            if cseq.method == Method::Options {
+                keep_alive::hear(self, salt);
+            }
             if response.status.is_success() && cseq.method == Method::Invite {
                 if has_more_vias {
                     proxy::responses::on_stray_2xx(self, response);

@@ -57,6 +57,8 @@ pub struct Setting {
     pub accounts: bool,
     /// When peers are taken to be behind NAT.
     pub nat: Nat,
+    /// How registered phones are reached.
+    pub phones: crate::PhoneSetting,
     /// Routes that a request brings along are followed wherever they lead, not only back to its
     /// sender.
     pub follows_routes: bool,
@@ -92,6 +94,7 @@ impl Setting {
             early: BTreeSet::new(),
             accounts: false,
             nat: Nat::default(),
+            phones: crate::PhoneSetting::default(),
             follows_routes: false,
             media: None,
             limits: CallLimits::default(),

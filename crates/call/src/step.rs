@@ -13,6 +13,7 @@ use sip_message::{Limits, Message, Request, Response, StatusCode, parse_datagram
 use vocab::Instant;
 
 use crate::chain::{self, News};
+use crate::phones::keep_alive;
 use crate::proxy;
 use crate::transaction::{Outcome, Packet};
 use crate::{Account, Call, Changed, Destination, Effect, Input, Peer, Setting, Step};
@@ -159,13 +160,15 @@ impl Stepper<'_> {
     fn on_due(&mut self) {
         for _ in 0..DUE_ROUNDS_MAX {
             let next = [self.call.crossing.next_deadline_of_sip(), self.call.local.next_deadline()];
-            if next.into_iter().flatten().all(|at| at > self.now) {
+            let ping = self.call.crossing.next_ping();
+            if next.into_iter().flatten().chain(ping).all(|at| at > self.now) {
                 return;
             }
             self.fire_servings();
             self.fire_askings();
             self.fire_sessions();
             self.fire_application_timers();
+            keep_alive::fire(self);
             let now = self.now;
             proxy::end_all(self, EndReason::Expired, |proxied| proxied.until <= now);
             if !self.call.crossing.chain.is_empty() {

@@ -3,6 +3,7 @@
 mod applications;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
+mod registered;
 mod statistics;
 pub(crate) mod steer;
 mod tell;
@@ -23,6 +24,7 @@ use crate::print;
 use applications::ApplicationsArguments;
 use partitions::PartitionsArguments;
 use quarantine::QuarantineCommand;
+pub use registered::RegisteredArguments;
 use statistics::StatisticsArguments;
 use steer::{EvacuateArguments, ReplicationCommand, ReturnCommand};
 use tell::TellArguments;
@@ -58,6 +60,10 @@ pub enum Command {
     #[command(after_help = "Examples:\n  rehome statistics\n  \
         rehome statistics --admin http://10.0.0.5:8080,http://10.0.0.6:8080 --json")]
     Statistics(StatisticsArguments),
+    /// Who is registered: where, since when, and with which phone.
+    /// The program declares it, together with the subcommands that change users.
+    #[command(skip)]
+    Users(RegisteredArguments),
     /// The calls that a node holds, or one call's whole story.
     #[command(after_help = "Examples:\n  rehome calls --limit 20\n  \
         rehome calls --marked\n  rehome calls 2f1c0a9b8d7e6f504132a3b4c5d6e7f8")]
@@ -265,6 +271,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Partitions(arguments) => partitions::run(arguments),
         Command::Sites(target) => target.get::<SitesReply>("/v1/sites", print::sites),
         Command::Statistics(arguments) => statistics::run(arguments),
+        Command::Users(arguments) => registered::run(arguments),
         Command::Calls { key: Some(key), target, .. } => {
             target.get::<CallStory>(&format!("/v1/calls/{key}"), print::call)
         }

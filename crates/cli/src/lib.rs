@@ -18,7 +18,9 @@ pub use command::steer::{
     EvacuateArguments, ReplicationCommand, RetargetArguments, ReturnCommand, SiteArguments,
     StartArguments, SweepArguments,
 };
-pub use command::{BackupCommand, Command, DemoArguments, RouteCommand, Target};
+pub use command::{
+    BackupCommand, Command, DemoArguments, RegisteredArguments, RouteCommand, Target,
+};
 
 /// Runs an operator's command and prints its outcome.
 #[must_use]

@@ -5,6 +5,7 @@ mod health;
 mod next_hops;
 pub(crate) mod partitions;
 mod relays;
+pub(crate) mod registered;
 pub(crate) mod statistics;
 
 use std::collections::BTreeMap;

@@ -335,7 +335,8 @@ fn form(call: Call, now: Instant, unreleased: &[Effect]) -> Form {
     encoded.deadline = encoded.deadline.map(|after| after.max(DEADLINE_MIN));
     encoded.crossing_deadline = encoded.crossing_deadline.map(|after| after.max(DEADLINE_MIN));
     let hints = call.hints().into_iter().map(|(number, hint)| (number, hint_word(hint)));
-    let hints = hints.collect();
+    let pings = call.keeps_alive().then_some((RecordHeader::KEEPS_ALIVE, Hint::Steady));
+    let hints = hints.chain(pings).collect();
     let (veto, ended) = (call.veto(), call.has_ended());
     let boundary = veto.is_none_or(call::Veto::is_at_boundary);
     let veto = veto.map(veto_word);

@@ -14,7 +14,8 @@ pub const CALLER: &str = "caller";
 /// The leg of whomever the next application connects.
 pub const NEXT: &str = "next";
 /// The service that Rehome is itself: asked `{"user": "sip:bob@example.com"}`, it replies
-/// `{"contacts": ["sip:bob@192.0.2.7"]}`, the best one first.
+/// `{"contacts": ["sip:bob@192.0.2.7"], "phones": [{"target": {...}, "q": 1000}]}`, the best one
+/// first. A `target` is a [`Target`] that leads to the phone through NAT and proxies, too.
 pub const REGISTRATIONS: &str = "registrations";
 /// The service that knows the users of `[users]`. It is asked `{"user": "sip:bob@example.com"}`.
 pub const USERS: &str = "rehome.users";

@@ -163,6 +163,15 @@ pub struct Target {
     /// The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub via: Option<String>,
+    /// The URIs of proxies that the request passes, the nearest first. They become its Route.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub path: Vec<String>,
+    /// The balancer that the request leaves through, as `registrations` names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edge: Option<String>,
+    /// The callee is a phone behind NAT, and `via` is its public address.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub behind_nat: bool,
     /// The From header of a dialled leg. Without it, the address of the leg that it is linked with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller_id: Option<String>,
@@ -171,7 +180,14 @@ pub struct Target {
 impl Target {
     /// This URI, at its own host.
     pub fn new(uri: impl Into<String>) -> Self {
-        Self { uri: uri.into(), via: None, caller_id: None }
+        Self {
+            uri: uri.into(),
+            via: None,
+            path: Vec::new(),
+            edge: None,
+            behind_nat: false,
+            caller_id: None,
+        }
     }
 
     /// Sends the request to this next hop.

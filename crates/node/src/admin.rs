@@ -49,6 +49,7 @@ pub(crate) enum Ask {
     Sites,
     Calls { cursor: Option<CallKey>, limit: usize, marked: bool },
     Call(CallKey),
+    Registrations { cursor: Option<CallKey>, limit: usize },
     Applications,
     Tell(Box<Tell>),
     Quarantine,
@@ -146,6 +147,7 @@ fn router(owner: Owner, tokens: Arc<Tokens>) -> Router {
         .route("/v1/sites", get(sites))
         .route("/v1/calls", get(calls))
         .route("/v1/calls/{key}", get(call))
+        .route("/v1/registrations", get(registrations))
         .route("/v1/applications", get(applications))
         .route("/v1/quarantine", get(quarantine).delete(drop_all_quarantined))
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
@@ -226,6 +228,16 @@ async fn calls(
     let limit = page.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
     let marked = page.marked.unwrap_or_default();
     Ok(ask(&owner, Ask::Calls { cursor, limit, marked }).await)
+}
+
+async fn registrations(
+    State(owner): State<Owner>,
+    page: Result<Query<Page>, QueryRejection>,
+) -> Result<Response, Refusal> {
+    let Query(page) = page.map_err(|error| Refusal::bad(error.body_text()))?;
+    let cursor = page.cursor.as_deref().map(key).transpose()?;
+    let limit = page.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
+    Ok(ask(&owner, Ask::Registrations { cursor, limit }).await)
 }
 
 async fn call(State(owner): State<Owner>, Path(text): Path<String>) -> Result<Response, Refusal> {

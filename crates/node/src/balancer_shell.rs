@@ -177,6 +177,7 @@ impl BalancerShell {
             | Ask::Refound
             | Ask::Calls { .. }
             | Ask::Call(_)
+            | Ask::Registrations { .. }
             | Ask::Quarantine
             | Ask::Quarantined(_)
             | Ask::DropQuarantined(_)

@@ -139,6 +139,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     storage::check(&mut config, &mut findings);
     config.application_names = applications::names(&config, compiled);
     config.installed = applications::install(&config, compiled, &mut findings);
+    registrar::complete(&mut config);
     check::check(&config, &mut findings);
     tls::check(&config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))

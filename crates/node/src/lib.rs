@@ -36,6 +36,7 @@ mod event;
 mod failure;
 mod flights;
 mod hops;
+mod keep_file;
 mod link;
 mod log_budget;
 mod media;

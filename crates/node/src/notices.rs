@@ -76,6 +76,8 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::Away => "away",
         NoticeKind::Full => "full",
         NoticeKind::Undelivered => "undelivered",
+        NoticeKind::PhoneEvicted => "phone_evicted",
+        NoticeKind::PhoneSilent => "phone_silent",
         NoticeKind::OlderEngines => "older_engines",
     }
 }

@@ -28,6 +28,7 @@ use crate::edge::SipDoor;
 use crate::engine_core::EngineCore;
 use crate::event::{self, Event};
 use crate::hops::{Asker, Hops};
+use crate::keep_file::KeepFile;
 use crate::link::{LINK_BYTES_MAX, LinkId, Links};
 use crate::names::Names;
 use crate::order::Orders;
@@ -309,6 +310,10 @@ async fn serve_site(config: Config) -> Result<(), StartError> {
     });
     let mut site = Site::new(config, clock, start, engine, tier, uplinks);
     site.begin();
+    if let Some(path) = site.config.keep_file() {
+        let opened = KeepFile::open(&path, setting::secret(&site.config));
+        site.restore(opened.named(|| format!("`registrar.keep_file` {}", path.display()))?);
+    }
     let ended = run(&mut site, clock, events).await;
     drop(lock);
     ended

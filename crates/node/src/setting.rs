@@ -132,6 +132,9 @@ pub(crate) fn replica(config: &Config, start: u64, among: Option<ReplicaId>) -> 
 fn spill(config: &Config) -> Option<replica::Spill> {
     config.database.as_ref()?;
     let mut spill = replica::Spill::default();
+    // In memory, `rehome users` sees them, and a database that is away keeps no phone from ringing.
+    let registrations = config.users.as_ref().map(|_| call::number_of("registrar"));
+    spill.after_by_application.extend(registrations.map(|number| (number, SpillAfter::Never)));
     let Some(told) = &config.spill else { return Some(spill) };
     let after = |rest| match rest {
         Rest::Seconds(rest) => SpillAfter::Steady(Duration::from_secs(rest)),
@@ -143,8 +146,8 @@ fn spill(config: &Config) -> Option<replica::Spill> {
     set(&mut spill.calls_max, told.calls_max);
     set(&mut spill.wait_max, told.wait_ms.map(Duration::from_millis));
     let by_application = told.application.iter();
-    spill.after_by_application =
-        by_application.map(|(name, rest)| (call::number_of(name), after(*rest))).collect();
+    let by_application = by_application.map(|(name, rest)| (call::number_of(name), after(*rest)));
+    spill.after_by_application.extend(by_application);
     Some(spill)
 }
 
@@ -201,6 +204,7 @@ pub(crate) fn engine(
         };
         setting.follows_routes = sip.follow_route == file::FollowRoute::Any;
     }
+    setting.phones = config.registrar.as_ref().map(|it| it.phones()).unwrap_or_default();
     let timers = &config.timers;
     setting.timers = SipTimers {
         t1: Duration::from_millis(timers.t1_ms),

@@ -10,6 +10,7 @@ mod database;
 pub(crate) mod partitions;
 mod peers;
 mod quarantine;
+mod registrations;
 mod routed;
 mod sending;
 mod shared;
@@ -35,6 +36,7 @@ use crate::edge::SipDoor;
 use crate::engine_core::EngineCore;
 use crate::event::Event;
 use crate::hops::Hops;
+use crate::keep_file::KeepFile;
 use crate::link::LinkId;
 use crate::names::Names;
 use crate::notices::Notices;
@@ -134,6 +136,7 @@ pub(crate) struct Site {
     pub(crate) tier: Option<TierSeat>,
     /// The links to the state tier, where that is other processes.
     pub(crate) uplinks: Option<Uplinks>,
+    pub(crate) keep_file: Option<KeepFile>,
     pub(crate) way_in: way_in::WayIn,
     pub(crate) notices: Notices,
     messages: VecDeque<CoreInput>,
@@ -151,6 +154,7 @@ impl Site {
         uplinks: Option<Uplinks>,
     ) -> Self {
         Self {
+            keep_file: None,
             way_in: way_in::WayIn::new(&config),
             notices: Notices::default(),
             config,
@@ -291,6 +295,7 @@ impl Site {
                     seat.door.bounce(now, source, to, bytes);
                 }
                 engine::Output::Command { to, partition, command } => {
+                    self.keep_file.iter_mut().for_each(|file| file.note(&command));
                     if self.tier.is_some() {
                         let input = replica::Input::Command { engine: seat.id, command };
                         self.messages.push_back(CoreInput::Replica(input));

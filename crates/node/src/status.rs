@@ -67,6 +67,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         next_hops::counters(seat, &mut status.counters);
         status.refusals = by_method(&seat.core.refusals());
     }
+    status.counters.extend(site.keep_file.iter().flat_map(|file| file.counters()));
     if let Some(seat) = &site.tier {
         tier(&site.config, seat, now, &mut status);
     }

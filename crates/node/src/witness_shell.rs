@@ -86,6 +86,7 @@ impl WitnessShell {
             | Ask::Refound
             | Ask::Calls { .. }
             | Ask::Call(_)
+            | Ask::Registrations { .. }
             | Ask::Applications
             | Ask::Tell(_)
             | Ask::Quarantine

@@ -32,9 +32,17 @@ enum Command {
     /// Plays calls against an application's server, kills what can die, and says what it misses.
     #[command(after_help = test_application::EXAMPLES)]
     TestApplication(Box<test_application::Arguments>),
-    /// Adds, lists, removes and checks users.
-    #[command(subcommand)]
-    Users(users::Command),
+    /// Shows who is registered: where, since when, with which phone. Subcommands keep the users.
+    #[command(args_conflicts_with_subcommands = true)]
+    #[command(after_help = "Examples:\n  rehome users\n  rehome users --user alice --json\n  \
+        rehome users --admin http://10.0.0.5:8080,http://10.0.0.6:8080\n  \
+        rehome users list --config office.toml")]
+    Users {
+        #[command(subcommand)]
+        command: Option<users::Command>,
+        #[command(flatten)]
+        registered: cli::RegisteredArguments,
+    },
     #[command(flatten)]
     Operator(cli::Command),
 }
@@ -84,7 +92,8 @@ pub(crate) fn run(compiled: &Compiled) -> ExitCode {
         Command::Serve(arguments) => serve(&arguments, compiled),
         Command::Check(arguments) => check(&arguments, compiled),
         Command::TestApplication(arguments) => test_application::run(&arguments),
-        Command::Users(command) => users::run(&command, compiled),
+        Command::Users { command: Some(command), .. } => users::run(&command, compiled),
+        Command::Users { command: None, registered } => cli::run(cli::Command::Users(registered)),
         Command::Operator(command) => {
             if matches!(command, cli::Command::Demo(_)) && compiled.names().next().is_some() {
                 eprintln!("The demo makes plain calls, which pass no application of this program.");

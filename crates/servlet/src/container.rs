@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use vocab::Instant;
 
+pub use crate::phone::PhoneChanges;
 use crate::{Decision, Hint, Limits, Reply, SessionId, SessionView};
 
 /// What a callback may see of its call.

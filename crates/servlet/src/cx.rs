@@ -6,8 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use vocab::Instant;
 
-use crate::container::{Action, Scene};
-use crate::{Decision, Hint, Reply, SessionId, SessionView};
+use crate::container::{Action, PhoneChanges, Scene};
+use crate::{Decision, Hint, Phone, Reply, SessionId, SessionView};
 
 /// Bounds on what an application may keep in a call. What goes beyond is refused, never cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +34,8 @@ pub struct Cx<'a> {
     attributes: BTreeMap<String, Bytes>,
     timers: BTreeMap<String, Instant>,
     actions: Vec<Action>,
+    phones: Vec<&'a Phone>,
+    phone_changes: PhoneChanges,
 }
 
 impl<'a> Cx<'a> {
@@ -41,7 +43,19 @@ impl<'a> Cx<'a> {
     #[must_use]
     pub fn new(scene: &'a Scene<'a>) -> Self {
         let attributes = scene.attributes.clone();
-        Self { scene, attributes, timers: scene.timers.clone(), actions: Vec::new() }
+        let (timers, phone_changes) = (scene.timers.clone(), PhoneChanges::default());
+        Self { scene, attributes, timers, actions: Vec::new(), phones: Vec::new(), phone_changes }
+    }
+
+    /// The same with the phones that the container keeps, the newest first.
+    #[must_use]
+    pub fn with_phones(self, phones: impl IntoIterator<Item = &'a Phone>) -> Self {
+        Self { phones: phones.into_iter().collect(), ..self }
+    }
+
+    /// What the callback did with phones; the container's.
+    pub fn take_phone_changes(&mut self) -> PhoneChanges {
+        std::mem::take(&mut self.phone_changes)
     }
 
     /// What the callback asked for, in order.
@@ -127,6 +141,26 @@ impl<'a> Cx<'a> {
     pub fn cancel_timer(&mut self, name: &str) {
         self.timers.remove(name);
         self.actions.push(Action::CancelTimer { name: name.to_owned() });
+    }
+
+    /// The phones that earlier callbacks have kept, the newest first.
+    #[must_use]
+    pub fn phones(&self) -> &[&'a Phone] {
+        &self.phones
+    }
+
+    /// In `on_initial_request`: keeps the sender as a phone, in place of one with the same timer.
+    /// `false` when it has more than [`Phone::BYTES_MAX`].
+    #[must_use]
+    pub fn keep_phone(&mut self, phone: Phone) -> bool {
+        let fits = phone.fits();
+        self.phone_changes.kept.extend(fits.then_some(phone));
+        fits
+    }
+
+    /// In `on_initial_request`: has it counted and logged that this contact had to make room.
+    pub fn report_evicted(&mut self, contact: Bytes) {
+        self.phone_changes.evicted.push(contact);
     }
 
     /// Says what is to be expected; it holds until said otherwise.

@@ -30,6 +30,7 @@ pub mod container;
 mod cx;
 mod decision;
 mod key_view;
+mod phone;
 mod session;
 pub mod testkit;
 
@@ -37,4 +38,5 @@ pub use application::Application;
 pub use cx::{Cx, Limits};
 pub use decision::{Decision, HeaderEdits, Hint, NextHop, OutboundLeg, Reply};
 pub use key_view::KeyView;
+pub use phone::Phone;
 pub use session::{EndReason, SessionId, SessionState, SessionView, Side};

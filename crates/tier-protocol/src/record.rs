@@ -144,6 +144,16 @@ impl Form<Box<[Label]>> for Labels {
 }
 
 impl RecordHeader {
+    /// A number among `hints` that no application has. Its record pings phones behind NAT, so a
+    /// copy wakes as soon as its silent home is routed to the site that keeps it.
+    pub const KEEPS_ALIVE: u16 = 2;
+
+    /// Whether this number is among `hints`.
+    #[must_use]
+    pub fn has_hint_of(&self, application: u16) -> bool {
+        self.hints.iter().any(|(number, _)| *number == application)
+    }
+
     /// The site that owns the call.
     #[must_use]
     pub fn home(&self) -> SiteId {

@@ -1,12 +1,18 @@
 //! The contacts of one user, as a call keeps them: an attribute for each, and a timer of the same
-//! name that ends it.
+//! name that ends it. All versions read these. What else is known of a contact is in the
+//! [`servlet::Phone`] of that timer, which a contact of an older version lacks.
 
+use std::cmp::Reverse;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use servlet::Cx;
 use sip_message::{Bytes, NameAddr, Uri};
 
 use super::CONTACTS_MAX;
+
+/// The slot of a new binding, until there is room for it.
+pub(super) const NO_SLOT: usize = usize::MAX;
 
 /// Where a user is reached, for a while.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,14 +26,14 @@ pub(super) struct Binding {
     pub(super) call_id: Bytes,
     pub(super) cseq: u32,
     pub(super) left: Duration,
+    /// Empty if the phone names none.
+    pub(super) instance: Bytes,
+    /// 0 if the present REGISTER names it; the longer ago one did, the higher.
+    pub(super) age: usize,
+    pub(super) is_silent: bool,
 }
 
 impl Binding {
-    /// The lowest slot that none of these has.
-    pub(super) fn free_slot(taken: &[Binding]) -> Option<usize> {
-        (0..CONTACTS_MAX).find(|slot| taken.iter().all(|binding| binding.slot != *slot))
-    }
-
     /// Whether a REGISTER with these may change it: another client's, or a later one of the same.
     pub(super) fn yields_to(&self, call_id: &Bytes, cseq: u32) -> bool {
         self.call_id != *call_id || self.cseq < cseq
@@ -49,6 +55,12 @@ impl Binding {
         self.left.as_secs() + u64::from(self.left.subsec_nanos() > 0)
     }
 
+    /// The higher it is, the less likely the phone is still there.
+    pub(super) fn staleness(&self) -> impl Ord + use<> {
+        let unknown_age = (self.age == usize::MAX).then_some(Reverse(self.left));
+        (self.is_silent, self.age, unknown_age)
+    }
+
     fn rank(&self) -> u16 {
         // RFC 3261 §20.10 gives none to a Contact without `q`; the highest is what clients expect.
         self.q.unwrap_or(1000)
@@ -68,24 +80,51 @@ impl Binding {
         let cseq = number()?.parse().ok()?;
         let call_id = value.slice_ref(lines.next()?);
         let uri = Uri::parse(&value.slice_ref(lines.next()?)).ok()?;
-        Some(Self { slot, uri, q, call_id, cseq, left })
+        let (instance, age) = (Bytes::new(), usize::MAX);
+        Some(Self { slot, uri, q, call_id, cseq, left, instance, age, is_silent: false })
     }
 }
 
-fn name(slot: usize) -> String {
-    format!("binding-{slot}")
+/// The name of a slot's attribute and timer.
+pub(super) fn name(slot: usize) -> &'static str {
+    static NAMES: LazyLock<[String; CONTACTS_MAX]> =
+        LazyLock::new(|| std::array::from_fn(|slot| format!("binding-{slot}")));
+    &NAMES[slot]
 }
 
-/// The bindings of the call, the preferred ones first.
+/// The bindings of the call, in the order of [`sort`].
 pub(super) fn all(cx: &Cx<'_>) -> Vec<Binding> {
     let slots = (0..CONTACTS_MAX).filter_map(|slot| {
         let name = name(slot);
-        let left = cx.timer(&name).filter(|left| !left.is_zero())?;
-        Binding::read(slot, cx.attribute(&name)?, left)
+        let left = cx.timer(name).filter(|left| !left.is_zero())?;
+        let mut binding = Binding::read(slot, cx.attribute(name)?, left)?;
+        // An older version may have given the slot to another contact.
+        let mut phones = (1..).zip(cx.phones());
+        let its = phones.find(|(_, it)| it.timer == name && it.contact == binding.uri.as_bytes());
+        if let Some((age, phone)) = its {
+            binding.instance = phone.instance.clone();
+            (binding.age, binding.is_silent) = (age, phone.is_silent);
+        }
+        Some(binding)
     });
     let mut bindings: Vec<Binding> = slots.collect();
-    bindings.sort_by_key(|binding| std::cmp::Reverse(binding.rank()));
+    sort(&mut bindings);
     bindings
+}
+
+/// The preferred ones first, and among equals the one that registered last.
+pub(super) fn sort(bindings: &mut [Binding]) {
+    bindings.sort_by_key(|binding| (Reverse(binding.rank()), binding.staleness()));
+}
+
+/// Gives each new binding the lowest free slot; `false` when there are too few.
+pub(super) fn give_slots(bindings: &mut [Binding]) -> bool {
+    while let Some(new) = bindings.iter().position(|binding| binding.slot == NO_SLOT) {
+        let free = (0..CONTACTS_MAX).find(|slot| bindings.iter().all(|it| it.slot != *slot));
+        let Some(free) = free else { return false };
+        bindings[new].slot = free;
+    }
+    true
 }
 
 /// Puts `after` in the place of `before`; `false` and nothing changed when the call has no room.
@@ -93,13 +132,13 @@ pub(super) fn keep(cx: &mut Cx<'_>, before: &[Binding], after: &[Binding]) -> bo
     let put = |cx: &mut Cx<'_>, old: &[Binding], new: &[Binding]| {
         let gone = old.iter().filter(|binding| !new.contains(binding));
         for binding in gone {
-            cx.remove_attribute(&name(binding.slot));
-            cx.cancel_timer(&name(binding.slot));
+            cx.remove_attribute(name(binding.slot));
+            cx.cancel_timer(name(binding.slot));
         }
         // An untouched one keeps its timer: it is not set anew.
         new.iter().filter(|binding| !old.contains(binding)).all(|binding| {
             let name = name(binding.slot);
-            cx.set_attribute(&name, binding.written()) && cx.set_timer(&name, binding.left)
+            cx.set_attribute(name, binding.written()) && cx.set_timer(name, binding.left)
         })
     };
     let fits = put(cx, before, after);

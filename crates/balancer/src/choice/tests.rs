@@ -1,7 +1,5 @@
 //! The choice is stable, proportional, and moves only what it must.
 
-use std::net::Ipv4Addr;
-
 use super::*;
 
 const SOURCE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
@@ -75,4 +73,24 @@ fn the_choice_is_golden() {
     let policy = policy(&[(1, 1), (2, 1)]);
     let chosen: Vec<u16> = (0..16).map(|call| first(&policy, call).0).collect();
     assert_eq!(chosen, [2, 1, 2, 2, 2, 2, 1, 1, 2, 1, 2, 1, 1, 2, 2, 1]);
+}
+
+#[test]
+fn all_phones_of_a_user_register_at_one_site_and_users_are_spread() {
+    let weights = [(SiteId(1), 1), (SiteId(2), 1)].into();
+    let policy = Policy { version: 1, serves: [].into(), weights };
+    let site = |method: &str, to: &str, phone: u8| {
+        let text = format!("{method} sip:home.test SIP/2.0\r\nt: {to}\r\ni: {phone}\r\n\r\n");
+        sites_of_request(&policy, [192, 0, 2, phone].into(), &Scan::of(text.as_bytes()))[0]
+    };
+    let mut at_first = 0;
+    for n in 0..100 {
+        let chosen = site("REGISTER", &format!("<sip:u{n}@home.test>"), 1);
+        assert_eq!(site("REGISTER", &format!("sip:u{n}@HOME.test;x=y"), 2), chosen);
+        assert_eq!(site("REGISTER", &format!("\"U\" <sip:%75{n}@home.test:5060;a>"), 3), chosen);
+        at_first += usize::from(chosen == SiteId(1));
+    }
+    assert!((30..70).contains(&at_first), "{at_first}");
+    let calls = (0..100).filter(|phone| site("INVITE", "<sip:u@home.test>", *phone) == SiteId(1));
+    assert!((30..70).contains(&calls.count()), "calls to one user are spread");
 }

@@ -53,7 +53,12 @@ impl Chain<'_, '_> {
                 request.headers.set(HeaderName::From, from.clone());
             }
             self.step.aimed_at = first.aimed_at;
-            self.step.open_callee(first.serving, &request, callee.outbound.clone())?
+            self.step.open_callee(
+                first.serving,
+                &request,
+                callee.outbound.clone(),
+                Some(&callee.way),
+            )?
         } else {
             let shown = partners.first().map_or(CALLER, String::as_str);
             let phone = self.all.phones(at, shown).first().copied();
@@ -64,7 +69,7 @@ impl Chain<'_, '_> {
                 .first
                 .as_ref()
                 .map_or(Some(MAX_FORWARDS), |it| it.forwards.checked_sub(1))?;
-            link::call_without_offer(self.step, uri, callee.to.clone(), from, &edits, forwards)?
+            link::call_without_offer(self.step, uri, &callee.way, from, &edits, forwards)?
         };
         let made = self.step.call.crossing.leg_mut(leg)?;
         (made.application, made.edits) = (NO_SERVLET, edits);
@@ -111,7 +116,7 @@ impl Chain<'_, '_> {
         let caller = member.end(CALLER)?.to;
         if caller == To::Request || matches!(caller, To::Leg { .. }) && self.may_leave(at) {
             let request = self.first_request(&first)?;
-            let targets: Vec<_> = to.into_iter().map(|it| (it.outbound.target, it.to)).collect();
+            let targets: Vec<_> = to.into_iter().map(|it| (it.outbound.target, it.way)).collect();
             let member = self.member(at);
             member.remove(CALLER);
             member.remove(NEXT);

@@ -9,7 +9,8 @@ use sip_message::{HeaderName, Headers, Host, NameAddr, StatusCode, Uri};
 
 use crate::compose::{Answer, at, destination, untagged};
 use crate::headers::{Fate, in_request};
-use crate::{Destination, REPLY_BYTES_MAX};
+use crate::reach::Way;
+use crate::{Destination, Flow, REPLY_BYTES_MAX};
 
 /// Bytes of a name; a URI may serve as the name of a leg or a timer.
 const NAME_BYTES_MAX: usize = 256;
@@ -19,12 +20,13 @@ const LINE_BYTES_MAX: usize = 1024;
 pub(super) const BYTES_MAX: usize = 8 * 1024;
 /// Far below what the JSON parser follows, so that a value can be stored inside an event.
 const DEPTH_MAX: usize = 64;
+const PATH_MAX: usize = 8;
 const TIME_MAX: Duration = Duration::from_secs(366 * 86_400);
 
 /// A [`Target`] that can be reached.
 pub(super) struct Callee {
     pub(super) outbound: OutboundLeg,
-    pub(super) to: Destination,
+    pub(super) way: Way,
     pub(super) from: Option<Bytes>,
 }
 
@@ -73,33 +75,42 @@ pub(super) fn uri(text: &str) -> Result<Uri, Refused> {
 
 pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
     let uri = uri(&target.uri)?;
-    let transport = uri.param("transport").flatten().filter(|_| target.via.is_none());
+    at_most(target.path.len(), PATH_MAX, "proxies in a path")?;
+    let path = target.path.iter().map(|proxy| self::uri(proxy)).collect::<Result<Vec<_>, _>>()?;
+    let first = path.first().unwrap_or(&uri);
+    let transport = first.param("transport").flatten().filter(|_| target.via.is_none());
     if transport.is_some_and(|transport| !transport.eq_ignore_ascii_case(b"udp")) {
         return Err(invalid(format!("{:?} cannot be reached: Rehome speaks only UDP", target.uri)));
     }
     let hop = match &target.via {
-        None => destination(&uri),
+        None => destination(first),
         // The name of a group of next hops need not be a valid host name.
         Some(group) if !group.is_empty() && !group.contains([':', '.', ' ']) => {
             Some(at(Host::Name(line(group)?), 5060))
         }
         Some(via) => self::uri(&format!("sip:{via}")).ok().as_ref().and_then(destination),
     };
-    let to = hop.ok_or_else(|| {
+    let mut to = hop.ok_or_else(|| {
         let named = target.via.as_ref().unwrap_or(&target.uri);
         invalid(format!("{named:?} names no host to send to: give `via` as host:port"))
     })?;
+    if let (Destination::Peer(peer), Some(edge)) = (&mut to, &target.edge) {
+        let wrong = |_| invalid(format!("the edge {edge:?} is no address like 192.0.2.1:5070"));
+        peer.flow = Some(Flow { edge: edge.parse().map_err(wrong)? });
+    }
     let next_hop = match &to {
         Destination::Peer(peer) => NextHop::Addr(peer.addr),
         Destination::Host { name, port, .. } => {
             NextHop::Host { host: Host::Name(name.clone()), port: *port }
         }
     };
+    let path = path.into_iter().map(|proxy| NameAddr::new(proxy).print()).collect();
+    let way = Way { to, path, is_behind_nat: target.behind_nat };
     let from = target.caller_id.as_deref().map(|text| {
         let wrong = |_| invalid(format!("{text:?} is no address like \"Al\" <sip:al@example.com>"));
         NameAddr::parse(&line(text)?).map(untagged).map_err(wrong)
     });
-    Ok(Callee { outbound: OutboundLeg::new(uri).via(next_hop), to, from: from.transpose()? })
+    Ok(Callee { outbound: OutboundLeg::new(uri).via(next_hop), way, from: from.transpose()? })
 }
 
 /// A header that Rehome does not write itself, or the one that `also` allows.

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use servlet::{Hint, Side};
+use servlet::{Hint, Phone, Side};
 use vocab::{Instant, SiteId};
 use wire::{
     DecodeError, Form, Plain, Reader, Rest, UnlessDefault, Value, Writer, choice, message,
@@ -21,6 +21,7 @@ use crate::chain::state::Applications;
 use crate::crossing::{ApplicationState, Crossing, Dialog, Leg, LegState};
 use crate::headers::Edit;
 use crate::media::state::Sound;
+use crate::phones::Kept;
 use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::{Refresher, SessionTimer};
@@ -76,7 +77,51 @@ message! {
         attributes: BTreeMap<String, Bytes> = 3,
         timers: BTreeMap<String, Instant> = 4,
         name: String = 5,
-        newer: Bytes = 6 as Rest,
+        phones: Vec<Kept> = 6,
+        newer: Bytes = 7 as Rest,
+    }
+}
+
+message! {
+    impl struct Kept {
+        phone: Phone = 1 as Described,
+        source: Option<SocketAddr> = 2 as Address,
+        flow: Option<Flow> = 3,
+        is_at_source: bool = 4,
+        since_ms: u64 = 5,
+        ping_at: Option<Instant> = 6,
+        unanswered: u8 = 7,
+        newer: Bytes = 8 as Rest,
+    }
+}
+
+/// A phone as its application describes it.
+struct Described;
+
+impl Form<Phone> for Described {
+    fn write(value: &Phone, number: u32, out: &mut Writer<'_>) {
+        let Phone { timer, user, contact, instance, agent, path, is_silent } = value;
+        out.message(number, |out| {
+            write_each!(
+                0, out,
+                timer: String = 1, user: Bytes = 2, contact: Bytes = 3, instance: Bytes = 4,
+                agent: Bytes = 5, path: Vec<Bytes> = 6, is_silent: bool = 7
+            );
+        });
+    }
+
+    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Phone, DecodeError> {
+        let from = &from.within(value)?;
+        read_each!(
+            from,
+            timer: String = 1, user: Bytes = 2, contact: Bytes = 3, instance: Bytes = 4,
+            agent: Bytes = 5, path: Vec<Bytes> = 6, is_silent: bool = 7
+        );
+        Ok(Phone { timer, user, contact, instance, agent, path, is_silent })
+    }
+
+    fn absent() -> Result<Phone, DecodeError> {
+        Err(DecodeError::Missing { what: "phone" })
     }
 }
 

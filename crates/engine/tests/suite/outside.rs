@@ -293,18 +293,25 @@ fn no_record_begins_until_the_other_sites_have_denied_it() {
     }
 }
 
+fn finds_bob(reply: &str) {
+    let reply: interface::Value = reply.parse().expect("it is JSON");
+    assert_eq!(reply["contacts"], json!(["sip:bob@192.0.2.77"]));
+    let target = json!({ "uri": "sip:bob@192.0.2.77", "via": ALICE, "behind_nat": true });
+    assert_eq!([&reply["phones"][0]["target"], &reply["phones"][0]["q"]], [&target, &json!(1000)]);
+}
+
 #[test]
 fn a_registration_is_read_wherever_it_is() {
     let mut worlds = sites();
     tell(&mut worlds[0], "early", "1", WHERE_IS_BOB);
     exchange(&mut worlds);
-    assert_eq!(asked(&worlds[0], "log"), [r#"{"contacts":[]}"#]);
+    assert_eq!(asked(&worlds[0], "log"), [r#"{"contacts":[],"phones":[]}"#]);
     let mut worlds = sites();
     worlds[0].deliver(2, ALICE, register("bob", 1, 600));
     for (at, name) in ["here", "there"].into_iter().enumerate() {
         tell(&mut worlds[at], name, "1", WHERE_IS_BOB);
         exchange(&mut worlds);
-        assert_eq!(asked(&worlds[at], "log"), [r#"{"contacts":["sip:bob@192.0.2.77"]}"#]);
+        finds_bob(&asked(&worlds[at], "log")[0]);
         assert!(asked(&worlds[at], REGISTRATIONS).is_empty());
     }
 }
@@ -327,7 +334,7 @@ fn a_registration_that_cannot_be_read_gives_no_reply_and_holds_no_lock() {
     assert!(world.questions.is_empty() && world.count(|stats| stats.lookups_unread) > 0);
     is_busy.set(false);
     world.advance(Duration::from_secs(10));
-    assert_eq!(asked(&world, "log"), [r#"{"contacts":["sip:bob@192.0.2.77"]}"#]);
+    finds_bob(&asked(&world, "log")[0]);
 }
 
 #[test]

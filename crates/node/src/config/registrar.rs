@@ -1,13 +1,19 @@
 //! The `[registrar]` section: whose users register here, and for how long.
 
+use std::path::PathBuf;
+use std::time::Duration;
+
 use applications::registrar::{self, CONTACTS_MAX};
 use serde::Deserialize;
 
 use super::check::Findings;
-use super::file::Config;
+use super::file::{Config, Role};
 
 /// RFC 3261 §10.3: what is an hour or more may not be refused as too brief.
 const EXPIRES_MIN_MAX: u32 = 3_600;
+/// Many NATs forget an idle UDP flow after 30 s. This leaves time for two more pings.
+const KEEP_ALIVE_S: u64 = 20;
+const KEEP_ALIVE_S_MAX: u64 = 3_600;
 
 /// `[registrar]`. What is absent is the application's default.
 #[derive(Clone, Debug, Deserialize)]
@@ -23,6 +29,59 @@ pub struct Registrar {
     pub expires_max_s: Option<u32>,
     /// Bindings of one user.
     pub contacts_max: Option<usize>,
+    /// At `contacts_max` the oldest binding goes.
+    pub evict: Option<bool>,
+    /// Path is followed.
+    pub path: Option<bool>,
+    /// What phones behind NAT are pinged with.
+    pub keep_alive: Option<Ping>,
+    /// Time between two pings.
+    pub keep_alive_s: Option<u64>,
+    /// Phones without a sign of NAT are pinged, too.
+    #[serde(default)]
+    pub keep_alive_all: bool,
+    /// Where a server that stands alone keeps its registrations; empty for nowhere.
+    pub keep_file: Option<PathBuf>,
+}
+
+/// `registrar.keep_alive`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Ping {
+    /// An OPTIONS request.
+    Options,
+    /// An empty line.
+    Crlf,
+    /// Nothing.
+    Never,
+}
+
+/// Fills in the defaults that hold where users log in.
+pub(super) fn complete(config: &mut Config) {
+    let is_alone = stands_alone(config);
+    let Some(section) = config.registrar.as_mut().filter(|_| config.users.is_some()) else {
+        return;
+    };
+    section.evict.get_or_insert(true);
+    section.path.get_or_insert(true);
+    section.keep_alive.get_or_insert(Ping::Options);
+    if is_alone {
+        section.keep_file.get_or_insert_with(|| "registrations.db".into());
+    }
+}
+
+fn stands_alone(config: &Config) -> bool {
+    config.role == Role::All && config.sites.as_ref().is_none_or(|sites| sites.peer.is_empty())
+}
+
+impl Config {
+    /// The file of registrations, if this process has one.
+    #[must_use]
+    pub fn keep_file(&self) -> Option<PathBuf> {
+        let file = self.registrar.as_ref()?.keep_file.as_ref()?;
+        let is_kept = stands_alone(self) && !file.as_os_str().is_empty();
+        Some(self.site.data_dir.as_ref().filter(|_| is_kept)?.join(file))
+    }
 }
 
 impl Registrar {
@@ -36,13 +95,28 @@ impl Registrar {
             expires_min: self.expires_min_s.unwrap_or(default.expires_min),
             expires_max: self.expires_max_s.unwrap_or(default.expires_max),
             contacts_max: self.contacts_max.unwrap_or(default.contacts_max),
+            evicts: self.evict.unwrap_or(default.evicts),
+            has_path: self.path.unwrap_or(default.has_path),
         }
+    }
+
+    /// What the engine is told.
+    pub(crate) fn phones(&self) -> call::PhoneSetting {
+        let is_wanted = self.keep_alive_s.is_some() || self.keep_alive_all;
+        let ping = self.keep_alive.unwrap_or(if is_wanted { Ping::Options } else { Ping::Never });
+        let keep_alive = (ping != Ping::Never).then(|| call::KeepAlive {
+            every: Duration::from_secs(self.keep_alive_s.unwrap_or(KEEP_ALIVE_S)),
+            asks: ping == Ping::Options,
+            is_for_all: self.keep_alive_all,
+        });
+        call::PhoneSetting { has_path: self.resolved().has_path, keep_alive }
     }
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     let Some(section) = &config.registrar else { return };
     let registrar = section.resolved();
+    check_keeping(config, section, findings);
     if registrar.domains.is_empty() {
         findings.mistake(
             &["registrar", "domains"],
@@ -92,6 +166,23 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
         "the registrar asks nobody for a password: whoever reaches it may register any user",
     );
     unreached(config, &registrar.domains, findings);
+}
+
+fn check_keeping(config: &Config, section: &Registrar, findings: &mut Findings<'_>) {
+    if let Some(every) = section.keep_alive_s.filter(|it| !(1..=KEEP_ALIVE_S_MAX).contains(it)) {
+        findings.mistake(
+            &["registrar", "keep_alive_s"],
+            format!("keep_alive_s = {every} is not from 1 to {KEEP_ALIVE_S_MAX}"),
+            "20 is the default; `keep_alive = \"never\"` switches pings off",
+        );
+    }
+    let names_file = section.keep_file.as_ref().is_some_and(|file| !file.as_os_str().is_empty());
+    if names_file && !stands_alone(config) {
+        findings.warning(
+            &["registrar", "keep_file"],
+            "`keep_file` is not used: it is for role `all` without other sites",
+        );
+    }
 }
 
 fn unreached(config: &Config, domains: &[String], findings: &mut Findings<'_>) {

@@ -5,7 +5,7 @@ use admin_api::{
 };
 use replica::SiteOrder;
 use site_gate::GateInput;
-use tier_protocol::{Command, Tombstone};
+use tier_protocol::{Command, RecordHeader, Tombstone};
 use vocab::{CallKey, Instant, SiteId, ViewNumber};
 
 use super::steer::of_site;
@@ -39,6 +39,7 @@ impl Site {
             Ask::Sites => self.sites(now),
             Ask::Calls { cursor, limit, marked } => self.calls(now, cursor, limit, marked),
             Ask::Call(key) => self.call(now, key),
+            Ask::Registrations { cursor, limit } => self.registrations(now, cursor, limit),
             Ask::Applications if self.engine.is_some() => Body::json(&ApplicationsReply {
                 site: self.config.site.id,
                 applications: status::of_site(self, now).applications,
@@ -124,7 +125,10 @@ impl Site {
         let decodes = self.engine.is_some();
         let mut story = status::call_story(now, &story, record.as_ref(), decodes);
         for hint in &mut story.hints {
-            hint.name = self.config.application_of(hint.application).cloned();
+            hint.name = match hint.application {
+                RecordHeader::KEEPS_ALIVE => Some("keep-alive".into()),
+                number => self.config.application_of(number).cloned(),
+            };
         }
         Body::json(&story)
     }

@@ -4,7 +4,8 @@
 //! alarms are ordered by home, so a change of route touches no call, and they stay in memory while
 //! a record is in the database. Whether a home is routed here is for `homes` to say.
 //!
-//! A call with a relay is due at once, because its sound may have died with its home.
+//! A call with a relay is due at once, because its sound may have died with its home. So is a
+//! registration that pings phones, because their NATs close.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -63,7 +64,9 @@ impl Calls {
     pub(super) fn reset_alarm(&mut self, key: CallKey) {
         let Some(call) = self.get(key).filter(|call| !call.is_hollow()) else { return };
         let header = call.header().filter(|header| {
-            call.has_application() && call.is_dormant() && header.home() != self.here
+            (call.has_application() || header.has_hint_of(RecordHeader::KEEPS_ALIVE))
+                && call.is_dormant()
+                && header.home() != self.here
         });
         match header.and_then(|header| Some((header.home(), wakes_after(header)?))) {
             Some((home, after)) => {
@@ -78,5 +81,6 @@ impl Calls {
 /// From the put to the alarm.
 fn wakes_after(header: &RecordHeader) -> Option<Duration> {
     let has_relay = header.labels.iter().any(|label| label.is(LabelKind::Relay));
-    if has_relay { Some(Duration::ZERO) } else { header.crossing_deadline }
+    let is_urgent = has_relay || header.has_hint_of(RecordHeader::KEEPS_ALIVE);
+    if is_urgent { Some(Duration::ZERO) } else { header.crossing_deadline }
 }

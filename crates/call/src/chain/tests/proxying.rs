@@ -140,3 +140,18 @@ fn a_message_is_proxied() {
     assert_eq!(stage.responds("mobile", Method::Message, 200), "");
     assert!(stage.world.call.has_ended() && stage.accounts().is_empty());
 }
+
+#[test]
+fn dial_and_proxy_follow_the_path_of_a_target() {
+    let first = format!("{};lr", uri("desk"));
+    let to = json!({ "uri": "sip:bob@10.0.0.9", "path": [first, "sip:far.test;lr"] });
+    let dial = json!({ "type": "dial", "leg": "b", "to": to, "ring_ms": 9_000 });
+    let proxy = json!({ "type": "proxy", "to": [to], "stay": true });
+    for action in [dial, proxy] {
+        let mut stage = Stage::called(&["a"]);
+        assert_eq!(stage.hears("a", "begin", &[action]), "INVITE>desk");
+        let invite = stage.text("desk");
+        let routes = format!("\r\nRoute: <{first}>\r\nRoute: <sip:far.test;lr>\r\n");
+        assert!(invite.starts_with("INVITE sip:bob@10.0.0.9 ") && invite.contains(&routes));
+    }
+}

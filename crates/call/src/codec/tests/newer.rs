@@ -25,7 +25,7 @@ struct Level {
 
 const DIALOG: Level = Level { name: "dialog", last: 10, inner: &[] };
 const LEG: Level = Level { name: "leg", last: 27, inner: &[(10, &DIALOG)] };
-const APPLICATION: Level = Level { name: "application", last: 5, inner: &[] };
+const APPLICATION: Level = Level { name: "application", last: 6, inner: &[] };
 const SERVING: Level = Level { name: "serving", last: 18, inner: &[] };
 const ASKING: Level = Level { name: "asking", last: 17, inner: &[] };
 /// The transactions of a call that rings and crosses: its own level is written anew.

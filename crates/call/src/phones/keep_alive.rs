@@ -1,0 +1,97 @@
+//! Pings that keep a NAT open, and show when a phone is gone (RFC 3261 §11).
+//!
+//! A ping has no transaction and takes no number of the call, so the record crosses only when a
+//! phone falls silent or answers again. A silent phone is still pinged: its line may come back.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use sip_message::{HeaderName, Method, Request, Uri};
+use vocab::{CallKey, Instant, Token, TokenKind};
+
+use super::{KeepAlive, Kept, notice};
+use crate::compose::{MAGIC, MAX_FORWARDS};
+use crate::step::Stepper;
+use crate::{Destination, Effect, NoticeKind, Peer, Setting};
+
+/// A phone is silent after this many pings in a row without an answer.
+const UNANSWERED_MAX: u8 = 5;
+/// The next ping follows an unanswered one after this time, before the NAT has closed.
+const AGAIN_AFTER: Duration = Duration::from_secs(4);
+
+/// How this phone is pinged, if it is.
+pub(super) fn of(kept: &Kept, setting: &Setting) -> Option<KeepAlive> {
+    let is_for_it = |pings: &KeepAlive| pings.is_for_all || kept.is_at_source;
+    setting.phones.keep_alive.filter(|pings| kept.phone.path.is_empty() && is_for_it(pings))
+}
+
+/// The record has come to this site, and nobody knows when its phones were last pinged.
+pub(crate) fn take_over(step: &mut Stepper<'_>) {
+    for kept in step.call.crossing.applications.iter_mut().flat_map(|state| &mut state.phones) {
+        (kept.ping_at, kept.unanswered) = (of(kept, step.setting).map(|_| step.now), 0);
+    }
+}
+
+/// Sends the pings that are due.
+pub(crate) fn fire(step: &mut Stepper<'_>) {
+    let (now, setting, key) = (step.now, step.setting, step.call.key);
+    let mut fell_silent = Vec::new();
+    for state in &mut step.call.crossing.applications {
+        state.forget_phones_without_timer();
+        for kept in state.phones.iter_mut().filter(|it| it.ping_at.is_some_and(|at| at <= now)) {
+            kept.ping_at = None;
+            let (Some(pings), Some(source)) = (of(kept, setting), kept.source) else { continue };
+            let request = pings.asks.then(|| options(kept, key, now, setting)).flatten();
+            kept.unanswered = if request.is_some() { kept.unanswered.saturating_add(1) } else { 0 };
+            if kept.unanswered > UNANSWERED_MAX && !kept.phone.is_silent {
+                kept.phone.is_silent = true;
+                fell_silent.push((state.index, kept.phone.contact.clone()));
+            }
+            let is_awaited = request.is_some() && !kept.phone.is_silent;
+            let pause = if is_awaited { pings.every.min(AGAIN_AFTER) } else { pings.every };
+            kept.ping_at = Some(now + pause);
+            let to = Destination::Peer(Peer { flow: kept.flow, ..source.into() });
+            let bytes = request.unwrap_or(Bytes::from_static(b"\r\n\r\n"));
+            step.effects.push(Effect::Transmit { to, bytes });
+        }
+    }
+    for (application, contact) in fell_silent {
+        let what = "does not answer; it is not rung until it answers or registers again";
+        notice(step, application, NoticeKind::PhoneSilent, &contact, what);
+    }
+}
+
+/// An answer to an OPTIONS whose branch has this salt. Any status shows that the way is open.
+pub(crate) fn hear(step: &mut Stepper<'_>, salt: u32) {
+    let (now, setting) = (step.now, step.setting);
+    let all = step.call.crossing.applications.iter_mut().flat_map(|state| &mut state.phones);
+    for kept in all.filter(|kept| kept.unanswered > 0 && salt_of(kept, setting) == salt) {
+        (kept.unanswered, kept.phone.is_silent) = (0, false);
+        kept.ping_at = of(kept, setting).map(|pings| now + pings.every);
+    }
+}
+
+/// What tells the answers of one phone from those of the record's other phones; 24 bits.
+fn salt_of(kept: &Kept, setting: &Setting) -> u32 {
+    let [a, b, c, ..] = setting.secret.authenticate(&[b"ping", &kept.phone.contact]).to_be_bytes();
+    u32::from_be_bytes([0, a, b, c])
+}
+
+fn options(kept: &Kept, key: CallKey, now: Instant, setting: &Setting) -> Option<Bytes> {
+    let Setting { secret, edge, here, .. } = setting;
+    let unique = secret.authenticate(&[&key.0, &kept.phone.contact, &now.0.to_be_bytes()]);
+    let [high, low, ..] = unique.to_be_bytes();
+    let (salt, ordinal) = (salt_of(kept, setting), u16::from_be_bytes([high, low]));
+    let branch = secret.mint(&Token { key, site: *here, kind: TokenKind::Branch, salt, ordinal });
+    let ours = format!("{}:{}", edge.host, edge.port);
+    let contact = Uri::parse(&kept.phone.contact).ok()?.without_headers();
+    let mut request = Request::new(Method::Options, contact);
+    let headers = &mut request.headers;
+    headers.push(HeaderName::Via, format!("SIP/2.0/UDP {ours};branch={MAGIC}{branch}"));
+    headers.push(HeaderName::MaxForwards, MAX_FORWARDS.to_string());
+    headers.push(HeaderName::From, format!("<sip:keep-alive@{ours}>;tag={ordinal}"));
+    headers.push(HeaderName::To, [b"<", &kept.phone.user[..], b">"].concat());
+    headers.push(HeaderName::CallId, format!("{unique:016x}"));
+    headers.push(HeaderName::CSeq, "1 OPTIONS");
+    Some(request.print())
+}
