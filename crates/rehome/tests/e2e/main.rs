@@ -24,6 +24,7 @@ mod no_affinity;
 mod order;
 mod quarantine;
 mod queue;
+mod registrar;
 mod registrations;
 mod rust_guide;
 mod sdk;

@@ -15,6 +15,7 @@ use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::{let_pass, sized, try_wait_for};
+use crate::registrar::{self, INSTANCE, phone::Phone};
 
 const PER_SECOND: u32 = 50;
 /// Longer than it takes to replace two processes, so that calls meet both versions.
@@ -137,5 +138,50 @@ fn d44_sites_of_two_versions_back_each_other_up() {
             told[0], told[1], told[2],
         ));
         assert_eq!(told[..2], [u64::from(calls); 2]);
+    }
+}
+
+/// Each site in turn changes what the other one wrote, and is killed.
+fn registered_to_and_fro(stage: &Stage, is_first_new: bool) {
+    let mut sites = TwoSites::start(stage, stage.address());
+    let [mut desk, mut soft] = [(); 2].map(|()| Phone::new(stage, "al", sites.edge));
+    desk.registers(&format!("<sip:desk@10.0.0.1>{INSTANCE}, <sip:gone@10.0.0.1>;q=0.1"));
+    sites.wait_crossed(1);
+    sites.one.kill();
+    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    assert_eq!(soft.finds("al"), ["desk@10.0.0.1", "gone@10.0.0.1"]);
+    soft.registers("<sip:gone@10.0.0.1>;expires=0, <sip:soft@10.0.0.2>;q=0.5");
+    sites.one.start_again();
+    sites.wait_ready();
+    sites.balancer.admin().route(1, 1, &[(1, 1), (2, 0)]);
+    sites.wait_crossed(1);
+    sites.two.kill();
+    assert_eq!(soft.finds("al"), ["desk@10.0.0.1", "soft@10.0.0.2"]);
+    if is_first_new {
+        let phones = registrar::listed(&sites.one);
+        assert_eq!(phones[0].source, Some(desk.at.to_string()), "it was carried along");
+        assert_ne!(phones[1].source, phones[0].source, "that of the slot's earlier contact");
+        let rebooted = desk.registers(&format!("<sip:desk@10.0.0.3>{INSTANCE}"));
+        assert_eq!(rebooted, ["desk@10.0.0.3", "soft@10.0.0.2"]);
+    }
+}
+
+#[test]
+fn d44_registrations_are_read_and_changed_by_both_versions() {
+    let mut programs = older::released();
+    let old_sites = if programs.is_empty() { &["site2"][..] } else { &["site1", "site2"] };
+    if programs.is_empty() {
+        programs.push((PROGRAM.into(), "this version again".into()));
+    }
+    for (old, name) in &programs {
+        for &old_site in old_sites {
+            let mut stage = Stage::new("d44_registrations");
+            stage.run_as(old_site, old);
+            stage.configure("site", registrar::section(""));
+            let new_site = if old_site == "site1" { "site2" } else { "site1" };
+            stage.configure(new_site, "keep_alive = \"crlf\"\n".into());
+            registered_to_and_fro(&stage, new_site == "site1");
+            stage.say(&format!("{old_site} runs {name}: registrations went there and back"));
+        }
     }
 }

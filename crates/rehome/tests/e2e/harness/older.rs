@@ -9,6 +9,17 @@ use super::sized;
 /// Before records kept what a newer version adds: what it does not know, it drops.
 const COMMIT: &str = "5813cd0cc2d12ca2d3c4b88bd2f335b951a368b8";
 
+/// The commits that users may run.
+const RELEASED: [&str; 2] = ["29182a7", "3e02caa"];
+
+/// The same as [`program`], but at full size one for each released commit.
+pub(crate) fn released() -> Vec<(PathBuf, String)> {
+    match sized(false, true) && std::env::var_os("REHOME_OLDER").is_none() {
+        true => RELEASED.map(|commit| (build(commit), format!("commit {commit}"))).into(),
+        false => program().into_iter().collect(),
+    }
+}
+
 /// An earlier program and what to call it: the one that `REHOME_OLDER` names, else, at full size,
 /// one that is built here. `None` at the short size: to build takes minutes.
 pub(crate) fn program() -> Option<(PathBuf, String)> {
@@ -18,20 +29,20 @@ pub(crate) fn program() -> Option<(PathBuf, String)> {
         let name = program.display().to_string();
         return Some((program, name));
     }
-    sized(false, true).then(|| (build(), format!("commit {}", &COMMIT[..7])))
+    sized(false, true).then(|| (build(COMMIT), format!("commit {}", &COMMIT[..7])))
 }
 
 /// Beside the program under test, with the same profile and a target directory of its own: what
 /// cargo puts in ours would take the place of the program under test.
-fn build() -> PathBuf {
+fn build(commit: &str) -> PathBuf {
     let ours = Path::new(PROGRAM).parent().expect("cargo puts programs into folders");
     let profile = ours.file_name().and_then(|name| name.to_str()).expect("cargo's own name");
-    let target = ours.parent().expect("the target directory").join("older");
+    let target = ours.parent().expect("the target directory").join("older").join(&commit[..7]);
     let source = target.join("source");
     std::fs::create_dir_all(&source).expect("the target directory is writable");
     let mut archive = Command::new("git")
         .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .args(["-C", "../..", "archive", "--format=tar", COMMIT])
+        .args(["-C", "../..", "archive", "--format=tar", commit])
         .stdout(Stdio::piped())
         .spawn()
         .expect("git is there");
@@ -40,7 +51,7 @@ fn build() -> PathBuf {
     let has_history = archive.wait().is_ok_and(|status| status.success());
     assert!(
         has_history && unpacked.is_ok_and(|status| status.success()),
-        "commit {COMMIT} is not in this clone: `git fetch --unshallow`, or name a program in \
+        "commit {commit} is not in this clone: `git fetch --unshallow`, or name a program in \
          REHOME_OLDER"
     );
     let built = Command::new(env!("CARGO"))
@@ -50,6 +61,6 @@ fn build() -> PathBuf {
         .arg("--target-dir")
         .arg(&target)
         .status();
-    assert!(built.is_ok_and(|status| status.success()), "commit {COMMIT} does not build");
+    assert!(built.is_ok_and(|status| status.success()), "commit {commit} does not build");
     target.join(profile).join("rehome")
 }

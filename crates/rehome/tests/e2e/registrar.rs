@@ -1,0 +1,155 @@
+//! Registrations as phones make them: reboots, full users, proxies in front, NATs, and restarts.
+
+pub(crate) mod phone;
+
+use std::net::SocketAddr;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use admin_api::{RegisteredPhone, RegistrationsReply, StatisticsReply};
+
+use crate::harness::config::{self, Door};
+use crate::harness::process::{Node, PROGRAM};
+use crate::harness::stage::Stage;
+use crate::harness::two_sites::{TwoSites, whole_site};
+use crate::harness::{sized, wait_for};
+use phone::Phone;
+
+const DOMAIN: &str = "home.test";
+const SOON: Duration = Duration::from_secs(30);
+pub(crate) const INSTANCE: &str = ";+sip.instance=\"<urn:uuid:0f1e2d3c-0000-4000-8000-08>\"";
+
+pub(crate) fn section(keys: &str) -> String {
+    format!("\n[registrar]\ndomains = [\"{DOMAIN}\"]\n{keys}\n")
+}
+
+fn alone(stage: &Stage, keys: &str) -> (Node, SocketAddr) {
+    let [edge, admin, trunk] = [(); 3].map(|()| stage.address());
+    let sip = config::sip(edge, &Door::Listen(edge), trunk, 500);
+    let mut node = whole_site(stage, 1, admin, &sip, &section(keys));
+    node.wait_serving();
+    (node, edge)
+}
+
+/// All phones, read in pages of one record.
+pub(crate) fn listed(node: &Node) -> Vec<RegisteredPhone> {
+    let (mut phones, mut cursor) = (Vec::new(), Some(String::new()));
+    while let Some(at) = cursor {
+        let page = node.admin().get(&format!("/v1/registrations?limit=1{at}"));
+        let page: RegistrationsReply = page.expect("it answers");
+        phones.extend(page.phones);
+        cursor = page.next.map(|next| format!("&cursor={next}"));
+    }
+    phones
+}
+
+fn noticed(node: &mut Node, kind: &str) -> u64 {
+    node.wait_serving().applications.iter().filter_map(|it| it.errors.get(kind)).sum()
+}
+
+#[test]
+fn a_reboot_replaces_its_contact_and_the_oldest_makes_room() {
+    let stage = Stage::new("registrar_rules");
+    let (mut node, edge) = alone(&stage, "contacts_max = 3\nevict = true");
+    let boot = || Phone::new(&stage, "al", edge);
+    let (mut desk, mut soft) = (boot(), boot());
+    desk.registers("<sip:desk@10.0.0.1>");
+    for port in 1..=5 {
+        soft = boot();
+        let contacts = soft.registers(&format!("<sip:soft@10.0.0.2:{port}>{INSTANCE}"));
+        assert_eq!(contacts, [&format!("soft@10.0.0.2:{port}"), "desk@10.0.0.1"]);
+    }
+    let left = soft.registers(&format!("<sip:soft@10.0.0.2:4>{INSTANCE};expires=0"));
+    assert_eq!(left.len(), 2, "taking back its old address leaves the new one");
+    assert_eq!(soft.registers(&format!("<sip:lte@10.0.0.2>{INSTANCE};reg-id=2;q=0.5")).len(), 3);
+    desk.registers("<sip:desk@10.0.0.1>");
+    boot().registers("<sip:new@10.0.0.3>");
+    assert!(boot().register("<sip:a@h>, <sip:b@h>, <sip:c@h>, <sip:d@h>").contains(" 403 "));
+    assert_eq!(desk.finds("al"), ["new@10.0.0.3", "desk@10.0.0.1", "lte@10.0.0.2"]);
+    assert_eq!(noticed(&mut node, "phone_evicted"), 1);
+    assert_eq!(listed(&node).iter().map(|it| it.q).collect::<Vec<_>>(), [1000, 1000, 500]);
+    assert!(desk.register("<sip:desk@10.0.0.1>\r\nRequire: path").contains(" 420 "));
+
+    Phone::new(&stage, "bo", edge).registers("<sip:bo@10.0.0.4>");
+    let admin = format!("http://{}", node.admin().address);
+    let shown = Command::new(PROGRAM).args(["users", "--user", "al", "--admin", &admin]).output();
+    let shown = String::from_utf8(shown.expect("it runs").stdout).expect("it is text");
+    stage.say(&format!("\n{shown}"));
+    let rows: Vec<&str> = shown.lines().collect();
+    let cells = ["al@home.test", &desk.at.to_string(), "NAT", " ago", "Desk 1.0"];
+    assert!(rows.len() == 4 && cells.iter().all(|cell| rows[2].contains(cell)), "{shown}");
+}
+
+#[test]
+fn a_lone_server_has_its_registrations_again_after_it_was_killed() {
+    let mut stage = Stage::new("registrar_file");
+    stage.give_clocks(&["site1"]);
+    let keys = "keep_file = \"kept\"\nkeep_alive = \"crlf\"\nkeep_alive_s = 3600";
+    let (mut node, edge) = alone(&stage, keys);
+    let [mut al, mut bo, mut cy] = ["al", "bo", "cy"].map(|user| Phone::new(&stage, user, edge));
+    al.registers("<sip:long@10.0.0.1>, <sip:short@10.0.0.1>;expires=300");
+    let before = listed(&node).remove(0);
+    bo.registers("<sip:bo@10.0.0.2>");
+    bo.registers("<sip:bo@10.0.0.2>;expires=0");
+    cy.registers("<sip:cy@10.0.0.3>");
+    node.kill();
+    node.clock().set(600.0);
+    node.start_again();
+    assert_eq!(node.wait_serving().counters["keep_file_restored"], 2);
+    assert_eq!(al.hears("\r\n"), "\r\n\r\n", "its NAT is kept open at once");
+    let found = ["al", "bo", "cy"].map(|user| bo.finds(user).concat());
+    assert_eq!(found, ["long@10.0.0.1", "", "cy@10.0.0.3"]);
+    let after = listed(&node).into_iter().find(|it| it.key == before.key).expect("it was found");
+    assert!((2_900..=3_001).contains(&after.expires_in_s), "{after:?}");
+    assert_eq!(RegisteredPhone { expires_in_s: before.expires_in_s, ..after }, before);
+
+    bo.registers("<sip:bo@10.0.0.2>");
+    node.kill();
+    let whole = std::fs::read_to_string(stage.path("data1/kept")).expect("it is there");
+    stage.write("data1/kept", &whole[..whole.len() - 9]);
+    node.start_again();
+    assert_eq!(node.wait_serving().counters["keep_file_damaged"], 1);
+    assert_eq!(["al", "bo", "cy"].map(|user| bo.finds(user).concat()), found);
+    let log = std::fs::read_to_string(stage.path("site1.log")).expect("it is there");
+    assert!(log.contains("are damaged") && stage.path("data1/kept.damaged").exists(), "{log}");
+}
+
+#[test]
+fn pings_do_not_cross_go_on_at_the_backup_site_and_notice_a_dead_flow() {
+    let mut stage = Stage::new("registrar_pings");
+    stage.configure("site", section("keep_alive_s = 1"));
+    let mut sites = TwoSites::start(&stage, stage.address());
+    let [mut hidden, mut open] = [(); 2].map(|()| Phone::new(&stage, "al", sites.edge));
+    open.registers(&format!("<sip:al@{}>", open.at));
+    hidden.registers("<sip:al@10.0.0.1>");
+    wait_for("the copy", SOON, || {
+        hidden.answers_ping();
+        (listed(&sites.two).len() == 2).then_some(())
+    });
+    sites.wait_crossed(1);
+    let crossed = || {
+        let told: StatisticsReply = sites.one.admin().get("/v1/statistics").expect("it answers");
+        told.outbound[&2].calls
+    };
+    let (before, pings) = (crossed(), sized(7, 150));
+    (0..pings).for_each(|_| hidden.answers_ping());
+    assert_eq!(crossed(), before, "a ping made the record cross");
+
+    sites.one.kill();
+    let killed = Instant::now();
+    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.two.wait_until("wakes the record", SOON, |status| status.activated == 1);
+    let woke = killed.elapsed();
+    hidden.heard().for_each(drop);
+    hidden.answers_ping();
+    let is_silent = |node: &Node| listed(node).iter().any(|phone| phone.silent);
+    wait_for("a silent phone", SOON, || is_silent(&sites.two).then_some(()));
+    assert_eq!(open.heard().find(|it| it.starts_with("OPTIONS")), None, "it has no NAT");
+    assert_eq!(open.finds("al"), [format!("al@{}", open.at)]);
+    assert!(noticed(&mut sites.two, "phone_silent") >= 1);
+    wait_for("its return", SOON, || {
+        hidden.answers_ping();
+        (open.finds("al").len() == 2).then_some(())
+    });
+    stage.say(&format!("{pings} pings, none crossed; site 2 went on {woke:.1?} after the kill"));
+}
