@@ -7,6 +7,7 @@
 //! give the same one. Deliberately absent: prices, and requests other than INVITE.
 
 use bytes::Bytes;
+use interface::identity::Identity;
 use servlet::{EndReason, Side};
 use sip_message::{HeaderName, NameAddr, Request};
 use vocab::{CallKey, Instant};
@@ -52,6 +53,8 @@ pub struct Account {
     pub ended_by: Bytes,
     /// Who transferred the caller here, as its Referred-By claims.
     pub referred_by: Bytes,
+    /// Who the caller was found to be, for [`Identity::read`].
+    pub identity: Bytes,
 }
 
 /// What a leg keeps for its accounting record, where its own addresses do not tell it. Most calls
@@ -64,6 +67,8 @@ pub(crate) struct Bill {
     pub(crate) dialled: Bytes,
     pub(crate) reached: Bytes,
     pub(crate) referred_by: Bytes,
+    /// Kept also where nothing is written down.
+    pub(crate) identity: Bytes,
 }
 
 impl Bill {
@@ -89,6 +94,8 @@ impl Account {
         let bill = leg.bill.as_deref().cloned().unwrap_or_default();
         let or = |named: Bytes, address| if named.is_empty() { uri_of(address) } else { named };
         let callee = leg.peer.and_then(|peer| crossing.leg(peer)).and_then(contact_of_callee);
+        let known = Identity::read(&bill.identity).uri().map(|uri| uri.to_owned().into());
+        let payer = known.filter(|_| bill.payer.is_empty()).unwrap_or(bill.payer);
         let (to, dialled) = match leg.side {
             Side::Uas => (leg.local.clone(), or(bill.dialled, &leg.local)),
             Side::Uac => {
@@ -108,7 +115,7 @@ impl Account {
             ended_at: step.now,
             why,
             call: bill.origin.map_or_else(|| key.to_string(), |it| CallId(key, it).to_string()),
-            payer: or(bill.payer, &leg.remote),
+            payer: or(payer, &leg.remote),
             dialled,
             reached: callee.filter(|_| bill.reached.is_empty()).unwrap_or(bill.reached),
             ended_by: match why {
@@ -119,6 +126,7 @@ impl Account {
                 }
             },
             referred_by: bill.referred_by,
+            identity: bill.identity,
         }
     }
 }

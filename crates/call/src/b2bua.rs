@@ -130,6 +130,7 @@ impl Stepper<'_> {
             (untagged(request.headers.from().ok()?), untagged(request.headers.to().ok()?));
         let calling = crossing.leg_mut(caller)?;
         calling.peer = Some(id);
+        let addresses = (crate::identity::withheld(calling).unwrap_or(addresses.0), addresses.1);
         let (application, is_steered) = (calling.application, calling.is_steered);
         // Applications may ring several callees for one caller, who needs a dialog for each of
         // theirs.

@@ -73,7 +73,7 @@ fn in_both(name: &HeaderName) -> Fate {
     let is_dropped = matches!(
         name,
         HeaderName::RSeq | HeaderName::Timestamp | HeaderName::Path | HeaderName::ServiceRoute
-    );
+    ) || *name == interface::identity::HEADER;
     match (is_own, is_translated, is_dropped) {
         (true, _, _) => Fate::Own,
         (_, true, _) => Fate::Translated,

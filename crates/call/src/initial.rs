@@ -175,6 +175,11 @@ impl Stepper<'_> {
 
     /// Lets a servlet decide about a first request.
     pub(crate) fn ask_servlet(&mut self, application: u16, serving: u16, request: &Request) {
+        if application == crate::number_of("b2bua")
+            && let Some(reply) = crate::identity::barred(self.call, serving, request)
+        {
+            return self.decide(serving, request, Decision::Respond(reply));
+        }
         if let Some(named) =
             self.setting.servlet(application).filter(|_| application >= FIRST_NAMED)
         {
@@ -256,7 +261,11 @@ impl Stepper<'_> {
         if served.leg.is_some() {
             return served.leg;
         }
-        let bill = self.setting.accounts.then(|| Bill::of(request, served.asked != 0)).flatten();
+        let mut bill =
+            self.setting.accounts.then(|| Bill::of(request, served.asked != 0)).flatten();
+        if let Some(identity) = headers.get(&interface::identity::HEADER) {
+            bill.get_or_insert_default().identity = identity.clone();
+        }
         let mut dialog = Dialog {
             remote_tag: Some(from_tag(headers)?),
             remote_cseq: Some(headers.cseq().ok()?.number),

@@ -29,6 +29,7 @@ mod early;
 mod ending;
 mod ghost;
 mod headers;
+mod identity;
 mod in_dialog;
 mod initial;
 mod invite;
@@ -65,7 +66,7 @@ pub use another::asked_for;
 pub use call::Call;
 pub use codec::{DecodeError, Encoded, SCHEMA};
 pub use door::{Changed, Effect, Input, Step};
-pub use named_dialog::{forget_names, named_call};
+pub use named_dialog::{forget_names, is_for_a_dialog, named_call};
 pub use outside::{
     Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told, Watch, Whom,
     record_of_call,

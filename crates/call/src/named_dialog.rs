@@ -53,7 +53,8 @@ pub(crate) fn dialogs_named(headers: &Headers) -> usize {
 }
 
 /// Whether the request is for the phone that has a certain dialog, and no other.
-pub(crate) fn is_for_a_dialog(headers: &Headers, secret: &TokenSecret) -> bool {
+#[must_use]
+pub fn is_for_a_dialog(headers: &Headers, secret: &TokenSecret) -> bool {
     let names = NAMING[..2].iter().filter_map(|header| Name::of(headers, header));
     names.filter_map(|name| name.token(secret)).next().is_some()
 }

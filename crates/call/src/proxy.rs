@@ -131,6 +131,7 @@ fn forwarded(request: &Request, branches: usize) -> Result<Request, Box<Answer>>
         );
     }
     let mut copy = request.clone();
+    copy.headers.remove(&interface::identity::HEADER);
     copy.headers.set(HeaderName::MaxForwards, forwards.to_string());
     copy.headers.set(name, breadth.to_string());
     Ok(copy)

@@ -102,7 +102,8 @@ impl Setting {
     }
 
     /// What the wall clock shows at a moment, in milliseconds since 1970.
-    pub(crate) fn wall_ms(&self, now: Instant) -> u64 {
+    #[must_use]
+    pub fn wall_ms(&self, now: Instant) -> u64 {
         let (at, WallTime(wall)) = self.wall;
         wall.saturating_add(u64::try_from(now.since(at).as_millis()).unwrap_or(u64::MAX))
     }

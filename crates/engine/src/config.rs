@@ -24,6 +24,8 @@ pub struct Config {
     /// Edges to which phones are redirected (302) when their call lives at that site; to any other
     /// site its messages are forwarded.
     pub redirects: BTreeMap<SiteId, call::Edge>,
+    /// Who may begin what; `None` lets everybody.
+    pub admission: Option<admission::Config>,
     /// Every bound.
     pub limits: Limits,
 }

@@ -1,6 +1,9 @@
 //! The inputs and outputs of an engine, as closed enums: whoever drives an engine handles all of
 //! them.
 
+use std::sync::Arc;
+
+use admission::{Name, User};
 use bytes::Bytes;
 use call::{Account, Destination, Heard, Notice, Peer, Question, Replied, Told};
 use tier_protocol::{Command, EngineMessage, GateMessage, PartitionView, Reply};
@@ -55,6 +58,8 @@ pub enum Input {
     /// A relay or a mixer has died: each call of the site that has this label gets a step with
     /// [`call::Input::Nudged`], at most once a second however many engines say so.
     Nudge(Label),
+    /// The answer to an [`Output::WhoIs`]: the user, or that there is none.
+    Is(Name, Option<Arc<User>>),
     /// What the wall clock shows at this moment.
     Clock(WallTime),
     /// Takes no calls that begin while `true`.
@@ -83,6 +88,8 @@ pub enum Output {
     },
     /// Ask a service, or the server of an application.
     Ask(Box<Question>),
+    /// Ask the directory for a user. It says nothing while it cannot know.
+    WhoIs(Name),
     /// Answer the program that told an event.
     Heard {
         /// [`Told::ticket`].
@@ -135,4 +142,6 @@ pub enum Reason {
     Order,
     /// The record of another call.
     Read,
+    /// An answer that the admission stage waits for.
+    Admission,
 }

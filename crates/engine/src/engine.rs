@@ -9,10 +9,12 @@ use sip_message::StatusCode;
 use tier_protocol::{Cause, Command, ForwardedMessage, GateMessage, Reply, SCHEMA_FIRST};
 use vocab::{CallKey, Instant, ReplicaId, SiteId, ViewNumber};
 
-use crate::arrival::{Arrival, Kind, Origin};
+use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::cache::Cache;
 use crate::config::Config;
 use crate::door::{Input, Output, Reason};
+use crate::entering;
+use crate::entrance::Entrance;
 use crate::find_call::second_key;
 use crate::held::Grant;
 use crate::ingress::{self, Ingress};
@@ -36,6 +38,7 @@ pub type OnStep = Box<dyn Fn(Option<(CallKey, vocab::LockToken)>) + Send + Sync>
 /// [`poll_output`](Self::poll_output) until [`Output::WakeAt`].
 pub struct Engine {
     pub(crate) config: Config,
+    pub(crate) entrance: Option<Entrance>,
     pub(crate) tier: Tier,
     pub(crate) sites: Sites,
     pub(crate) inbox: SiteInbox,
@@ -56,6 +59,7 @@ impl Engine {
     #[must_use]
     pub fn new(_now: Instant, config: Config) -> Self {
         Self {
+            entrance: config.admission.clone().map(|it| Entrance::new(it, &config.setting.secret)),
             tier: Tier::new(&config.views, config.limits.tier_patience),
             sites: Sites::new(config.here, config.start),
             inbox: SiteInbox::default(),
@@ -105,11 +109,19 @@ impl Engine {
             }
             Input::Told(told) => self.on_told(now, *told, None),
             Input::Nudge(label) => self.tier.nudge(label),
+            Input::Is(name, user) => {
+                if let Some(entrance) = &mut self.entrance {
+                    entrance.hear_directory(now, (name, user), &self.config.setting.secret);
+                }
+            }
             Input::Clock(wall) => self.config.setting.wall = (now, wall),
             Input::Drain(draining) => self.draining = draining,
             Input::Wake => self.on_wake(now),
         }
         self.serve_lookups(now);
+        while entering::go_on(self, now) {
+            self.serve_lookups(now);
+        }
     }
 
     /// Gives the next output; [`Output::WakeAt`] ends the drain.
@@ -117,6 +129,8 @@ impl Engine {
     pub fn poll_output(&mut self) -> Output {
         self.tier.out.pop_front().unwrap_or_else(|| {
             let (at, reason) = self.turns.next_wake().min((self.lookups.wake_at(), Reason::Read));
+            let entrance = self.entrance.as_ref().map_or(Instant::NEVER, Entrance::wake_at);
+            let (at, reason) = (at, reason).min((entrance, Reason::Admission));
             Output::WakeAt(at, reason)
         })
     }
@@ -172,7 +186,15 @@ impl Engine {
         self.stats.datagrams += 1;
         let limits = &self.config.limits.message;
         match ingress::take(source, bytes, origin, &self.config.setting, limits) {
-            Ingress::For(key, arrival) => self.admit(now, key, arrival),
+            Ingress::Request(incoming) => entering::enter(self, now, incoming, now),
+            Ingress::For(key, mut arrival) => {
+                if let (Some(entrance), Content::Sip(message, _)) =
+                    (&self.entrance, &mut arrival.content)
+                {
+                    entrance.admission.clean(message.headers_mut(), source.addr);
+                }
+                self.admit(now, key, arrival);
+            }
             Ingress::Malformed(answer) => {
                 self.stats.malformed += 1;
                 if let Some(bytes) = answer {
@@ -184,7 +206,6 @@ impl Engine {
                 self.tier.push(Output::Transmit { to, bytes });
             }
             Ingress::Stray => self.stats.strays += 1,
-            Ingress::Panicked => self.stats.panics += 1,
             Ingress::Nothing => {}
         }
     }

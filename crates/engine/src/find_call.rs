@@ -103,7 +103,8 @@ pub(crate) fn is_within(request: &Request, secret: &TokenSecret) -> bool {
     token.is_some_and(|token| token.kind == TokenKind::Tag)
 }
 
-fn read_request(request: &Request, secret: &TokenSecret) -> Option<Token> {
+/// The token by which a request names its call.
+pub(crate) fn read_request(request: &Request, secret: &TokenSecret) -> Option<Token> {
     let tag = request.headers.to_tag().ok()?;
     if let Some(token) = tag.and_then(|tag| secret.read(&tag)) {
         // Only a tag of ours is a dialog of ours: any other token in a To tag proves nothing.

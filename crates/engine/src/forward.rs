@@ -18,6 +18,8 @@ use crate::stateless::return_path;
 /// RFC 3261 §16.6: "If the copy does not contain a Max-Forwards header field, the proxy MUST add
 /// one with a field value, which SHOULD be 70."
 const MAX_FORWARDS: u8 = 70;
+/// A parameter of the forwarder's Via, which an engine without an admission stage does not write.
+const ADMITTED: &str = "admitted";
 
 /// `message`, which came as `raw`, as it is forwarded; the status that refuses it when it went too
 /// far.
@@ -27,6 +29,7 @@ pub(crate) fn outgoing(
     raw: &Bytes,
     key: CallKey,
     setting: &call::Setting,
+    is_admitted: bool,
 ) -> Result<ForwardedMessage, StatusCode> {
     let bytes = match message {
         Message::Response(_) => raw.clone(),
@@ -37,7 +40,11 @@ pub(crate) fn outgoing(
                 return Err(StatusCode::TOO_MANY_HOPS);
             };
             copy.headers.set(HeaderName::MaxForwards, hops.to_string());
-            copy.headers.push_front(HeaderName::Via, hop_via(request, key, setting));
+            let mut via = hop_via(request, key, setting);
+            if is_admitted {
+                via.extend([";", ADMITTED]);
+            }
+            copy.headers.push_front(HeaderName::Via, via);
             copy.print()
         }
     };
@@ -75,13 +82,16 @@ pub(crate) fn redirect(
     Some((to, response.print()))
 }
 
-/// Takes the forwarder's Via off a request that another site forwarded.
-pub(crate) fn take_hop_off(request: &mut Request, secret: &TokenSecret) {
-    let branch = request.headers.top_branch().ok().flatten();
-    let token = branch.and_then(|branch| read_branch(&branch, secret));
-    if token.is_some_and(|token| token.kind == TokenKind::Forward) {
+/// Takes the forwarder's Via off a request that another site forwarded. Says whether that site has
+/// admitted the request, so that the identity in it is believed.
+pub(crate) fn take_hop_off(request: &mut Request, secret: &TokenSecret) -> bool {
+    let Ok(Some(via)) = request.headers.via_top() else { return false };
+    let token = via.branch().and_then(|branch| read_branch(branch, secret));
+    let is_forwarders = token.is_some_and(|token| token.kind == TokenKind::Forward);
+    if is_forwarders {
         request.headers.pop_via();
     }
+    is_forwarders && via.params.contains(ADMITTED)
 }
 
 /// A response without the forwarder's Via, and where it goes (RFC 3261 §16.7, §16.11).

@@ -17,9 +17,10 @@ use crate::forward;
 
 /// What became of a datagram.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "it lives for one call, on the stack")]
 pub(crate) enum Ingress {
-    /// A message for this call.
+    /// A request, which has yet to be admitted.
+    Request(Incoming),
+    /// A response for this call.
     For(CallKey, Arrival),
     /// Not SIP or against its rules; maybe with the answer.
     Malformed(Option<Bytes>),
@@ -27,10 +28,33 @@ pub(crate) enum Ingress {
     Through(Destination, Bytes),
     /// A response that answers nothing of ours.
     Stray,
-    /// An application panicked over it.
-    Panicked,
     /// Keep-alive.
     Nothing,
+}
+
+/// A request whose call has not been looked for.
+#[derive(Debug)]
+pub(crate) struct Incoming {
+    pub(crate) request: Request,
+    pub(crate) source: Peer,
+    pub(crate) raw: Bytes,
+    origin: Origin,
+    /// As [`Arrival::identity`].
+    pub(crate) identity: u64,
+    /// The site that forwarded it has admitted it.
+    pub(crate) is_admitted: bool,
+}
+
+impl Incoming {
+    pub(crate) fn find_call(self, setting: &call::Setting) -> Result<(CallKey, Arrival), Nameless> {
+        let Self { request, source, raw, origin, identity, is_admitted: _ } = self;
+        let named = find_by_request(&request, setting)?;
+        let names = call::named_call(&request, &setting.secret);
+        let message = Message::Request(request);
+        let kind = kind_of(&message, named.by_token);
+        let arrival = Arrival::new(Content::Sip(message, source), raw, kind, identity);
+        Ok((named.key, Arrival { origin, has_token: named.by_token, names, ..arrival }))
+    }
 }
 
 /// Takes a datagram in.
@@ -62,25 +86,20 @@ fn take_request(
     mut request: Request,
     setting: &call::Setting,
 ) -> Ingress {
+    let mut is_admitted = false;
     let via = match origin {
         Origin::Outside | Origin::Offered(_) => note_source(&mut request.headers, source.addr),
         // The forwarder noted the source, below its own Via.
         Origin::Forwarded(_) => {
-            forward::take_hop_off(&mut request, &setting.secret);
+            is_admitted = forward::take_hop_off(&mut request, &setting.secret);
             request.headers.via_top().ok().flatten()
         }
     };
-    let named = match find_by_request(&request, setting) {
-        Ok(named) => named,
-        Err(Nameless::NoIdentity) => return Ingress::Malformed(None),
-        Err(Nameless::Panicked) => return Ingress::Panicked,
-    };
+    if !is_admitted {
+        request.headers.remove(&interface::identity::HEADER);
+    }
     let identity = identify(&request, via.as_ref(), &setting.secret);
-    let names = call::named_call(&request, &setting.secret);
-    let message = Message::Request(request);
-    let kind = kind_of(&message, named.by_token);
-    let arrival = Arrival::new(Content::Sip(message, source), raw, kind, identity);
-    Ingress::For(named.key, Arrival { origin, has_token: named.by_token, names, ..arrival })
+    Ingress::Request(Incoming { request, source, raw, origin, identity, is_admitted })
 }
 
 fn take_response(

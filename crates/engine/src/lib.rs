@@ -22,6 +22,8 @@ mod config;
 mod confirm;
 mod door;
 mod engine;
+mod entering;
+mod entrance;
 mod find_call;
 mod forward;
 mod held;

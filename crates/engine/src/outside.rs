@@ -11,6 +11,7 @@ use vocab::{EngineId, Instant, SiteId};
 use crate::arrival::{Arrival, Origin};
 use crate::door::Output;
 use crate::engine::Engine;
+use crate::entrance::NO_CALL;
 use crate::reader::Asking;
 use crate::tellers::{self, Teller};
 
@@ -71,6 +72,10 @@ impl Engine {
         let Self { tier, sites, stats, lookups, config, .. } = self;
         lookups.go_on(now, &mut Asking { tier, sites, stats }, config);
         while let Some((key, replied)) = self.lookups.take_reply() {
+            if let Some(entrance) = self.entrance.as_mut().filter(|_| key == NO_CALL) {
+                entrance.hear_registrations(now, &replied);
+                continue;
+            }
             self.admit(now, key, Arrival::of_reply(replied, &self.config.setting.secret));
         }
     }

@@ -278,7 +278,14 @@ impl Engine {
             self.stats.redirected += 1;
             return self.send(to, bytes);
         }
-        match forward::outgoing(message, source, &arrival.raw, key, &self.config.setting) {
+        match forward::outgoing(
+            message,
+            source,
+            &arrival.raw,
+            key,
+            &self.config.setting,
+            self.entrance.is_some(),
+        ) {
             Ok(message) => {
                 self.stats.forwarded_out += 1;
                 self.tier.push(Output::Gate(EngineMessage::ForwardTo { site, message }));

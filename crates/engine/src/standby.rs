@@ -41,6 +41,7 @@ impl Standby {
             Input::Datagram { .. }
             | Input::Replied { .. }
             | Input::Told(_)
+            | Input::Is(..)
             | Input::Nudge(_)
             | Input::Wake => false,
         };

@@ -1,4 +1,4 @@
-//! Answers that need no stored state, which are refusals only (RFC 3261 §8.2.7, §18.2.2).
+//! Answers that need no stored state, such as refusals (RFC 3261 §8.2.7, §18.2.2).
 //!
 //! The same request always gets the same answer, with the same To tag, from every engine. So a
 //! repeated request is answered consistently. An ACK is never answered.
@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use admission::Refusal;
 use bytes::Bytes;
 use call::{Destination, Peer};
 use sip_message::{HeaderName, Host, Message, Method, Request, Response, StatusCode, Via};
@@ -27,17 +28,31 @@ pub(crate) fn refuse(
         Message::Request(request) if request.method != Method::Ack => request,
         Message::Request(_) | Message::Response(_) => return None,
     };
-    let mut response = Response::to_request(request, status);
-    add_to_tag(&mut response, request, secret);
+    let mut refusal = Refusal::new(status, status.default_reason());
     if let Some(away) = retry_after {
-        let seconds = spread(&away, request, secret);
-        response.headers.set(HeaderName::RetryAfter, seconds.to_string());
+        refusal.headers.push(HeaderName::RetryAfter, spread(&away, request, secret).to_string());
+    }
+    Some(answer(request, source, refusal, secret))
+}
+
+/// An answer as a datagram, and where that goes.
+pub(crate) fn answer(
+    request: &Request,
+    source: Peer,
+    answer: Refusal,
+    secret: &TokenSecret,
+) -> (Destination, Bytes) {
+    let mut response = Response::to_request(request, answer.status);
+    response.reason = answer.reason;
+    add_to_tag(&mut response, request, secret);
+    for (name, value) in answer.headers.iter() {
+        response.headers.push(name.clone(), value.clone());
     }
     let to = match request.headers.via_top() {
         Ok(Some(via)) => return_path(&via, Some(source)),
         Ok(None) | Err(_) => Destination::Peer(source),
     };
-    Some((to, response.print()))
+    (to, response.print())
 }
 
 /// Where a response to a request with this top Via goes (RFC 3261 §18.2.2, RFC 3581 §4).
@@ -66,9 +81,13 @@ fn add_to_tag(response: &mut Response, request: &Request, secret: &TokenSecret) 
     if to.tag().is_some() {
         return;
     }
-    let tag = secret.authenticate(&[b"refusal", &identity(request)]);
-    to.set_tag(&format!("{tag:016x}"));
+    to.set_tag(&tag(request, secret));
     response.headers.set(HeaderName::To, to.to_string());
+}
+
+/// The To tag of such an answer, by which its ACK is known.
+pub(crate) fn tag(request: &Request, secret: &TokenSecret) -> String {
+    format!("{:016x}", secret.authenticate(&[b"refusal", &identity(request)]))
 }
 
 /// Whole seconds of this range, by the request's identity: refused callers come back apart.

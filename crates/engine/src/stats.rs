@@ -8,6 +8,8 @@ pub use refusals::{Refusal, Refusals};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Stats {
+    /// Those of the admission stage.
+    pub admission: admission::Stats,
     /// Gauge: turns at the moment.
     pub turns: u64,
     /// Gauge: messages that wait in turns.

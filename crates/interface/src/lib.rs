@@ -10,6 +10,7 @@ mod application;
 mod call;
 mod event;
 pub mod host;
+pub mod identity;
 mod message;
 pub mod protocol;
 mod refused;

@@ -4,6 +4,8 @@
 use serde::{Deserialize, Serialize};
 use sip_message::{HeaderName, Uri};
 
+use crate::identity::{self, Identity};
+
 /// A request of a phone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -17,6 +19,9 @@ pub struct Request {
     pub callee: String,
     /// Who sent it.
     pub caller: Caller,
+    /// Whether it calls an emergency number. Let such a call pass, whoever makes it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub emergency: bool,
     /// Name and value of each header line, in their order.
     pub headers: Vec<(String, String)>,
     /// The body.
@@ -28,13 +33,16 @@ pub struct Request {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Caller {
-    /// The user or number of the From header, without escapes.
+    /// The user or number of `uri`, without escapes.
     pub user: String,
-    /// The URI of the From header.
+    /// The address of the user who has logged in, or the one that a trusted peer asserts, or else
+    /// that of the From header. It is given even if the caller asks for `Privacy`.
     pub uri: String,
-    /// Whether the name was proven. If not, it is only what the sender claims. Rehome
-    /// authenticates no users yet, so this is always false.
+    /// Whether the caller is a user who has proven the password.
     pub proven: bool,
+    /// The name of the trusted peer that the request came from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer: Option<String>,
 }
 
 impl Request {
@@ -57,17 +65,21 @@ impl Request {
 
 impl From<&sip_message::Request> for Request {
     fn from(request: &sip_message::Request) -> Self {
-        let caller = request.headers.from().map(|from| Caller {
-            user: user_of(&from.uri),
-            uri: text(from.uri.as_bytes()),
-            proven: false,
+        let identity = Identity::of(&request.headers).unwrap_or_default();
+        let uri = identity.uri().and_then(|uri| uri.parse().ok());
+        let caller = uri.or_else(|| Some(request.headers.from().ok()?.uri)).map(|uri| Caller {
+            user: user_of(&uri),
+            uri: text(uri.as_bytes()),
+            proven: identity.is_proven,
+            peer: identity.peer,
         });
-        let headers = request.headers.iter();
+        let headers = request.headers.iter().filter(|(name, _)| **name != identity::HEADER);
         Self {
             method: request.method.as_str().into_owned(),
             uri: text(request.uri.as_bytes()),
             callee: user_of(&request.uri),
             caller: caller.unwrap_or_default(),
+            emergency: identity.is_emergency,
             headers: headers.map(|(name, value)| (text(name.as_bytes()), text(value))).collect(),
             body: text(&request.body),
         }

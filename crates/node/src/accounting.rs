@@ -213,7 +213,7 @@ fn line(account: &Account, epoch: Epoch, now: Instant, wall: u64) -> String {
         EndReason::Ended => ("ended", None),
     };
     let id = format!("{}-{:06x}-{}", account.key, account.salt, account.leg);
-    let record = json!({
+    let mut record = json!({
         "id": id,
         "epoch": { "n": epoch.n, "site": epoch.site.0 },
         "from": text(&account.from),
@@ -231,6 +231,17 @@ fn line(account: &Account, epoch: Epoch, now: Instant, wall: u64) -> String {
         "ended_by": known(&account.ended_by),
         "referred_by": known(&account.referred_by),
     });
+    if !account.identity.is_empty() {
+        let identity = interface::identity::Identity::read(&account.identity);
+        record["identity"] = serde_json::json!({
+            "user": identity.user,
+            "proven": identity.is_proven,
+            "peer": identity.peer,
+            "asserted": identity.asserted,
+            "source": identity.source,
+            "emergency": identity.is_emergency,
+        });
+    }
     format!("{record}\n")
 }
 

@@ -6,6 +6,7 @@
 //! bound. Host names are looked up only by [`examine`], for `rehome check`, because a start must
 //! not wait for the DNS.
 
+pub mod admission;
 pub mod applications;
 pub mod check;
 pub mod database;
@@ -142,6 +143,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     registrar::complete(&mut config);
     check::check(&config, &mut findings);
     tls::check(&config, &mut findings);
+    admission::check(&config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))
 }
 

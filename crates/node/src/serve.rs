@@ -410,14 +410,16 @@ fn engine_seat(
     let hops = Hops::new(clock.now(), asker, setting::hops(config));
     let ports = Ports::open(config, sender.clone()).map_err(io::Error::other);
     let ports = ports.named(|| "the configuration cannot be used".into())?;
-    Ok(EngineSeat::new(
+    let mut seat = EngineSeat::new(
         (core, callbacks),
         id,
         name,
         door,
         (names, hops, ports),
         ledger.transpose()?,
-    ))
+    );
+    seat.trusted = crate::config::admission::resolved(config).map(|it| it.peers);
+    Ok(seat)
 }
 
 /// What a site keeps on its disk beside the queue.

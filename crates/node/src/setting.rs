@@ -232,6 +232,7 @@ pub(crate) fn engine(
         // An engine of its own process is told the views of its state tier.
         views: if config.role.has_tier() { vec![view] } else { Vec::new() },
         setting,
+        admission: crate::config::admission::resolved(config),
         redirects: redirects(config),
         limits,
     }

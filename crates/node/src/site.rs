@@ -66,6 +66,8 @@ pub(crate) struct EngineSeat {
     pub(crate) door: SipDoor,
     pub(crate) names: Names,
     pub(crate) hops: Hops,
+    /// Who is told asserted identities; `None` without admission, where everybody is.
+    pub(crate) trusted: Option<admission::Peers>,
     pub(crate) ports: Ports,
     /// Where calls that ended are written down.
     pub(crate) ledger: Option<Ledger>,
@@ -101,6 +103,7 @@ impl EngineSeat {
             ledger,
             is_serving: false,
             peers: Vec::new(),
+            trusted: None,
             transmitted: 0,
             unreachable: 0,
             refusals: RefusalLog::default(),
@@ -285,6 +288,7 @@ impl Site {
                     }
                 }
                 engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
+                engine::Output::WhoIs(_) => {}
                 engine::Output::Notice(notice) => self.notices.note(now, *notice),
                 engine::Output::Ask(question) if seat.ports.directory.is_asked(&question) => {
                     let reply = seat.ports.directory.reply(&question);

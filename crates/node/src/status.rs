@@ -230,6 +230,13 @@ macro_rules! counters {
     };
 }
 
+fn admission_counters(stats: &admission::Stats, map: &mut BTreeMap<String, u64>) {
+    counters!(map, "admission", stats, challenged, stale, replayed, proven_sha256, proven_md5);
+    counters!(map, "admission", stats, wrong_passwords, unknown_users, no_hash, told_to_wait);
+    counters!(map, "admission", stats, wrong_from, barred, not_peers, no_directory, not_read);
+    counters!(map, "admission", stats, emergencies, emergencies_of_strangers, emergencies_refused);
+}
+
 fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
     let stats = seat.core.stats();
     counters!(
@@ -299,6 +306,9 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
     map.insert("edge_bad_frames".into(), seat.door.bad_frames());
     map.insert("names_dropped".into(), seat.names.dropped());
     map.insert("refusal_lines_left_out".into(), seat.refusals.all_left_out());
+    if seat.trusted.is_some() {
+        admission_counters(&stats.admission, map);
+    }
     accounting_counters(seat, map);
 }
 

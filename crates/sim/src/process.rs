@@ -204,6 +204,7 @@ impl EngineProcess {
             backup: sizes.other(here),
             views: Vec::new(),
             setting,
+            admission: None,
             redirects: BTreeMap::new(),
             limits: engine::Limits::default(),
         };

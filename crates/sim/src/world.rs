@@ -328,6 +328,7 @@ impl World {
                 engine::Output::Account { .. }
                 | engine::Output::Ask(_)
                 | engine::Output::Heard { .. }
+                | engine::Output::WhoIs(_)
                 | engine::Output::Notice(_) => {}
                 engine::Output::Command { to, partition: _, command } => {
                     self.watch.commanded(self.now, (site, id), &command);

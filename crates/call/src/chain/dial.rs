@@ -63,7 +63,8 @@ impl Chain<'_, '_> {
             let shown = partners.first().map_or(CALLER, String::as_str);
             let phone = self.all.phones(at, shown).first().copied();
             let from = phone.and_then(|leg| self.step.call.crossing.leg(leg));
-            let from = callee.from.clone().or(from.map(|leg| leg.remote.clone()));
+            let from = from.map(|leg| crate::identity::withheld(leg).unwrap_or(leg.remote.clone()));
+            let from = callee.from.clone().or(from);
             let from = from.unwrap_or(Bytes::from_static(ANONYMOUS));
             let forwards = member
                 .first

@@ -136,6 +136,7 @@ message! {
         dialled: Bytes = 4,
         reached: Bytes = 5,
         referred_by: Bytes = 6,
+        identity: Bytes = 7,
     }
 }
 

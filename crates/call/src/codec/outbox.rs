@@ -47,6 +47,7 @@ message! {
         reached: Bytes = 15,
         ended_by: Bytes = 16,
         referred_by: Bytes = 17,
+        identity: Bytes = 18,
     }
 }
 

@@ -202,7 +202,7 @@ fn response(status: u16, method: &str) -> String {
 
 fn outgoing(arrival: &Arrival) -> Result<tier_protocol::ForwardedMessage, sip_message::StatusCode> {
     let (message, source) = arrival.sip().expect("it is SIP");
-    forward::outgoing(message, source, &arrival.raw, KEY, &setting())
+    forward::outgoing(message, source, &arrival.raw, KEY, &setting(), false)
 }
 
 fn arrival(bytes: &Bytes, origin: Origin) -> Arrival {
@@ -213,7 +213,10 @@ fn arrival(bytes: &Bytes, origin: Origin) -> Arrival {
 }
 
 fn taken(bytes: &Bytes, origin: Origin) -> Ingress {
-    take(source().into(), bytes.clone(), origin, &setting(), &Limits::default())
+    let taken = take(source().into(), bytes.clone(), origin, &setting(), &Limits::default());
+    let Ingress::Request(incoming) = taken else { return taken };
+    let found = incoming.find_call(&setting());
+    found.map_or(Ingress::Malformed(None), |(key, arrival)| Ingress::For(key, arrival))
 }
 
 fn source() -> SocketAddr {

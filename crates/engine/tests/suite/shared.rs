@@ -30,6 +30,7 @@ impl Pair {
             backup: None,
             views: vec![view],
             setting: setting(SiteId(1), vec![b2bua()]),
+            admission: None,
             redirects: std::collections::BTreeMap::new(),
             limits: Limits::default(),
         };
@@ -48,6 +49,7 @@ impl Pair {
                 Output::Account { .. }
                 | Output::Ask(_)
                 | Output::Heard { .. }
+                | Output::WhoIs(_)
                 | Output::Notice(_)
                 | Output::Gate(_)
                 | Output::Bounce { .. } => {}

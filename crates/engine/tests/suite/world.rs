@@ -256,6 +256,7 @@ impl World {
             engine::Output::Command { command, .. } => self.command(id, command),
             engine::Output::Ask(question) => self.questions.push(*question),
             engine::Output::Heard { ticket, heard } => self.heard.push((ticket, heard)),
+            engine::Output::WhoIs(_) => {}
             engine::Output::Notice(notice) => self.notices.push(notice.kind),
             engine::Output::WakeAt(..) => {}
         }
@@ -305,6 +306,7 @@ impl World {
                 engine::Output::Account { .. }
                 | engine::Output::Ask(_)
                 | engine::Output::Heard { .. }
+                | engine::Output::WhoIs(_)
                 | engine::Output::Notice(_)
                 | engine::Output::Gate(_)
                 | engine::Output::Bounce { .. } => {}

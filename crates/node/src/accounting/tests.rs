@@ -35,6 +35,7 @@ fn account(leg: u16) -> Account {
         reached: "sip:desk@192.0.2.2".into(),
         ended_by: "callee".into(),
         referred_by: "".into(),
+        identity: "".into(),
     }
 }
 

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use super::admission::{Admission, Trusted};
 use super::applications::{Applications, Installed};
 use super::database::Database;
 use super::next_hops::{Group, NextHop};
@@ -128,6 +129,11 @@ pub struct Config {
     pub next_hops: Vec<Group>,
     /// Users that are registered here.
     pub registrar: Option<Registrar>,
+    /// Who may begin what.
+    pub admission: Option<Admission>,
+    /// Trunks and session border controllers.
+    #[serde(default)]
+    pub peer: Vec<Trusted>,
     /// Where the users are kept, who log in and are rung.
     pub users: Option<Users>,
     /// Users that stand in this file.

@@ -40,6 +40,10 @@ impl EngineSeat {
     }
 
     fn transmit(&mut self, now: Instant, to: Peer, bytes: Bytes) {
+        let bytes = match &self.trusted {
+            Some(peers) => peers.shown_to(to.addr, bytes),
+            None => bytes,
+        };
         self.refusals.note(now, to.addr, &bytes);
         self.transmitted += 1;
         self.door.transmit(now, to, bytes);

@@ -16,10 +16,14 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("servlet", &["vocab", "sip-message"]),
     ("interface", &["sip-message"]),
     ("call", &["vocab", "wire", "sip-message", "servlet", "interface"]),
+    ("admission", &["vocab", "sip-message", "interface"]),
     ("tier-protocol", &["vocab", "wire"]),
     ("replica", &["vocab", "tier-protocol"]),
     ("site-gate", &["vocab", "tier-protocol"]),
-    ("engine", &["vocab", "sip-message", "servlet", "interface", "call", "tier-protocol"]),
+    (
+        "engine",
+        &["admission", "vocab", "sip-message", "servlet", "interface", "call", "tier-protocol"],
+    ),
     ("balancer", &["vocab", "sip-message"]),
     ("applications", &["servlet", "interface", "sip-message"]),
     ("admin-api", &[]),
@@ -59,6 +63,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "admission",
             "vocab",
             "sip-message",
             "servlet",
@@ -98,6 +103,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
 
 /// Rooms without sockets, clocks, threads or randomness.
 pub(crate) const CORES: &[&str] = &[
+    "admission",
     "vocab",
     "wire",
     "sip-message",
@@ -118,10 +124,13 @@ pub(crate) const CORES: &[&str] = &[
 const CORES_MAY_NAME: &[&str] = &[
     "bytes",
     "hashbrown",
+    "ipnet",
+    "md-5",
     "memchr",
     "prost",
     "serde",
     "serde_json",
+    "sha2",
     "siphasher",
     "smallvec",
     "tracing",

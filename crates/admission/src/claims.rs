@@ -1,0 +1,117 @@
+//! What a message says of its sender, and what becomes of that (RFC 3325 §5, RFC 3323 §5.3).
+//!
+//! What leaves is decided elsewhere: [`Peers::shown_to`](crate::Peers::shown_to).
+
+use interface::identity::Identity;
+use sip_message::{HeaderName, Headers, NameAddr, Uri};
+
+use crate::config::{Config, WrongFrom};
+use crate::digest::Fields;
+use crate::stats::Stats;
+use crate::user::Name;
+use crate::verdict::{Stop, forbidden};
+
+/// What a carrier shows or bills by, if it comes from us.
+const OF_PEERS: [&str; 7] = [
+    "P-Asserted-Identity",
+    "P-Preferred-Identity",
+    "Remote-Party-ID",
+    "P-Charging-Vector",
+    "P-Charge-Info",
+    "Diversion",
+    "History-Info",
+];
+/// What `Privacy: user` withholds besides the From.
+const PERSONAL: [&str; 6] =
+    ["Subject", "Call-Info", "Organization", "User-Agent", "Reply-To", "In-Reply-To"];
+/// Bytes of an asserted URI that are kept with a call.
+const ASSERTED_BYTES_MAX: usize = 256;
+
+fn remove(headers: &mut Headers, names: &[&str]) {
+    headers.retain(|name, _| {
+        !names.iter().any(|it| it.as_bytes().eq_ignore_ascii_case(name.as_bytes()))
+    });
+}
+
+/// Removes what only a peer is believed.
+pub(crate) fn disbelieve(headers: &mut Headers) {
+    remove(headers, &OF_PEERS);
+}
+
+/// Removes credentials for our realms, from which the next hop could guess the password. Those for
+/// another realm are the next hop's own (RFC 3261 §22.3).
+pub(crate) fn consume_credentials(headers: &mut Headers, config: &Config) {
+    let is_ours = |fields: Fields<'_>| config.domains.iter().any(|it| *it == fields.realm);
+    headers.retain(|name, value| {
+        !matches!(name, HeaderName::Authorization | HeaderName::ProxyAuthorization)
+            || !Fields::read(value).map_or(config.has_users(), is_ours)
+    });
+}
+
+/// Keeps the first Route, which names us. The others would choose the next hop.
+pub(crate) fn forget_routes(headers: &mut Headers) {
+    let first = headers.values(&HeaderName::Route).next();
+    if let Some(first) = first {
+        headers.set(HeaderName::Route, first);
+    }
+}
+
+/// The URI that a peer asserts.
+pub(crate) fn asserted(headers: &Headers) -> Option<String> {
+    let first = headers.values(&HeaderName::PAssertedIdentity).next()?;
+    let uri = NameAddr::parse(&first).ok()?.uri.to_string();
+    (uri.len() <= ASSERTED_BYTES_MAX).then_some(uri)
+}
+
+/// RFC 3323 §4.1.1.3. Many phones keep their own domain behind the name.
+fn is_anonymous(uri: &Uri) -> bool {
+    uri.user().is_some_and(|user| user.eq_ignore_ascii_case(b"anonymous"))
+}
+
+/// Makes sure that the From names this user or nobody.
+pub(crate) fn check_from(
+    headers: &mut Headers,
+    name: &Name,
+    (config, wrong_from): (&Config, WrongFrom),
+    stats: &mut Stats,
+) -> Result<(), Stop> {
+    let mut from = headers.from().map_err(|_| forbidden("From Is Not The User"))?;
+    if config.name_of(&from.uri).as_ref() == Some(name) {
+        return Ok(());
+    }
+    if is_anonymous(&from.uri) {
+        if !headers.contains(&HeaderName::Privacy) {
+            headers.push(HeaderName::Privacy, "id");
+        }
+        return Ok(());
+    }
+    // A phone that writes an IP address in place of the domain claims to be nobody else.
+    let is_same = from.uri.decoded_user().is_some_and(|user| *user == *name.name.as_bytes())
+        && from.uri.host().is_some_and(|host| host.ip().is_some());
+    if !is_same {
+        stats.wrong_from += 1;
+        if wrong_from == WrongFrom::Refused {
+            return Err(forbidden("From Is Not The User"));
+        }
+        from.display = None;
+    }
+    from.uri = name.uri();
+    headers.set(HeaderName::From, from.print());
+    Ok(())
+}
+
+/// Writes who sent a first request into it, for peers and for its call.
+pub(crate) fn assert(headers: &mut Headers, identity: &mut Identity) {
+    let lines = headers.get_all(&HeaderName::Privacy);
+    let mut wishes = lines.flat_map(|line| line.split(|byte| b";,".contains(byte)));
+    identity.is_withheld =
+        !identity.is_emergency && wishes.any(|it| it.trim_ascii().eq_ignore_ascii_case(b"user"));
+    drop(wishes);
+    if identity.is_withheld {
+        remove(headers, &PERSONAL);
+    }
+    if let Some(user) = &identity.user {
+        headers.set(HeaderName::PAssertedIdentity, format!("<{user}>"));
+    }
+    identity.write(headers);
+}

@@ -1,0 +1,100 @@
+//! What the stage is told at its start. It has to be the same at all engines of all sites.
+
+use std::time::Duration;
+
+use sip_message::{Host, Uri};
+
+use crate::digest::Algorithm;
+use crate::peers::Peers;
+use crate::user::Name;
+
+/// The rules of admission.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// The domains of the users, in lower case. Without any, nobody is asked to log in.
+    pub domains: Vec<String>,
+    /// The host in our Contacts, which phones dial in place of a domain when they are transferred.
+    pub edge: Option<Host>,
+    /// The trusted addresses.
+    pub peers: Peers,
+    /// Where nobody logs in, strangers are refused.
+    pub is_for_peers_only: bool,
+    /// What a challenge offers, in this order.
+    pub algorithms: Vec<Algorithm>,
+    /// Phones whose User-Agent begins with one of these are offered MD5 alone.
+    pub md5_agents: Vec<String>,
+    /// For how long a nonce is good.
+    pub nonce_life: Duration,
+    /// After so many wrong passwords a source waits.
+    pub wrong_passwords_max: usize,
+    /// For how long it waits.
+    pub wait: Duration,
+    /// What becomes of a From that is not the user's.
+    pub wrong_from: WrongFrom,
+    /// The destinations of every user.
+    pub home_prefixes: Vec<String>,
+    /// Numbers of at most so many digits are offered to the applications.
+    pub extension_digits: usize,
+    /// Longer numbers that are, too.
+    pub internal: Vec<String>,
+    /// The emergency numbers.
+    pub emergency: Vec<String>,
+    /// Calls to them that one engine takes from all strangers in a minute.
+    pub emergency_strangers_per_minute: usize,
+}
+
+/// What becomes of a request whose From names another than the user who has logged in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WrongFrom {
+    /// It gets 403.
+    Refused,
+    /// It passes with the user's address.
+    Corrected,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            domains: Vec::new(),
+            edge: None,
+            peers: Peers::default(),
+            is_for_peers_only: false,
+            algorithms: vec![Algorithm::Sha256, Algorithm::Md5],
+            md5_agents: vec!["SIPp".into()],
+            nonce_life: Duration::from_secs(60),
+            wrong_passwords_max: 10,
+            wait: Duration::from_secs(60),
+            wrong_from: WrongFrom::Refused,
+            home_prefixes: Vec::new(),
+            extension_digits: 4,
+            internal: Vec::new(),
+            emergency: vec!["112".into(), "911".into()],
+            emergency_strangers_per_minute: 2,
+        }
+    }
+}
+
+impl Config {
+    pub(crate) fn has_users(&self) -> bool {
+        !self.domains.is_empty()
+    }
+
+    /// The domain of ours that a URI is in.
+    pub(crate) fn domain_of(&self, uri: &Uri) -> Option<&str> {
+        let host = uri.host()?.to_string();
+        self.domains.iter().map(String::as_str).find(|domain| domain.eq_ignore_ascii_case(&host))
+    }
+
+    /// The user whose address this would be.
+    pub(crate) fn name_of(&self, uri: &Uri) -> Option<Name> {
+        Name::new(&uri.decoded_user()?, self.domain_of(uri)?)
+    }
+
+    /// Whether a URI leaves it to us where the request goes. `maddr` takes the place of the host
+    /// (RFC 3261 §19.1.1).
+    pub(crate) fn is_ours(&self, uri: &Uri) -> bool {
+        let Some(host) = uri.host() else { return uri.scheme().eq_ignore_ascii_case(b"tel") };
+        let is_edge = self.edge.as_ref().is_some_and(|edge| edge.equivalent(host));
+        (is_edge || self.domain_of(uri).is_some()) && !uri.has_param("maddr")
+    }
+}

@@ -1,0 +1,167 @@
+//! The grammar and the arithmetic of digest authentication (RFC 7616 §3.3, §3.4; RFC 8760).
+//!
+//! Deliberately absent: `auth-int`, the `-sess` algorithms, hashed names, and answers without
+//! `qop`, which RFC 8760 §2.6 no longer allows.
+
+use std::borrow::Cow;
+
+use md5::Md5;
+use sha2::{Digest, Sha256};
+
+/// Bytes of one header with credentials.
+const BYTES_MAX: usize = 2048;
+
+/// A hash function. The stronger one compares as greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Algorithm {
+    /// What every phone speaks.
+    Md5,
+    /// RFC 8760.
+    Sha256,
+}
+
+impl Algorithm {
+    /// Its name in headers.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Md5 => "MD5",
+            Self::Sha256 => "SHA-256",
+        }
+    }
+
+    /// The algorithm of this name, in any case.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        [Self::Md5, Self::Sha256].into_iter().find(|it| it.as_str().eq_ignore_ascii_case(name))
+    }
+
+    /// The hash of the parts with colons between them, in hexadecimal.
+    pub(crate) fn hash(self, parts: &[&str]) -> String {
+        let text = parts.join(":");
+        match self {
+            Self::Md5 => hex(&Md5::digest(text)),
+            Self::Sha256 => hex(&Sha256::digest(text)),
+        }
+    }
+}
+
+fn hex(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
+}
+
+/// The parameters of a challenge or of credentials. Those that are absent are empty.
+#[derive(Debug, Default)]
+pub(crate) struct Fields<'a> {
+    pub(crate) username: Cow<'a, str>,
+    pub(crate) realm: Cow<'a, str>,
+    pub(crate) nonce: Cow<'a, str>,
+    pub(crate) uri: Cow<'a, str>,
+    pub(crate) response: Cow<'a, str>,
+    pub(crate) nc: Cow<'a, str>,
+    cnonce: Cow<'a, str>,
+    qop: Cow<'a, str>,
+    algorithm: Cow<'a, str>,
+}
+
+impl<'a> Fields<'a> {
+    /// `None` for another scheme, for broken grammar, and for a parameter that is given twice.
+    pub(crate) fn read(value: &'a [u8]) -> Option<Self> {
+        let text = str::from_utf8(value).ok().filter(|text| text.len() <= BYTES_MAX)?;
+        let (scheme, mut rest) = text.split_once([' ', '\t'])?;
+        let mut fields = scheme.eq_ignore_ascii_case("Digest").then(Self::default)?;
+        while !rest.is_empty() {
+            let (name, behind) = rest.split_once('=')?;
+            let (value, behind) = value_of(behind.trim_ascii_start())?;
+            if let Some(field) = fields.field(name.trim_ascii()) {
+                *field = field.is_empty().then_some(value)?;
+            }
+            rest = behind.trim_start_matches([',', ' ', '\t']);
+        }
+        Some(fields)
+    }
+
+    fn field(&mut self, name: &str) -> Option<&mut Cow<'a, str>> {
+        let all = [
+            ("username", &mut self.username),
+            ("realm", &mut self.realm),
+            ("nonce", &mut self.nonce),
+            ("uri", &mut self.uri),
+            ("response", &mut self.response),
+            ("nc", &mut self.nc),
+            ("cnonce", &mut self.cnonce),
+            ("qop", &mut self.qop),
+            ("algorithm", &mut self.algorithm),
+        ];
+        all.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, field)| field)
+    }
+
+    /// RFC 7616 §3.3: without the parameter, it is MD5.
+    pub(crate) fn algorithm(&self) -> Option<Algorithm> {
+        Algorithm::named(if self.algorithm.is_empty() { "MD5" } else { &self.algorithm })
+    }
+
+    /// Whether they are credentials with all that `qop=auth` needs.
+    pub(crate) fn are_complete(&self) -> bool {
+        let needed = [&self.uri, &self.response, &self.nc, &self.cnonce];
+        self.qop.eq_ignore_ascii_case("auth") && needed.iter().all(|field| !field.is_empty())
+    }
+
+    fn expected(&self, algorithm: Algorithm, hash: &str, method: &str) -> String {
+        let request = algorithm.hash(&[method, &self.uri]);
+        algorithm.hash(&[hash, &self.nonce, &self.nc, &self.cnonce, &self.qop, &request])
+    }
+
+    /// Whether their sender knows the password. The time does not tell where a digest differs.
+    pub(crate) fn prove(&self, algorithm: Algorithm, hash: &str, method: &str) -> bool {
+        let expected = self.expected(algorithm, hash, method);
+        let pairs = expected.bytes().zip(self.response.bytes());
+        let differs = pairs.fold(0, |all, (ours, its)| all | (ours ^ its.to_ascii_lowercase()));
+        std::hint::black_box(differs) == 0 && expected.len() == self.response.len()
+    }
+}
+
+/// A token or a quoted string, and what follows it.
+fn value_of(text: &str) -> Option<(Cow<'_, str>, &str)> {
+    let Some(quoted) = text.strip_prefix('"') else {
+        let (token, rest) = text.split_once(',').unwrap_or((text, ""));
+        return Some((token.trim_ascii().into(), rest));
+    };
+    let (plain, rest) = quoted.split_once('"')?;
+    if !plain.contains('\\') {
+        return Some((plain.into(), rest));
+    }
+    let (mut value, mut chars) = (String::new(), quoted.chars());
+    loop {
+        match chars.next()? {
+            '"' => return Some((value.into(), chars.as_str())),
+            '\\' => value.push(chars.next()?),
+            other => value.push(other),
+        }
+    }
+}
+
+/// The credentials with which a phone answers a challenge for the `nc`-th time; `None` if it is no
+/// digest of a known algorithm. For tests and tools: the client's nonce is not random.
+#[must_use]
+pub fn answer(
+    challenge: &str,
+    name: &str,
+    password: &str,
+    method: &str,
+    uri: &str,
+    nc: u32,
+) -> Option<String> {
+    let nc = format!("{nc:08x}");
+    let mut fields = Fields::read(challenge.as_bytes())?;
+    (fields.uri, fields.qop) = (uri.into(), "auth".into());
+    (fields.nc, fields.cnonce) = (nc.as_str().into(), nc.as_str().into());
+    let (algorithm, Fields { realm, nonce, .. }) = (fields.algorithm()?, &fields);
+    let response = fields.expected(algorithm, &algorithm.hash(&[name, realm, password]), method);
+    let (name, algorithm) = (name.replace('\\', r"\\").replace('"', "\\\""), algorithm.as_str());
+    Some(format!(
+        "Digest username=\"{name}\", realm=\"{realm}\", nonce=\"{nonce}\", uri=\"{uri}\", \
+         response=\"{response}\", algorithm={algorithm}, qop=auth, nc={nc}, cnonce=\"{nc}\""
+    ))
+}

@@ -1,0 +1,188 @@
+//! What the stage has learnt of users and of where their phones are, and when it asks again.
+//!
+//! Names of nobody are kept apart from users, so that made-up names push no user out. Both are
+//! asked for equally often, so that the time of an answer does not tell them apart.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use sip_message::StatusCode;
+use vocab::{Instant, TokenSecret};
+
+use crate::recent::Recent;
+use crate::stats::Stats;
+use crate::user::{Name, User};
+use crate::verdict::{Arrived, Refusal, Stop};
+
+/// For how long an answer is believed without asking again.
+const FRESH_FOR: Duration = Duration::from_secs(2);
+/// How long a request waits for an answer that it can do without; less than T1.
+const PATIENCE: Duration = Duration::from_millis(300);
+/// How long it waits for a user who was never heard of.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Entries that are always remembered: of users, and of what strangers can make up.
+const USERS_LEAST: usize = 100_000;
+const OTHERS_LEAST: usize = 10_000;
+/// Phones of one user.
+const PHONES_MAX: usize = 16;
+/// For how long a phone that was found in a user's record counts as registered.
+const FOUND_FOR: Duration = Duration::from_secs(60);
+/// Senders are hashed into so many lanes, and each lane has one record read in a second.
+const LANES: usize = 256;
+
+/// What the stage needs to know.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Question {
+    /// Whether there is such a user: [`Admission::is`](crate::Admission::is).
+    WhoIs(Name),
+    /// From where the user's phones have registered: [`Admission::is_at`](crate::Admission::is_at).
+    WhereIs(Name),
+}
+
+/// How near a sender is to a registered phone of a user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Nearness {
+    Elsewhere,
+    SameHost,
+    SamePort,
+}
+
+pub(crate) struct Known {
+    secret: TokenSecret,
+    /// Each with the moment of the answer.
+    users: Recent<(Instant, Arc<User>)>,
+    nobodies: Recent<Instant>,
+    /// By user: where a phone is, and until when.
+    phones: Recent<Vec<(SocketAddr, Instant)>>,
+    /// By host: the user who has registered from there last.
+    hosts: Recent<u64>,
+    /// By user: when the record was asked for, and whether it has been read since.
+    readings: Recent<(Instant, bool)>,
+    /// When each lane may read again.
+    lanes: Vec<Instant>,
+}
+
+impl Known {
+    pub(crate) fn new(secret: TokenSecret) -> Self {
+        Self {
+            secret,
+            users: Recent::new(USERS_LEAST),
+            nobodies: Recent::new(OTHERS_LEAST),
+            phones: Recent::new(USERS_LEAST),
+            hosts: Recent::new(USERS_LEAST),
+            readings: Recent::new(OTHERS_LEAST),
+            lanes: vec![Instant(0); LANES],
+        }
+    }
+
+    pub(crate) fn key(&self, name: &Name) -> u64 {
+        self.secret.authenticate(&[b"user", name.name.as_bytes(), name.domain.as_bytes()])
+    }
+
+    /// An IPv6 host may use any address of its /64 (RFC 8981).
+    pub(crate) fn host_key(&self, ip: IpAddr) -> u64 {
+        match ip.to_canonical() {
+            IpAddr::V4(ip) => self.secret.authenticate(&[b"host", &ip.octets()]),
+            IpAddr::V6(ip) => self.secret.authenticate(&[b"host", &ip.octets()[..8]]),
+        }
+    }
+
+    pub(crate) fn note_user(&mut self, now: Instant, name: &Name, user: Option<Arc<User>>) {
+        let key = self.key(name);
+        self.users.take(key);
+        self.nobodies.take(key);
+        match user {
+            Some(user) => self.users.put(key, (now, user)),
+            None => self.nobodies.put(key, now),
+        }
+    }
+
+    /// The user of this name. An old answer is used only when no new one comes in time: the user
+    /// may have been removed since.
+    pub(crate) fn user(
+        &self,
+        arrived: &Arrived,
+        name: &Name,
+        stats: &mut Stats,
+    ) -> Result<Option<Arc<User>>, Stop> {
+        let key = self.key(name);
+        let user = self.users.get(key).map(|(at, user)| (*at, Some(user.clone())));
+        let heard = user.or(self.nobodies.get(key).map(|at| (*at, None)));
+        let until = arrived.since + if heard.is_some() { PATIENCE } else { WAIT_MAX };
+        match heard {
+            Some((at, user)) if arrived.since < at + FRESH_FOR || arrived.now >= until => Ok(user),
+            None if arrived.now >= until => {
+                stats.no_directory += 1;
+                let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "Directory Is Away");
+                Err(refusal.retry_after(Duration::from_secs(5 + arrived.id % 6)).into())
+            }
+            Some(_) | None => Err(Stop::Waits(Question::WhoIs(name.clone()), until)),
+        }
+    }
+
+    pub(crate) fn note_phone(&mut self, name: &Name, at: SocketAddr, until: Instant) {
+        let (key, at) = (self.key(name), SocketAddr::new(at.ip().to_canonical(), at.port()));
+        let mut phones = self.phones.take(key).unwrap_or_else(|| Vec::with_capacity(1));
+        phones.retain(|(other, _)| *other != at);
+        phones.truncate(PHONES_MAX - 1);
+        phones.insert(0, (at, until));
+        self.phones.put(key, phones);
+        self.hosts.put(self.host_key(at.ip()), key);
+    }
+
+    pub(crate) fn note_reading(&mut self, now: Instant, name: &Name, sources: &[SocketAddr]) {
+        let key = self.key(name);
+        self.readings.put(key, (now, true));
+        for source in sources {
+            if self.remembered(now, key, *source) != Nearness::SamePort {
+                self.note_phone(name, *source, now + FOUND_FOR);
+            }
+        }
+    }
+
+    fn remembered(&self, now: Instant, user: u64, sender: SocketAddr) -> Nearness {
+        let phones = self.phones.get(user).into_iter().flatten();
+        let near =
+            phones.filter(|(at, until)| now < *until && at.ip() == sender.ip().to_canonical());
+        let nearness = near.map(|(at, _)| match at.port() == sender.port() {
+            true => Nearness::SamePort,
+            false => Nearness::SameHost,
+        });
+        nearness.max().unwrap_or(Nearness::Elsewhere)
+    }
+
+    /// Whether this engine knows of anybody's phone at the sender's host.
+    pub(crate) fn has_phone_at(&self, now: Instant, sender: SocketAddr) -> bool {
+        let user = self.hosts.get(self.host_key(sender.ip()));
+        user.is_some_and(|user| self.remembered(now, *user, sender) != Nearness::Elsewhere)
+    }
+
+    /// How near the sender is to a phone of this user. Another engine or site may have taken the
+    /// REGISTER, so the user's record is read if this one remembers none.
+    pub(crate) fn nearness(
+        &mut self,
+        arrived: &Arrived,
+        name: &Name,
+        sender: SocketAddr,
+        stats: &mut Stats,
+    ) -> Result<Nearness, Stop> {
+        let (now, key, until) = (arrived.now, self.key(name), arrived.since + PATIENCE);
+        let nearness = self.remembered(now, key, sender);
+        let reading = self.readings.get(key).filter(|(at, _)| now < *at + FRESH_FOR);
+        if nearness == Nearness::SamePort || now >= until || matches!(reading, Some((_, true))) {
+            return Ok(nearness);
+        }
+        if reading.is_none() {
+            let lane = self.host_key(sender.ip()).wrapping_add(sender.port().into());
+            let free_at = &mut self.lanes[lane as usize % LANES];
+            if now < *free_at {
+                stats.not_read += 1;
+                return Ok(nearness);
+            }
+            *free_at = now + Duration::from_secs(1);
+            self.readings.put(key, (now, false));
+        }
+        Err(Stop::Waits(Question::WhereIs(name.clone()), until))
+    }
+}

@@ -1,0 +1,34 @@
+//! Decides who may begin what, before any call is locked or stored (RFC 3261 §22, RFC 8760,
+//! RFC 3325).
+//!
+//! The sender of a request is a trusted peer, a user who proves a password, or a stranger.
+//! [`Admission::judge`] finds out which, and lets the request pass with its identity, or gives the
+//! one answer that it gets. What the stage has to know of users it asks by [`Question`]s.
+//!
+//! Deliberately absent: state that engines share, and sockets, clocks and randomness.
+
+mod claims;
+mod config;
+mod destination;
+mod digest;
+mod emergency;
+mod guesses;
+mod known;
+mod login;
+mod nonce;
+mod peers;
+mod recent;
+mod stage;
+mod stats;
+mod user;
+mod verdict;
+
+pub use config::{Config, WrongFrom};
+pub use destination::is_destination;
+pub use digest::{Algorithm, answer};
+pub use known::Question;
+pub use peers::{Network, Peers, TrustedPeer};
+pub use stage::Admission;
+pub use stats::Stats;
+pub use user::{Bounds, Hashes, Name, User};
+pub use verdict::{Admitted, Arrived, Refusal, Stop};

@@ -1,0 +1,247 @@
+//! Challenges a request, or finds the user whose password it proves (RFC 3261 §22.2, §22.3).
+//!
+//! No answer depends on the password unless the guess is counted: a stale nonce, a replay and a
+//! source that waits are all refused before it is looked at.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
+use vocab::TokenSecret;
+
+use crate::config::Config;
+use crate::digest::{Algorithm, Fields};
+use crate::guesses::Guesses;
+use crate::known::{Known, Nearness};
+use crate::nonce::{Nonce, Used};
+use crate::stats::Stats;
+use crate::user::{Name, User};
+use crate::verdict::{Arrived, Refusal, Stop, forbidden};
+
+/// Headers with credentials that are read of one request.
+const CREDENTIALS_MAX: usize = 8;
+/// What a password is checked against when there is no user, so that it takes as long.
+const NO_HASH: &str = "----------------------------------------------------------------";
+
+pub(crate) struct Login {
+    config: Arc<Config>,
+    secret: TokenSecret,
+    used: Used,
+    guesses: Guesses,
+}
+
+/// Credentials for one of our nonces.
+struct Offered<'a> {
+    fields: Fields<'a>,
+    algorithm: Algorithm,
+    nonce: Nonce,
+    name: Name,
+}
+
+/// Where a phone is. Behind a peer that is what the peer has noted in the phone's Via.
+pub(crate) fn sender(request: &Request, arrived: &Arrived, config: &Config) -> SocketAddr {
+    let behind = config.peers.at(arrived.source).and_then(|_| {
+        let via = request.headers.vias().ok()?.into_iter().nth(1)?;
+        let port = via.rport().flatten().or(via.port).unwrap_or(5060);
+        Some(SocketAddr::new(via.received().or(via.host.ip())?, port))
+    });
+    behind.unwrap_or(arrived.source)
+}
+
+impl Login {
+    pub(crate) fn new(config: Arc<Config>, secret: TokenSecret) -> Self {
+        let guesses = Guesses::new(config.wrong_passwords_max, config.wait);
+        Self { used: Used::new(config.nonce_life), guesses, config, secret }
+    }
+
+    pub(crate) fn has_credentials(&self, request: &Request) -> bool {
+        self.offered(request).is_some()
+    }
+
+    /// The user who has sent a request.
+    pub(crate) fn prove(
+        &mut self,
+        request: &Request,
+        arrived: &Arrived,
+        known: &mut Known,
+        stats: &mut Stats,
+    ) -> Result<(Name, Arc<User>), Stop> {
+        let sender = sender(request, arrived, &self.config);
+        let source = known.host_key(sender.ip());
+        let next = Nonce { made_s: arrived.wall_s, source, request: arrived.id };
+        let Some(Offered { fields, algorithm, nonce, name }) = self.offered(request) else {
+            return Err(self.challenge(request, next, false, stats));
+        };
+        let parts = ["use", &fields.nonce, &fields.nc, &fields.username].map(str::as_bytes);
+        let (credentials, content) =
+            (self.secret.authenticate(&parts), self.content(request, arrived));
+        let used_by = self.used.by(credentials);
+        let is_replayed = used_by.is_some_and(|other| other != content);
+        let is_in_time = match used_by {
+            Some(_) => self.used.may_repeat(nonce, arrived.wall_s),
+            None => self.used.is_fresh(nonce, arrived.wall_s),
+        };
+        if is_replayed || !is_in_time || nonce.source != source {
+            *(if is_replayed { &mut stats.replayed } else { &mut stats.stale }) += 1;
+            return Err(self.challenge(request, next, true, stats));
+        }
+        if !self.is_for(&fields.uri, &request.uri) {
+            return Err(Refusal::new(StatusCode::BAD_REQUEST, "Digest Is For Another URI").into());
+        }
+        let (guesser, wait) = self.guesser(arrived, (&name, sender), known, stats)?;
+        let user = known.user(arrived, &name, stats)?;
+        let hash = user.as_ref().and_then(|user| user.hashes.by(algorithm));
+        let stand_in = if algorithm == Algorithm::Md5 { &NO_HASH[..32] } else { NO_HASH };
+        let is_right = fields.prove(algorithm, hash.unwrap_or(stand_in), &request.method.as_str());
+        match (&user, hash) {
+            (Some(user), Some(_)) if is_right => {
+                self.used.note(arrived, nonce, credentials, content);
+                match algorithm {
+                    Algorithm::Md5 => stats.proven_md5 += 1,
+                    Algorithm::Sha256 => stats.proven_sha256 += 1,
+                }
+                return Ok((name, user.clone()));
+            }
+            (Some(_), Some(_)) => stats.wrong_passwords += 1,
+            (Some(_), None) => stats.no_hash += 1,
+            (None, _) => stats.unknown_users += 1,
+        }
+        let guess = self.secret.authenticate(&[b"guess", fields.response.as_bytes()]);
+        self.guesses.note_wrong(arrived.now, guesser, guess);
+        Err(wait.map_or_else(|| forbidden("Wrong User Or Password"), Stop::from))
+    }
+
+    /// The newest and strongest credentials: baresip answers every challenge that it is offered.
+    fn offered<'a>(&self, request: &'a Request) -> Option<Offered<'a>> {
+        let lines = request.headers.iter().filter(|(name, _)| {
+            matches!(name, HeaderName::Authorization | HeaderName::ProxyAuthorization)
+        });
+        let all = lines.take(CREDENTIALS_MAX).filter_map(|(_, value)| {
+            let fields = Fields::read(value).filter(Fields::are_complete)?;
+            let domain = self.config.domains.iter().find(|domain| **domain == fields.realm)?;
+            Some(Offered {
+                algorithm: fields.algorithm().filter(|it| self.config.algorithms.contains(it))?,
+                nonce: Nonce::read(&fields.nonce, &self.secret)?,
+                name: Name::new(fields.username.as_bytes(), domain)?,
+                fields,
+            })
+        });
+        all.max_by_key(|offered| (offered.nonce.made_s, offered.algorithm))
+    }
+
+    /// Equal for repetitions of a request, but not for a copy that asks for something else.
+    fn content(&self, request: &Request, arrived: &Arrived) -> u64 {
+        let id = arrived.id.to_be_bytes();
+        let mut parts = vec![&b"content"[..], &id, request.uri.as_bytes(), &request.body];
+        let asking = request.headers.iter().filter(|(name, _)| {
+            matches!(name, HeaderName::Contact | HeaderName::Expires | HeaderName::ReferTo)
+        });
+        parts.extend(asking.map(|(_, value)| &value[..]));
+        self.secret.authenticate(&parts)
+    }
+
+    /// RFC 7616 §3.4.6, with the leniency of RFC 3261 §22.4: a proxy may have changed the host, and
+    /// SIPp names only the address of the server.
+    fn is_for(&self, signed: &str, asked: &Uri) -> bool {
+        let is_like = |signed: Uri| {
+            let is_address = signed.host().is_some_and(|host| host.ip().is_some());
+            let is_user = signed.user().is_none() || signed.decoded_user() == asked.decoded_user();
+            signed.equivalent(asked)
+                || signed.is_sip() && is_user && (is_address || self.config.is_ours(&signed))
+        };
+        asked.as_bytes() == signed || signed.parse().is_ok_and(is_like)
+    }
+
+    /// Whom a wrong password counts against, and the answer to it if the source waits.
+    ///
+    /// While a source waits, each phone that is registered from there has a count of its own, and
+    /// each of their users one more for other ports. So nobody there guesses without a bound.
+    fn guesser(
+        &self,
+        arrived: &Arrived,
+        (name, sender): (&Name, SocketAddr),
+        known: &mut Known,
+        stats: &mut Stats,
+    ) -> Result<(u64, Option<Refusal>), Stop> {
+        let (host, user) = (known.host_key(sender.ip()), known.key(name).to_be_bytes());
+        let with_user = |more: &[u8]| self.secret.authenticate(&[&host.to_be_bytes(), &user, more]);
+        let is_peer = self.config.peers.at(arrived.source).is_some();
+        // A peer that hides its phones' addresses is one source for each user.
+        let source = if is_peer && sender == arrived.source { with_user(b"peer") } else { host };
+        let Some(wait) = self.guesses.wait_of(arrived.now, source) else {
+            return Ok((source, None));
+        };
+        // After a 503 a peer would send nothing for anybody (RFC 3261 §21.5.4).
+        let status = match is_peer {
+            true => StatusCode::TEMPORARILY_UNAVAILABLE,
+            false => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        let refusal = Refusal::new(status, "Too Many Wrong Passwords").retry_after(wait);
+        let spared = match known.nearness(arrived, name, sender, stats)? {
+            Nearness::SamePort => Some(with_user(&sender.port().to_be_bytes())),
+            Nearness::SameHost => Some(with_user(b"host")),
+            Nearness::Elsewhere => None,
+        };
+        match spared.filter(|phone| self.guesses.wait_of(arrived.now, *phone).is_none()) {
+            Some(phone) => Ok((phone, Some(refusal))),
+            None => {
+                stats.told_to_wait += 1;
+                Err(refusal.into())
+            }
+        }
+    }
+
+    fn challenge(
+        &self,
+        request: &Request,
+        nonce: Nonce,
+        is_stale: bool,
+        stats: &mut Stats,
+    ) -> Stop {
+        stats.challenged += 1;
+        let headers = &request.headers;
+        let (status, header, who) = match request.method == Method::Register {
+            true => (StatusCode::UNAUTHORIZED, HeaderName::WwwAuthenticate, headers.to()),
+            false => {
+                let status = StatusCode::PROXY_AUTHENTICATION_REQUIRED;
+                (status, HeaderName::ProxyAuthenticate, headers.from())
+            }
+        };
+        let realm = who.ok().and_then(|who| self.config.domain_of(&who.uri));
+        let realm = realm.or_else(|| self.config.domain_of(&request.uri));
+        let realm = realm.or(self.config.domains.first().map(String::as_str)).unwrap_or_default();
+        let (nonce, stale) =
+            (nonce.print(&self.secret), if is_stale { ", stale=true" } else { "" });
+        let mut refusal = Refusal::new(status, status.default_reason());
+        for algorithm in self.algorithms_for(request) {
+            let parts = [
+                "Digest realm=\"",
+                realm,
+                "\", nonce=\"",
+                &nonce,
+                "\", qop=\"auth\", algorithm=",
+                algorithm.as_str(),
+                stale,
+            ];
+            refusal.headers.push(header.clone(), parts.concat());
+        }
+        refusal.into()
+    }
+
+    /// PJSIP takes the first challenge, as RFC 8760 §2.4 asks. SIPp reads only the first, and gives
+    /// up unless that is MD5. A request that says nothing of its agent is taken for such a script.
+    fn algorithms_for(&self, request: &Request) -> &[Algorithm] {
+        let Config { algorithms, md5_agents, .. } = &*self.config;
+        let begins = |agent: &[u8], text: &String| {
+            agent.get(..text.len()).is_some_and(|it| it.eq_ignore_ascii_case(text.as_bytes()))
+        };
+        match request.headers.get(&HeaderName::UserAgent) {
+            _ if algorithms.len() < 2 => algorithms,
+            Some(agent) if md5_agents.iter().any(|it| begins(agent, it)) => &[Algorithm::Md5],
+            None if !request.headers.contains(&HeaderName::Allow) => {
+                &[Algorithm::Md5, Algorithm::Sha256]
+            }
+            Some(_) | None => algorithms,
+        }
+    }
+}

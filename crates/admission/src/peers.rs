@@ -1,0 +1,101 @@
+//! The trust domain of RFC 3325: trunks and session border controllers, known by their addresses.
+
+use std::net::{IpAddr, SocketAddr};
+use std::str::FromStr;
+
+use bytes::Bytes;
+use ipnet::IpNet;
+
+use crate::user::Bounds;
+
+/// How the header lines begin that tell who somebody really is.
+const ASSERTING: [&[u8]; 2] = [b"P-Asserted-Identity:", b"Remote-Party-ID:"];
+
+/// An address, an address with its port, or a network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Network {
+    hosts: IpNet,
+    port: Option<u16>,
+}
+
+impl FromStr for Network {
+    type Err = ipnet::AddrParseError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let socket = text.parse::<SocketAddr>().ok();
+        let hosts = match socket.map(|it| it.ip()).or(text.parse::<IpAddr>().ok()) {
+            Some(ip) => ip.to_canonical().into(),
+            None => text.parse::<IpNet>()?.trunc(),
+        };
+        Ok(Self { hosts, port: socket.map(|it| it.port()) })
+    }
+}
+
+impl Network {
+    /// Whether it has every address of its family.
+    #[must_use]
+    pub fn is_everybody(&self) -> bool {
+        self.hosts.prefix_len() == 0
+    }
+
+    fn has(&self, address: SocketAddr) -> bool {
+        self.hosts.contains(&address.ip().to_canonical())
+            && self.port.is_none_or(|port| port == address.port())
+    }
+}
+
+/// One trunk or session border controller.
+#[derive(Clone, Debug, Default)]
+pub struct TrustedPeer {
+    /// What applications and accounting know it by. It has no white space.
+    pub name: String,
+    /// Where it sends from, and is sent to.
+    pub networks: Vec<Network>,
+    /// It stands in front of phones, which log in for their calls, too.
+    pub is_for_phones: bool,
+    /// How many calls it may make.
+    pub bounds: Bounds,
+    /// The destinations that the routes take from it.
+    pub dial: Option<Vec<String>>,
+}
+
+/// All of them.
+#[derive(Clone, Debug, Default)]
+pub struct Peers(pub Vec<TrustedPeer>);
+
+impl Peers {
+    /// The peer that names this address most narrowly.
+    #[must_use]
+    pub fn at(&self, address: SocketAddr) -> Option<&TrustedPeer> {
+        let all = self.0.iter().flat_map(|peer| peer.networks.iter().map(move |it| (peer, it)));
+        let found = all.filter(|(_, network)| network.has(address));
+        found.max_by_key(|(_, it)| (it.hosts.prefix_len(), it.port)).map(|(peer, _)| peer)
+    }
+
+    /// A message that we have printed, as this address may see it (RFC 3325 §5). That is decided as
+    /// it leaves, because the address behind the name of a next hop is not known earlier.
+    #[must_use]
+    pub fn shown_to(&self, address: SocketAddr, message: Bytes) -> Bytes {
+        let mut shown = Vec::new();
+        let (mut start, mut copied) = (0, 0);
+        for end in memchr::memchr_iter(b'\n', &message) {
+            let line = &message[start..end];
+            if line == b"\r" {
+                break;
+            }
+            let is_named = |name: &&[u8]| {
+                line.get(..name.len()).is_some_and(|it| it.eq_ignore_ascii_case(name))
+            };
+            if ASSERTING.iter().any(is_named) {
+                shown.push(&message[copied..start]);
+                copied = end + 1;
+            }
+            start = end + 1;
+        }
+        if shown.is_empty() || self.at(address).is_some() {
+            return message;
+        }
+        shown.push(&message[copied..]);
+        shown.concat().into()
+    }
+}

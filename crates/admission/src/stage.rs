@@ -1,0 +1,334 @@
+//! The stage itself: which rules hold for a request, by who has sent it.
+//!
+//! A request that has to wait is left as it came, and is judged again from the beginning.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use interface::identity::Identity;
+use sip_message::{HeaderName, Headers, Method, NameAddr, Request, StatusCode, Uri};
+use vocab::{Instant, TokenSecret};
+
+use crate::claims;
+use crate::config::{Config, WrongFrom};
+use crate::destination::{Dialled, allows};
+use crate::emergency::{self, Strangers};
+use crate::known::{Known, Nearness};
+use crate::login::{Login, sender};
+use crate::peers::TrustedPeer;
+use crate::stats::Stats;
+use crate::user::{Name, User};
+use crate::verdict::{Admitted, Arrived, Refusal, Stop, forbidden};
+
+/// For how many seconds at most a REGISTER is remembered. After that its record tells of it.
+const REGISTERED_S_MAX: u32 = 3_600;
+
+/// The admission stage of one engine.
+pub struct Admission {
+    config: Arc<Config>,
+    login: Login,
+    known: Known,
+    strangers: Strangers,
+}
+
+impl Admission {
+    /// A stage that knows nobody yet.
+    #[must_use]
+    pub fn new(config: Config, secret: &TokenSecret) -> Self {
+        let config = Arc::new(config);
+        Self {
+            login: Login::new(config.clone(), secret.clone()),
+            known: Known::new(secret.clone()),
+            strangers: Strangers::default(),
+            config,
+        }
+    }
+
+    /// The answer to [`Question::WhoIs`](crate::Question::WhoIs).
+    pub fn is(&mut self, now: Instant, name: &Name, user: Option<Arc<User>>) {
+        self.known.note_user(now, name, user);
+    }
+
+    /// The answer to [`Question::WhereIs`](crate::Question::WhereIs).
+    pub fn is_at(&mut self, now: Instant, name: &Name, sources: &[SocketAddr]) {
+        self.known.note_reading(now, name, sources);
+    }
+
+    /// Whether what this address begins passes without a password.
+    #[must_use]
+    pub fn is_open_to(&self, source: SocketAddr) -> bool {
+        match self.config.peers.at(source) {
+            Some(peer) => !(peer.is_for_phones && self.config.has_users()),
+            None => !self.config.has_users() && !self.config.is_for_peers_only,
+        }
+    }
+
+    /// Removes from any message what its sender is not believed, and credentials that are for us.
+    pub fn clean(&self, headers: &mut Headers, source: SocketAddr) {
+        if self.config.peers.at(source).is_none_or(|peer| peer.is_for_phones) {
+            claims::disbelieve(headers);
+        }
+        claims::consume_credentials(headers, &self.config);
+    }
+
+    /// Judges a request that begins something. One that passes has its identity written into it.
+    ///
+    /// # Errors
+    /// When it is refused, or has to wait.
+    pub fn judge(
+        &mut self,
+        request: &mut Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<Admitted, Stop> {
+        let config = self.config.clone();
+        let (peer, is_open) = (config.peers.at(arrived.source), self.is_open_to(arrived.source));
+        let emergency = emergency::number(request, &config).filter(|_| !arrived.is_for_a_dialog);
+        let mut admitted = if request.method == Method::Register && config.has_users() {
+            self.register(request, arrived, stats)?
+        } else if is_open {
+            peer.map(|peer| self.of_peer(request, peer)).unwrap_or_default()
+        } else if emergency.is_some() {
+            self.in_emergency(request, arrived, stats)?
+        } else {
+            self.of_user(request, arrived, stats)?
+        };
+        let identity = &mut admitted.identity;
+        identity.peer = peer.map(|peer| peer.name.clone());
+        identity.source = Some(arrived.source.ip().to_canonical());
+        identity.is_emergency = emergency.is_some();
+        identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
+        stats.emergencies += u64::from(identity.is_emergency);
+        if let Some(number) = emergency.filter(|_| !is_open || !request.uri.is_sip())
+            && let Some(uri) = emergency::uri(number, &request.uri, &config)
+        {
+            request.uri = uri;
+        }
+        if !is_open {
+            claims::forget_routes(&mut request.headers);
+        }
+        self.clean(&mut request.headers, arrived.source);
+        claims::assert(&mut request.headers, identity);
+        Ok(admitted)
+    }
+
+    /// Judges a request within a dialog, an ACK or a CANCEL. Their dialog or transaction vouches
+    /// for them, but a trunk that follows a REFER makes a new call at our cost.
+    ///
+    /// # Errors
+    /// When it is refused, or has to wait.
+    pub fn judge_within(
+        &mut self,
+        request: &mut Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<(), Stop> {
+        if request.method == Method::Refer && !self.is_open_to(arrived.source) {
+            let target = referred_to(request)?;
+            if !self.config.is_ours(&target) || Dialled::by(&target) != Dialled::Name {
+                self.reach(request, &target, arrived, stats)?;
+            }
+        }
+        self.clean(&mut request.headers, arrived.source);
+        Ok(())
+    }
+
+    fn of_peer(&self, request: &Request, peer: &TrustedPeer) -> Admitted {
+        let is_barred = match &peer.dial {
+            Some(dial) => !allows(&[dial], &request.uri, true),
+            None => self.config.has_users(),
+        };
+        let asserted = claims::asserted(&request.headers);
+        let identity = Identity { asserted, is_barred, ..Identity::default() };
+        Admitted { identity, bounds: peer.bounds }
+    }
+
+    fn prove(
+        &mut self,
+        request: &Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<(Name, Arc<User>), Stop> {
+        if !self.config.has_users() {
+            stats.not_peers += 1;
+            return Err(forbidden("Not A Known Peer"));
+        }
+        self.login.prove(request, arrived, &mut self.known, stats)
+    }
+
+    /// RFC 3261 §10.3, steps 3 and 4.
+    fn register(
+        &mut self,
+        request: &mut Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<Admitted, Stop> {
+        let (name, user) = self.prove(request, arrived, stats)?;
+        let config = &*self.config;
+        if request.headers.to().ok().and_then(|to| config.name_of(&to.uri)).as_ref() != Some(&name)
+        {
+            stats.wrong_from += 1;
+            return Err(forbidden("To Is Not The User"));
+        }
+        claims::check_from(&mut request.headers, &name, (config, config.wrong_from), stats)?;
+        if let Some(time) = registers_for(&request.headers) {
+            self.known.note_phone(&name, sender(request, arrived, config), arrived.now + time);
+        }
+        Ok(proven(&name, &user))
+    }
+
+    fn of_user(
+        &mut self,
+        request: &mut Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<Admitted, Stop> {
+        let target = match request.method {
+            Method::Invite | Method::Message if !arrived.is_for_a_dialog => {
+                Some(request.uri.clone())
+            }
+            Method::Refer => Some(referred_to(request)?),
+            _ => None,
+        };
+        let (name, admitted) = match target {
+            Some(target) => self.reach(request, &target, arrived, stats)?,
+            None => {
+                let (name, user) = self.prove(request, arrived, stats)?;
+                let admitted = proven(&name, &user);
+                (name, admitted)
+            }
+        };
+        let config = &*self.config;
+        claims::check_from(&mut request.headers, &name, (config, config.wrong_from), stats)?;
+        Ok(admitted)
+    }
+
+    /// Finds the user who sent a request, if that user may reach the target.
+    fn reach(
+        &mut self,
+        request: &Request,
+        target: &Uri,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<(Name, Admitted), Stop> {
+        let before = *stats;
+        let (name, user) = self.prove(request, arrived, stats)?;
+        let mut admitted = proven(&name, &user);
+        if !allows(&[&self.config.home_prefixes, &user.dial], target, self.config.is_ours(target)) {
+            let is_inside = self.is_inside(target, &name.domain, arrived, stats);
+            if let Err(Stop::Waits(..)) = is_inside {
+                // The login is counted when the request is judged again.
+                *stats = before;
+            }
+            if !is_inside? {
+                stats.barred += 1;
+                return Err(forbidden("Destination Not Allowed"));
+            }
+            admitted.identity.is_barred = true;
+        }
+        Ok((name, admitted))
+    }
+
+    /// Whether the target is for an application to answer: a name, an extension, or a user.
+    fn is_inside(
+        &self,
+        target: &Uri,
+        domain: &str,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<bool, Stop> {
+        let config = &*self.config;
+        if !config.is_ours(target) {
+            return Ok(false);
+        }
+        match Dialled::by(target) {
+            Dialled::Name => return Ok(true),
+            Dialled::Number { number, context: None }
+                if number.bytes().filter(u8::is_ascii_digit).count() <= config.extension_digits
+                    || config.internal.contains(&number) =>
+            {
+                return Ok(true);
+            }
+            Dialled::Number { .. } | Dialled::Unclear => {}
+        }
+        let domain = config.domain_of(target).unwrap_or(domain);
+        match target.decoded_user().and_then(|user| Name::new(&user, domain)) {
+            Some(name) => Ok(self.known.user(arrived, &name, stats)?.is_some()),
+            None => Ok(false),
+        }
+    }
+
+    /// Admits an emergency call by the best that is known of its caller. A wrong password is no
+    /// reason to refuse it, and who is beyond the bound of strangers can still log in.
+    fn in_emergency(
+        &mut self,
+        request: &mut Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<Admitted, Stop> {
+        let config = self.config.clone();
+        let sender = sender(request, arrived, &config);
+        let mut by_address = Admitted::default();
+        if let Some(name) = request.headers.from().ok().and_then(|it| config.name_of(&it.uri))
+            && self.known.nearness(arrived, &name, sender, stats)? != Nearness::Elsewhere
+        {
+            by_address.identity.user = Some(name.uri().to_string());
+        }
+        let has_credentials = self.login.has_credentials(request);
+        let refusal = match has_credentials.then(|| self.prove(request, arrived, stats)) {
+            Some(Ok((name, user))) => {
+                let rules = (&*config, WrongFrom::Corrected);
+                claims::check_from(&mut request.headers, &name, rules, stats)?;
+                return Ok(proven(&name, &user));
+            }
+            Some(Err(waits @ Stop::Waits(..))) => return Err(waits),
+            Some(Err(refusal)) => Some(refusal),
+            None => None,
+        };
+        if by_address.identity.user.is_some()
+            || config.peers.at(arrived.source).is_some()
+            || self.known.has_phone_at(arrived.now, sender)
+        {
+            return Ok(by_address);
+        }
+        if self.strangers.take(arrived, config.emergency_strangers_per_minute) {
+            stats.emergencies_of_strangers += 1;
+            return Ok(by_address);
+        }
+        stats.emergencies_refused += 1;
+        match refusal {
+            Some(refusal) => Err(refusal),
+            None => self.of_user(request, arrived, stats),
+        }
+    }
+}
+
+fn proven(name: &Name, user: &User) -> Admitted {
+    let uri = Some(name.uri().to_string());
+    let identity = Identity { user: uri, is_proven: true, ..Identity::default() };
+    Admitted { identity, bounds: user.bounds }
+}
+
+/// RFC 3515 §2.4.1: "A REFER request MUST contain exactly one Refer-To header field value."
+fn referred_to(request: &Request) -> Result<Uri, Stop> {
+    let mut all = request.headers.values(&HeaderName::ReferTo);
+    match (all.next().map(|only| NameAddr::parse(&only)), all.next()) {
+        (Some(Ok(target)), None) => Ok(target.uri),
+        _ => Err(Refusal::new(StatusCode::BAD_REQUEST, "Missing Or Unusable Refer-To").into()),
+    }
+}
+
+/// For how long a REGISTER asks to be registered; `None` if it only asks what is.
+fn registers_for(headers: &Headers) -> Option<Duration> {
+    if headers.contact_is_star() {
+        return Some(Duration::ZERO);
+    }
+    let for_all = headers.expires().ok().flatten();
+    let times = headers.contacts().ok()?.into_iter().map(|contact| {
+        let own = contact.params.value("expires");
+        let own = own.and_then(|text| str::from_utf8(text).ok()?.parse().ok());
+        own.or(for_all).unwrap_or(REGISTERED_S_MAX).min(REGISTERED_S_MAX)
+    });
+    times.max().map(|seconds| Duration::from_secs(seconds.into()))
+}

@@ -1,0 +1,89 @@
+//! A user, as the directory tells it. It has hashes of a password, never the password.
+
+use std::fmt;
+
+use sip_message::Uri;
+
+use crate::digest::Algorithm;
+
+/// Bytes of a name; nobody has a longer one.
+const NAME_BYTES_MAX: usize = 256;
+
+/// What a user is looked up by. It may be any text that a stranger has sent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Name {
+    /// The user part of the address, without escapes.
+    pub name: String,
+    /// One of the configured domains, in lower case.
+    pub domain: String,
+}
+
+impl Name {
+    pub(crate) fn new(name: &[u8], domain: &str) -> Option<Self> {
+        let name = str::from_utf8(name).ok()?;
+        let fits = (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.contains(char::is_control);
+        fits.then(|| Self { name: name.into(), domain: domain.into() })
+    }
+
+    /// The user's address of record.
+    #[must_use]
+    pub fn uri(&self) -> Uri {
+        Uri::sip(Some(&self.name), self.domain.as_str(), None)
+    }
+}
+
+/// One user.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct User {
+    /// The user part of the address, and the name to log in with.
+    pub name: String,
+    /// In lower case. It is the realm, too.
+    pub domain: String,
+    /// What the password is checked with.
+    pub hashes: Hashes,
+    /// How many calls the user may make.
+    pub bounds: Bounds,
+    /// Destinations besides the home prefixes; see [`is_destination`](crate::is_destination).
+    pub dial: Vec<String>,
+}
+
+/// Hashes of `name:domain:password` in lower-case hexadecimal (RFC 7616 §3.4.2).
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Hashes {
+    /// By MD5.
+    pub md5: Option<String>,
+    /// By SHA-256.
+    pub sha256: Option<String>,
+}
+
+impl Hashes {
+    /// Both hashes of a password.
+    #[must_use]
+    pub fn of(name: &str, domain: &str, password: &str) -> Self {
+        let by = |algorithm: Algorithm| Some(algorithm.hash(&[name, domain, password]));
+        Self { md5: by(Algorithm::Md5), sha256: by(Algorithm::Sha256) }
+    }
+
+    pub(crate) fn by(&self, algorithm: Algorithm) -> Option<&str> {
+        match algorithm {
+            Algorithm::Md5 => self.md5.as_deref(),
+            Algorithm::Sha256 => self.sha256.as_deref(),
+        }
+    }
+}
+
+/// Whoever has a hash can log in with it, so none is shown.
+impl fmt::Debug for Hashes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Hashes").finish_non_exhaustive()
+    }
+}
+
+/// How many calls somebody may make. `None` is no bound.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Bounds {
+    /// Calls at once.
+    pub calls_max: Option<u32>,
+    /// Calls that begin within a minute.
+    pub calls_per_minute: Option<u32>,
+}

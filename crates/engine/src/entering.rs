@@ -1,0 +1,58 @@
+//! Takes a request through the admission stage to its call, or carries out what the stage says.
+
+use admission::{Question, Refusal, Stop};
+use sip_message::StatusCode;
+use vocab::Instant;
+
+use crate::door::Output;
+use crate::engine::Engine;
+use crate::entrance::{self, Entry};
+use crate::find_call::Nameless;
+use crate::ingress::Incoming;
+use crate::stateless;
+
+/// `since` is when the request came.
+pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, since: Instant) {
+    let Some(entrance) = &mut engine.entrance else { return pass(engine, now, incoming) };
+    let (setting, stats) = (&engine.config.setting, &mut engine.stats);
+    let secret = &setting.secret;
+    let answer = match entrance.judge((now, since), &mut incoming, setting, &mut stats.admission) {
+        Entry::Passes => return pass(engine, now, incoming),
+        Entry::Ends => return,
+        Entry::Pings => {
+            let any_call = secret.call_key(&[&incoming.identity.to_be_bytes()]);
+            entrance::pong(engine.is_open() && engine.tier.map.is_up(any_call, now))
+        }
+        Entry::Stops(Stop::Refused(refusal)) => refusal,
+        Entry::Stops(Stop::Waits(question, until)) if entrance.has_room(&incoming) => {
+            if entrance.keep((&question, until), (incoming, since), secret) {
+                match question {
+                    Question::WhoIs(name) => engine.tier.push(Output::WhoIs(name)),
+                    Question::WhereIs(name) => engine.lookups.ask(entrance::lookup(name, secret)),
+                }
+            }
+            return;
+        }
+        // Without room it is judged as if it had waited in vain, so that known users go on.
+        Entry::Stops(Stop::Waits(_, until)) => match since.0.checked_sub(until.0 - now.0) {
+            Some(earlier) => return enter(engine, now, incoming, Instant(earlier)),
+            None => Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "Directory Is Away"),
+        },
+    };
+    let (to, bytes) = stateless::answer(&incoming.request, incoming.source, answer, secret);
+    engine.send(to, bytes);
+}
+
+/// Judges again what has waited long enough, or has its answer. Says whether there was any.
+pub(crate) fn go_on(engine: &mut Engine, now: Instant) -> bool {
+    let ready = engine.entrance.as_mut().and_then(|entrance| entrance.take_ready(now));
+    ready.map(|(incoming, since)| enter(engine, now, incoming, since)).is_some()
+}
+
+fn pass(engine: &mut Engine, now: Instant, incoming: Incoming) {
+    match incoming.find_call(&engine.config.setting) {
+        Ok((key, arrival)) => engine.admit(now, key, arrival),
+        Err(Nameless::NoIdentity) => engine.stats.malformed += 1,
+        Err(Nameless::Panicked) => engine.stats.panics += 1,
+    }
+}

@@ -1,0 +1,91 @@
+//! Who sent a first request, as the admission stage found it. Applications read it as
+//! [`Caller`](crate::Caller).
+//!
+//! It is written into the request as a header, so that it goes wherever the request is stored or
+//! forwarded. That header is removed from all that comes from outside, no application can write it,
+//! and it does not leave.
+
+use std::net::IpAddr;
+
+use sip_message::{Bytes, HeaderName, Headers};
+
+/// The name of the header.
+pub static HEADER: HeaderName = HeaderName::Other(Bytes::from_static(b"Rehome-Identity"));
+
+/// What is known of the sender of a request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Identity {
+    /// The URI of the user.
+    pub user: Option<String>,
+    /// The name of the trusted peer that the request came from.
+    pub peer: Option<String>,
+    /// The URI of that peer's P-Asserted-Identity.
+    pub asserted: Option<String>,
+    /// The address that it came from.
+    pub source: Option<IpAddr>,
+    /// The user gave a password. In an emergency, the address of the user's phone is enough.
+    pub is_proven: bool,
+    /// It calls an emergency number.
+    pub is_emergency: bool,
+    /// Applications may take it, but the routes may not dial what it asks for.
+    pub is_barred: bool,
+    /// The callee is not to see its From (RFC 3323 §5.3).
+    pub is_withheld: bool,
+}
+
+impl Identity {
+    /// That of a request; `None` where no admission is configured.
+    #[must_use]
+    pub fn of(headers: &Headers) -> Option<Self> {
+        headers.get(&HEADER).map(|value| Self::read(value))
+    }
+
+    /// Reads the value of the header. Words that a newer version has written are left out.
+    #[must_use]
+    pub fn read(value: &[u8]) -> Self {
+        let mut identity = Self::default();
+        for word in str::from_utf8(value).unwrap_or_default().split(' ') {
+            match word.split_once('=').unwrap_or((word, "")) {
+                ("user", uri) => identity.user = Some(uri.into()),
+                ("peer", name) => identity.peer = Some(name.into()),
+                ("asserted", uri) => identity.asserted = Some(uri.into()),
+                ("source", address) => identity.source = address.parse().ok(),
+                ("proven", _) => identity.is_proven = true,
+                ("emergency", _) => identity.is_emergency = true,
+                ("barred", _) => identity.is_barred = true,
+                ("withheld", _) => identity.is_withheld = true,
+                _ => {}
+            }
+        }
+        identity
+    }
+
+    /// Writes the header. A text with white space, which would be read as two words, is left out.
+    pub fn write(&self, headers: &mut Headers) {
+        let source = self.source.map(|address| address.to_string());
+        let words = [
+            ("user=", self.user.as_deref()),
+            ("peer=", self.peer.as_deref()),
+            ("asserted=", self.asserted.as_deref()),
+            ("source=", source.as_deref()),
+            ("proven", self.is_proven.then_some("")),
+            ("emergency", self.is_emergency.then_some("")),
+            ("barred", self.is_barred.then_some("")),
+            ("withheld", self.is_withheld.then_some("")),
+        ];
+        let mut value = String::with_capacity(96);
+        for (name, text) in words {
+            if let Some(text) = text.filter(|text| !text.contains(char::is_whitespace)) {
+                value.extend([name, text, " "]);
+            }
+        }
+        value.pop();
+        headers.set(HEADER.clone(), value);
+    }
+
+    /// The URI of the caller, if more is known of it than its From.
+    #[must_use]
+    pub fn uri(&self) -> Option<&str> {
+        self.user.as_deref().or(self.asserted.as_deref())
+    }
+}

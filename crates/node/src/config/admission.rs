@@ -1,0 +1,238 @@
+//! The sections `[admission]` and `[[peer]]`: who may begin what.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use admission::{Algorithm, Bounds, Network, Peers, TrustedPeer, is_destination};
+use serde::Deserialize;
+
+use super::check::{Findings, split_host_port};
+use super::file::Config;
+
+/// `[admission]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Admission {
+    /// The emergency numbers.
+    pub emergency: Vec<String>,
+    /// Calls to them that an engine takes from strangers.
+    pub emergency_strangers_per_minute: usize,
+    /// What a challenge offers, in this order.
+    pub algorithms: Vec<String>,
+    /// Beginnings of the User-Agent of phones that are offered MD5 alone.
+    pub md5_agents: Vec<String>,
+    /// For how long a nonce is good.
+    pub nonce_s: u64,
+    /// After so many wrong passwords a source waits.
+    pub wrong_passwords_max: usize,
+    /// For how long it waits.
+    pub wait_s: u64,
+    /// What becomes of a From that is not the user's.
+    pub wrong_from: WrongFrom,
+    /// Numbers of at most so many digits are offered to the applications.
+    pub extension_digits: usize,
+    /// Longer numbers that are, too.
+    pub internal: Vec<String>,
+    /// Without users, only peers may begin something.
+    pub peers_only: bool,
+}
+
+impl Default for Admission {
+    fn default() -> Self {
+        let default = admission::Config::default();
+        Self {
+            emergency: default.emergency,
+            emergency_strangers_per_minute: default.emergency_strangers_per_minute,
+            algorithms: default.algorithms.iter().map(|it| it.as_str().into()).collect(),
+            md5_agents: default.md5_agents,
+            nonce_s: default.nonce_life.as_secs(),
+            wrong_passwords_max: default.wrong_passwords_max,
+            wait_s: default.wait.as_secs(),
+            wrong_from: WrongFrom::Refuse,
+            extension_digits: default.extension_digits,
+            internal: default.internal,
+            peers_only: default.is_for_peers_only,
+        }
+    }
+}
+
+/// `admission.wrong_from`.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WrongFrom {
+    /// The request gets 403.
+    Refuse,
+    /// It passes with the user's address.
+    Correct,
+}
+
+/// `[[peer]]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Trusted {
+    /// What applications and accounting know it by.
+    pub name: String,
+    /// Where it is.
+    pub address: Addresses,
+    /// It stands in front of phones, which log in for their calls, too.
+    #[serde(default)]
+    pub login: bool,
+    /// Calls from it at once.
+    pub calls_max: Option<u32>,
+    /// Calls from it that begin within a minute.
+    pub calls_per_minute: Option<u32>,
+    /// The destinations that the routes take from it.
+    pub dial: Option<Vec<String>>,
+}
+
+/// `peer.address`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(untagged, expecting = "invalid type: expected an address in quotes, or a list of them")]
+pub enum Addresses {
+    /// An address, perhaps with its port, or a network.
+    One(String),
+    /// Several of those.
+    Many(Vec<String>),
+}
+
+impl Addresses {
+    fn all(&self) -> &[String] {
+        match self {
+            Self::One(one) => std::slice::from_ref(one),
+            Self::Many(many) => many,
+        }
+    }
+}
+
+/// What the stage is told; `None` if the file asks for no admission.
+pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
+    if config.users.is_none() && config.admission.is_none() && config.peer.is_empty() {
+        return None;
+    }
+    let section = config.admission.clone().unwrap_or_default();
+    let registrar = config.registrar.iter().filter(|_| config.users.is_some());
+    let edge = config.sip.as_ref().and_then(|sip| split_host_port(&sip.advertise));
+    let peers = config.peer.iter().map(|peer| TrustedPeer {
+        name: peer.name.clone(),
+        networks: peer.address.all().iter().filter_map(|text| text.parse().ok()).collect(),
+        is_for_phones: peer.login,
+        bounds: Bounds { calls_max: peer.calls_max, calls_per_minute: peer.calls_per_minute },
+        dial: peer.dial.clone(),
+    });
+    Some(admission::Config {
+        domains: registrar.flat_map(|it| &it.domains).map(|it| it.to_ascii_lowercase()).collect(),
+        edge: edge.map(|(host, _)| host.into()),
+        peers: Peers(peers.collect()),
+        is_for_peers_only: section.peers_only,
+        algorithms: section.algorithms.iter().filter_map(|name| Algorithm::named(name)).collect(),
+        md5_agents: section.md5_agents,
+        nonce_life: Duration::from_secs(section.nonce_s),
+        wrong_passwords_max: section.wrong_passwords_max,
+        wait: Duration::from_secs(section.wait_s),
+        wrong_from: match section.wrong_from {
+            WrongFrom::Refuse => admission::WrongFrom::Refused,
+            WrongFrom::Correct => admission::WrongFrom::Corrected,
+        },
+        home_prefixes: config.users.iter().flat_map(|it| it.home_prefixes.clone()).collect(),
+        extension_digits: section.extension_digits,
+        internal: section.internal,
+        emergency: section.emergency,
+        emergency_strangers_per_minute: section.emergency_strangers_per_minute,
+    })
+}
+
+pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
+    if let Some(section) = &config.admission {
+        check_section(section, findings);
+    }
+    if let Some(users) = &config.users {
+        check_destinations(&["users", "home_prefixes"], &users.home_prefixes, findings);
+    }
+    let mut taken = Vec::new();
+    for (index, peer) in config.peer.iter().enumerate() {
+        let number = index.to_string();
+        let path = |key| ["peer", number.as_str(), key];
+        let name = &peer.name;
+        let is_word = name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
+        if !is_word || !(1..=64).contains(&name.len()) {
+            let remedy = "use up to 64 letters, digits, `-`, `_` and `.`";
+            findings.mistake(&path("name"), format!("{name:?} is no name of a peer"), remedy);
+        }
+        if config.peer[..index].iter().any(|other| other.name == *name) {
+            let remedy = "rename one, or give one peer a list of addresses";
+            findings.mistake(&path("name"), format!("two peers are called {name:?}"), remedy);
+        }
+        if peer.login && config.users.is_none() {
+            let what = "there are no users who could log in".into();
+            findings.mistake(&path("login"), what, "add `[users]`, or remove `login`");
+        }
+        check_addresses(&path("address"), peer.address.all(), &mut taken, findings);
+        check_destinations(&path("dial"), peer.dial.as_deref().unwrap_or_default(), findings);
+    }
+}
+
+fn check_addresses(
+    path: &[&str],
+    addresses: &[String],
+    taken: &mut Vec<Network>,
+    findings: &mut Findings<'_>,
+) {
+    let remedy = "write it like \"192.0.2.7\", \"192.0.2.7:5060\" or \"192.0.2.0/28\"; names of \
+                  hosts are not looked up";
+    if addresses.is_empty() {
+        findings.mistake(path, "the peer has no address".into(), remedy);
+    }
+    for text in addresses {
+        let Ok(network) = text.parse::<Network>() else {
+            findings.mistake(path, format!("{text:?} is no address or network"), remedy);
+            continue;
+        };
+        if taken.contains(&network) {
+            findings.mistake(path, format!("{text:?} is named twice"), "keep one of the two");
+        }
+        if network.is_everybody() {
+            findings.warning(path, "everybody is this peer, and is believed whom a call is from");
+        }
+        taken.push(network);
+    }
+}
+
+fn check_destinations(path: &[&str], list: &[String], findings: &mut Findings<'_>) {
+    for wrong in list.iter().filter(|text| !is_destination(text)) {
+        findings.mistake(
+            path,
+            format!("{wrong:?} is no destination"),
+            "write a prefix like \"+49\", a barred one like \"!0900\", a domain like \
+             \"@example.org\", or \"*\" for everything",
+        );
+    }
+}
+
+fn check_section(section: &Admission, findings: &mut Findings<'_>) {
+    let mut within = |key: &str, value: u64, range: RangeInclusive<u64>| {
+        if !range.contains(&value) {
+            let what = format!("{key} = {value} is not from {} to {}", range.start(), range.end());
+            findings.mistake(&["admission", key], what, "leave it out to have the default");
+        }
+    };
+    within("nonce_s", section.nonce_s, 1..=3_600);
+    within("wait_s", section.wait_s, 1..=86_400);
+    within("wrong_passwords_max", section.wrong_passwords_max as u64, 1..=100);
+    within("extension_digits", section.extension_digits as u64, 0..=15);
+    let strangers = section.emergency_strangers_per_minute as u64;
+    within("emergency_strangers_per_minute", strangers, 0..=1_000);
+    let named: Vec<_> = section.algorithms.iter().map(|name| Algorithm::named(name)).collect();
+    if !matches!(named[..], [Some(_)]) && !matches!(named[..], [Some(a), Some(b)] if a != b) {
+        findings.mistake(
+            &["admission", "algorithms"],
+            format!("{:?} cannot be offered", section.algorithms),
+            "list \"SHA-256\", \"MD5\", or both, the preferred one first",
+        );
+    }
+    for (key, numbers) in [("emergency", &section.emergency), ("internal", &section.internal)] {
+        for wrong in numbers.iter().filter(|it| !is_destination(it) || it.starts_with(['!', '@'])) {
+            let remedy = "write the whole number without spaces, like \"112\"";
+            findings.mistake(&["admission", key], format!("{wrong:?} is no number"), remedy);
+        }
+    }
+}
