@@ -60,12 +60,13 @@ impl Chain<'_, '_> {
             Some(NextHop::Host { host, port }) => at(host.clone(), *port),
             None => destination(&outbound.target)?,
         };
+        let way = crate::reach::Way { to, path: Vec::new(), is_behind_nat: false };
         let (from, forwards) =
             (untagged(request.headers.from().ok()?), first.forwards.checked_sub(1)?);
         let leg = link::call_without_offer(
             self.step,
             &outbound.target,
-            to,
+            &way,
             from,
             &first.edits,
             forwards,
