@@ -2,7 +2,8 @@
 //! baresip, linphone and PJSIP, through one site, through two, and after one of them has died.
 //!
 //! Phones, sites and carrier are started once, for all scenarios. The table at the end has each
-//! scenario with each order of phones. Media go from phone to phone and are not judged.
+//! scenario with each order of phones. The tests in which phones log in and hear each other
+//! build on `office` and `ear`.
 
 #[allow(dead_code, reason = "the tests in `e2e` use the rest of it")]
 #[path = "../e2e/harness"]
@@ -11,8 +12,10 @@ mod harness {
     pub(crate) mod certificates;
     pub(crate) mod config;
     pub(crate) mod disk;
+    pub(crate) mod messages;
     pub(crate) mod netns;
     pub(crate) mod process;
+    pub(crate) mod sipp;
     pub(crate) mod stage;
     pub(crate) mod two_sites;
     pub(crate) mod waiting;
@@ -21,8 +24,10 @@ mod harness {
     pub(crate) use waiting::{let_pass, try_wait_for, wait_for};
 }
 mod carrier;
+mod ear;
 mod faults;
 mod network;
+mod office;
 mod phone;
 mod scenarios;
 mod sites;
@@ -37,29 +42,23 @@ use trio::Trio;
 
 #[test]
 fn real_phones() {
-    // A thread of its own, as it stays in the network that it enters.
-    let outcome = thread::scope(|scope| scope.spawn(run).join());
-    if let Err(panic) = outcome {
-        std::panic::resume_unwind(panic);
-    }
+    office::test("real_phones", run);
 }
 
-fn run() {
-    let stage = Stage::new("real_phones");
-    network::enter();
-    let mut trios = Trio::all(&stage);
+fn run(stage: &Stage) {
+    let mut trios = Trio::all(stage);
     let mut table = Table::default();
 
-    let one = sites::one(&stage);
+    let one = sites::one(stage);
     thread::scope(|scope| {
-        let through_carrier = scope.spawn(|| carrier::calls_through(&stage));
+        let through_carrier = scope.spawn(|| carrier::calls_through(stage));
         table.add("one site", trio::each(&mut trios, Trio::daily_life));
         let played = through_carrier.join().expect("the carrier's machines start");
         table.add("carrier asks each time", played);
     });
     drop(one);
 
-    let mut two = sites::two(&stage);
+    let mut two = sites::two(stage);
     table.add("two sites", trio::each(&mut trios, Trio::daily_life));
     trio::each(&mut trios, Trio::consult);
     sites::lose_site_1(&mut two);

@@ -54,6 +54,13 @@ pub(crate) fn enter() {
     fs::write("/proc/sys/net/ipv4/ip_forward", "1").expect("the tests run as root");
 }
 
+/// Gives the middle of the network one more address, at which all phones reach a server.
+pub(crate) fn server(number: u8) -> IpAddr {
+    let address = sip_at(number).ip();
+    ip(&format!("addr replace {address}/32 dev lo\n"));
+    address
+}
+
 /// Connects one more host to the network of this thread.
 pub(crate) fn connect(number: u8, line: Line) -> PhoneHost {
     let netns = thread::scope(|scope| scope.spawn(new_namespace).join());

@@ -15,12 +15,13 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::ear::Ear;
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, netns};
 use crate::network::{self, EDGE, Line, PhoneHost};
 
 /// The host in the addresses of all users; no resolver knows it, as all goes through the edge.
-const DOMAIN: &str = "example.net";
+pub(crate) const DOMAIN: &str = "example.net";
 /// What a phone does not show within this time it never will; several repetitions over UDP fit.
 const PATIENCE: Duration = Duration::from_secs(8);
 /// A phone is done with one offer before people make it send the next.
@@ -52,6 +53,9 @@ impl Display for Kind {
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Event {
     Ready,
+    Registered,
+    Rejected,
+    Text,
     Calling,
     Incoming,
     Ringing,
@@ -80,6 +84,10 @@ pub(crate) struct Phone {
     pub(crate) kind: Kind,
     /// The user part of its address.
     pub(crate) user: String,
+    /// What it sends in every call, in hertz; 0 if it was given no tone.
+    pub(crate) tone: u32,
+    /// What arrives for it, if it has a tone.
+    pub(crate) ear: Ear,
     settings: Value,
     home: PhoneHost,
     errors: PathBuf,
@@ -109,17 +117,22 @@ impl Phone {
             "domain": DOMAIN,
             "address": home.host.ip,
             "proxy": EDGE,
-            "log": stage.path(&format!("{user}-{kind}.log")),
-            "folder": stage.path(&format!("{user}-{kind}")),
+            "log": stage.path(&format!("{user}-{kind}-{number}.log")),
+            "folder": stage.path(&format!("{user}-{kind}-{number}")),
         });
         let more = more.as_object().into_iter().flatten();
         for (key, value) in more {
             settings[key] = value.clone();
         }
-        let errors = stage.path(&format!("{user}-{kind}.err"));
+        let errors = stage.path(&format!("{user}-{kind}-{number}.err"));
         let (story, unseen, running) = (Vec::new(), Vec::new(), None);
         let user = user.to_owned();
-        let mut phone = Self { kind, user, settings, home, errors, running, story, unseen };
+        let tone = serde_json::from_value(settings["tone"].clone()).unwrap_or(0);
+        let ear = match tone {
+            0 => Ear::default(),
+            _ => netns::on(Some(&home.host), || Ear::at(home.host.ip)),
+        };
+        let mut phone = Self { kind, user, tone, ear, settings, home, errors, running, story, unseen };
         phone.turn_on();
         phone
     }
@@ -164,6 +177,21 @@ impl Phone {
     /// Waits until it can be used.
     pub(crate) fn wait_ready(&mut self) -> Outcome {
         self.look(Event::Ready, None, Duration::from_secs(30)).map(drop)
+    }
+
+    /// Waits until it shows `Registered`, `Rejected` or `Text`; returns the words beside that.
+    pub(crate) fn shows(&mut self, event: Event) -> Outcome<String> {
+        Ok(self.look(event, None, Duration::from_secs(30))?.why.unwrap_or_default())
+    }
+
+    /// Presses keys in a call: by RFC 4733, or by INFO on a baresip with `"digits": "info"`.
+    pub(crate) fn digits(&mut self, call: Call, digits: &str) -> Outcome {
+        self.press(&json!({"do": "digits", "call": call, "digits": digits}))
+    }
+
+    /// Sends a text to a user, which only linphone can.
+    pub(crate) fn text(&mut self, user: &str, text: &str) -> Outcome {
+        self.press(&json!({"do": "text", "to": user, "text": text}))
     }
 
     /// Calls a user.

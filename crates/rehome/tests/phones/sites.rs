@@ -37,12 +37,17 @@ pub(crate) fn one(stage: &Stage) -> Node {
 
 /// Two sites that back each other up. New calls go to site 1.
 pub(crate) fn two(stage: &Stage) -> TwoSites {
+    two_with(stage, |_, door| sip(door))
+}
+
+/// The same, where `sip` gives the sections of a site from `[sip]` on.
+pub(crate) fn two_with(stage: &Stage, sip: impl Fn(u16, &Door) -> String) -> TwoSites {
     let [inner, front, edge_1, edge_2, link_1, link_2] = [(); 6].map(|()| stage.address());
     let engines: [(u16, &[SocketAddr], u32); 2] = [(1, &[edge_1], 1), (2, &[edge_2], 0)];
     let text = config::balancer(front, EDGE, inner, &engines);
     let balancer = Node::start(stage, "balancer", &text, front);
     let site = |id: u16, listen: SocketAddr, [here, there]: [SocketAddr; 2]| {
-        let sip = sip(&Door::Edge { listen, balancer: inner });
+        let sip = sip(id, &Door::Edge { listen, balancer: inner });
         whole_site(stage, id, stage.address(), &sip, &config::sites(here, 3 - id, there))
     };
     let one = site(1, edge_1, [link_1, link_2]);
@@ -54,12 +59,17 @@ pub(crate) fn two(stage: &Stage) -> TwoSites {
 
 /// Kills site 1 once all its calls have crossed, and sends them to site 2.
 pub(crate) fn lose_site_1(sites: &mut TwoSites) {
+    wait_crossed(sites);
+    sites.one.kill();
+    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+}
+
+/// Waits until site 2 has all calls and registrations of site 1.
+pub(crate) fn wait_crossed(sites: &mut TwoSites) {
     sites.one.wait_until("has nothing at risk", Duration::from_secs(30), |status| {
         status.at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0)
     });
     sites
         .two
         .wait_until("has stored all", Duration::from_secs(30), |status| status.inbox_batches == 0);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
 }

@@ -8,7 +8,7 @@ import sys
 import baresip
 from baresip.events import Event
 
-from common import tell
+from common import tell, tone_file
 
 WORDS = {
     Event.CALL_OUTGOING: "calling",
@@ -41,6 +41,7 @@ class Phone:
         runtime = baresip.Runtime()
         config = baresip.Config(
             net_interface=settings["address"],
+            audio_source=f"aufile,{tone_file(settings)}" if "tone" in settings else None,
             native_log_level="debug",
             sip_trace=True,
             expose_headers=("Replaces",),
@@ -51,14 +52,25 @@ class Phone:
         account = baresip.Account(
             user=settings["user"],
             domain=settings["domain"],
-            password="",
+            password=settings.get("password", ""),
             registrar=f"sip:{settings['proxy']};lr",
-            reg_interval=0,
+            reg_interval=3600 if settings.get("register") else 0,
+            dtmf_mode=settings.get("digits", "rtpevent"),
             audio_codecs=("PCMU",),
         )
         self.agent = await baresip.UserAgent.create(runtime, account)
         self.agent.on(self.hear)
         self.agent.on_incoming(self.ring)
+        if settings.get("register"):
+            self.begin(self.register())
+
+    async def register(self):
+        """Logs in."""
+        try:
+            await self.agent.register(timeout=30)
+            tell("registered")
+        except baresip.RegistrationError as error:
+            tell("rejected", why=str(error))
 
     def ring(self, call):
         """Takes a new call; one that replaces another is answered at once (RFC 3891 §4)."""
@@ -142,6 +154,8 @@ class Phone:
             return
         number = command["call"]
         call = await self.calls[number]
+        if word == "digits":
+            return await call.send_dtmf(command["digits"])
         if word in ("transfer", "connect"):
             try:
                 if word == "transfer":

@@ -12,14 +12,33 @@ held         the other end put this one on hold
 transferred  the other end has reached the one that it was sent to
 refused      it has not
 ended        the call is over
+
+A phone whose settings say "register" tells `registered` or `rejected`, and `text` when a message
+arrives. One whose settings have a "tone" sends that tone, in hertz, in every call.
 """
 
 import json
+import math
 import os
+import pathlib
+import struct
+import wave
 
 # Some libraries print to standard output before they can be told not to: that goes to the log.
 EVENTS = os.fdopen(os.dup(1), "w")
 os.dup2(2, 1)
+
+
+def tone_file(settings):
+    """Writes five minutes of the phone's tone, soft enough for five of them to be mixed."""
+    path = pathlib.Path(settings["folder"]) / "tone.wav"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    step = 2 * math.pi * settings["tone"] / 8000
+    second = struct.pack("<8000h", *(round(6000 * math.sin(step * at)) for at in range(8000)))
+    with wave.open(str(path), "wb") as file:
+        file.setparams((1, 2, 8000, 0, "NONE", ""))
+        file.writeframes(second * 300)
+    return str(path)
 
 
 def tell(event, call=None, **more):

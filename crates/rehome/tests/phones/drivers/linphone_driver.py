@@ -8,8 +8,9 @@ import re
 import subprocess
 import sys
 import threading
+import time
 
-from common import tell
+from common import tell, tone_file
 
 CONFIG = """\
 [sip]
@@ -25,7 +26,8 @@ auto_net_state_mon=0
 reg_proxy=<sip:{proxy};lr>
 reg_route=<sip:{proxy};lr>
 reg_identity=sip:{user}@{domain}
-reg_sendregister=0
+reg_sendregister={registers}
+reg_expires=3600
 publish=0
 [video]
 enabled=0
@@ -36,6 +38,14 @@ mime=PCMU
 rate=8000
 channels=1
 enabled=1
+"""
+LOG_IN = """\
+[auth_info_0]
+username={user}
+passwd={password}
+domain={domain}
+[sound]
+echocancellation=0
 """
 
 # What linphonec writes, and the event that it stands for.
@@ -60,7 +70,10 @@ class Phone:
         home = pathlib.Path(settings["folder"])
         (home / ".local/share/linphone").mkdir(parents=True, exist_ok=True)
         config = home / "linphonerc"
-        config.write_text(CONFIG.format(**settings), encoding="utf-8")
+        registers = int(settings.get("register", False))
+        text = CONFIG + (LOG_IN if registers else "")
+        config.write_text(text.format(**settings, registers=registers), encoding="utf-8")
+        self.is_registering = bool(registers)
         # On a terminal it writes each line at once.
         ours, theirs = pty.openpty()
         self.screen = os.fdopen(ours, errors="replace")
@@ -92,6 +105,11 @@ class Phone:
 
     def hear(self, line):
         """Tells what a line says."""
+        if self.is_registering and re.search("registered, identity|Password for", line):
+            self.is_registering = False
+            tell("registered" if "identity" in line else "rejected")
+        if text := re.search(r"Message received from \S+: (.*)", line):
+            tell("text", why=text[1])
         found = ((re.search(pattern, line), event) for pattern, event in NEWS)
         match, event = next(((match, event) for match, event in found if match), (None, None))
         if not match:
@@ -113,6 +131,8 @@ class Phone:
             "answer": f"answer {call}",
             "refuse": f"terminate {call}",
             "hang up": f"terminate {call}",
+            "digits": command.get("digits"),
+            "text": f"chat {to} {command.get('text')}",
             "hold": "pause",
             "resume": f"resume {call}",
             "transfer": f"transfer {call} {to}",
@@ -126,7 +146,14 @@ def run(settings):
     phone = Phone(settings)
     threading.Thread(target=phone.watch, daemon=True).start()
     phone.type("soundcard use files")
+    if "tone" in settings:
+        phone.type(f"play {tone_file(settings)}")
     tell("ready")
+    # It says whether it is registered only when it is asked.
+    until = time.monotonic() + 30
+    while phone.is_registering and time.monotonic() < until:
+        phone.type("status register")
+        time.sleep(0.2)
     for line in sys.stdin:
         phone.do(json.loads(line))
     phone.child.kill()

@@ -9,7 +9,7 @@ import time
 
 import pjsua2 as pj
 
-from common import tell
+from common import tell, tone_file
 
 # Seconds in which the library may refuse a command.
 PATIENCE = 2
@@ -34,6 +34,10 @@ class PhoneCall(pj.Call):
         self.look()
 
     def onCallMediaState(self, _prm):
+        info = self.getInfo()
+        media = info.media
+        if self.phone.tone and len(media) and media[0].status == pj.PJSUA_CALL_MEDIA_ACTIVE:
+            self.phone.tone.startTransmit(self.getAudioMedia(0))
         self.look()
 
     def look(self):
@@ -86,12 +90,26 @@ class Phone(pj.Account):
         if "password" in settings:
             secret = pj.AuthCredInfo("digest", "*", settings["user"], 0, settings["password"])
             config.sipConfig.authCreds.append(secret)
+        if settings.get("register"):
+            config.regConfig.registrarUri = f"sip:{self.domain}"
+            config.regConfig.timeoutSec = 3600
+            config.regConfig.retryIntervalSec = 0
+        self.tone = None
+        if "tone" in settings:
+            self.tone = pj.AudioMediaPlayer()
+            self.tone.createPlayer(tone_file(settings))
         # The library has session timers of its own, none below 90 s.
         self.session = settings.get("session")
         self.refresh_at = None
         if self.session:
             config.callConfig.timerUse = pj.PJSUA_SIP_TIMER_INACTIVE
         self.create(config)
+
+    def onRegState(self, prm):
+        tell("registered" if prm.code == 200 else "rejected", why=f"{prm.code} {prm.reason}")
+
+    def onInstantMessage(self, prm):
+        tell("text", why=prm.msgBody)
 
     def onIncomingCall(self, prm):
         call = PhoneCall(self, prm.callId)
@@ -157,6 +175,8 @@ class Phone(pj.Account):
             call.hangup(param)
         elif word == "hang up":
             call.hangup(param)
+        elif word == "digits":
+            call.dialDtmf(command["digits"])
         elif word == "hold":
             call.setHold(param)
         elif word == "resume":
@@ -181,6 +201,10 @@ def run(settings):
     config.uaConfig.threadCnt = 0
     config.uaConfig.mainThreadOnly = True
     config.uaConfig.maxCalls = 8
+    # A steady tone must not pass for silence or echo.
+    config.medConfig.noVad = "tone" in settings
+    config.medConfig.ecTailLen = 0
+    config.medConfig.clockRate = 8000
     endpoint.libInit(config)
     transport = pj.TransportConfig()
     transport.port = 5060
