@@ -14,8 +14,8 @@ pub mod next_hop;
 pub mod partitions;
 pub mod port;
 pub mod quarantine;
-mod relay;
 pub mod registration;
+mod relay;
 pub mod route;
 pub mod statistics;
 pub mod status;
@@ -35,8 +35,8 @@ pub use partitions::{
 };
 pub use port::{PortAddress, PortStatus};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
-pub use relay::RelayStatus;
 pub use registration::{RegisteredPhone, RegistrationsReply};
+pub use relay::RelayStatus;
 pub use route::{Health, RouteOrder, RouteReply};
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{

@@ -97,4 +97,10 @@ impl Config {
         let is_edge = self.edge.as_ref().is_some_and(|edge| edge.equivalent(host));
         (is_edge || self.domain_of(uri).is_some()) && !uri.has_param("maddr")
     }
+
+    /// Whether a user with this `dial` may call a URI outside the office.
+    #[must_use]
+    pub fn may_dial(&self, dial: &[String], uri: &Uri) -> bool {
+        crate::destination::allows(&[&self.home_prefixes, dial], uri, self.is_ours(uri))
+    }
 }

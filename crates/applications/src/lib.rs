@@ -5,3 +5,4 @@ pub mod b2bua;
 pub mod faulty;
 pub mod redirect;
 pub mod registrar;
+pub mod ring;

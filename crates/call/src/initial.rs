@@ -196,7 +196,16 @@ impl Stepper<'_> {
         phones::change(self, application, serving, request, std::mem::take(&mut asked.phones));
         // A container without applications serves nobody.
         let nobody = || Decision::Respond(servlet::Reply::new(StatusCode::NOT_FOUND));
-        self.decide(serving, request, decision.unwrap_or_else(nobody));
+        let mut decision = decision.unwrap_or_else(nobody);
+        // The phone that has a dialog needs no route: an office may have none.
+        if application == crate::number_of("b2bua")
+            && matches!(&decision, Decision::Respond(it) if it.status == StatusCode::NOT_FOUND)
+            && request.method == Method::Invite
+            && is_for_a_dialog(&request.headers, &self.setting.secret)
+        {
+            decision = Decision::BackToBack(servlet::OutboundLeg::new(request.uri.clone()));
+        }
+        self.decide(serving, request, decision);
         self.follow(application, asked);
     }
 

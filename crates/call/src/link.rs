@@ -24,10 +24,10 @@ use crate::step::{Stepper, kept_request};
 /// The pause after a 491, within the range of RFC 3261 §14.1.
 const AFTER_GLARE: Duration = Duration::from_millis(2_600);
 
-/// Calls a phone for nobody who waits.
+/// Calls a phone for nobody who waits. `called` is the URI of the To header.
 pub(crate) fn call_without_offer(
     step: &mut Stepper<'_>,
-    uri: &Uri,
+    [uri, called]: [&Uri; 2],
     way: &Way,
     from: Bytes,
     edits: &[Edit],
@@ -35,7 +35,7 @@ pub(crate) fn call_without_offer(
 ) -> Option<u16> {
     let crossing = &mut step.call.crossing;
     let (id, tag) = (crossing.fresh_ordinal(), crossing.fresh_ordinal());
-    let addresses = (from, NameAddr::new(uri.clone()).print());
+    let addresses = (from, NameAddr::new(called.clone()).print());
     let mut leg = Leg {
         dialogs: vec![Dialog { local_cseq: 1, ..Dialog::begin(tag, uri.as_bytes().clone()) }],
         is_steered: true,

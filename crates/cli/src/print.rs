@@ -4,8 +4,8 @@ pub(crate) mod applications;
 mod health;
 mod next_hops;
 pub(crate) mod partitions;
-mod relays;
 pub(crate) mod registered;
+mod relays;
 pub(crate) mod statistics;
 
 use std::collections::BTreeMap;

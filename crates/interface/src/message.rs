@@ -138,6 +138,9 @@ impl Body {
 pub struct Reply {
     /// From 101 to 699. A 2xx to an INVITE without a text accepts the call without sound.
     pub status: u16,
+    /// The words behind the status, which many phones show. Without them, the usual ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
     /// Its headers and text.
     #[serde(default)]
     pub body: Body,
@@ -147,7 +150,13 @@ impl Reply {
     /// A response with this status and nothing else.
     #[must_use]
     pub fn new(status: u16) -> Self {
-        Self { status, body: Body::default() }
+        Self { status, reason: None, body: Body::default() }
+    }
+
+    /// Gives it these words behind the status.
+    #[must_use]
+    pub fn reason(self, words: &str) -> Self {
+        Self { reason: Some(words.into()), ..self }
     }
 
     /// Adds a header line.
@@ -187,6 +196,9 @@ pub struct Target {
     /// The From header of a dialled leg. Without it, the address of the leg that it is linked with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller_id: Option<String>,
+    /// The URI in the To header of a dialled leg. Without it, the Request-URI.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
 }
 
 impl Target {
@@ -199,6 +211,7 @@ impl Target {
             edge: None,
             behind_nat: false,
             caller_id: None,
+            to: None,
         }
     }
 
@@ -206,6 +219,12 @@ impl Target {
     #[must_use]
     pub fn via(self, next_hop: &str) -> Self {
         Self { via: Some(next_hop.into()), ..self }
+    }
+
+    /// Names the user who is called, by which a phone with several accounts chooses one.
+    #[must_use]
+    pub fn to(self, user: &str) -> Self {
+        Self { to: Some(user.into()), ..self }
     }
 
     /// Shows this address to the callee.

@@ -17,7 +17,7 @@ fn chain(config: &Config) -> Vec<Deployed> {
         // The number of a conference is no user's.
 
         // The phones of a user ring.
-
+        crate::config::ring::application(config).map(Deployed::of),
         // Voicemail takes whom nobody has answered.
     ];
     all.into_iter().flatten().collect()
@@ -32,6 +32,7 @@ pub(crate) fn install(config: &Config, setting: &mut Setting) {
     setting.chain.extend(built_in);
     // Behind a chain a call has a record of its own, from which the registrations are asked for.
     if let Some(registrar) = &config.registrar
+        && config.users.is_none()
         && setting.chains_calls()
     {
         setting.chain.push(Deployed::of(Redirect { domains: registrar.resolved().domains }));

@@ -17,6 +17,7 @@ pub mod next_hops;
 pub mod queue;
 pub mod registrar;
 mod resolve;
+pub mod ring;
 pub mod services;
 pub mod spill;
 pub mod storage;

@@ -44,6 +44,7 @@ mod names;
 mod ng;
 mod notices;
 mod order;
+mod own_secret;
 pub mod ports;
 mod queue;
 mod refusals;

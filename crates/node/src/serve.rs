@@ -88,7 +88,11 @@ impl<T> Named<T> for io::Result<T> {
 ///
 /// # Errors
 /// When an address, a file or a directory of the configuration cannot be used.
-pub fn serve(config: Config) -> Result<(), StartError> {
+pub fn serve(mut config: Config) -> Result<(), StartError> {
+    if let (None, Some(file)) = (&config.site.secret, &config.site.secret_file) {
+        let named = || format!("the secret {} cannot be made", file.display());
+        config.site.secret = Some(crate::own_secret::make(file).named(named)?);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS_MAX)

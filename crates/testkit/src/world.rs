@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use applications::redirect::Redirect;
 use applications::registrar::{self, Registrar};
+use applications::ring::Ring;
 use call::{Destination, Heard, Notice, NoticeKind, Question, Replied, Setting, Whom};
 use engine::{Input, Output};
 use interface::REGISTRATIONS;
@@ -43,7 +44,11 @@ impl Cast {
         let mut setting = joined_cores::setting(here, vec![joined_cores::b2bua()]);
         let mut services: BTreeSet<String> = self.services.keys().cloned().collect();
         if self.has_registrar {
-            let config = registrar::Config { domains: vec![DOMAIN.into()], ..Default::default() };
+            let config = registrar::Config {
+                domains: vec![DOMAIN.into()],
+                contacts_max: registrar::CONTACTS_MAX,
+                ..Default::default()
+            };
             setting.applications.push(Arc::new(Registrar::new(config)));
             services.insert(REGISTRATIONS.into());
         }
@@ -54,7 +59,9 @@ impl Cast {
             }
             setting.chain.push(deployed);
         }
-        if self.has_registrar && setting.chains_calls() {
+        let rings =
+            setting.chain.iter().any(|it| it.name == <Ring as interface::Application>::NAME);
+        if self.has_registrar && !rings && setting.chains_calls() {
             setting.chain.push(Deployed::of(Redirect { domains: vec![DOMAIN.into()] }));
         }
         setting.servlets.clone_from(&self.servlets);

@@ -85,8 +85,9 @@ export class Call<State = Record<string, unknown>> {
   }
 
   /** Answers the request of this event, or the waiting caller. */
-  answer(leg: string, status: number, content: Content = {}): void {
-    this.actions.push({ type: "answer", leg, reply: { status, body: bodyOf(content) } });
+  answer(leg: string, status: number, content: Content & { reason?: string } = {}): void {
+    const reason = content.reason ? { reason: content.reason } : {};
+    this.actions.push({ type: "answer", leg, reply: { status, ...reason, body: bodyOf(content) } });
   }
 
   /** Ends one leg. The leg that was linked with it stays. */

@@ -65,7 +65,7 @@ impl Chain<'_, '_> {
             (untagged(request.headers.from().ok()?), first.forwards.checked_sub(1)?);
         let leg = link::call_without_offer(
             self.step,
-            &outbound.target,
+            [&outbound.target; 2],
             &way,
             from,
             &first.edits,

@@ -48,7 +48,7 @@ impl Chain<'_, '_> {
             if self.lacks_extension(first.serving, &request) {
                 return None;
             }
-            request.headers.set(HeaderName::To, NameAddr::new(uri.clone()).print());
+            request.headers.set(HeaderName::To, NameAddr::new(callee.called.clone()).print());
             if let Some(from) = &callee.from {
                 request.headers.set(HeaderName::From, from.clone());
             }
@@ -70,7 +70,14 @@ impl Chain<'_, '_> {
                 .first
                 .as_ref()
                 .map_or(Some(MAX_FORWARDS), |it| it.forwards.checked_sub(1))?;
-            link::call_without_offer(self.step, uri, &callee.way, from, &edits, forwards)?
+            link::call_without_offer(
+                self.step,
+                [uri, &callee.called],
+                &callee.way,
+                from,
+                &edits,
+                forwards,
+            )?
         };
         let made = self.step.call.crossing.leg_mut(leg)?;
         (made.application, made.edits) = (NO_SERVLET, edits);

@@ -28,6 +28,8 @@ pub(super) struct Callee {
     pub(super) outbound: OutboundLeg,
     pub(super) way: Way,
     pub(super) from: Option<Bytes>,
+    /// The URI of its To header.
+    pub(super) called: Uri,
 }
 
 fn invalid(reason: String) -> Refused {
@@ -110,7 +112,13 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
         let wrong = |_| invalid(format!("{text:?} is no address like \"Al\" <sip:al@example.com>"));
         NameAddr::parse(&line(text)?).map(untagged).map_err(wrong)
     });
-    Ok(Callee { outbound: OutboundLeg::new(uri).via(next_hop), way, from: from.transpose()? })
+    let called = target.to.as_deref().map_or_else(|| Ok(uri.clone()), self::uri)?;
+    Ok(Callee {
+        called,
+        outbound: OutboundLeg::new(uri).via(next_hop),
+        way,
+        from: from.transpose()?,
+    })
 }
 
 /// A header that Rehome does not write itself, or the one that `also` allows.
@@ -146,7 +154,8 @@ pub(super) fn reply(reply: &Reply, is_of_dialog: bool) -> Result<Answer, Refused
     let status = status.ok_or_else(wrong)?;
     let contact = (!is_of_dialog || status.code() >= 300).then_some(&HeaderName::Contact);
     let (headers, body) = body(&reply.body, contact)?;
-    Ok(Answer { headers, body, ..Answer::new(status) })
+    let reason = reply.reason.as_deref().map(line).transpose()?;
+    Ok(Answer { reason, headers, body, ..Answer::new(status) })
 }
 
 /// A value as it is stored.

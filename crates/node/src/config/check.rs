@@ -192,6 +192,7 @@ fn sip(config: &Config, findings: &mut Findings<'_>) {
         (Some(_), None) | (None, Some(_)) => {}
     }
     next_hops::check(config, findings);
+    super::ring::check(config, findings);
 }
 
 fn timers(config: &Config, findings: &mut Findings<'_>) {

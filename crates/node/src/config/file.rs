@@ -88,6 +88,8 @@ pub struct Config {
     pub session_timer: SessionTimer,
     /// The back-to-back user agent application.
     pub b2bua: Option<B2bua>,
+    /// How the phones of users ring.
+    pub ring: Option<super::ring::Ring>,
     /// Which applications run, and in what order.
     #[serde(default)]
     pub applications: Applications,

@@ -1,16 +1,23 @@
 //! Reads secrets: that of the site, from the configuration or from a file of its own, and the
 //! passwords for etcd, the database and the queue, each from a file of its own.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::check::Findings;
-use super::file::{Config, Secret};
+use super::file::{Config, Role, Secret};
 
 /// Hexadecimal digits of a secret.
 const DIGITS: usize = 64;
 
-/// Leaves the secret's digits in `config.site.secret`.
+/// Leaves the secret's digits in `config.site.secret`, unless the start has yet to make them.
 pub(super) fn secret(config: &mut Config, findings: &mut Findings<'_>) {
+    if let Some(own) = own_secret_file(config) {
+        let is_made = own.exists();
+        config.site.secret_file = Some(own);
+        if !is_made {
+            return;
+        }
+    }
     let from = match (&config.site.secret, &config.site.secret_file) {
         (Some(_), Some(_)) => {
             return findings.mistake(
@@ -50,6 +57,17 @@ pub(super) fn secret(config: &mut Config, findings: &mut Findings<'_>) {
             "make one with `openssl rand -hex 32` and give it to every site",
         );
     }
+}
+
+/// Where an office keeps its secret that names none, and shares it with no other process.
+fn own_secret_file(config: &Config) -> Option<PathBuf> {
+    let Config { site, sip, sites, tier, coordination, .. } = config;
+    let is_alone = config.role == Role::All
+        && matches!((sites, tier, coordination), (None, None, None))
+        && sip.as_ref().is_some_and(|sip| sip.edge.is_none());
+    let is_office = config.users.is_some() || !config.user.is_empty();
+    let names_none = site.secret.is_none() && site.secret_file.is_none();
+    Some(site.data_dir.as_ref()?.join("secret.hex")).filter(|_| is_alone && is_office && names_none)
 }
 
 /// Leaves etcd's password in `config.coordination.password`.

@@ -394,7 +394,8 @@ fn the_manual_s_examples_can_start() {
         let text = std::fs::read_to_string(&path).unwrap();
         // The file of the secret is the reader's to make.
         let (file, literal) = ("secret_file = \"secret.hex\"", format!("secret = \"{SECRET}\""));
-        assert!(text.contains(file), "{name} names the secret as the manual does");
+        let makes_its_own = name.ends_with("office.toml");
+        assert!(makes_its_own || text.contains(file), "{name} names the secret as the manual does");
         match parse(&name, &text.replace(file, &literal), None) {
             Ok((config, _)) => roles.push(config.role.as_str()),
             Err(mistakes) => panic!("{}", mistakes[0]),

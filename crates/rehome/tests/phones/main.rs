@@ -33,6 +33,7 @@ mod scenarios;
 mod sites;
 mod table;
 mod trio;
+mod users;
 
 use std::thread;
 

@@ -49,11 +49,15 @@ impl Office {
         };
         let users: String = users.iter().map(user).collect();
         let sites = sites::two_with(stage, |site, door| {
+            // Calls between users must work without a default route.
+            let hop = format!("next_hop = \"{CARRIER}\"");
+            let routes = ["0", "+"].map(|prefix| format!("{{ user_prefix = {prefix:?}, {hop} }}"));
+            let routes = format!("routes = [{}]", routes.join(", "));
             format!(
                 "{}[registrar]\ndomains = [{DOMAIN:?}]\n\n\
                  [[peer]]\nname = \"trunk\"\naddress = \"{}\"\n\n{users}\
                  [users]\nhome_prefixes = [\"0\"]\ncalls_max = 20\ncalls_per_minute = 600\n{}\n\n",
-                config::sip(EDGE, door, CARRIER, 500),
+                config::sip(EDGE, door, CARRIER, 500).replace(&hop, &routes),
                 CARRIER.ip(),
                 more(site),
             )

@@ -132,7 +132,8 @@ impl Phone {
             0 => Ear::default(),
             _ => netns::on(Some(&home.host), || Ear::at(home.host.ip)),
         };
-        let mut phone = Self { kind, user, tone, ear, settings, home, errors, running, story, unseen };
+        let mut phone =
+            Self { kind, user, tone, ear, settings, home, errors, running, story, unseen };
         phone.turn_on();
         phone
     }
@@ -229,6 +230,11 @@ impl Phone {
     /// Waits until the phone shows this of a call.
     pub(crate) fn wait(&mut self, event: Event, call: Call) -> Outcome {
         self.look(event, Some(call), PATIENCE).map(drop)
+    }
+
+    /// Waits until a call has ended; returns what the phone shows as the reason.
+    pub(crate) fn why_ended(&mut self, call: Call) -> Outcome<String> {
+        Ok(self.look(Event::Ended, Some(call), PATIENCE)?.why.unwrap_or_default())
     }
 
     /// Whether the phone has ever shown this of a call.

@@ -128,7 +128,7 @@ fn let_go(a: &mut Phone, b: &mut Phone, [ours, theirs]: [Call; 2]) -> Outcome {
     b.wait(Ended, theirs)
 }
 
-fn blind_transfer(People { a, b, c }: &mut People<'_>) -> Outcome {
+pub(crate) fn blind_transfer(People { a, b, c }: &mut People<'_>) -> Outcome {
     let first = talk(a, b)?;
     a.transfer(first[0], &c.user)?;
     let from_b = b.new_call(Calling)?;

@@ -15,6 +15,7 @@ mod chain {
 
 mod bad;
 mod examples;
+mod ringing;
 mod scenes;
 
 use std::time::Duration;

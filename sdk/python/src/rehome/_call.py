@@ -74,9 +74,13 @@ class Call(Generic[State]):
         """Lets two legs talk. Of many that ring, the first one to answer wins."""
         self.actions.append({"type": "link", "one": one, "other": other})
 
-    def answer(self, leg: str, status: int, *, headers: Headers = (), text: str = "") -> None:
-        """Answers the request of this event, or the waiting caller."""
+    def answer(
+        self, leg: str, status: int, *, reason: str = "", headers: Headers = (), text: str = ""
+    ) -> None:
+        """Answers the request of this event, or the waiting caller. Phones may show `reason`."""
         reply: Reply = {"status": status, "body": _body(headers, text)}
+        if reason:
+            reply["reason"] = reason
         self.actions.append({"type": "answer", "leg": leg, "reply": reply})
 
     def drop_leg(self, leg: str) -> None:

@@ -22,6 +22,7 @@ guess_hostname=0
 contact=sip:{user}@{address}
 default_proxy=0
 auto_net_state_mon=0
+register_only_when_network_is_up=0
 [proxy_0]
 reg_proxy=<sip:{proxy};lr>
 reg_route=<sip:{proxy};lr>

@@ -1,0 +1,189 @@
+//! A call or a MESSAGE (RFC 3428) to a user reaches the user's phones. A call that none of them
+//! takes is forwarded, and at last refused with the reason.
+//!
+//! All that it knows comes from two services: who is a user, and which phones are registered.
+//! Deliberately absent: keeping a message for later, and following the redirect of a phone.
+
+mod address;
+mod forward;
+mod hunt;
+mod phones;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use interface::{
+    Application, Begin, CALLER, Event, EventKind, Key, LegState, NEXT, REGISTRATIONS, Refused,
+    Relay, Request, USERS, Value, json,
+};
+use serde::Deserialize;
+
+pub use address::{Address, VOICEMAIL};
+use hunt::{Entry, Hunt, Miss, Stop};
+
+/// Engines hold the users in memory, so this passes only while they have never been read.
+const USERS_WITHIN: Duration = Duration::from_secs(2);
+
+type Call<'a> = interface::Call<'a, Option<Hunt>>;
+/// Whether a user with this `dial` may call this URI.
+pub type MayDial = Arc<dyn Fn(&[String], &str) -> bool + Send + Sync>;
+
+/// The application, and its settings.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Ring {
+    /// The domains of the users, in lower case.
+    pub domains: Vec<String>,
+    /// Rehome's own host, which trunks call. It stands for the first domain.
+    pub host: String,
+    /// How long a target rings, unless the user's entry says.
+    pub ring_s: u32,
+    /// Who gets the calls that no target of a user has taken.
+    pub last: Option<String>,
+    /// The target of each of these numbers.
+    pub numbers: BTreeMap<String, String>,
+    /// The beginnings of the names that are no users, and are taken behind this application.
+    pub routed: Vec<String>,
+    /// Voicemail stands behind this application.
+    pub has_voicemail: bool,
+    /// There are relays, so that `relay` of the users counts.
+    pub has_relays: bool,
+    /// Without it, users forward their calls anywhere.
+    #[serde(skip)]
+    pub may_dial: Option<MayDial>,
+}
+
+impl Application for Ring {
+    const NAME: &'static str = "rehome.ring";
+    const SERVICES: &'static [&'static str] = &[USERS, REGISTRATIONS];
+    const METHODS: &'static [&'static str] = &["INVITE", "MESSAGE"];
+    const EVENTS: &'static [EventKind] =
+        &[EventKind::Replied, EventKind::Answered, EventKind::Failed, EventKind::Timer];
+    type Settings = Self;
+    /// Nothing is remembered of a call that is answered.
+    type State = Option<Hunt>;
+
+    fn new(settings: Self) -> Result<Self, String> {
+        Ok(settings)
+    }
+
+    /// A message gets a record of its own, or it would be worked on in that of the registrations.
+    fn key(&self, request: &Request) -> Key {
+        if self.called(request).is_none() {
+            return Key::Own;
+        }
+        let parts = ["Call-ID", "From", "CSeq"].map(|name| request.header(name).unwrap_or(""));
+        Key::Shared(parts.join(" "))
+    }
+
+    fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
+        let called = self.called(request);
+        let asks_caller = self.has_relays && request.caller.proven && request.method == "INVITE";
+        if request.method == "INVITE" && request.emergency || called.is_none() && !asks_caller {
+            return Ok(Begin::Pass);
+        }
+        let mut hunt = Hunt::of(request);
+        hunt.ahead.extend(called.map(|dialled| {
+            let named = self.numbers.get(&dialled.name);
+            let to = named.and_then(|target| self.target(target, &dialled));
+            Stop { is_dialled: to.is_none(), to: to.unwrap_or(dialled.uri()), ..Stop::default() }
+        }));
+        // The reply begins the hunt.
+        match hunt.ahead.first().filter(|_| !asks_caller) {
+            Some(first) => ask_user(call, "first", &first.to)?,
+            None => ask_user(call, "caller", &request.caller.uri)?,
+        }
+        *call.state() = Some(hunt);
+        Ok(Begin::Hold)
+    }
+
+    fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        let Some(hunt) = call.state().take().filter(|_| call.leg(CALLER).is_some()) else {
+            return Ok(());
+        };
+        let mut turn = Turn { ring: self, call, hunt };
+        if let Event::Answered(leg) = event {
+            return turn.on_answered(leg);
+        }
+        let result = turn.on_event(event);
+        *call.state() = Some(turn.hunt);
+        result
+    }
+}
+
+fn ask_user(call: &mut Call, name: &str, uri: &str) -> Result<(), Refused> {
+    call.ask(name, USERS, json!({ "user": uri }), USERS_WITHIN)
+}
+
+/// One event of one call.
+struct Turn<'t, 'a> {
+    ring: &'t Ring,
+    call: &'t mut Call<'a>,
+    hunt: Hunt,
+}
+
+impl Turn<'_, '_> {
+    fn on_event(&mut self, event: Event) -> Result<(), Refused> {
+        let entry = |reply: Result<&Value, _>| Entry::deserialize(reply.ok()?).ok();
+        match event {
+            Event::Replied("caller", reply) => {
+                self.wants_relay(entry(reply).and_then(|entry| entry.relay))?;
+                match self.hunt.ahead.first() {
+                    Some(first) => ask_user(self.call, "first", &first.to),
+                    None => self.call.decide(Begin::Pass),
+                }
+            }
+            Event::Replied("first", reply) => {
+                self.hunt.next_stop();
+                self.on_user(entry(reply))
+            }
+            Event::Replied("user", reply) => self.on_user(entry(reply)),
+            Event::Replied("phones", Ok(found)) => self.on_phones(found),
+            // A registration that cannot be read now is not the same as none.
+            Event::Replied("phones", Err(_)) => self.missed(Miss::Unreadable),
+            Event::Failed(NEXT | forward::OUTSIDE, status) => {
+                self.call.cancel_timer(NEXT)?;
+                self.missed(Miss::of(status))
+            }
+            Event::Failed(_, status) => self.on_phone_failed(status),
+            Event::Timer(NEXT)
+                if self.call.leg(NEXT).is_some_and(|it| it != LegState::Answered) =>
+            {
+                self.call.drop_leg(NEXT)?;
+                self.missed(Miss::NoAnswer)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// `None`: the directory does not say. Whoever has a phone registered is a user all the same.
+    fn on_user(&mut self, entry: Option<Entry>) -> Result<(), Refused> {
+        self.hunt.is_unsure = entry.is_none();
+        if entry.as_ref().is_some_and(|entry| !entry.known) {
+            return self.leave_office();
+        }
+        let entry = entry.unwrap_or_default();
+        self.hunt.at.ring_s = entry.ring_s;
+        self.hunt.is_in_order = entry.ring.as_deref() == Some("in_order");
+        if !self.hunt.is_message {
+            self.wants_relay(entry.relay)?;
+            self.plan_forwards(&entry);
+        }
+        self.ask_phones()
+    }
+
+    /// Of the wishes of the caller and of those who are called, the one for more relaying counts.
+    fn wants_relay(&mut self, wish: Option<Relay>) -> Result<(), Refused> {
+        self.hunt.relay = self.hunt.relay.max(wish).filter(|_| self.ring.has_relays);
+        self.hunt.relay.map_or(Ok(()), |when| self.call.relay(when))
+    }
+
+    fn ring_time(&self) -> Duration {
+        Duration::from_secs(self.hunt.at.ring_s.unwrap_or(self.ring.ring_s).into())
+    }
+
+    fn refuse(&mut self, miss: Miss) -> Result<(), Refused> {
+        self.call.answer(CALLER, miss.reply())
+    }
+}

@@ -1,0 +1,97 @@
+//! Whom a request asks for, and what the targets of `forward` stand for (RFC 3261 §19.1).
+
+use interface::Request;
+use sip_message::Uri;
+
+use super::Ring;
+
+/// The target that stands for a user's voicemail, and the URI parameter that asks for it.
+pub const VOICEMAIL: &str = "voicemail";
+/// Bytes of a target; the state of a call holds several.
+const BYTES_MAX: usize = 256;
+
+/// A name or number at a host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Address {
+    /// Without escapes.
+    pub name: String,
+    /// In lower case.
+    pub domain: String,
+}
+
+impl Address {
+    /// Reads a SIP URI. The name is empty if that has no user.
+    #[must_use]
+    pub fn of(uri: &str) -> Option<Self> {
+        let uri: Uri = uri.parse().ok()?;
+        let name = String::from_utf8_lossy(&uri.decoded_user().unwrap_or_default()).into_owned();
+        Some(Self { name, domain: uri.host()?.to_string().to_ascii_lowercase() })
+    }
+
+    pub(super) fn uri(&self) -> String {
+        let escaped = self.name.bytes().map(|byte| {
+            match byte.is_ascii_alphanumeric() || b"-_.!~*'()&=+$,".contains(&byte) {
+                true => char::from(byte).to_string(),
+                false => format!("%{byte:02X}"),
+            }
+        });
+        format!("sip:{}@{}", escaped.collect::<String>(), self.domain)
+    }
+
+    /// Whether it could be dialled on a keypad, apart from its parameters.
+    pub(super) fn is_number(&self) -> bool {
+        let mut number = self.name.bytes().take_while(|byte| *byte != b';');
+        number.all(|byte| byte.is_ascii_digit() || b"+*#-.()".contains(&byte))
+    }
+}
+
+/// Whether a URI asks for the voicemail of its user.
+pub(super) fn is_voicemail(uri: &str) -> bool {
+    uri.parse::<Uri>().is_ok_and(|uri| uri.has_param(VOICEMAIL))
+}
+
+impl Ring {
+    /// The name that a request asks for, if that may be a user's.
+    pub(super) fn called(&self, request: &Request) -> Option<Address> {
+        // An INVITE that names a dialog is for the one phone that has it (RFC 3891, RFC 3911).
+        let is_for_others = request.header("Replaces").or(request.header("Join")).is_some()
+            || self.has_voicemail && is_voicemail(&request.uri);
+        if is_for_others && request.method == "INVITE" || request.callee.is_empty() {
+            return None;
+        }
+        let domain = match Address::of(&request.uri).map(|address| address.domain) {
+            Some(domain) if self.domains.contains(&domain) => domain,
+            Some(host) if host != self.host => return None,
+            // Rehome's own host and a `tel` URI name no domain. A user means the own one.
+            Some(_) | None => {
+                let caller = self.local(&request.caller.uri).filter(|_| request.caller.proven);
+                caller.map(|caller| caller.domain).or(self.domains.first().cloned())?
+            }
+        };
+        Some(Address { name: request.callee.clone(), domain })
+            .filter(|called| called.uri().len() <= BYTES_MAX)
+    }
+
+    /// The address of a URI in one of the domains of the users.
+    pub(super) fn local(&self, uri: &str) -> Option<Address> {
+        Address::of(uri).filter(|address| self.domains.contains(&address.domain))
+    }
+
+    /// The URI that a target of this user stands for; `None` if it stands for nothing.
+    #[must_use]
+    pub fn target(&self, text: &str, user: &Address) -> Option<String> {
+        let uri = match text.strip_prefix("tel:").unwrap_or(text) {
+            "" => return None,
+            VOICEMAIL => self.has_voicemail.then(|| format!("{};{VOICEMAIL}", user.uri()))?,
+            uri if uri.starts_with("sip:") => uri.to_owned(),
+            other if other.contains(char::is_whitespace) => return None,
+            other if other.split('@').next()?.contains(':') => return None,
+            address if address.contains('@') => format!("sip:{address}"),
+            name => Address { name: name.into(), domain: user.domain.clone() }.uri(),
+        };
+        let address = Address::of(&uri).filter(|_| uri.len() <= BYTES_MAX)?;
+        // A user has one spelling, so that a loop is seen.
+        let is_plain = self.domains.contains(&address.domain) && !is_voicemail(&uri);
+        Some(if is_plain { address.uri() } else { uri })
+    }
+}

@@ -1,0 +1,102 @@
+//! Where a call goes that no phone of its user takes: to other users, out of the office, or to
+//! voicemail. A call that leaves the office says who has forwarded it (RFC 5806).
+
+use interface::{Begin, CALLER, NEXT, Refused};
+
+use super::address::{Address, is_voicemail};
+use super::hunt::{Entry, Miss, Stop, TARGETS_MAX};
+use super::{Turn, ask_user};
+
+/// The leg to a URI in another domain.
+pub(super) const OUTSIDE: &str = "outside";
+
+impl Turn<'_, '_> {
+    /// The targets of this user come before the remaining ones of whoever forwarded to it.
+    pub(super) fn plan_forwards(&mut self, entry: &Entry) {
+        let Self { ring, hunt, .. } = self;
+        let Some(user) = Address::of(&hunt.at.to) else { return };
+        let room = TARGETS_MAX.saturating_sub(hunt.behind.len() + hunt.ahead.len());
+        let targets = entry.forward.iter().filter_map(|text| ring.target(text, &user));
+        let stops = targets.take(room).map(|to| Stop {
+            is_barred: ring.may_dial.as_ref().is_some_and(|may| !may(&entry.dial, &to)),
+            to,
+            is_dialled: false,
+            by: hunt.behind.len().checked_sub(1),
+            ring_s: entry.ring_s,
+        });
+        hunt.ahead.splice(0..0, stops);
+    }
+
+    /// The present target does not take the call, which goes on to the next one.
+    pub(super) fn missed(&mut self, miss: Miss) -> Result<(), Refused> {
+        self.hunt.miss = self.hunt.miss.max(miss);
+        if self.hunt.is_message || !(self.hunt.next_stop() || self.go_to_last()) {
+            return self.refuse(self.hunt.miss);
+        }
+        let to = &self.hunt.at.to;
+        if self.ring.local(to).is_none() {
+            self.leave_office()
+        } else if self.ring.has_voicemail && is_voicemail(to) {
+            self.call.retarget(to)?;
+            self.call.decide(Begin::Pass)
+        } else {
+            ask_user(self.call, "user", to)
+        }
+    }
+
+    /// `last` counts as a target of the user who was called.
+    fn go_to_last(&mut self) -> bool {
+        let Self { ring, hunt, .. } = self;
+        let user = hunt.behind.first().and_then(|first| ring.local(&first.to));
+        let last = ring.last.as_ref().zip(user).and_then(|(last, user)| ring.target(last, &user));
+        let last = last.filter(|last| hunt.behind.iter().all(|tried| tried.to != *last));
+        hunt.ahead.extend(last.map(|to| Stop { to, by: Some(0), ..Stop::default() }));
+        hunt.next_stop()
+    }
+
+    /// The present target is no user.
+    pub(super) fn leave_office(&mut self) -> Result<(), Refused> {
+        let Stop { to, is_dialled, by, is_barred, .. } = self.hunt.at.clone();
+        let local = self.ring.local(&to);
+        let is_routed = local.as_ref().is_none_or(|it| {
+            it.is_number() || self.ring.routed.iter().any(|prefix| it.name.starts_with(prefix))
+        });
+        if self.hunt.is_message || !is_routed {
+            let miss = if self.hunt.is_unsure { Miss::Unreadable } else { Miss::NoSuchUser };
+            return if by.is_some() { self.missed(miss) } else { self.refuse(miss) };
+        } else if is_dialled {
+            return self.call.decide(Begin::Pass);
+        } else if is_barred {
+            return self.missed(Miss::Barred);
+        }
+        let time = self.ring_time();
+        if local.is_some() {
+            self.divert(NEXT)?;
+            self.call.retarget(&to)?;
+            self.call.timer(NEXT, time)?;
+            self.call.decide(Begin::Next)
+        } else if self.call.dial(OUTSIDE, to, time).is_ok() {
+            self.divert(OUTSIDE)?;
+            self.call.link(CALLER, OUTSIDE)
+        } else {
+            self.missed(Miss::Unreachable)
+        }
+    }
+
+    fn divert(&mut self, leg: &str) -> Result<(), Refused> {
+        let Some(user) = self.hunt.forwarder(&self.hunt.at) else { return Ok(()) };
+        let reason = match self.hunt.miss {
+            Miss::Busy | Miss::Declined => "user-busy",
+            Miss::NoAnswer => "no-answer",
+            _ => "unavailable",
+        };
+        self.call.header(leg, "Diversion", Some(&format!("<{}>;reason={reason}", user.to)))
+    }
+
+    /// Whoever has sent the call out of the office pays for it.
+    pub(super) fn on_answered(&mut self, leg: &str) -> Result<(), Refused> {
+        self.call.cancel_timer(NEXT)?;
+        let payer = self.hunt.forwarder(&self.hunt.at).filter(|_| leg == NEXT || leg == OUTSIDE);
+        payer.map_or(Ok(()), |user| self.call.charge_to(&user.to))
+    }
+}

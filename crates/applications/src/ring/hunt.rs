@@ -1,0 +1,154 @@
+//! What a call remembers while it looks for somebody to answer it, and why it has found nobody.
+
+use interface::{Relay, Reply, Request};
+use serde::{Deserialize, Serialize};
+use sip_message::{NameAddr, Uri};
+
+/// Targets of one call: the user who was called, and those of all who forward it. `last` follows.
+pub(super) const TARGETS_MAX: usize = 16;
+
+/// What the directory says of a name.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Entry {
+    pub(super) known: bool,
+    pub(super) forward: Vec<String>,
+    pub(super) ring: Option<String>,
+    pub(super) ring_s: Option<u32>,
+    pub(super) relay: Option<Relay>,
+    pub(super) dial: Vec<String>,
+}
+
+/// The state of a call until it is answered.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Hunt {
+    pub(super) is_message: bool,
+    /// The caller has logged in.
+    pub(super) is_from_user: bool,
+    /// The caller's address and Contact, by [`mark`].
+    pub(super) caller: Option<u32>,
+    pub(super) contact: Option<u32>,
+    pub(super) relay: Option<Relay>,
+    /// The targets that were reached, in their order. The last one is `at`.
+    pub(super) behind: Vec<Stop>,
+    pub(super) at: Stop,
+    pub(super) ahead: Vec<Stop>,
+    /// The directory did not say whether `at` is a user.
+    pub(super) is_unsure: bool,
+    pub(super) is_in_order: bool,
+    /// The phones of `at` that were rung. Their whole addresses would not fit into the state.
+    pub(super) rung: Vec<u32>,
+    /// How many of them have not failed.
+    pub(super) ringing: usize,
+    pub(super) miss: Miss,
+}
+
+/// One target of a call.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Stop {
+    pub(super) to: String,
+    /// It is what the caller asked for.
+    pub(super) is_dialled: bool,
+    /// The user who forwards to it, by its place in [`Hunt::behind`].
+    pub(super) by: Option<usize>,
+    /// That user may not call it, unless it is a user.
+    pub(super) is_barred: bool,
+    pub(super) ring_s: Option<u32>,
+}
+
+impl Hunt {
+    pub(super) fn of(request: &Request) -> Self {
+        let contact = request.header("Contact").unwrap_or_default().to_owned();
+        Self {
+            is_message: request.method == "MESSAGE",
+            is_from_user: request.caller.proven,
+            caller: mark(&request.caller.uri),
+            contact: NameAddr::parse(&contact.into()).ok().and_then(|it| mark(&it.uri.to_string())),
+            ..Self::default()
+        }
+    }
+
+    /// Goes on to the next target that has not been tried; `false` if there is none.
+    pub(super) fn next_stop(&mut self) -> bool {
+        while !self.ahead.is_empty() {
+            let stop = self.ahead.remove(0);
+            if self.behind.iter().all(|tried| tried.to != stop.to) {
+                self.behind.push(stop.clone());
+                (self.at, self.rung, self.ringing) = (stop, Vec::new(), 0);
+                return true;
+            }
+            let forwarders = |stop: &&Stop| self.forwarder(stop);
+            if std::iter::successors(self.forwarder(&stop), forwarders).any(|it| it.to == stop.to) {
+                self.miss = self.miss.max(Miss::Loop);
+            }
+        }
+        false
+    }
+
+    pub(super) fn forwarder(&self, stop: &Stop) -> Option<&Stop> {
+        self.behind.get(stop.by?)
+    }
+}
+
+/// Equal for two URIs with the same user, host and port.
+pub(super) fn mark(uri: &str) -> Option<u32> {
+    let uri: Uri = uri.parse().ok()?;
+    let place = format!("@{}:{}", uri.host()?, uri.port().unwrap_or(5060)).to_ascii_lowercase();
+    Some(hash(&[&uri.decoded_user().unwrap_or_default(), place.as_bytes()].concat()))
+}
+
+/// FNV-1a, which is the same in every build.
+pub(super) fn hash(bytes: &[u8]) -> u32 {
+    bytes.iter().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
+}
+
+/// Why a target did not take a call. Of several reasons, the caller hears the last in this list.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Miss {
+    #[default]
+    NoSuchUser,
+    NotRegistered,
+    Unreachable,
+    Barred,
+    Itself,
+    Loop,
+    Unreadable,
+    NoCommonSound,
+    NoAnswer,
+    Busy,
+    Declined,
+    Redirected,
+}
+
+impl Miss {
+    pub(super) fn of(status: u16) -> Self {
+        match status {
+            486 | 600 => Self::Busy,
+            603 => Self::Declined,
+            408 | 487 => Self::NoAnswer,
+            415 | 488 | 606 => Self::NoCommonSound,
+            // Any other status would be taken as said of the user, or of Rehome.
+            _ => Self::Unreachable,
+        }
+    }
+
+    pub(super) fn reply(self) -> Reply {
+        let (status, reason) = match self {
+            Self::NoSuchUser => (404, "No Such User"),
+            Self::NotRegistered => (480, "No Phone Registered"),
+            Self::Unreachable | Self::Redirected => (480, "Not Reachable"),
+            Self::Barred => (403, "Forwarding Not Allowed"),
+            Self::Itself => (482, "Phone Calls Itself"),
+            Self::Loop => (482, "Forwarding Loop"),
+            Self::Unreadable => (500, "User Cannot Be Looked Up Now"),
+            Self::NoCommonSound => (488, "Not Acceptable Here"),
+            Self::NoAnswer => (480, "No Answer"),
+            Self::Busy => (486, "Busy Here"),
+            Self::Declined => (603, "Decline"),
+        };
+        Reply::new(status).reason(reason)
+    }
+}

@@ -1,0 +1,95 @@
+//! The phones of one user: they ring at once or one after the other, and all get a message.
+
+use std::time::Duration;
+
+use interface::{Begin, CALLER, REGISTRATIONS, Refused, Target, Value, json};
+use serde::Deserialize as _;
+
+use super::Turn;
+use super::hunt::{Miss, hash, mark};
+use crate::registrar::CONTACTS_MAX;
+
+/// Longer than an engine looks for a record at other sites.
+const WITHIN: Duration = Duration::from_secs(4);
+
+fn leg(number: usize) -> String {
+    format!("phone-{number}")
+}
+
+impl Turn<'_, '_> {
+    pub(super) fn ask_phones(&mut self) -> Result<(), Refused> {
+        self.call.ask("phones", REGISTRATIONS, json!({ "user": self.hunt.at.to }), WITHIN)
+    }
+
+    pub(super) fn on_phones(&mut self, found: &Value) -> Result<(), Refused> {
+        let found = found["phones"].as_array().into_iter().flatten();
+        let mut phones: Vec<Target> =
+            found.filter_map(|phone| Target::deserialize(&phone["target"]).ok()).collect();
+        if phones.is_empty() && self.hunt.is_unsure && self.hunt.rung.is_empty() {
+            return self.leave_office();
+        } else if phones.is_empty() {
+            return self.missed(Miss::NotRegistered);
+        } else if self.hunt.is_message {
+            let sent = self.call.decide(Begin::Proxy { to: phones, stay: false });
+            return sent.or_else(|_| self.refuse(Miss::Unreachable));
+        }
+        if self.hunt.caller == mark(&self.hunt.at.to) {
+            // Some phones call with another Contact than they have registered.
+            let has_others = phones.len() > 1;
+            phones.retain(|phone| has_others && mark(&phone.uri) != self.hunt.contact);
+            match (phones.is_empty(), self.hunt.at.by) {
+                (true, None) => return self.refuse(Miss::Itself),
+                (true, Some(_)) => return self.missed(Miss::Loop),
+                (false, _) => {}
+            }
+        }
+        for phone in phones {
+            if self.hunt.ringing == 0 || !self.hunt.is_in_order {
+                self.ring_once(phone)?;
+            }
+        }
+        if self.hunt.ringing == 0 { self.missed(Miss::Unreachable) } else { Ok(()) }
+    }
+
+    fn ring_once(&mut self, phone: Target) -> Result<(), Refused> {
+        let rung = &mut self.hunt.rung;
+        let name = hash([&phone.uri, phone.via.as_deref().unwrap_or("")].concat().as_bytes());
+        if rung.contains(&name) || rung.len() == CONTACTS_MAX {
+            return Ok(());
+        }
+        rung.push(name);
+        let (leg, time) = (leg(rung.len()), self.ring_time());
+        // A phone that cannot be dialled does not keep the others from ringing.
+        if self.call.dial(&leg, phone.to(&self.hunt.at.to), time).is_ok() {
+            self.hunt.ringing += 1;
+            self.call.link(CALLER, &leg)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_phone_failed(&mut self, status: u16) -> Result<(), Refused> {
+        let Some(ringing) = self.hunt.ringing.checked_sub(1) else { return Ok(()) };
+        self.hunt.ringing = ringing;
+        // A user who follows a redirect stays within the own bounds. A trunk has none.
+        let is_followed = status < 400 && self.hunt.is_from_user;
+        let miss = if is_followed { Miss::Redirected } else { Miss::of(status) };
+        self.hunt.miss = self.hunt.miss.max(miss);
+        // RFC 3261 §21.6: it is the person who says no, not one phone.
+        if matches!(status, 600 | 603) {
+            self.hunt.ringing = 0;
+            for leg in (1..=self.hunt.rung.len()).map(leg) {
+                if self.call.leg(&leg).is_some() {
+                    self.call.drop_leg(&leg)?;
+                }
+            }
+            self.missed(miss)
+        } else if ringing > 0 || self.hunt.miss == Miss::Redirected {
+            // When no leg is left, the caller gets the redirect as the best of the failures.
+            Ok(())
+        } else if self.hunt.is_in_order {
+            self.ask_phones()
+        } else {
+            self.missed(miss)
+        }
+    }
+}
