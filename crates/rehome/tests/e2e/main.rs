@@ -46,6 +46,7 @@ mod topologies;
 mod torture;
 mod transfer;
 mod upgrade;
+mod users;
 mod wall_clocks;
 mod wan_early;
 mod wan_edges;

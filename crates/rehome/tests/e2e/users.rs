@@ -1,0 +1,88 @@
+//! An operator adds, changes and removes users with the commands while a server runs, and SIPp
+//! logs in as them.
+
+use std::fs::File;
+use std::net::SocketAddr;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use crate::harness::config::{self, Door};
+use crate::harness::process::Node;
+use crate::harness::stage::Stage;
+use crate::harness::{let_pass, sized, wait_for};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Runs `rehome users`; says whether it succeeded, and what it printed.
+fn users(stage: &Stage, words: &str, input: &str) -> (bool, Value) {
+    let mut command = Command::new(stage.program("office"));
+    command.arg("users").args(words.split(' ')).args(["--json", "--config"]);
+    command.stdin(File::open(stage.write("input", input)).expect("it was just written"));
+    let output = command.arg(stage.path("office.toml")).output().expect("cargo built the program");
+    let said = serde_json::from_slice(&output.stdout);
+    (output.status.success(), said.unwrap_or_else(|_| panic!("{output:?}")))
+}
+
+fn logs_in(stage: &Stage, server: SocketAddr, user: &str, password: &str) -> bool {
+    let line = format!("{user};office.example;[authentication username={user} password={password}]");
+    let port = stage.address().port();
+    let words = format!(
+        "{server} -i 127.0.0.1 -p {port} -m 1 -nostdin -auth_uri office.example -timeout 40 \
+         -timeout_error -default_behaviors abortunexp -sf"
+    );
+    let mut sipp = Command::new("sipp");
+    sipp.args(words.split(' ')).current_dir(stage.folder()).env("TERM", "dumb");
+    sipp.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../interop/sipp/uac_log_in.xml"));
+    sipp.arg("-inf").arg(stage.write("fields", &format!("SEQUENTIAL\n{line}\n")));
+    sipp.output().expect("SIPp is installed").status.success()
+}
+
+/// Waits until a password that worked is refused. Waiting for a new one to work would count as
+/// guessing.
+fn time_until_refused(stage: &Stage, server: SocketAddr, user: &str, password: &str) -> Duration {
+    let began = Instant::now();
+    wait_for("the password to be refused", PATIENCE, || {
+        let_pass(Duration::from_millis(300));
+        (!logs_in(stage, server, user, password)).then(|| began.elapsed())
+    })
+}
+
+#[test]
+fn users_are_added_changed_and_removed_while_the_server_runs() {
+    let stage = Stage::new("users");
+    let [sip, admin, trunk] = [(); 3].map(|()| stage.address());
+    let text = config::head("all", 1, Some(&stage.path("data")), admin)
+        + &config::sip(sip, &Door::Listen(sip), trunk, 500)
+        + "[registrar]\ndomains = ['office.example']\n[admission]\nalgorithms = ['MD5']\n"
+        + &format!("[users]\nfile = {:?}\n", stage.path("users.toml"));
+    let mut node = Node::start(&stage, "office", &text, admin);
+    node.wait_serving();
+
+    assert!(!users(&stage, "add ann", "first\n").0, "there is no terminal");
+    assert!(!users(&stage, "add ann --password-stdin", "\n").0, "the password is empty");
+    assert!(users(&stage, "add ann --password-stdin --dial +44,001 --ring-s 9", "first\r\n").0);
+    let (_, bob) = users(&stage, "add bob --generate", "");
+    let bobs = bob["password"].as_str().expect("the password is told");
+    node.wait_until("knows both", PATIENCE, |status| status.directory[1].users == 2);
+    assert!(logs_in(&stage, sip, "ann", "first") && logs_in(&stage, sip, "bob", bobs));
+
+    assert!(users(&stage, "add ann --change --password-stdin --unset ring_s", "second").0);
+    let changed = time_until_refused(&stage, sip, "ann", "first");
+    assert!(users(&stage, "check ann --password-stdin", "second").0);
+    assert!(!users(&stage, "check ann --password-stdin", "first").0);
+    assert!(users(&stage, "remove bob", "").0);
+    let removed = time_until_refused(&stage, sip, "bob", bobs);
+    let ann = users(&stage, "list", "").1["users"][0].take();
+    assert_eq!(json!([ann["dial"], ann["ring_s"], ann["md5"]]), json!([["+44", "001"], null, null]));
+
+    std::fs::rename(stage.write("broken", "[[user]\n"), stage.path("users.toml")).expect("a file");
+    node.wait_until("sees the mistake", PATIENCE, |status| status.directory[1].trouble.is_some());
+    assert!(logs_in(&stage, sip, "ann", "second"));
+    assert!(users(&stage, "check", "").1["error"].to_string().contains("users.toml:1:"));
+    let down = format!("rehome_directory_up{{source={:?}}} 0", stage.path("users.toml"));
+    assert!(node.admin().metrics().expect("it serves").contains(&down));
+    stage.say(&format!("a new password counted after {changed:.1?}, a removal after {removed:.1?}"));
+    assert!(changed.max(removed) < sized(PATIENCE, Duration::from_secs(5)));
+}
