@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use admin_api::DirectoryStatus;
+use admission::{Bounds, Hashes, Name};
 use call::{Question, Replied, Whom};
 use serde_json::{Value, json};
 use sip_message::Uri;
@@ -95,6 +96,29 @@ impl Directory {
         }
         self.unknown += 1;
         Found::Nobody
+    }
+
+    /// What the engine is told of somebody who logs in; nothing while it cannot be known.
+    pub(crate) fn who_is(&mut self, name: Name) -> Option<engine::Input> {
+        let account = match self.find(&name.name, &name.domain) {
+            Found::User(account) => account,
+            Found::Nobody => return Some(engine::Input::Is(name, None)),
+            Found::NotYet => return None,
+        };
+        let user = admission::User {
+            name: name.name.clone(),
+            domain: name.domain.clone(),
+            hashes: Hashes {
+                md5: account.md5.map(account::digits),
+                sha256: account.sha256.map(account::digits),
+            },
+            bounds: Bounds {
+                calls_max: account.calls_max.or(Some(self.section.calls_max)),
+                calls_per_minute: account.calls_per_minute.or(Some(self.section.calls_per_minute)),
+            },
+            dial: account.dial,
+        };
+        Some(engine::Input::Is(name, Some(Arc::new(user))))
     }
 
     /// Whether [`Self::reply`] is the one to answer this question.

@@ -288,7 +288,9 @@ impl Site {
                     }
                 }
                 engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
-                engine::Output::WhoIs(_) => {}
+                engine::Output::WhoIs(name) => {
+                    self.messages.extend(seat.ports.directory.who_is(name).map(CoreInput::Engine));
+                }
                 engine::Output::Notice(notice) => self.notices.note(now, *notice),
                 engine::Output::Ask(question) if seat.ports.directory.is_asked(&question) => {
                     let reply = seat.ports.directory.reply(&question);

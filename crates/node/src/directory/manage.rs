@@ -136,13 +136,12 @@ impl Manager {
         row.extend([("name".into(), json!(change.name)), ("domain".into(), json!(change.domain))]);
         rows::account(row, &self.domains)?;
         change.fields = fields;
-        let hex = |hash: &[u8]| hash.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let hashes = match password()? {
             Password::Keep => vec![],
             Password::Remove => vec![Value::Null; 2],
             Password::Set(password) => {
                 let (md5, sha256) = account::hashes(&change.name, &change.domain, &password);
-                vec![hex(&md5).into(), hex(&sha256).into()]
+                vec![account::digits(md5).into(), account::digits(sha256).into()]
             }
         };
         change.fields.extend(["md5", "sha256"].map(String::from).into_iter().zip(hashes));

@@ -106,7 +106,7 @@ fn adds_changes_and_removes(office: &Office, directory: &mut Directory) {
     assert!(office.add("o'neil").is_err_and(|why| why.contains("--change")));
     assert!(office.add("x@c.example").is_err_and(|why| why.contains("not served")));
     assert!(office.change("x", json!({"ring_s": 5})).is_err_and(|why| why.contains("no user x@")));
-    assert!(office.change("u0", json!({"dial": ["+49 30"]})).is_err());
+    assert!(office.change("u0", json!({"dial": ["abroad"]})).is_err());
     let mut fields = json!({
         "forward": ["u1", "sip:a,b@c.example"], "ring": "in_order", "ring_s": 7, "relay": "nat",
         "dial": ["0044"],

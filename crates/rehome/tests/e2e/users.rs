@@ -26,7 +26,8 @@ fn users(stage: &Stage, words: &str, input: &str) -> (bool, Value) {
 }
 
 fn logs_in(stage: &Stage, server: SocketAddr, user: &str, password: &str) -> bool {
-    let line = format!("{user};office.example;[authentication username={user} password={password}]");
+    let line =
+        format!("{user};office.example;[authentication username={user} password={password}]");
     let port = stage.address().port();
     let words = format!(
         "{server} -i 127.0.0.1 -p {port} -m 1 -nostdin -auth_uri office.example -timeout 40 \
@@ -75,7 +76,10 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
     assert!(users(&stage, "remove bob", "").0);
     let removed = time_until_refused(&stage, sip, "bob", bobs);
     let ann = users(&stage, "list", "").1["users"][0].take();
-    assert_eq!(json!([ann["dial"], ann["ring_s"], ann["md5"]]), json!([["+44", "001"], null, null]));
+    assert_eq!(
+        json!([ann["dial"], ann["ring_s"], ann["md5"]]),
+        json!([["+44", "001"], null, null])
+    );
 
     std::fs::rename(stage.write("broken", "[[user]\n"), stage.path("users.toml")).expect("a file");
     node.wait_until("sees the mistake", PATIENCE, |status| status.directory[1].trouble.is_some());
@@ -83,6 +87,7 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
     assert!(users(&stage, "check", "").1["error"].to_string().contains("users.toml:1:"));
     let down = format!("rehome_directory_up{{source={:?}}} 0", stage.path("users.toml"));
     assert!(node.admin().metrics().expect("it serves").contains(&down));
-    stage.say(&format!("a new password counted after {changed:.1?}, a removal after {removed:.1?}"));
+    stage
+        .say(&format!("a new password counted after {changed:.1?}, a removal after {removed:.1?}"));
     assert!(changed.max(removed) < sized(PATIENCE, Duration::from_secs(5)));
 }

@@ -14,7 +14,7 @@ use crate::config::file::Secret;
 
 const NAME_BYTES_MAX: usize = 64;
 const DIAL_MAX: usize = 256;
-const PREFIX_BYTES_MAX: usize = 32;
+const PREFIX_BYTES_MAX: usize = 100;
 const FORWARD_MAX: usize = 8;
 const TARGET_BYTES_MAX: usize = 256;
 const RING_S_MAX: u32 = 3_600;
@@ -60,6 +60,12 @@ pub(crate) fn address(name: &str, domain: &str) -> String {
 pub(crate) fn hashes(name: &str, domain: &str, password: &str) -> ([u8; 16], [u8; 32]) {
     let text = format!("{name}:{}:{password}", domain.to_ascii_lowercase());
     (Md5::digest(&text).into(), Sha256::digest(&text).into())
+}
+
+/// A hash as it is written: hexadecimal, in lower case.
+pub(crate) fn digits<const N: usize>(hash: [u8; N]) -> String {
+    let halves = hash.into_iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    halves.map(|half| char::from(b"0123456789abcdef"[usize::from(half)])).collect()
 }
 
 impl User {
@@ -135,8 +141,8 @@ impl User {
             }
         }
         if let Some(prefix) = self.dial.iter().find(|prefix| !is_prefix(prefix)) {
-            let what = format!("{prefix:?} is not the beginning of a number");
-            return unfit("dial", what, "write for example \"+44\" or \"0044\", without spaces");
+            let what = format!("{prefix:?} is no destination");
+            return unfit("dial", what, "write for example \"+44\", \"!0900\" or \"@example.org\"");
         }
         if let Some(target) = self.forward.iter().find(|target| !is_target(target)) {
             let remedy = "write a user, a number without spaces, or \"sip:name@host\"";
@@ -156,8 +162,7 @@ fn is_name(text: &str) -> bool {
 }
 
 fn is_prefix(text: &str) -> bool {
-    let is_dialled = |c: char| c.is_ascii_digit() || "+*#".contains(c);
-    text.len() <= PREFIX_BYTES_MAX && text.chars().all(is_dialled)
+    text.len() <= PREFIX_BYTES_MAX && admission::is_destination(text)
 }
 
 fn is_target(text: &str) -> bool {

@@ -49,6 +49,16 @@ fn users_of_the_configuration_need_no_restart_either() {
 }
 
 #[test]
+fn who_logs_in_has_both_hashes_and_the_default_bounds() {
+    let users = "users.calls_max = 2\n[[user]]\nname = 'a'\npassword = 'x'\ncalls_per_minute = 3";
+    let name = Name { name: "a".into(), domain: "a.example".into() };
+    let told = Office::new("who", users).open().who_is(name);
+    let Some(engine::Input::Is(_, Some(user))) = told else { panic!("the user is known") };
+    assert_eq!(user.hashes, Hashes::of("a", "a.example", "x"));
+    assert_eq!(user.bounds, Bounds { calls_max: Some(2), calls_per_minute: Some(3) });
+}
+
+#[test]
 fn a_change_keeps_comments_line_ends_links_and_a_chosen_mode() {
     let office = Office::new("comments", FILE);
     let bob = "# Sales\r\n[[user]]\r\nname = 'bob'\r\n# He is slow.\r\nring_s = 40 # seconds\r\n";
