@@ -48,6 +48,15 @@ impl Call {
         self.crossing.is_empty() && self.local.is_quiet()
     }
 
+    /// Whether it has no dialog and waits only for the timers of a servlet, as a registration does.
+    #[must_use]
+    pub fn is_only_timers(&self) -> bool {
+        let crossing = &self.crossing;
+        crossing.legs.is_empty()
+            && crossing.applications.iter().any(|state| !state.timers.is_empty())
+            && self.local.is_quiet()
+    }
+
     /// Whether the call is at a transaction boundary: everything is answered and acknowledged, and
     /// nothing of ours is on its way. Another site could go on with it.
     #[must_use]

@@ -82,7 +82,8 @@ impl Engine {
         match what {
             What::Put { record, .. } => {
                 self.tier.tell_everybody(key, |view| Command::Unlock { view, key, token });
-                if let Some(call) = call {
+                // A registration is seldom needed again soon, and many would push all calls out.
+                if let Some(call) = call.filter(|call| !call.is_only_timers()) {
                     self.cache.insert(key, Cached { header: record.header, call });
                 }
             }

@@ -27,7 +27,8 @@ pub(crate) enum EngineCore {
 }
 
 fn has_authors_code(setting: &call::Setting) -> bool {
-    let is_authors = |it: &Deployed| matches!(it.runs, Runs::Here(_)) && it.name != "redirect";
+    let is_built_in = |name: &str| name == "redirect" || name.starts_with("rehome.");
+    let is_authors = |it: &Deployed| matches!(it.runs, Runs::Here(_)) && !is_built_in(&it.name);
     !setting.servlets.is_empty() || setting.chain.iter().chain(&setting.retired).any(is_authors)
 }
 

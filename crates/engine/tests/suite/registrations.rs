@@ -220,3 +220,15 @@ fn registers_in_work_are_bounded_and_their_repetitions_are_no_others() {
     world.intercept = None;
     assert_eq!(answer(&mut world, 1, register("c", 2, 600)).status.code(), 200);
 }
+
+#[test]
+fn a_registration_takes_no_place_of_a_call_in_the_cache() {
+    let registrar =
+        Registrar::new(Config { domains: vec!["home.test".into()], ..Config::default() });
+    let mut world =
+        World::of_site(SiteId(1), Limits::default(), vec![b2bua(), Arc::new(registrar)]);
+    for cseq in [1, 2] {
+        assert_eq!(answer(&mut world, 1, register("ann", cseq, 3_600)).status.code(), 200);
+        assert_eq!(world.count(|stats| stats.cached), 0);
+    }
+}

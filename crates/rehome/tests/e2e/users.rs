@@ -56,7 +56,7 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
     let [sip, admin, trunk] = [(); 3].map(|()| stage.address());
     let text = config::head("all", 1, Some(&stage.path("data")), admin)
         + &config::sip(sip, &Door::Listen(sip), trunk, 500)
-        + "[registrar]\ndomains = ['office.example']\n[admission]\nalgorithms = ['MD5']\n"
+        + "[registrar]\ndomains = ['office.example']\n"
         + &format!("[users]\nfile = {:?}\n", stage.path("users.toml"));
     let mut node = Node::start(&stage, "office", &text, admin);
     node.wait_serving();

@@ -28,7 +28,7 @@ pub(super) fn write_users(folder: &Path, count: u32) -> Result<PathBuf, String> 
     write(folder, "users.csv", &sipp)
 }
 
-/// It has its defaults, but offers only MD5, as SIPp and Kamailio do, and sends nobody away.
+/// It has its defaults, unless the rate is above what they let in.
 pub(super) fn rehome(program: &Path, folder: &Path, rate: u32) -> Result<(Server, u16), String> {
     let (sip, admin) = (udp()?, address()?);
     let (data, users) = (folder.join(format!("data-{sip}")), folder.join("users.toml"));
@@ -36,9 +36,9 @@ pub(super) fn rehome(program: &Path, folder: &Path, rate: u32) -> Result<(Server
         "[site]\nid = 1\ndata_dir = {data:?}\nsecret = '{SECRET}'\n\
          [sip]\nlisten = '127.0.0.1:{sip}'\nadvertise = '127.0.0.1:{sip}'\n\
          [admin]\nlisten = '{admin}'\n[registrar]\ndomains = ['{DOMAIN}']\n\
-         [users]\nfile = {users:?}\n[admission]\nalgorithms = ['MD5']\n\
+         [users]\nfile = {users:?}\n\
          [limits]\nregistrations_per_s = {}\n",
-        2 * rate
+        rate.max(5_000)
     );
     let mut command = Command::new(program);
     command.args(["serve", "--config"]).arg(write(folder, "site.toml", &text)?);
