@@ -8,6 +8,7 @@
 pub mod application;
 pub mod backup;
 pub mod call;
+pub mod conference;
 pub mod directory;
 pub mod health;
 pub mod next_hop;
@@ -27,6 +28,7 @@ pub use backup::{
     ActivateOrder, BackupOrder, BackupReply, DormantOfSite, OrderReply, ReplicationOrder, StopOrder,
 };
 pub use call::{CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDecision, HintLine};
+pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
 pub use directory::DirectoryStatus;
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, WitnessStatus};
 pub use next_hop::{HopState, NextHop};
@@ -67,6 +69,8 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("delete", "/v1/quarantine"),
     ("get", "/v1/quarantine/{key}"),
     ("delete", "/v1/quarantine/{key}"),
+    ("get", "/v1/conferences"),
+    ("get", "/v1/conferences/{room}"),
     ("get", "/v1/statistics"),
     ("get", "/v1/backup"),
     ("post", "/v1/backup/activate"),

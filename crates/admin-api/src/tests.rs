@@ -82,6 +82,9 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("QuarantineReply", &QuarantineReply::default());
     check("QuarantineStory", &QuarantineStory::default());
     check("StrikeLine", &StrikeLine::default());
+    check("ConferencesReply", &ConferencesReply::default());
+    check("ConferenceRoom", &ConferenceRoom::default());
+    check("MixerStatus", &MixerStatus::default());
     check("StatisticsReply", &StatisticsReply::default());
     check("Outbound", &Outbound::default());
     check("Inbound", &Inbound::default());

@@ -170,6 +170,10 @@ pub(crate) struct Edit {
 
 pub(crate) fn apply(edits: &[Edit], headers: &mut Headers) {
     for Edit { name, value } in edits {
+        if name == crate::contact::EDIT {
+            crate::contact::edit(headers, value.as_deref().unwrap_or_default());
+            continue;
+        }
         let name = HeaderName::parse(name);
         headers.remove(&name);
         if let Some(value) = value {

@@ -105,7 +105,7 @@ impl<S> Call<'_, S> {
 
     /// Sets a header, or with `None` removes it, in the requests and responses that leave on a leg
     /// from now on; the leg may be dialled later in this callback. Headers that Rehome writes
-    /// itself are refused.
+    /// itself are refused, but `Contact` takes a user part and feature tags, as in `700;isfocus`.
     pub fn header(&mut self, leg: &str, name: &str, value: Option<&str>) -> Result<(), Refused> {
         let value = value.map(str::to_owned);
         self.container.act(Action::Header { leg: leg.into(), name: name.into(), value })

@@ -5,6 +5,7 @@
 //! network with a token.
 
 mod bounded;
+mod conferences;
 pub(crate) mod metrics;
 mod tell;
 mod tokens;
@@ -30,6 +31,7 @@ use tokio::sync::{mpsc, oneshot};
 use vocab::{CallKey, SiteId};
 
 use crate::event::Event;
+use crate::tap::Mixers;
 pub(crate) use tell::{Posted, Tell};
 pub(crate) use tokens::Tokens;
 
@@ -132,8 +134,13 @@ impl IntoResponse for Refusal {
 type Owner = mpsc::Sender<Event>;
 
 /// Serves the admin API on `listener` for ever.
-pub(crate) fn start(listener: TcpListener, owner: Owner, tokens: Tokens) {
-    let router = router(owner, Arc::new(tokens));
+pub(crate) fn start(
+    listener: TcpListener,
+    owner: Owner,
+    mixers: Option<Arc<Mixers>>,
+    tokens: Tokens,
+) {
+    let router = router(owner, mixers, Arc::new(tokens));
     tokio::spawn(async move {
         if let Err(error) = axum::serve(bounded::Bounded::new(listener), router).await {
             tracing::error!(%error, "the admin server ended");
@@ -141,7 +148,7 @@ pub(crate) fn start(listener: TcpListener, owner: Owner, tokens: Tokens) {
     });
 }
 
-fn router(owner: Owner, tokens: Arc<Tokens>) -> Router {
+fn router(owner: Owner, mixers: Option<Arc<Mixers>>, tokens: Arc<Tokens>) -> Router {
     Router::new()
         .route("/v1/status", get(status))
         .route("/v1/sites", get(sites))
@@ -151,6 +158,7 @@ fn router(owner: Owner, tokens: Arc<Tokens>) -> Router {
         .route("/v1/applications", get(applications))
         .route("/v1/quarantine", get(quarantine).delete(drop_all_quarantined))
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
+        .merge(conferences::routes(mixers))
         .route("/v1/statistics", get(statistics))
         .route("/v1/backup", get(backup))
         .route("/v1/backup/activate", post(activate))

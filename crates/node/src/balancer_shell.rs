@@ -203,6 +203,7 @@ impl BalancerShell {
         let (stats, picture) = (self.core.stats(), self.core.health(now));
         let mut status = status::of_balancer(&stats, &picture, self.clock.uptime());
         let dropped = self.outer.dropped() + self.inner.dropped();
+        status.counters.extend(crate::tap::counters::all());
         status.counters.insert("udp_send_dropped".into(), dropped);
         status.refusals = status::by_method(&self.refusals);
         let left_out = self.refusal_log.all_left_out();

@@ -3,6 +3,7 @@
 //! Their names begin with `rehome.`, which no operator's application can: a program that has a
 //! `ring` or a `menu` of its own keeps it.
 
+use applications::conference::Conference;
 use applications::redirect::Redirect;
 use call::Setting;
 use interface::host::Deployed;
@@ -15,7 +16,8 @@ fn chain(config: &Config) -> Vec<Deployed> {
         // A menu sends its callers on to any of the others.
 
         // The number of a conference is no user's.
-
+        (!config.conference.is_empty())
+            .then(|| Deployed::of(Conference { rooms: config.conference.clone() })),
         // The phones of a user ring.
         crate::config::ring::application(config).map(Deployed::of),
         // Voicemail takes whom nobody has answered.

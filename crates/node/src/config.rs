@@ -21,6 +21,7 @@ pub mod ring;
 pub mod services;
 pub mod spill;
 pub mod storage;
+pub mod tap;
 pub mod tls;
 pub mod users;
 pub mod witness;
@@ -143,6 +144,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     config.installed = applications::install(&config, compiled, &mut findings);
     registrar::complete(&mut config);
     check::check(&config, &mut findings);
+    tap::check(&config, &mut findings);
     tls::check(&config, &mut findings);
     admission::check(&config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))

@@ -44,7 +44,7 @@ type Found = (Instant, Vec<SocketAddr>);
 pub(crate) struct Connections {
     pub(crate) url: HttpUrl,
     body_bytes_max: usize,
-    tls: Option<(TlsConnector, ServerName<'static>)>,
+    pub(crate) tls: Option<(TlsConnector, ServerName<'static>)>,
     /// The oldest first. There are never more than there were questions in flight.
     idle: Mutex<VecDeque<(Instant, Connection)>>,
     /// Locked during a look-up.
@@ -138,7 +138,7 @@ impl Connections {
     }
 
     /// Tries the addresses of the host, each a moment after the one before (RFC 8305 §5).
-    async fn reach(&self) -> io::Result<TcpStream> {
+    pub(crate) async fn reach(&self) -> io::Result<TcpStream> {
         let mut untried = self.look_up().await?.into_iter();
         let mut attempts = FuturesUnordered::new();
         let mut last = io::Error::other("the name has no address");

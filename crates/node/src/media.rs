@@ -67,8 +67,9 @@ impl Media {
         let Some(section) = &config.media else { return Ok(None) };
         let all = section.relays.iter().map(Relay::new).collect::<Result<_, _>>()?;
         let sounds = Sounds::new(section, config.opened_storage()?);
+        let taps = crate::tap_link::open(config, events);
         let media = Arc::new(Self {
-            relays: Relays { here: config.site.id, all, sounds },
+            relays: Relays { here: config.site.id, all, sounds, taps },
             lanes: LANES.map(|(_, max)| Arc::new(Flights::new(max))),
             runtime: Handle::current(),
             events: events.clone(),

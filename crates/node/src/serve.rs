@@ -38,6 +38,8 @@ use crate::schema_file::SchemaFile;
 use crate::site::{
     EngineSeat, Myself, Peers, Shared, Site, SiteLinks, TierSeat, Uplinks, new_replica_id,
 };
+use crate::tap;
+use crate::tap_shell::TapShell;
 use crate::tls::Tls;
 use crate::udp::Udp;
 use crate::witness_shell::WitnessShell;
@@ -99,7 +101,9 @@ pub fn serve(mut config: Config) -> Result<(), StartError> {
         .build()
         .named(|| "the runtime cannot be made".into())?;
     runtime.block_on(async {
+        tap::start(&config).named(|| "[tap] cannot be used".into())?;
         match config.role {
+            Role::Tap => serve_tap(config).await,
             Role::Balancer => serve_balancer(config).await,
             Role::Witness => serve_witness(config).await,
             Role::All | Role::State | Role::Engine => serve_site(config).await,
@@ -157,6 +161,26 @@ impl Owner for WitnessShell {
     }
     fn wake_at(&self) -> Instant {
         WitnessShell::wake_at(self)
+    }
+    fn has_messages(&self) -> bool {
+        false
+    }
+    fn drain(&mut self) {}
+}
+
+impl Owner for TapShell {
+    fn datagrams(&self) -> impl Future<Output = ()> {
+        std::future::pending()
+    }
+    fn receive(&mut self, _: Instant) -> usize {
+        0
+    }
+    fn take(&mut self, _: Instant, event: Event) {
+        TapShell::take(self, event);
+    }
+    fn turn(&mut self, _: Instant) {}
+    fn wake_at(&self) -> Instant {
+        self.0.now() + DRAIN_FOR
     }
     fn has_messages(&self) -> bool {
         false
@@ -277,6 +301,13 @@ async fn serve_witness(config: Config) -> Result<(), StartError> {
     ended
 }
 
+async fn serve_tap(config: Config) -> Result<(), StartError> {
+    let (clock, (sender, events)) = (Clock::start(), event::channel());
+    start_admin(&config, &sender).await?;
+    tracing::info!(role = "tap", "ready");
+    run(&mut TapShell(clock), clock, events).await
+}
+
 async fn serve_site(config: Config) -> Result<(), StartError> {
     let clock = Clock::start();
     let (sender, events) = event::channel();
@@ -365,7 +396,7 @@ fn shared(config: &Config, links: &Links, sender: &mpsc::Sender<Event>) -> Optio
 fn engine_id(role: Role, start: u64) -> EngineId {
     match role {
         Role::All => EngineId(start << 16),
-        Role::State | Role::Engine | Role::Balancer | Role::Witness => {
+        Role::State | Role::Engine | Role::Balancer | Role::Witness | Role::Tap => {
             let process = u64::from(std::process::id()) & 0xffff;
             // The highest bit keeps these apart from numbers that come from a start count.
             EngineId(1 << 63 | (clock::wall_time().0 << 16 | process))
@@ -491,7 +522,9 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
     let Some(admin) = &config.admin else { return Ok(()) };
     let listener = bind_tcp("admin.listen", admin.listen).await?;
-    admin::start(listener, sender.clone(), admin::Tokens::of(config));
+    let mixers = tap::Mixers::of(config).map_err(io::Error::other);
+    let mixers = mixers.named(|| "[[media.mixers]] cannot be used".into())?;
+    admin::start(listener, sender.clone(), Some(mixers), admin::Tokens::of(config));
     Ok(())
 }
 

@@ -44,6 +44,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         version: env!("CARGO_PKG_VERSION").into(),
         site: site.config.site.id,
         start: site.start,
+        counters: crate::tap::counters::all(),
         uptime_ms: ms(site.clock.uptime()),
         storage: crate::storage::status(&site.config),
         ..StatusReply::default()

@@ -111,6 +111,7 @@ impl WitnessShell {
     fn status(&self, now: Instant) -> admin_api::StatusReply {
         let mut status =
             status::of_witness(&self.name, &self.core.picture(now), self.clock.uptime());
+        status.counters.extend(crate::tap::counters::all());
         status.counters.insert("udp_send_dropped".into(), self.udp.dropped());
         status
     }

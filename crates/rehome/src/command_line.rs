@@ -73,6 +73,7 @@ enum RoleArgument {
     Engine,
     Balancer,
     Witness,
+    Tap,
 }
 
 impl From<RoleArgument> for Role {
@@ -83,6 +84,7 @@ impl From<RoleArgument> for Role {
             RoleArgument::Engine => Self::Engine,
             RoleArgument::Balancer => Self::Balancer,
             RoleArgument::Witness => Self::Witness,
+            RoleArgument::Tap => Self::Tap,
         }
     }
 }

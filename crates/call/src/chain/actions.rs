@@ -358,7 +358,10 @@ impl Hearing<'_, '_, '_> {
 
     fn header(&mut self, leg: String, name: &str, value: Option<&str>) -> Result<(), Refused> {
         valid::name(&leg)?;
-        let name = Bytes::copy_from_slice(valid::header(name, None)?.as_bytes());
+        let name = match value {
+            Some(value) if crate::contact::is_edit(name, value) => crate::contact::EDIT.into(),
+            _ => Bytes::copy_from_slice(valid::header(name, None)?.as_bytes()),
+        };
         let edit = Edit { name, value: value.map(valid::line).transpose()? };
         let is_other = |other: &Edit| !other.name.eq_ignore_ascii_case(&edit.name);
         let edits = &mut self.chain.member(self.at).edits;

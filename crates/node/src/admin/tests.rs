@@ -9,7 +9,12 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (owner, mut events) = crate::event::channel();
-    start(listener, owner, Tokens { operator: token.map(str::to_owned), ..Tokens::default() });
+    start(
+        listener,
+        owner,
+        None,
+        Tokens { operator: token.map(str::to_owned), ..Tokens::default() },
+    );
     tokio::spawn(async move {
         while let Some(event) = events.recv().await {
             if let Event::Admin(_, answer) = event {

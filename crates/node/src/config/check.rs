@@ -268,7 +268,7 @@ fn tier(config: &Config, findings: &mut Findings<'_>) {
             "role `engine` has no state tier".into(),
             "add [tier] with `connect = \"127.0.0.1:9000\"`, the state process's `tier.listen`",
         ),
-        Role::All | Role::State | Role::Engine | Role::Balancer | Role::Witness => {}
+        Role::All | Role::State | Role::Engine | Role::Balancer | Role::Witness | Role::Tap => {}
     }
     // A link that asks for no more than the secret must not leave the machine unnoticed.
     let listen = tier.and_then(|tier| tier.listen).filter(|listen| !listen.ip().is_loopback());
@@ -418,6 +418,7 @@ fn addresses(config: &Config, findings: &mut Findings<'_>) {
         udp.push((&["balancer", "listen"], balancer.listen));
         udp.push((&["balancer", "inner"], balancer.inner));
     }
+    udp.extend(config.tap.as_ref().map(|tap| (["tap", "listen"].as_slice(), tap.listen)));
     if let Some(witness) = config.witness.as_ref().filter(|_| config.role == Role::Witness) {
         udp.push((&["witness", "listen"], witness.listen));
     }

@@ -35,6 +35,8 @@ pub enum Role {
     Balancer,
     /// Probes sites from outside.
     Witness,
+    /// The tap of a relay, and nothing else.
+    Tap,
 }
 
 impl Role {
@@ -47,6 +49,7 @@ impl Role {
             Self::Engine => "engine",
             Self::Balancer => "balancer",
             Self::Witness => "witness",
+            Self::Tap => "tap",
         }
     }
 
@@ -150,6 +153,11 @@ pub struct Config {
     pub balancer: Option<Balancer>,
     /// The witness role.
     pub witness: Option<Witness>,
+    /// This process is the tap of a relay, beside its role.
+    pub tap: Option<super::tap::Tap>,
+    /// The rooms of the built-in application.
+    #[serde(default)]
+    pub conference: Vec<applications::conference::Room>,
     /// Faults that tests may ask for.
     #[serde(default)]
     pub test: Test,

@@ -32,6 +32,9 @@ pub struct Media {
     /// The relays of all sites and edges.
     #[serde(default)]
     pub relays: Vec<Relay>,
+    /// The mixers of all sites and edges.
+    #[serde(default)]
+    pub mixers: Vec<super::tap::Mixer>,
 }
 
 fn relay() -> interface::Relay {
@@ -61,7 +64,8 @@ pub struct Relay {
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     routes(config, findings);
     let Some(media) = &config.media else { return };
-    if !(1..=RELAYS_MAX).contains(&media.relays.len()) {
+    // A tap needs only the mixers.
+    if config.role.has_engine() && !(1..=RELAYS_MAX).contains(&media.relays.len()) {
         findings.mistake(
             &["media", "relays"],
             format!("[media] names {} relays", media.relays.len()),

@@ -1,5 +1,6 @@
 //! Chooses the relay of a session, and has an order done there.
 
+use std::collections::BTreeMap;
 use std::hash::Hasher;
 use std::sync::atomic::Ordering;
 
@@ -15,12 +16,15 @@ use super::sounds::Sounds;
 use super::watch::Found;
 use crate::failure::Failure;
 use crate::ng::Error;
+use crate::tap_link::Client;
 
 pub(super) struct Relays {
     /// The site of this engine.
     pub(super) here: u16,
     pub(super) all: Vec<Relay>,
     pub(super) sounds: Sounds,
+    /// By the names of their relays.
+    pub(super) taps: BTreeMap<String, Client>,
 }
 
 impl Relays {
@@ -152,8 +156,8 @@ impl Relays {
         Ok(done)
     }
 
-    async fn at_tap(&self, relay: &Relay, _order: &Order) -> Result<Done, Failure> {
-        let why = format!("relay `{}` has no `tap`", relay.config.name);
-        std::future::ready(Err(Failure::Rejected(why))).await
+    async fn at_tap(&self, relay: &Relay, order: &Order) -> Result<Done, Failure> {
+        let lacking = || Failure::Rejected(format!("relay `{}` has no `tap`", relay.config.name));
+        self.taps.get(&relay.config.name).ok_or_else(lacking)?.carry(order).await
     }
 }

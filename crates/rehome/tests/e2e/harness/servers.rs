@@ -9,6 +9,8 @@
 
 #[path = "servers/etcd.rs"]
 pub(crate) mod etcd;
+#[path = "servers/janus.rs"]
+pub(crate) mod janus;
 #[path = "servers/nats.rs"]
 pub(crate) mod nats;
 #[path = "servers/postgres.rs"]

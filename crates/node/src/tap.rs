@@ -1,0 +1,66 @@
+//! The tap: a server beside one relay, which does for calls what needs memory or a connection.
+//!
+//! Engines keep nothing between two messages, and any of them may have the next step of a call. So
+//! keys, recordings, copies and seats in conferences are kept here, where all engines can ask.
+//!
+//! ```text
+//! engines ── orders ───────────► server ─► orders
+//! relay ──── log of keys ──────► server ─► keys
+//! relay ──── a party's sound ──► ear ─┬──► recording ─► storage
+//!   ▲                                 ├──► copy ─────► RTP or a WebSocket
+//!   └─────── the others' sound ────── └──► seat ◄────► a mixer (janus)
+//! ```
+//!
+//! Nothing is on a disk. Engines notice a restart (`tap_link`), and their calls repeat the orders.
+
+mod copy;
+pub(crate) mod counters;
+mod ear;
+mod janus;
+mod keys;
+mod mixers;
+mod orders;
+mod recording;
+mod relay;
+mod rtp;
+mod seat;
+mod server;
+mod task;
+mod websocket;
+
+use std::io;
+
+pub(crate) use mixers::Mixers;
+
+use crate::config::Config;
+use crate::setting;
+
+/// Threads that look up host names or write recordings.
+const BLOCKING_THREADS_MAX: usize = 8;
+
+/// Starts the tap of a configuration that has one. It has a thread of its own, so that sound and
+/// signalling never wait for each other.
+pub(crate) fn start(config: &Config) -> io::Result<()> {
+    let Some(section) = &config.tap else { return Ok(()) };
+    let socket = std::net::UdpSocket::bind(section.listen).map_err(|error| {
+        io::Error::other(format!("UDP {} cannot be bound: {error}", section.listen))
+    })?;
+    socket.set_nonblocking(true)?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .build()?;
+    // Opened here, so that the work of a folder is not done on the thread of sound.
+    let storage = config.opened_storage().map_err(io::Error::other)?;
+    let server = {
+        let _within = runtime.enter();
+        let orders = orders::Orders::new(config, section, storage).map_err(io::Error::other)?;
+        server::Server::new(socket.try_into()?, setting::secret(config), section, orders)
+    };
+    counters::show();
+    std::thread::Builder::new().name("tap".into()).spawn(move || runtime.block_on(server.run()))?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,118 @@
+//! The tap's one address, at which engines ask and the relay logs keys.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use call::media::order::{Order, Task};
+use tokio::net::UdpSocket;
+use tokio::time::{Instant, interval, timeout};
+use vocab::TokenSecret;
+
+use super::orders::Orders;
+use super::task::lock;
+use super::{counters, rtp};
+use crate::config::tap::Tap;
+use crate::failure::Failure;
+use crate::seldom::Seldom;
+use crate::tap_link::datagram::{self, BYTES_MAX, HOLD, Pulse, Reply, Request};
+
+/// Orders that are worked on. Those that wait for keys may take half of the places.
+const ORDERS_MAX: usize = 16_384;
+const SWEEP_EVERY: Duration = Duration::from_secs(1);
+
+pub(super) struct Server {
+    socket: UdpSocket,
+    secret: TokenSecret,
+    /// The relay's address, and this machine's own, from which a relay on it sends.
+    keys_from: [IpAddr; 2],
+    orders: Orders,
+    held: Mutex<BTreeSet<u64>>,
+    life: u64,
+    began: Instant,
+    stranger_log: Seldom,
+}
+
+impl Server {
+    pub(super) fn new(socket: UdpSocket, secret: TokenSecret, tap: &Tap, orders: Orders) -> Self {
+        Self {
+            socket,
+            secret,
+            keys_from: [tap.relay.ip(), tap.listen.ip()],
+            orders,
+            held: Mutex::default(),
+            life: rtp::random(),
+            began: Instant::now(),
+            stranger_log: Seldom::default(),
+        }
+    }
+
+    pub(super) async fn run(self) {
+        let server = Arc::new(self);
+        let mut area = vec![0; BYTES_MAX];
+        let mut sweep = interval(SWEEP_EVERY);
+        loop {
+            tokio::select! {
+                received = server.socket.recv_from(&mut area) => {
+                    if let Ok((read, from)) = received {
+                        server.take(&area[..read], from).await;
+                    }
+                }
+                _ = sweep.tick() => server.orders.sweep(),
+            }
+        }
+    }
+
+    async fn take(self: &Arc<Self>, bytes: &[u8], from: SocketAddr) {
+        let source = from.ip().to_canonical();
+        let is_relay = source.is_loopback() || self.keys_from.contains(&source);
+        match datagram::open(&self.secret, bytes) {
+            Some((id, Request::Order(order))) => self.begin(id, order, from),
+            Some((id, Request::Ping)) => {
+                let (life, uptime_s) = (self.life, self.began.elapsed().as_secs());
+                let mixers = self.orders.mixers.living();
+                self.reply(id, Reply::Pulse(Pulse { life, uptime_s, mixers }), from).await;
+            }
+            None if is_relay && self.orders.keys.note(bytes).is_some() => {}
+            None => {
+                counters::STRANGERS.count();
+                if let Some(left_out) = self.stranger_log.admit() {
+                    tracing::warn!(
+                        %from,
+                        left_out,
+                        "the tap drops a datagram: it is neither signed with `site.secret`, nor a \
+                         key from the address of `tap.relay`"
+                    );
+                }
+            }
+        }
+    }
+
+    fn begin(self: &Arc<Self>, id: u64, order: Order, from: SocketAddr) {
+        let mut held = lock(&self.held);
+        let waits = matches!(order.task, Task::Digits { .. });
+        if held.len() >= if waits { ORDERS_MAX / 2 } else { ORDERS_MAX } {
+            return counters::ORDERS_DROPPED.count();
+        }
+        if !held.insert(id) {
+            return;
+        }
+        let server = self.clone();
+        tokio::spawn(async move {
+            let reply = match timeout(HOLD, server.orders.carry(order)).await {
+                Ok(Ok(done)) => Reply::Done(done),
+                Ok(Err(Failure::Rejected(why))) => Reply::Rejected(why),
+                Ok(Err(Failure::Silent(why))) => Reply::Failed(why),
+                Err(_) => Reply::NotYet,
+            };
+            server.reply(id, reply, from).await;
+            lock(&server.held).remove(&id);
+        });
+    }
+
+    async fn reply(&self, id: u64, reply: Reply, to: SocketAddr) {
+        // Whoever gets no reply asks again.
+        drop(self.socket.send_to(&datagram::seal(&self.secret, id, &reply), to).await);
+    }
+}

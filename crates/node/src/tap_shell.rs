@@ -1,0 +1,30 @@
+//! The admin requests of a process that is a tap and nothing else.
+
+use admin_api::StatusReply;
+
+use crate::admin::{Ask, Body, Refusal};
+use crate::clock::Clock;
+use crate::event::Event;
+use crate::tap;
+
+pub(crate) struct TapShell(pub(crate) Clock);
+
+impl TapShell {
+    pub(crate) fn take(&self, event: Event) {
+        let Event::Admin(ask, answer) = event else { return };
+        let status = StatusReply {
+            role: "tap".into(),
+            version: env!("CARGO_PKG_VERSION").into(),
+            state: "serving".into(),
+            uptime_ms: self.0.uptime().as_millis() as u64,
+            counters: tap::counters::all(),
+            ..StatusReply::default()
+        };
+        // A client that went away needs no answer.
+        drop(answer.send(match ask {
+            Ask::Status => Body::json(&status),
+            Ask::Metrics => Ok(Body::metrics(&status, None)),
+            _ => Err(Refusal::wrong_role("a tap keeps no calls: see `rehome status`")),
+        }));
+    }
+}
