@@ -61,7 +61,7 @@ impl KeepFile {
             );
         }
         let restored = found.records.len() as u64;
-        let file = File::options().create(true).append(true).mode(0o600).open(path)?;
+        let file = to_append(path)?;
         let mut opened = Self {
             path: path.to_owned(),
             secret,
@@ -106,6 +106,9 @@ impl KeepFile {
 
     fn begin_rewriting(&mut self) -> io::Result<()> {
         let (path, secret) = (self.path.clone(), self.secret.clone());
+        // If somebody has removed the file, it must not go on growing without a name.
+        self.rewrite_at = self.bytes + SLACK_BYTES;
+        self.file = to_append(&path)?;
         let read = self.file.metadata()?.len();
         let thread = std::thread::Builder::new().name("registrations".into()).spawn(move || {
             let now = wall_time();
@@ -147,6 +150,10 @@ impl KeepFile {
         [("restored", self.restored), ("damaged", self.damaged), ("failed", self.failed)]
             .map(|(name, count)| (format!("keep_file_{name}"), count))
     }
+}
+
+fn to_append(path: &Path) -> io::Result<File> {
+    File::options().create(true).append(true).mode(0o600).open(path)
 }
 
 fn beside(path: &Path, ending: &str) -> PathBuf {

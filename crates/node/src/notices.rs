@@ -15,10 +15,15 @@ use crate::log_budget::LogBudget;
 const LINES_PER_S: u32 = 5;
 /// Characters of a text, which may quote what a peer or a server sent.
 const TEXT_MAX: usize = 512;
+const OF_PHONES: [NoticeKind; 2] = [NoticeKind::PhoneEvicted, NoticeKind::PhoneSilent];
 
 /// By the name of the application. Names come from the configurations of the sites alone.
 #[derive(Debug, Default)]
-pub(crate) struct Notices(BTreeMap<String, Noticed>);
+pub(crate) struct Notices {
+    applications: BTreeMap<String, Noticed>,
+    /// Phones come and go, which is no error of an application.
+    phones: BTreeMap<NoticeKind, Errors>,
+}
 
 /// What was noticed of one application.
 #[derive(Debug, Default)]
@@ -38,21 +43,32 @@ impl Notices {
     pub(crate) fn note(&mut self, now: Instant, notice: Notice) {
         let Notice { application, call, kind, text } = notice;
         if kind == NoticeKind::Began {
-            self.0.entry(application).or_default().calls += 1;
+            self.applications.entry(application).or_default().calls += 1;
             return;
         }
-        let noticed = self.0.entry(application.clone()).or_default();
+        if OF_PHONES.contains(&kind) {
+            let seen = self.phones.entry(kind).or_default();
+            seen.count += 1;
+            if let Some(left_out) = seen.log.admit(now) {
+                tracing::info!(%call, kind = %word(kind), left_out, "{}", printable(&text));
+            }
+            return;
+        }
+        let noticed = self.applications.entry(application.clone()).or_default();
         let errors = noticed.errors.entry(kind).or_default();
         errors.count += 1;
         let Some(left_out) = errors.log.admit(now) else { return };
-        // Control characters could write a line of their own, or steer a terminal.
-        let text = text.chars().take(TEXT_MAX).collect::<String>().replace(char::is_control, " ");
+        let text = printable(&text);
         tracing::warn!(%application, %call, kind = %word(kind), left_out, "{text}");
         noticed.last_error = Some(format!("call {call}: {text}"));
     }
 
+    pub(crate) fn counters_of_phones(&self) -> [(String, u64); 2] {
+        OF_PHONES.map(|kind| (word(kind).into(), self.phones.get(&kind).map_or(0, |it| it.count)))
+    }
+
     pub(crate) fn by_name(&self) -> &BTreeMap<String, Noticed> {
-        &self.0
+        &self.applications
     }
 }
 
@@ -64,6 +80,11 @@ impl Noticed {
     pub(crate) fn is_missing(&self) -> bool {
         self.errors.contains_key(&NoticeKind::Missing)
     }
+}
+
+/// Control characters could write a line of their own, or steer a terminal.
+fn printable(text: &str) -> String {
+    text.chars().take(TEXT_MAX).collect::<String>().replace(char::is_control, " ")
 }
 
 /// The name of a kind in logs, metrics and the admin API.
@@ -92,11 +113,14 @@ mod tests {
         let mut note = |kind, text: String| {
             let notice = Notice { application: "a".into(), call: "c".into(), kind, text };
             notices.note(Instant::default(), notice);
-            notices.0["a"].last_error.clone().unwrap()
+            notices.applications["a"].last_error.clone().unwrap()
         };
         let logged: Vec<_> = (1..=100).map(|n| note(NoticeKind::Away, n.to_string())).collect();
         assert_eq!(logged[99], "call c: 5");
         assert_eq!(note(NoticeKind::Refused, "two\nlines".into()), "call c: two lines");
-        assert_eq!(notices.0["a"].errors(), [("away".into(), 100), ("refused".into(), 1)].into());
+        assert_eq!(
+            notices.applications["a"].errors(),
+            [("away".into(), 100), ("refused".into(), 1)].into()
+        );
     }
 }

@@ -56,6 +56,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
             site.tier.is_some() || site.uplinks.as_ref().is_some_and(Uplinks::any_up),
         ));
         status.applications = applications::of(site, seat);
+        status.counters.extend(site.notices.counters_of_phones());
         status.directory = seat.ports.directory.status();
         seat.ports.directory.count(&mut status.counters);
         status.next_hops = next_hops::of(&seat.hops, now);

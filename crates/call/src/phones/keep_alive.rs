@@ -28,7 +28,10 @@ pub(super) fn of(kept: &Kept, setting: &Setting) -> Option<KeepAlive> {
 /// The record has come to this site, and nobody knows when its phones were last pinged.
 pub(crate) fn take_over(step: &mut Stepper<'_>) {
     for kept in step.call.crossing.applications.iter_mut().flat_map(|state| &mut state.phones) {
-        (kept.ping_at, kept.unanswered) = (of(kept, step.setting).map(|_| step.now), 0);
+        let pings = of(kept, step.setting);
+        (kept.ping_at, kept.unanswered) = (pings.map(|_| step.now), 0);
+        // A phone that is not asked here could never show that it is back.
+        kept.phone.is_silent &= pings.is_some_and(|pings| pings.asks);
     }
 }
 

@@ -17,7 +17,7 @@ use vocab::SiteId;
 use crate::basic::answered;
 use crate::inbox::apply;
 use crate::ua::{Ua, names, responses};
-use crate::world::{ALICE, World, b2bua, nothing_about};
+use crate::world::{ALICE, World, b2bua, nothing_about, secret};
 
 fn world(site: u16, limits: Limits) -> World {
     let domains = vec!["home.test".to_owned()];
@@ -231,4 +231,37 @@ fn a_registration_takes_no_place_of_a_call_in_the_cache() {
         assert_eq!(answer(&mut world, 1, register("ann", cseq, 3_600)).status.code(), 200);
         assert_eq!(world.count(|stats| stats.cached), 0);
     }
+}
+
+/// What commit 29182a7 stored for `register("bob", 1, 600)`, under a secret of 32 sevens. That of
+/// 3e02caa differs only in its times.
+const RELEASED: &str = "\
+    0a12098a5152dd9dc9b0ec116fb0229ff50abbda120c0880800410011801200228021801280130cea0afdd0338\
+    a59cf0e4b81140a59cf0e4b8114a01115a5208818048100218b587ebe2042a4408011a2c0a0962696e64696e67\
+    2d30121f0a310a626f622d70686f6e650a7369703a626f62403139322e302e322e373722120a0962696e64696e\
+    672d3010cab8e0c9f12262020801";
+
+#[test]
+fn d44_a_released_versions_registration_is_read_and_ours_has_its_key_and_attribute() {
+    let byte = |at| u8::from_str_radix(&RELEASED[at..at + 2], 16).expect("two digits");
+    let bytes = (0..RELEASED.len()).step_by(2).map(byte).collect();
+    let mut released = tier_protocol::Record::decode(bytes).expect("a record").trimmed();
+    let mut home = world(1, Limits::default());
+    answer(&mut home, 1, register("bob", 1, 600));
+    let ours = home.last_put().trimmed();
+    let name: [&[u8]; 3] = [b"session", b"registrar", b"home.test@bob"];
+    assert_eq!(released.header.key, vocab::TokenSecret::new([7; 32]).call_key(&name));
+    assert_eq!((ours.header.key, ours.header.schema), (secret().call_key(&name), 1));
+    let attribute = b"binding-0\x12\x1f\n1\nbob-phone\nsip:bob@192.0.2.77";
+    for record in [&released, &ours] {
+        assert!(record.crossing.windows(attribute.len()).any(|bytes| bytes == attribute));
+    }
+
+    released.header.key = ours.header.key;
+    let mut backup = world(2, Limits::default());
+    apply(&mut backup, 1, &[Entry::Record(released)]);
+    backup.sites(&[], &[1], 0);
+    assert_eq!(contacts(&answer(&mut backup, 1, invite("bob", 1))), sent_to("bob"));
+    assert_eq!(answer(&mut backup, 1, register("bob", 1, 600)).status.code(), 500, "its CSeq");
+    assert_eq!(contacts(&answer(&mut backup, 1, register("bob", 2, 600))).1.len(), 1);
 }

@@ -44,7 +44,7 @@ pub(crate) fn listed(node: &Node) -> Vec<RegisteredPhone> {
 }
 
 fn noticed(node: &mut Node, kind: &str) -> u64 {
-    node.wait_serving().applications.iter().filter_map(|it| it.errors.get(kind)).sum()
+    node.wait_serving().counters[kind]
 }
 
 #[test]

@@ -46,9 +46,10 @@ impl Phone {
     pub(crate) fn send(&mut self, method: &str, to: &str, more: &str) -> String {
         self.cseq += 1;
         let Self { at, user, cseq, socket } = self;
-        let id = if method == "REGISTER" { 0 } else { *cseq };
+        let (id, whom) =
+            if method == "REGISTER" { (0, "".into()) } else { (*cseq, format!("{to}@")) };
         let request = format!(
-            "{method} sip:{to}@{DOMAIN} SIP/2.0\r\n\
+            "{method} sip:{whom}{DOMAIN} SIP/2.0\r\n\
              Via: SIP/2.0/UDP {at};rport;branch=z9hG4bK-{cseq}\r\nMax-Forwards: 70\r\n\
              From: <sip:{user}@{DOMAIN}>;tag={cseq}\r\nTo: <sip:{to}@{DOMAIN}>\r\n\
              Call-ID: {id}-{at}\r\nCSeq: {cseq} {method}\r\nUser-Agent: Desk 1.0\r\n\
