@@ -4,11 +4,17 @@
 export interface Target {
   /** The Request-URI. */
   uri: string;
+  /** The callee is a phone behind NAT, and `via` is its public address. */
+  behind_nat?: boolean;
   /**
    * The From header of a dialled leg. Without it, the address of the leg that it is linked
    * with.
    */
   caller_id?: string | null;
+  /** The balancer that the request leaves through, as `registrations` names it. */
+  edge?: string | null;
+  /** The URIs of proxies that the request passes, the nearest first. They become its Route. */
+  path?: string[];
   /**
    * The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's
    * host.

@@ -19,9 +19,15 @@ class Target(TypedDict):
 
     uri: str
     """The Request-URI."""
+    behind_nat: NotRequired[bool]
+    """The callee is a phone behind NAT, and `via` is its public address."""
     caller_id: NotRequired[str | None]
     """The From header of a dialled leg. Without it, the address of the leg that it is linked
     with."""
+    edge: NotRequired[str | None]
+    """The balancer that the request leaves through, as `registrations` names it."""
+    path: NotRequired[list[str]]
+    """The URIs of proxies that the request passes, the nearest first. They become its Route."""
     via: NotRequired[str | None]
     """The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's
     host."""
