@@ -9,9 +9,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
+use interface::identity::Identity;
 use servlet::Phone;
 use servlet::container::PhoneChanges;
-use sip_message::{NameAddr, Request, Uri};
+use sip_message::{HeaderName, NameAddr, Request, Uri, Via};
 use vocab::Instant;
 
 use crate::compose::destination;
@@ -45,6 +46,8 @@ pub(crate) struct Kept {
     /// Where its last request came from: the phone, its NAT, or the first proxy of its path.
     pub(crate) source: Option<SocketAddr>,
     pub(crate) flow: Option<Flow>,
+    /// If `source` is a trusted peer: where that one has heard the phone from.
+    pub(crate) behind_peer: Option<SocketAddr>,
     /// Requests go to `source`, not to the address that the Contact or the path names.
     pub(crate) is_at_source: bool,
     /// Since when it has this Contact and this source, by the wall clock.
@@ -92,6 +95,7 @@ pub(crate) fn change(
             phone: Phone { is_silent: false, ..phone },
             source,
             flow: sender.flow,
+            behind_peer: behind_peer(request),
             since_ms: same.map_or_else(|| setting.wall_ms(now), |same| same.since_ms),
             ping_at: None,
             unanswered: 0,
@@ -100,6 +104,13 @@ pub(crate) fn change(
         kept.ping_at = keep_alive::of(&kept, setting).map(|pings| now + pings.every);
         state.phones.insert(0, kept);
     }
+}
+
+fn behind_peer(request: &Request) -> Option<SocketAddr> {
+    let via = Via::parse(&request.headers.values(&HeaderName::Via).nth(1)?).ok()?;
+    Identity::of(&request.headers)?.peer?;
+    let port = via.rport().flatten().or(via.port).unwrap_or(5060);
+    Some(SocketAddr::new(via.received().or(via.host.ip())?, port))
 }
 
 /// A Contact or a path is followed only on the host that sent it. That covers phones behind NAT,

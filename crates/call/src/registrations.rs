@@ -84,11 +84,6 @@ pub fn listed(call: &Call, now: Instant, registrar: &dyn Application) -> Vec<Reg
     contacts(&query, call, now, registrar).unwrap_or_default()
 }
 
-/// Where the REGISTERs of a record's phones came from.
-pub fn sources(call: &Call) -> impl Iterator<Item = SocketAddr> {
-    of_registrar(call).into_iter().flat_map(|state| &state.phones).filter_map(|kept| kept.source)
-}
-
 /// The registrations of a record that have not expired, and nothing else of it. `None` without any.
 #[must_use]
 pub fn remaining(call: &Call, now: Instant) -> Option<Call> {
@@ -142,7 +137,7 @@ impl Registered {
             target,
             q: q.unwrap_or(1000),
             phone: kept.map(|kept| kept.phone.clone()).unwrap_or_default(),
-            source: kept.and_then(|kept| kept.source),
+            source: kept.and_then(|kept| kept.behind_peer.or(kept.source)),
             since_ms: kept.map(|kept| kept.since_ms),
             left: Duration::from_secs(text("expires").and_then(|it| it.parse().ok()).unwrap_or(0)),
         }

@@ -91,7 +91,8 @@ message! {
         since_ms: u64 = 5,
         ping_at: Option<Instant> = 6,
         unanswered: u8 = 7,
-        newer: Bytes = 8 as Rest,
+        behind_peer: Option<SocketAddr> = 8 as Address,
+        newer: Bytes = 9 as Rest,
     }
 }
 

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use admin_api::{RegisteredPhone, RegistrationsReply, StatisticsReply};
+use admin_api::{Health, RegisteredPhone, RegistrationsReply, StatisticsReply};
 
 use crate::harness::config::{self, Door};
 use crate::harness::process::{Node, PROGRAM};
@@ -16,6 +16,7 @@ use crate::harness::{sized, wait_for};
 use phone::Phone;
 
 const DOMAIN: &str = "home.test";
+const PASSWORD: &str = "correct horse battery";
 const SOON: Duration = Duration::from_secs(30);
 pub(crate) const INSTANCE: &str = ";+sip.instance=\"<urn:uuid:0f1e2d3c-0000-4000-8000-08>\"";
 
@@ -152,4 +153,55 @@ fn pings_do_not_cross_go_on_at_the_backup_site_and_notice_a_dead_flow() {
         (open.finds("al").len() == 2).then_some(())
     });
     stage.say(&format!("{pings} pings, none crossed; site 2 went on {woke:.1?} after the kill"));
+}
+
+#[test]
+fn phones_behind_a_nat_and_an_sbc_ring_through_their_own_balancer_also_after_a_restart() {
+    let stage = Stage::new("registrar_ways");
+    let [engine, admin, near, near_inner, far, far_inner] = [(); 6].map(|()| stage.address());
+    let mut balancers = [("near", near, near_inner), ("far", far, far_inner)].map(|it| {
+        let ((name, edge, inner), admin) = (it, stage.address());
+        let text = config::balancer(admin, edge, inner, &[(1, &[engine], 1)]);
+        Node::start(&stage, name, &text, admin)
+    });
+    let [mut hidden, mut sbc, mut thief] = [(); 3].map(|()| Phone::new(&stage, "al", far));
+    let mut trunk = Phone::new(&stage, "caller", near);
+    let sip =
+        config::sip(near, &Door::Edge { listen: engine, balancer: near_inner }, trunk.at, 500);
+    let sip = sip.replace("balancers = [", &format!("balancers = [\"{far_inner}\", "));
+    let keys = format!(
+        "[[user]]\nname = \"al\"\npassword = \"{PASSWORD}\"\n\
+         [[peer]]\nname = \"ours\"\naddress = [\"{}\", \"{}\"]",
+        trunk.at, sbc.at
+    );
+    let mut node = whole_site(&stage, 1, admin, &sip, &section(&keys));
+    let mut wait_engine = |is_up: bool| {
+        for balancer in &mut balancers {
+            balancer.wait_until("judges the engine", SOON, |status| {
+                status.balancer.iter().any(|it| (it.engines[0].health == Health::Up) == is_up)
+            });
+        }
+    };
+    wait_engine(true);
+    hidden.registers("<sip:al@10.0.0.1>");
+    thief.registers("<sip:0900@127.0.0.9>\r\nPath: <sip:127.0.0.9;lr>");
+    assert!(sbc.register("<sip:al@10.0.0.2>\r\nPath: <tel:1>").contains(" 400 Unusable"));
+    let path = format!("<sip:flow7@{};lr>", sbc.at);
+    let answer = sbc.register(&format!(
+        "<sip:al@10.0.0.2>\r\nVia: SIP/2.0/UDP 10.0.0.2;branch=z9hG4bK1;received=192.0.2.8\r\n\
+         Require: path\r\nSupported: path\r\nPath: {path}"
+    ));
+    assert!(answer.contains(&format!("Path: {path}")), "{answer}");
+    assert_eq!(listed(&node)[0].source.as_deref(), Some("192.0.2.8:5060"));
+    node.kill();
+    wait_engine(false);
+    node.start_again();
+    wait_engine(true);
+    for method in ["INVITE", "MESSAGE"] {
+        trunk.send(method, "al", &format!("Contact: <sip:{}>\r\n", trunk.at));
+        hidden.hears(&format!("{method} sip:al@10.0.0.1 "));
+        let request = sbc.hears(&format!("{method} sip:al@10.0.0.2 "));
+        assert!(request.contains(&format!("\r\nRoute: {path}")), "{request}");
+        thief.hears(&format!("{method} sip:0900@"));
+    }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sip_message::{Bytes, Limits, Message, Response, StatusCode, parse_datagram};
 
-use super::{DOMAIN, SOON};
+use super::{DOMAIN, PASSWORD, SOON};
 use crate::harness::stage::Stage;
 use crate::harness::{try_wait_for, wait_for};
 
@@ -27,7 +27,14 @@ impl Phone {
 
     /// Registers these contacts, which more header lines may follow; returns the answer.
     pub(crate) fn register(&mut self, contacts: &str) -> String {
-        self.ask("REGISTER", self.user, &format!("Contact: {contacts}\r\n"))
+        let lines = format!("Contact: {contacts}\r\n");
+        let answer = self.ask("REGISTER", self.user, &lines);
+        let challenge = answer.lines().find_map(|line| line.strip_prefix("WWW-Authenticate: "));
+        let Some(challenge) = challenge else { return answer };
+        let uri = format!("sip:{DOMAIN}");
+        let proof = admission::answer(challenge, self.user, PASSWORD, "REGISTER", &uri, self.cseq);
+        let proof = proof.expect("it is a digest challenge");
+        self.ask("REGISTER", self.user, &format!("{lines}Authorization: {proof}\r\n"))
     }
 
     /// The same, where it has to succeed; returns the contacts that the user has then.
