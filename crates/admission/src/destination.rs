@@ -96,3 +96,6 @@ pub(crate) fn allows(lists: &[&[String]], uri: &Uri, is_ours: bool) -> bool {
         Dialled::Unclear => is_open && !has_bars,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -165,3 +165,6 @@ pub fn answer(
          response=\"{response}\", algorithm={algorithm}, qop=auth, nc={nc}, cnonce=\"{nc}\""
     ))
 }
+
+#[cfg(test)]
+mod tests;

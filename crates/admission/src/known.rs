@@ -59,7 +59,7 @@ pub(crate) struct Known {
     hosts: Recent<u64>,
     /// By user: when the record was asked for, and whether it has been read since.
     readings: Recent<(Instant, bool)>,
-    /// When each lane may read again.
+    /// When each lane may read again. Emergency calls have lanes of their own, which no guesses use.
     lanes: Vec<Instant>,
 }
 
@@ -72,7 +72,7 @@ impl Known {
             phones: Recent::new(USERS_LEAST),
             hosts: Recent::new(USERS_LEAST),
             readings: Recent::new(OTHERS_LEAST),
-            lanes: vec![Instant(0); LANES],
+            lanes: vec![Instant(0); 2 * LANES],
         }
     }
 
@@ -165,7 +165,7 @@ impl Known {
         arrived: &Arrived,
         name: &Name,
         sender: SocketAddr,
-        stats: &mut Stats,
+ is_emergency: bool,       stats: &mut Stats,
     ) -> Result<Nearness, Stop> {
         let (now, key, until) = (arrived.now, self.key(name), arrived.since + PATIENCE);
         let nearness = self.remembered(now, key, sender);
@@ -175,7 +175,7 @@ impl Known {
         }
         if reading.is_none() {
             let lane = self.host_key(sender.ip()).wrapping_add(sender.port().into());
-            let free_at = &mut self.lanes[lane as usize % LANES];
+            let free_at = &mut self.lanes[lane as usize % LANES + usize::from(is_emergency) * LANES];
             if now < *free_at {
                 stats.not_read += 1;
                 return Ok(nearness);

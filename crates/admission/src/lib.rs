@@ -32,3 +32,6 @@ pub use stage::Admission;
 pub use stats::Stats;
 pub use user::{Bounds, Hashes, Name, User};
 pub use verdict::{Admitted, Arrived, Refusal, Stop};
+
+#[cfg(test)]
+mod tests;

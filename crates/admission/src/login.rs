@@ -177,7 +177,7 @@ impl Login {
             false => StatusCode::SERVICE_UNAVAILABLE,
         };
         let refusal = Refusal::new(status, "Too Many Wrong Passwords").retry_after(wait);
-        let spared = match known.nearness(arrived, name, sender, stats)? {
+        let spared = match known.nearness(arrived, name, sender, false, stats)? {
             Nearness::SamePort => Some(with_user(&sender.port().to_be_bytes())),
             Nearness::SameHost => Some(with_user(b"host")),
             Nearness::Elsewhere => None,

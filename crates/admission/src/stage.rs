@@ -127,11 +127,27 @@ impl Admission {
         if request.method == Method::Refer && !self.is_open_to(arrived.source) {
             let target = referred_to(request)?;
             if !self.config.is_ours(&target) || Dialled::by(&target) != Dialled::Name {
-                self.reach(request, &target, arrived, stats)?;
+                let (_, admitted) = self.reach(request, &target, arrived, stats)?;
+                if let Some(uri) =
+                    self.attended(request, &target).filter(|_| admitted.identity.is_barred)
+                {
+                    request.headers.set(HeaderName::ReferTo, format!("<{uri}>"));
+                }
             }
         }
         self.clean(&mut request.headers, arrived.source);
         Ok(())
+    }
+
+    /// The target of an attended transfer, without its number. The INVITE that follows finds its
+    /// phone by Replaces, so the number need not be one that the user may dial.
+    fn attended(&self, request: &Request, target: &Uri) -> Option<String> {
+        request.headers.to_tag().ok()??;
+        let headers = String::from_utf8_lossy(target.headers()?);
+        let replaces =
+            headers.split('&').any(|it| it.to_ascii_lowercase().starts_with("replaces="));
+        let uri = Uri::sip(Some("transfer"), target.host()?, target.port());
+        (replaces && self.config.is_ours(target)).then(|| format!("{uri}?{headers}"))
     }
 
     fn of_peer(&self, request: &Request, peer: &TrustedPeer) -> Admitted {
@@ -221,7 +237,7 @@ impl Admission {
                 // The login is counted when the request is judged again.
                 *stats = before;
             }
-            if !is_inside? {
+            if !is_inside? && self.attended(request, target).is_none() {
                 stats.barred += 1;
                 return Err(forbidden("Destination Not Allowed"));
             }
@@ -271,7 +287,7 @@ impl Admission {
         let sender = sender(request, arrived, &config);
         let mut by_address = Admitted::default();
         if let Some(name) = request.headers.from().ok().and_then(|it| config.name_of(&it.uri))
-            && self.known.nearness(arrived, &name, sender, stats)? != Nearness::Elsewhere
+            && self.known.nearness(arrived, &name, sender, true, stats)? != Nearness::Elsewhere
         {
             by_address.identity.user = Some(name.uri().to_string());
         }

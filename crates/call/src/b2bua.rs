@@ -10,6 +10,7 @@ use crate::bye::has_credentials;
 use crate::compose::{Answer, MAX_FORWARDS, Outgoing, at, destination, hop, untagged};
 use crate::contact::Described;
 use crate::crossing::{Dialog, Leg};
+use crate::identity::{is_withheld_from, withheld};
 use crate::local::{Asking, Cancel, ClientMachine, Purpose};
 use crate::named_dialog::way_to_a_dialog;
 use crate::next_hop::Fallback;
@@ -130,7 +131,7 @@ impl Stepper<'_> {
             (untagged(request.headers.from().ok()?), untagged(request.headers.to().ok()?));
         let calling = crossing.leg_mut(caller)?;
         calling.peer = Some(id);
-        let addresses = (crate::identity::withheld(calling).unwrap_or(addresses.0), addresses.1);
+        let addresses = (withheld(calling).unwrap_or(addresses.0), addresses.1);
         let (application, is_steered) = (calling.application, calling.is_steered);
         // Applications may ring several callees for one caller, who needs a dialog for each of
         // theirs.
@@ -176,7 +177,9 @@ impl Stepper<'_> {
         let is_sent = self.ask_within(peer, fork, &request.method, purpose, |stepper, made| {
             made.headers.set(HeaderName::MaxForwards, forwards.to_string());
             headers::pass_request(&request.headers, &mut made.headers);
-            stepper.known().describe(request, &mut made.headers);
+            if !is_withheld_from(&stepper.call.crossing, peer) {
+                stepper.known().describe(request, &mut made.headers);
+            }
             stepper.pass_subscription(request, peer, &mut made.headers);
             stepper.known().propose_session(peer, &request.method, &mut made.headers);
             made.body = stepper.pass_body(peer, &request.headers, &request.body);
@@ -261,7 +264,8 @@ impl Stepper<'_> {
     pub(crate) fn relayed_answer(&mut self, leg: Option<u16>, response: &Response) -> Answer {
         let mut answer = Answer::new(response.status);
         answer.reason = Some(response.reason.clone());
-        answer.described = Described::by(&response.headers);
+        let is_withheld = leg.is_some_and(|leg| is_withheld_from(&self.call.crossing, leg));
+        answer.described = Described::by(&response.headers).filter(|_| !is_withheld);
         headers::pass_response(&response.headers, &mut answer.headers, response.status);
         if response.status == StatusCode::SERVICE_UNAVAILABLE {
             // §21.5.4: the caller "SHOULD NOT forward any other requests to that server" for a

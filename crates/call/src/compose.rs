@@ -70,6 +70,7 @@ impl Known<'_> {
     /// last.
     pub(crate) fn contact(&self, leg: Option<&Leg>, fork: u16) -> Bytes {
         let beyond = leg.and_then(|leg| self.call.crossing.leg(leg.peer?));
+        let beyond = beyond.filter(|leg| crate::identity::withheld(leg).is_none());
         let dialog = beyond.and_then(|leg| leg.dialog(fork).or(leg.dialogs.first()));
         let known = dialog.map(|dialog| Described::of(&dialog.target, &dialog.features));
         known.unwrap_or_default().print(&self.setting.edge)

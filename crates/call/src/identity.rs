@@ -1,38 +1,62 @@
-//! What a call does with the identity that the admission stage has found: it keeps it, keeps a
-//! barred caller from the routes, and withholds the From of who asks for that (RFC 3323 §5.3).
+//! What a call does with the identity that the admission stage has found: it keeps a barred caller
+//! from the routes, and withholds the address of who asks for that (RFC 3323 §5.3).
 
 use bytes::Bytes;
 use interface::identity::Identity;
 use servlet::Reply;
-use sip_message::{Method, Request, StatusCode};
+use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
 
-use crate::Call;
-use crate::crossing::Leg;
-use crate::step::kept_request;
+use crate::crossing::{Crossing, Leg};
+use crate::headers::Edit;
+use crate::number_of;
 
-impl Call {
-    /// Who has begun the calls of this record, as far as they passed an admission stage.
-    pub fn identities(&self) -> impl Iterator<Item = Identity> {
-        let legs = self.crossing.legs.iter().filter_map(|leg| Some(&leg.bill.as_ref()?.identity));
-        let proxied = self.crossing.proxied.iter();
-        let proxied = proxied.filter_map(|it| Some(&it.account.as_ref()?.identity));
-        legs.chain(proxied).filter(|it| !it.is_empty()).map(|it| Identity::read(it))
-    }
-}
+/// RFC 3323 §4.1.1.3.
+const ANONYMOUS: &[u8] = b"\"Anonymous\" <sip:anonymous@anonymous.invalid>";
 
 /// What others are shown in place of the address of a leg's phone, if it has asked for that.
 pub(crate) fn withheld(leg: &Leg) -> Option<Bytes> {
-    let is_withheld = Identity::read(&leg.bill.as_ref()?.identity).is_withheld;
-    is_withheld.then_some(Bytes::from_static(b"\"Anonymous\" <sip:anonymous@anonymous.invalid>"))
+    Identity::read(&leg.bill.as_ref()?.identity).is_withheld.then(|| ANONYMOUS.into())
 }
 
-/// The refusal of a call that has come to the routes although its caller may not dial it. Another
-/// callee that an application has chosen is that application's responsibility.
-pub(crate) fn barred(call: &Call, serving: u16, request: &Request) -> Option<Reply> {
-    Identity::of(&request.headers).filter(|it| it.is_barred && request.method == Method::Invite)?;
-    let first = call.local.serving(serving).and_then(|it| kept_request(it.request.as_ref()?));
-    let callee = |request| interface::Request::from(request).callee;
-    first.as_ref().is_none_or(|first| callee(first) == callee(request)).then(|| {
+/// Whether the phone that this leg is linked with has asked for that.
+pub(crate) fn is_withheld_from(crossing: &Crossing, leg: u16) -> bool {
+    crossing.leg(leg).and_then(|leg| withheld(crossing.leg(leg.peer?)?)).is_some()
+}
+
+/// As [`withheld`], for the sender of a first request.
+pub(crate) fn withheld_in(request: &Request) -> Option<Bytes> {
+    Identity::of(&request.headers)?.is_withheld.then(|| ANONYMOUS.into())
+}
+
+/// The headers of an INVITE that is made for a caller and is no copy of its `first` request: who
+/// the caller is and what it wants kept private, and then the `edits` of the application.
+pub(crate) fn asserted(first: Option<&Request>, edits: &[Edit]) -> Vec<Edit> {
+    let admitted = first.filter(|first| Identity::of(&first.headers).is_some());
+    let copies = [HeaderName::PAssertedIdentity, HeaderName::Privacy].map(|name| {
+        let lines: Vec<Bytes> = admitted?.headers.get_all(&name).cloned().collect();
+        let value = lines.join(if name == HeaderName::Privacy { &b';' } else { &b',' });
+        let name = Bytes::copy_from_slice(name.as_bytes());
+        (!value.is_empty()).then(|| Edit { name, value: Some(value.into()) })
+    });
+    copies.into_iter().flatten().chain(edits.iter().cloned()).collect()
+}
+
+/// Gives a request the URI that an application has chosen. Another callee is that application's
+/// responsibility, whatever the caller may dial.
+pub(crate) fn retarget(request: &mut Request, uri: Uri) {
+    let callee = |request: &Request| interface::Request::from(request).callee;
+    let barred = Identity::of(&request.headers).filter(|identity| identity.is_barred);
+    let barred = barred.map(|identity| (identity, callee(request)));
+    request.uri = uri;
+    if let Some((identity, _)) = barred.filter(|(_, dialled)| *dialled != callee(request)) {
+        Identity { is_barred: false, ..identity }.write(&mut request.headers);
+    }
+}
+
+/// The refusal of a call that has come to the routes although its caller may not dial it.
+pub(crate) fn barred(servlet: u16, request: &Request) -> Option<Reply> {
+    let is_routed = servlet == number_of("b2bua") && request.method == Method::Invite;
+    (is_routed && Identity::of(&request.headers)?.is_barred).then(|| {
         let mut reply = Reply::new(StatusCode::NOT_FOUND);
         reply.reason = Some(Bytes::from_static(b"Not Found Here And Not Allowed Outside"));
         reply

@@ -175,9 +175,7 @@ impl Stepper<'_> {
 
     /// Lets a servlet decide about a first request.
     pub(crate) fn ask_servlet(&mut self, application: u16, serving: u16, request: &Request) {
-        if application == crate::number_of("b2bua")
-            && let Some(reply) = crate::identity::barred(self.call, serving, request)
-        {
+        if let Some(reply) = crate::identity::barred(application, request) {
             return self.decide(serving, request, Decision::Respond(reply));
         }
         if let Some(named) =

@@ -33,6 +33,9 @@ impl Chain<'_, '_> {
         let To::Member { id } = from else { return };
         let Some(member) = self.all.position(id) else { return };
         let (number, _) = self.step.setting.servlet_for(request);
+        if let Some(reply) = crate::identity::barred(number, request) {
+            return self.failed(member, interface::NEXT, reply.into());
+        }
         let (decision, _) =
             self.step.consult(number, None, |servlet, cx| servlet.on_initial_request(cx, request));
         let mut refusal = Answer::new(StatusCode::NOT_FOUND);
@@ -63,12 +66,14 @@ impl Chain<'_, '_> {
         let way = crate::reach::Way { to, path: Vec::new(), is_behind_nat: false };
         let (from, forwards) =
             (untagged(request.headers.from().ok()?), first.forwards.checked_sub(1)?);
+        let from = crate::identity::withheld_in(request).unwrap_or(from);
+        let edits = crate::identity::asserted(Some(request), &first.edits);
         let leg = link::call_without_offer(
             self.step,
             [&outbound.target; 2],
             &way,
             from,
-            &first.edits,
+            &edits,
             forwards,
         )?;
         self.step.call.crossing.leg_mut(leg)?.application = NO_SERVLET;

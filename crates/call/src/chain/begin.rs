@@ -62,7 +62,7 @@ impl Chain<'_, '_> {
         };
         let mut request = kept_request(kept)?;
         if !first.uri.is_empty() {
-            request.uri = Uri::parse(&first.uri).ok()?;
+            crate::identity::retarget(&mut request, Uri::parse(&first.uri).ok()?);
         }
         headers::apply(&first.edits, &mut request.headers);
         Some(request)

@@ -70,6 +70,9 @@ impl Chain<'_, '_> {
                 .first
                 .as_ref()
                 .map_or(Some(MAX_FORWARDS), |it| it.forwards.checked_sub(1))?;
+            let first = member.first.as_ref().filter(|_| shown == CALLER);
+            let first = first.and_then(|first| self.first_request(first));
+            let edits = crate::identity::asserted(first.as_ref(), &edits);
             link::call_without_offer(
                 self.step,
                 [uri, &callee.called],

@@ -5,6 +5,7 @@ mod asking;
 mod corners;
 mod golden;
 mod hunting;
+mod identities;
 mod linking;
 mod naming;
 mod proxying;

@@ -3,6 +3,7 @@
 //! One file per subject; `world` moves messages and time, `ua` speaks SIP.
 
 mod accounting;
+mod admission;
 mod away;
 mod basic;
 mod cached;

@@ -129,6 +129,11 @@ impl World {
         self.config.redirects.insert(site, edge);
     }
 
+    /// Engines that are started from here on have an admission stage.
+    pub(crate) fn guard(&mut self, admission: admission::Config) {
+        self.config.admission = Some(admission);
+    }
+
     /// Starts one more engine.
     pub(crate) fn add_engine(&mut self, number: u64) {
         let engine = EngineId(number);

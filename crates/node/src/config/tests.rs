@@ -1,5 +1,6 @@
 //! Mistakes are told with file, line and remedy; the golden texts are in `config/golden`.
 
+mod admission;
 mod applications;
 mod media;
 mod next_hops;

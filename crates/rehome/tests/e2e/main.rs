@@ -8,6 +8,7 @@
 
 mod accounting;
 mod activation;
+mod admission;
 mod any_site;
 mod application_names;
 mod billing;

@@ -151,7 +151,6 @@ impl Node {
     }
 
     /// CPU time of its threads so far, in nanoseconds.
-    #[allow(dead_code, reason = "`bench crossing` reads it")]
     pub(crate) fn cpu_ns(&self) -> u64 {
         let child = self.child.as_ref().expect("it runs");
         let threads = std::fs::read_dir(format!("/proc/{}/task", child.id()));
@@ -160,6 +159,14 @@ impl Node {
             text.split(' ').next()?.parse::<u64>().ok()
         };
         threads.expect("it is our child").flatten().filter_map(on_cpu).sum()
+    }
+
+    /// The memory that it holds.
+    pub(crate) fn resident_kib(&self) -> u64 {
+        let path = format!("/proc/{}/status", self.child.as_ref().expect("it runs").id());
+        let status = std::fs::read_to_string(path).expect("it is our child");
+        let mut words = status.split_whitespace().skip_while(|word| *word != "VmRSS:");
+        words.nth(1).and_then(|kib| kib.parse().ok()).expect("Linux tells it")
     }
 
     /// Its admin API.

@@ -1,0 +1,130 @@
+//! Who may call whom, and under which name.
+
+use super::*;
+
+const CLAIMS: &str = "P-Asserted-Identity: <sip:boss@d.test>\nDiversion: <sip:boss@d.test>\n\
+                      Route: <sip:d.test;lr>, <sip:boss.test;lr>\n";
+
+#[test]
+fn h45_h51_whatever_a_phone_begins_passes_under_its_proven_name() {
+    let mut office = Office::new(config());
+    for method in ["INVITE", "MESSAGE", "SUBSCRIBE", "PUBLISH", "OPTIONS", "ANY"] {
+        for from in [DESK, SBC] {
+            let text = office.request(&format!("{method} sip:bob@d.test"), "alice") + CLAIMS;
+            let text = text + "Proxy-Authorization: Digest realm=\"carrier\"\n";
+            assert_eq!(office.send_as(from, &text, "alice", RIGHT), PASSES);
+            assert!(office.shows("P-Asserted-Identity: <sip:alice@d.test>"));
+            assert!(!office.shows("boss") && !office.shows("nonce") && office.shows("carrier"));
+        }
+    }
+}
+
+#[test]
+fn a_from_of_another_is_refused_or_corrected() {
+    for (wrong_from, status) in [(WrongFrom::Refused, 403), (WrongFrom::Corrected, PASSES)] {
+        let mut office = Office::new(Config { wrong_from, ..config() });
+        for (from, status, shown) in [
+            ("Boss <sip:bob@d.test>", status, "From: <sip:alice@d.test>;tag=1"),
+            ("<sip:alice@bank.test>", status, "From: <sip:alice@d.test>;tag=1"),
+            ("<sip:alice@192.0.2.1>", PASSES, "From: <sip:alice@d.test>;tag=1"),
+            ("<sip:anonymous@anonymous.invalid>", PASSES, "Privacy: id"),
+        ] {
+            let text = office.request("INVITE sip:030123@d.test", "alice");
+            let text = text.replacen("<sip:alice@d.test>", from, 1);
+            assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), status, "{from}");
+            assert!(status != PASSES || office.shows(shown), "{from}");
+        }
+    }
+}
+
+#[test]
+fn a_user_reaches_the_routes_with_listed_numbers_alone() {
+    let mut office = Office::new(Config { internal: vec!["77777".into()], ..config() });
+    // Whether it is kept from the routes, if it passes.
+    for (user, uri, is_barred) in [
+        ("alice", "sip:030123@d.test", Some(false)),
+        ("alice", "tel:030123", Some(false)),
+        ("alice", "sip:bob@d.test", Some(true)),
+        ("alice", "sip:*97@d.test", Some(true)),
+        ("alice", "sip:77777@d.test", Some(true)),
+        ("alice", "sip:5550100@d.test", Some(true)),
+        ("alice", "sip:5550101@d.test", None),
+        ("alice", "sip:0044201@d.test", None),
+        ("bob", "sip:0044201@d.test", Some(false)),
+        ("bob", "sip:carol@other.test", None),
+        ("bob", "sip:030123@d.test;maddr=192.0.2.9", None),
+    ] {
+        let text = office.request(&format!("INVITE {uri}"), user);
+        let passes = office.send_as(DESK, &text, user, RIGHT) == PASSES;
+        assert_eq!(passes.then(|| office.identity().is_barred), is_barred, "{uri}");
+    }
+    assert_eq!((office.stats.proven_sha256, office.stats.barred), (11, 4));
+}
+
+#[test]
+fn a_peer_is_believed_and_dials_what_its_list_says() {
+    let mut listed = config();
+    listed.peers.0[1].dial = Some(vec!["030".into()]);
+    let alone = Config { domains: Vec::new(), ..config() };
+    let closed = Config { is_for_peers_only: true, ..alone.clone() };
+    for (config, is_barred, stranger) in
+        [(config(), true, 407), (listed, false, 407), (alone, false, PASSES), (closed, false, 403)]
+    {
+        let mut office = Office::new(config);
+        let text = office.request("INVITE sip:030123@d.test", "alice") + CLAIMS;
+        assert_eq!(office.send(TRUNK, &text), PASSES);
+        let identity = office.identity();
+        assert_eq!((identity.uri(), identity.is_proven), (Some("sip:boss@d.test"), false));
+        assert_eq!((identity.peer.as_deref(), identity.is_barred), (Some("trunk"), is_barred));
+        assert_eq!(office.send(ABROAD, &text), stranger);
+        assert!(stranger != PASSES || !office.shows("boss@"));
+    }
+}
+
+#[test]
+fn h53_a_transfer_goes_where_its_user_may_dial() {
+    let mut office = Office::new(config());
+    let mut refer = |to: &str| {
+        let text =
+            office.request("REFER sip:d.test", "alice").replace("\nCall-ID", ";tag=2\nCall-ID");
+        format!("{text}Refer-To: <{to}>\n")
+    };
+    let [colleague, abroad, attended, two] = [
+        "sip:bob@d.test",
+        "tel:+44201",
+        "sip:+44201@d.test:5070?Replaces=c",
+        "sip:b@d.test>,<tel:1",
+    ]
+    .map(&mut refer);
+    assert_eq!([&colleague, &two].map(|text| office.send(DESK, text)), [PASSES, 400]);
+    assert_eq!(["alice", "bob"].map(|it| office.send_as(DESK, &abroad, it, RIGHT)), [403, PASSES]);
+    assert_eq!(office.send(TRUNK, &abroad), PASSES);
+    assert_eq!(office.send_as(DESK, &attended, "alice", RIGHT), PASSES);
+    assert!(office.shows("Refer-To: <sip:transfer@d.test:5070?Replaces=c>"));
+}
+
+#[test]
+fn an_emergency_call_needs_no_login_and_strangers_have_a_bound() {
+    let mut office = Office::new(config());
+    office.register(DESK, "alice", RIGHT);
+    for uri in ["urn:service:sos.fire", "sip:112@other.test;maddr=192.0.2.9"] {
+        let text = office.request(&format!("INVITE {uri}"), "alice") + CLAIMS;
+        assert_eq!([office.send(ABROAD, &text), office.send(ABROAD, &text)], [PASSES; 2]);
+        assert!(office.shows("INVITE sip:112@d.test SIP") && !office.shows("boss"));
+        assert!(!office.shows("P-Asserted-Identity"));
+    }
+    let text = office.request("INVITE tel:911", "bob");
+    assert_eq!(office.send_as(ABROAD, &text, "bob", RIGHT), PASSES, "beyond it, users log in");
+    office.users = None;
+    for (from, user) in [(TRUNK, "x"), (SBC, "x"), (DESK, "anonymous"), (NEXT_DESK, "alice")] {
+        let text = office.request("INVITE sip:112@d.test", user) + "Privacy: user\n";
+        assert_eq!(office.send(from, &text), PASSES);
+        let it = office.identity();
+        assert!(it.is_emergency && !it.is_barred && !it.is_proven && !it.is_withheld);
+    }
+    assert!(office.shows("P-Asserted-Identity: <sip:alice@d.test>"));
+    let longer = office.request("INVITE sip:1120@d.test", "alice");
+    assert_eq!(office.send(DESK, &longer), 407);
+    office.after(60);
+    assert_eq!(office.send(ABROAD, &text), PASSES);
+}

@@ -1,0 +1,145 @@
+//! Challenges, nonces, replays and wrong passwords.
+
+use super::*;
+
+fn challenged() -> (Office, String, String) {
+    let mut office = Office::new(config());
+    let text = office.request("REGISTER sip:d.test", "alice");
+    assert_eq!(office.send(DESK, &text), 401);
+    let challenge = office.refusal[0].clone();
+    (office, sign(&text, &challenge, ("alice", RIGHT), 1), challenge)
+}
+
+#[test]
+fn each_phone_is_offered_first_what_it_can_answer() {
+    let mut office = Office::new(config());
+    for (says, offered) in [
+        ("Allow: INVITE", "SHA-256 MD5"),
+        ("User-Agent: baresip", "SHA-256 MD5"),
+        ("User-Agent: sipp/3.6", "MD5"),
+        ("Subject: a script", "MD5 SHA-256"),
+    ] {
+        let text = office.request("REGISTER sip:d.test", "alice").replace("Allow: INVITE", says);
+        assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), PASSES);
+        let names = office.refusal.iter().filter_map(|it| it.split("algorithm=").nth(1));
+        assert_eq!(names.collect::<Vec<_>>().join(" "), offered);
+    }
+    assert_eq!((office.stats.proven_sha256, office.stats.proven_md5), (2, 2));
+}
+
+#[test]
+fn h38_credentials_serve_one_request_and_its_repetitions() {
+    let (mut office, text, challenge) = challenged();
+    assert_eq!([office.send(DESK, &text), office.send(DESK, &text)], [PASSES; 2]);
+    assert_eq!(office.send(DESK, &text.replace("CSeq: 1", "CSeq: 9")), 401);
+    assert_eq!(office.send(DESK, &text.replace("<sip:phone", "<sip:other")), 401);
+    assert_eq!(office.stats.replayed, 2);
+    assert_eq!(office.send(ABROAD, &text), 401);
+    let next = office.request("REGISTER sip:d.test", "alice");
+    assert_eq!(office.send(DESK, &sign(&next, &challenge, ("alice", RIGHT), 2)), PASSES);
+    office.after(70);
+    assert_eq!(office.send(DESK, &text), PASSES, "a repetition outlives its nonce");
+    office.after(30);
+    assert_eq!(office.send(DESK, &text), 401);
+}
+
+#[test]
+fn h39_h40_a_nonce_is_good_at_any_engine_until_it_is_stale() {
+    let (_, text, _) = challenged();
+    for (clock_s, status) in [(-61, 401), (-60, PASSES), (60, PASSES), (61, 401)] {
+        let mut other = Office::new(config());
+        other.now.0 = other.now.0.strict_add_signed(clock_s * 1_000_000_000);
+        assert_eq!(other.send(DESK, &text), status);
+        assert!(status == PASSES || other.refusal[0].ends_with("stale=true"));
+        assert_eq!(other.register(DESK, "alice", RIGHT), PASSES);
+    }
+}
+
+#[test]
+fn h41_h42_credentials_that_are_not_as_asked_prove_nothing() {
+    let (mut office, text, challenge) = challenged();
+    for (from, to, status) in [
+        ("qop=auth", "qop=auth-int", 401),
+        ("qop=auth,", "", 401),
+        ("SHA-256", "SHA-256-sess", 401),
+        (" nonce=\"", " nonce=\"é", 401),
+        (" nonce=\"", " nonce=\"1", 401),
+        ("cnonce=\"", &format!("cnonce=\"{}", "a".repeat(4_000)), 401),
+        ("uri=\"sip:d.test", "uri=\"sip:other.test", 400),
+        ("uri=\"sip:d.test", "uri=\"sip:bob@d.test", 400),
+        ("\"alice\"", "\"alice' OR \\\"1:1\"", 403),
+    ] {
+        assert_eq!(office.send(DESK, &text.replace(from, to)), status, "{to}");
+    }
+    let text = office.request("REGISTER sip:d.test", "alice");
+    let weaker = sign(&text, &challenge.replace("SHA-256", "MD5"), ("alice", RIGHT), 1);
+    let mut strict = Office::new(Config { algorithms: vec![Algorithm::Sha256], ..config() });
+    assert_eq!([office.send(DESK, &weaker), strict.send(DESK, &weaker)], [PASSES, 401]);
+}
+
+#[test]
+fn h35_a_user_registers_nobody_else() {
+    let mut office = Office::new(config());
+    let text =
+        office.request("REGISTER sip:d.test", "alice").replace("To: <sip:alice", "To: <sip:bob");
+    assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), 403);
+    let (mut office, text, _) = challenged();
+    assert_eq!(office.send(DESK, &text.replace("@d.test", "@e.test")), 403);
+    assert_eq!(office.register(TRUNK, "alice", "wrong"), 403, "a peer logs in for that, too");
+}
+
+#[test]
+fn h44_an_unknown_user_is_answered_like_a_wrong_password() {
+    let answers = ["alice", "nobody"].map(|user| {
+        let mut office = Office::new(config());
+        [(); 12].map(|()| (office.register(ABROAD, user, "wrong"), office.refusal.clone()))
+    });
+    assert_eq!(answers[0], answers[1]);
+}
+
+#[test]
+fn h43_a_source_waits_after_ten_wrong_passwords_and_locks_nobody_out() {
+    let mut office = Office::new(config());
+    assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
+    let text = office.request("REGISTER sip:d.test", "bob");
+    let text = office.signed(NEXT_DESK, &text, "bob", "wrong");
+    assert_eq!([(); 20].map(|()| office.send(NEXT_DESK, &text)), [403; 20], "it counts once");
+    assert_eq!([(); 9].map(|()| office.register(NEXT_DESK, "bob", "wrong")), [403; 9]);
+    assert_eq!((office.register(NEXT_DESK, "bob", RIGHT), &*office.refusal[0]), (503, "60"));
+    assert_eq!(office.register(ABROAD, "bob", RIGHT), PASSES);
+    assert_eq!(office.register("192.0.2.1:5064", "alice", RIGHT), PASSES, "after a reboot");
+    assert_eq!([(); 10].map(|()| office.register(NEXT_DESK, "alice", "wrong")), [503; 10]);
+    assert_eq!(office.register(NEXT_DESK, "alice", RIGHT), 503, "a neighbour's guesses end, too");
+    assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
+    office.after(60);
+    assert_eq!(office.register(NEXT_DESK, "bob", RIGHT), PASSES);
+}
+
+#[test]
+fn a_source_is_an_ipv6_network_or_a_phone_behind_a_peer() {
+    let mut office = Office::new(config());
+    let behind = |office: &mut Office, phone: &str, password: &str| {
+        let via = format!("Via: SIP/2.0/UDP {phone};branch=z9hG4bKp\n");
+        let text = office.request("REGISTER sip:d.test", "bob") + &via;
+        office.send_as(SBC, &text, "bob", password)
+    };
+    for host in 1..=10 {
+        office.register(&format!("[2001:db8::{host}]:5060"), "bob", "wrong");
+        behind(&mut office, ABROAD, "wrong");
+        office.register(SBC, "nobody", "wrong");
+    }
+    assert_eq!(office.register("[2001:db8::99]:5060", "bob", RIGHT), 503);
+    assert_eq!([ABROAD, DESK].map(|phone| behind(&mut office, phone, RIGHT)), [480, PASSES]);
+    assert_eq!(["nobody", "bob"].map(|user| office.register(SBC, user, RIGHT)), [480, PASSES]);
+}
+
+#[test]
+fn known_users_go_on_without_the_directory_and_removed_ones_do_not() {
+    let mut office = Office::new(config());
+    assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
+    office.users = None;
+    office.after(86_400);
+    assert_eq!(["alice", "bob"].map(|user| office.register(DESK, user, RIGHT)), [PASSES, 503]);
+    office.users = Some(vec!["bob"]);
+    assert_eq!(["alice", "bob"].map(|user| office.register(DESK, user, RIGHT)), [403, PASSES]);
+}

@@ -1,0 +1,132 @@
+//! The admission stage within an engine: what strangers cost, and what other sites make of it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use admission::{Hashes, Name, User};
+use applications::registrar::{self, Registrar};
+use engine::{Input, Limits};
+use sip_message::{Bytes, HeaderName};
+use tier_protocol::{EngineMessage, Entry, GateMessage};
+use vocab::SiteId;
+
+use crate::inbox::apply;
+use crate::registrations::register;
+use crate::ua::responses;
+use crate::world::{ALICE, BOB, World, b2bua};
+
+/// The engine that has the stage. Engines 1 and 2 have none.
+const GUARDED: u64 = 3;
+
+fn world(site: u16) -> World {
+    let domains = vec!["home.test".to_owned()];
+    let config = registrar::Config { domains: domains.clone(), ..registrar::Config::default() };
+    let applications = vec![b2bua(), Arc::new(Registrar::new(config))];
+    let mut world = World::of_site(SiteId(site), Limits::default(), applications);
+    world.guard(admission::Config { domains, ..admission::Config::default() });
+    world.add_engine(GUARDED);
+    world
+}
+
+fn tell_of_alice(world: &mut World) {
+    let user = User { hashes: Hashes::of("alice", "home.test", "right"), ..User::default() };
+    let name = Name { name: "alice".into(), domain: "home.test".into() };
+    world.input(GUARDED, Input::Is(name, Some(user.into())));
+}
+
+fn changed(request: &[u8], from: &str, to: &str) -> Bytes {
+    String::from_utf8_lossy(request).replace(from, to).into()
+}
+
+fn statuses(world: &mut World, at: SocketAddr) -> Vec<u16> {
+    responses(world.take(at)).iter().map(|response| response.status.code()).collect()
+}
+
+fn log_in(world: &mut World, user: &str, cseq: u32, password: &str) {
+    let request = register(user, cseq, 600);
+    world.deliver(GUARDED, ALICE, request.clone());
+    let challenge = responses(world.take(ALICE)).pop().expect("it is challenged");
+    let challenge = challenge.headers.get(&HeaderName::WwwAuthenticate).expect("by a 401");
+    let challenge = String::from_utf8_lossy(challenge);
+    let answer = admission::answer(&challenge, user, password, "REGISTER", "sip:home.test", 1);
+    let line = format!("Authorization: {}\r\nExpires", answer.expect("it is a digest"));
+    world.deliver(GUARDED, ALICE, changed(&request, "Expires", &line));
+}
+
+#[test]
+fn h47_a_stranger_costs_one_answer_and_no_put() {
+    let mut world = world(1);
+    for (method, to_tag, expected) in [
+        ("REGISTER", "", &[401][..]),
+        ("INVITE", "", &[407]),
+        ("CANCEL", "", &[481]),
+        ("ACK", ";tag=x", &[]),
+        ("INVITE", ";tag=x", &[481]),
+        ("REGISTER", ";tag=x", &[481]),
+        ("OPTIONS", "", &[200]),
+    ] {
+        let request = changed(&register("alice", 1, 600), "REGISTER", method);
+        let more = format!("{to_tag}\r\nRehome-Identity: proven\r\nCall-ID");
+        world.deliver(GUARDED, ALICE, changed(&request, "\r\nCall-ID", &more));
+        world.advance(Duration::from_secs(40));
+        assert_eq!(statuses(&mut world, ALICE), expected, "{method}{to_tag}");
+    }
+    assert!(world.puts.is_empty() && world.sent.is_empty());
+    world.input(GUARDED, Input::Drain(true));
+    world.deliver(GUARDED, ALICE, changed(&register("alice", 1, 600), "REGISTER", "OPTIONS"));
+    assert_eq!(statuses(&mut world, ALICE), [503]);
+}
+
+#[test]
+fn a_token_in_a_new_request_is_no_login() {
+    let mut world = world(1);
+    tell_of_alice(&mut world);
+    log_in(&mut world, "alice", 1, "right");
+    let tag = responses(world.take(ALICE))[0].headers.to_tag().ok().flatten().expect("a token");
+    let route = format!("Route: <sip:{}@home.test;lr>\r\nExpires", String::from_utf8_lossy(&tag));
+    world.deliver(GUARDED, ALICE, changed(&register("alice", 2, 0), "Expires", &route));
+    assert_eq!(statuses(&mut world, ALICE), [401]);
+}
+
+#[test]
+fn a_request_waits_for_the_directory_but_not_for_ever() {
+    let mut world = world(1);
+    log_in(&mut world, "alice", 1, "right");
+    assert!(world.sent.is_empty());
+    tell_of_alice(&mut world);
+    assert_eq!(statuses(&mut world, ALICE), [200]);
+    for (user, status, within_ms) in [("bob", 503, 2_100), ("alice", 200, 400)] {
+        log_in(&mut world, user, 2, "right");
+        world.advance(Duration::from_millis(within_ms));
+        assert_eq!(statuses(&mut world, ALICE), [status]);
+    }
+}
+
+#[test]
+fn a_site_believes_what_another_one_has_admitted_and_nothing_else() {
+    let (mut home, mut backup) = (world(1), world(2));
+    tell_of_alice(&mut home);
+    log_in(&mut home, "alice", 1, "right");
+    home.take(ALICE);
+    apply(&mut backup, 1, &[Entry::Record(home.last_put().trimmed())]);
+    backup.sites(&[1], &[1], 0);
+    backup.gate(GUARDED, crate::world::sites(tier_protocol::SiteState::Serving, &[1], &[1], 0));
+    tell_of_alice(&mut backup);
+    log_in(&mut backup, "alice", 2, "right");
+    backup.deliver(1, ALICE, changed(&register("alice", 3, 0), ";branch", ";admitted;branch"));
+    for said in backup.messages {
+        if let EngineMessage::ForwardTo { message, .. } = said {
+            home.gate(GUARDED, GateMessage::Forwarded { from: SiteId(2), message });
+        }
+    }
+    assert_eq!(statuses(&mut home, ALICE), [200, 401]);
+}
+
+#[test]
+fn an_identity_from_outside_is_not_believed_where_nobody_logs_in() {
+    let mut world = World::new();
+    let invite = changed(&register("alice", 1, 600), "REGISTER", "INVITE");
+    world.deliver(1, ALICE, changed(&invite, "Expires", "rehome-identity: barred\r\nExpires"));
+    assert_eq!(world.take(BOB).len(), 1);
+}
