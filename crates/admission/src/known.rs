@@ -165,7 +165,8 @@ impl Known {
         arrived: &Arrived,
         name: &Name,
         sender: SocketAddr,
- is_emergency: bool,       stats: &mut Stats,
+        is_emergency: bool,
+        stats: &mut Stats,
     ) -> Result<Nearness, Stop> {
         let (now, key, until) = (arrived.now, self.key(name), arrived.since + PATIENCE);
         let nearness = self.remembered(now, key, sender);
@@ -175,7 +176,8 @@ impl Known {
         }
         if reading.is_none() {
             let lane = self.host_key(sender.ip()).wrapping_add(sender.port().into());
-            let free_at = &mut self.lanes[lane as usize % LANES + usize::from(is_emergency) * LANES];
+            let free_at =
+                &mut self.lanes[lane as usize % LANES + usize::from(is_emergency) * LANES];
             if now < *free_at {
                 stats.not_read += 1;
                 return Ok(nearness);

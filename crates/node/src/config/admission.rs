@@ -135,10 +135,16 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         },
         home_prefixes: config.users.iter().flat_map(|it| it.home_prefixes.clone()).collect(),
         extension_digits: section.extension_digits,
-        internal: section.internal,
+        internal: built_in_numbers(config).cloned().chain(section.internal).collect(),
         emergency: section.emergency,
         emergency_strangers_per_minute: section.emergency_strangers_per_minute,
     })
+}
+
+/// The numbers that built-in applications take.
+fn built_in_numbers(config: &Config) -> impl Iterator<Item = &String> {
+    let rooms = config.conference.iter().map(|room| &room.number);
+    rooms.chain(config.ring.iter().flat_map(|ring| ring.numbers.keys()))
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {

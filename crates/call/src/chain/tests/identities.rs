@@ -18,8 +18,8 @@ fn applications_see_the_identity_and_cannot_write_it() {
     let forged =
         json!({ "type": "header", "leg": "next", "name": "rehome-identity", "value": "proven" });
     let refused = called_by("peer=trunk").hears("a", "begin", &[forged]);
-assert!(refused.starts_with("50"), "{refused}");
-stage.hears("a", "begin", &[]);
+    assert!(refused.starts_with("50"), "{refused}");
+    stage.hears("a", "begin", &[]);
     let (_, step) = stage.step("b").expect("the next one is asked");
     let request = &step["event"]["request"];
     let caller = json!({ "user": "+4930", "uri": "tel:+4930", "proven": false, "peer": "trunk" });
