@@ -8,6 +8,7 @@ use sip_message::{Method, Request};
 use vocab::{Instant, SiteId};
 
 use crate::next_hop::Fallback;
+use crate::transaction::invite_client::State;
 use crate::transaction::{
     Client, ClientKey, InviteClient, InviteServer, Packet, Server, ServerKey, Unacknowledged,
 };
@@ -183,9 +184,17 @@ impl Local {
         while self.transactions() >= max {
             let lingers = |serving: &Serving| !serving.is_invite() && !serving.is_pending();
             let answered = |asking: &Asking| !asking.is_invite() && !asking.is_pending();
+            // A hunt leaves many of these behind. Each could only repeat the ACK of its refusal.
+            let is_refused_call = |asking: &Asking| {
+                !asking.is_in_dialog
+                    && matches!(&asking.machine, ClientMachine::Invite(machine)
+                        if matches!(machine.state, State::Completed { .. }))
+            };
             if let Some(at) = self.servings.iter().position(lingers) {
                 self.servings.remove(at);
             } else if let Some(at) = self.askings.iter().position(answered) {
+                self.askings.remove(at);
+            } else if let Some(at) = self.askings.iter().position(is_refused_call) {
                 self.askings.remove(at);
             } else {
                 return false;
@@ -341,7 +350,6 @@ impl Asking {
 
     /// Whether it is an INVITE that was answered with a 2xx.
     pub(crate) fn is_accepted(&self) -> bool {
-        use crate::transaction::invite_client::State;
         match &self.machine {
             ClientMachine::Invite(machine) => matches!(machine.state, State::Accepted { .. }),
             ClientMachine::Other(_) => false,

@@ -90,3 +90,6 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
