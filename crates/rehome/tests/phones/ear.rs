@@ -142,7 +142,9 @@ impl Memory {
         }
         let samples = samples_of(data)?;
         if !self.open_ports.contains(&port) {
-            let sockets = std::fs::read_to_string("/proc/thread-self/net/udp").ok()?;
+            // linphone takes IPv4 on a socket of IPv6.
+            let read = |table| std::fs::read_to_string(format!("/proc/thread-self/net/{table}"));
+            let sockets: String = ["udp", "udp6"].into_iter().flat_map(read).collect();
             sockets.find(&format!(":{port:04X} "))?;
             self.open_ports.insert(port);
         }

@@ -13,7 +13,7 @@ use crate::ear::Ear;
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::sipp::Sipp;
 use crate::harness::stage::Stage;
-use crate::harness::{try_wait_for, wait_for};
+use crate::harness::try_wait_for;
 use crate::network::{CARRIER, EDGE, Line, sip_at};
 use crate::office::{self, Office, hear_each_other};
 use crate::phone::Event::{Ended, Incoming, Registered, Rejected, Talking, Text};
@@ -35,7 +35,7 @@ fn two_sites(stage: &Stage) -> Outcome {
     for user in ["alice", "bob", "carol", "dave"] {
         change_users(stage, "add", user);
     }
-    wait_users(&office.sites.one, 4);
+    wait_users(&mut office.sites.one, 4);
     let [mut a, mut b, mut c, mut desk, mut mobile] = office::phones(
         stage,
         [
@@ -50,7 +50,7 @@ fn two_sites(stage: &Stage) -> Outcome {
         let register = edge.wait_sip(&["REGISTER sip:", &format!("username={:?}", phone.user)])?;
         assert!(register.contains("algorithm=SHA-256"), "{register}");
     }
-    strangers_are_refused(stage, &office.sites.one)?;
+    strangers_are_refused(stage, &mut office.sites.one)?;
     let packets = every_pair([&mut a, &mut b, &mut c])?;
     ring_together(&mut b, &mut mobile, &mut desk)?;
     calls_its_own_user(&mut desk, &mut mobile)?;
@@ -69,7 +69,7 @@ fn two_sites(stage: &Stage) -> Outcome {
     let after = every_pair([&mut a, &mut b, &mut c])?;
     ring_together(&mut c, &mut desk, &mut mobile)?;
     change_users(stage, "remove", "dave");
-    wait_users(&office.sites.two, 3);
+    wait_users(&mut office.sites.two, 3);
     is_refused(&mut a, "dave", "404 No Such User")?;
     // Whom an engine has let in is known there for two more seconds.
     let refused = try_wait_for(PATIENCE, || is_refused(&mut mobile, "nobody", "403").ok());
@@ -94,28 +94,21 @@ fn change_users(stage: &Stage, verb: &str, user: &str) {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// The value of the metric whose line has this text.
-fn metric(site: &Node, text: &str) -> Option<u64> {
-    let metrics = site.admin().metrics().ok()?;
-    let line = metrics.lines().find(|line| !line.starts_with('#') && line.contains(text))?;
-    line.rsplit(' ').next()?.parse().ok()
-}
-
-fn wait_users(site: &Node, count: u64) {
-    wait_for("the changed users", PATIENCE, || {
-        metric(site, "rehome_directory_users{").filter(|n| *n == count)
+fn wait_users(site: &mut Node, count: u64) {
+    site.wait_until("has read the users", PATIENCE, |status| {
+        status.directory.iter().map(|source| source.users).sum::<u64>() == count
     });
 }
 
-fn strangers_are_refused(stage: &Stage, site: &Node) -> Outcome {
+fn strangers_are_refused(stage: &Stage, site: &mut Node) -> Outcome {
     for (kind, user, counter) in
-        [(Pjsip, "alice", "wrong_password"), (Baresip, "eve", "unknown_user")]
+        [(Pjsip, "alice", "admission_wrong_passwords"), (Baresip, "eve", "admission_unknown_users")]
     {
-        assert_eq!(metric(site, counter).unwrap_or(0), 0, "{counter}");
+        assert_eq!(site.wait_serving().counters[counter], 0, "{counter}");
         let mut phone =
             office::phone(stage, (kind, user, Line::Open), &json!({ "password": "no" }));
         assert!(phone.shows(Rejected)?.contains("403"));
-        wait_for(counter, PATIENCE, || metric(site, counter).filter(|count| *count > 0));
+        site.wait_until(counter, PATIENCE, |status| status.counters[counter] > 0);
     }
     Ok(())
 }
@@ -142,6 +135,7 @@ fn ring_together(caller: &mut Phone, winner: &mut Phone, loser: &mut Phone) -> O
     winner.wait(Talking, theirs)?;
     loser.wait(Ended, lost)?;
     loser.ear.wait_sip(&["CANCEL sip:", "Reason: SIP;cause=200"])?;
+    scenarios::hold_and_resume((winner, theirs), (caller, ours))?;
     hang_up((caller, ours), (winner, theirs))
 }
 
@@ -160,7 +154,11 @@ fn is_refused(caller: &mut Phone, callee: &str, answer: &str) -> Outcome {
 }
 
 fn calls_outside(stage: &Stage, caller: &mut Phone, number: &str) -> Outcome {
-    let (mut trunk, line) = (Sipp::callee(stage, "uas", CARRIER, 1), Ear::at(CARRIER.ip()));
+    // The phones speak PCMU alone.
+    let scenario = read("interop/sipp/uas.xml").replace("AVP 8", "AVP 0");
+    stage.write("trunk.xml", &scenario.replace("8 PCMA", "0 PCMU"));
+    let mut trunk = Sipp::callee(stage, &stage.path("trunk").to_string_lossy(), CARRIER, 1);
+    let line = Ear::at(CARRIER.ip());
     let call = caller.call(number)?;
     caller.wait(Talking, call)?;
     let identity = format!("P-Asserted-Identity: <sip:{}@", caller.user);
@@ -176,9 +174,12 @@ fn the_office_of_the_readme_works() {
     office::test("office_toml", |stage| example(stage).expect("the phones do as told"));
 }
 
-fn example(stage: &Stage) -> Outcome {
+fn read(file: &str) -> String {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let read = |file| std::fs::read_to_string(root.join(file)).expect("the repository has it");
+    std::fs::read_to_string(root.join(file)).expect("the repository has it")
+}
+
+fn example(stage: &Stage) -> Outcome {
     let text = read("docs/operating/examples/office.toml");
     assert!(text.lines().count() <= 25 && read("README.md").contains(&text));
     let text = text.replace("\"data/office\"", &format!("{:?}", stage.path("office")));
