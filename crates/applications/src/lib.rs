@@ -4,6 +4,8 @@
 pub mod b2bua;
 pub mod conference;
 pub mod faulty;
+pub mod menu;
 pub mod redirect;
 pub mod registrar;
 pub mod ring;
+pub mod voicemail;

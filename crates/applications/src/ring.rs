@@ -19,6 +19,7 @@ use interface::{
 };
 use serde::Deserialize;
 
+pub(crate) use address::is_voicemail;
 pub use address::{Address, VOICEMAIL};
 use hunt::{Entry, Hunt, Miss, Stop};
 

@@ -9,6 +9,7 @@ mod conferences;
 pub(crate) mod metrics;
 mod tell;
 mod tokens;
+mod voicemail;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +35,7 @@ use crate::event::Event;
 use crate::tap::Mixers;
 pub(crate) use tell::{Posted, Tell};
 pub(crate) use tokens::Tokens;
+pub(crate) use voicemail::Boxes;
 
 /// Bytes of a request body.
 const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -138,9 +140,10 @@ pub(crate) fn start(
     listener: TcpListener,
     owner: Owner,
     mixers: Option<Arc<Mixers>>,
+    boxes: Option<Boxes>,
     tokens: Tokens,
 ) {
-    let router = router(owner, mixers, Arc::new(tokens));
+    let router = router(owner, mixers, boxes, Arc::new(tokens));
     tokio::spawn(async move {
         if let Err(error) = axum::serve(bounded::Bounded::new(listener), router).await {
             tracing::error!(%error, "the admin server ended");
@@ -148,7 +151,12 @@ pub(crate) fn start(
     });
 }
 
-fn router(owner: Owner, mixers: Option<Arc<Mixers>>, tokens: Arc<Tokens>) -> Router {
+fn router(
+    owner: Owner,
+    mixers: Option<Arc<Mixers>>,
+    boxes: Option<Boxes>,
+    tokens: Arc<Tokens>,
+) -> Router {
     Router::new()
         .route("/v1/status", get(status))
         .route("/v1/sites", get(sites))
@@ -159,6 +167,7 @@ fn router(owner: Owner, mixers: Option<Arc<Mixers>>, tokens: Arc<Tokens>) -> Rou
         .route("/v1/quarantine", get(quarantine).delete(drop_all_quarantined))
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
         .merge(conferences::routes(mixers))
+        .merge(voicemail::routes(boxes))
         .route("/v1/statistics", get(statistics))
         .route("/v1/backup", get(backup))
         .route("/v1/backup/activate", post(activate))

@@ -14,13 +14,14 @@ use crate::config::Config;
 fn chain(config: &Config) -> Vec<Deployed> {
     let all: [Option<Deployed>; _] = [
         // A menu sends its callers on to any of the others.
-
+        config.menus.clone().map(Deployed::of),
         // The number of a conference is no user's.
         (!config.conference.is_empty())
             .then(|| Deployed::of(Conference { rooms: config.conference.clone() })),
         // The phones of a user ring.
         crate::config::ring::application(config).map(Deployed::of),
         // Voicemail takes whom nobody has answered.
+        crate::config::voicemail::application(config).map(Deployed::of),
     ];
     all.into_iter().flatten().collect()
 }

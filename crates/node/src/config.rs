@@ -12,8 +12,10 @@ pub mod check;
 pub mod database;
 pub mod file;
 pub mod media;
+pub mod menu;
 pub mod mistake;
 pub mod next_hops;
+mod prompts;
 pub mod queue;
 pub mod registrar;
 mod resolve;
@@ -24,6 +26,7 @@ pub mod storage;
 pub mod tap;
 pub mod tls;
 pub mod users;
+pub mod voicemail;
 pub mod witness;
 
 use std::cell::Cell;
@@ -143,6 +146,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     config.application_names = applications::names(&config, compiled);
     config.installed = applications::install(&config, compiled, &mut findings);
     registrar::complete(&mut config);
+    config.menus = menu::install(&config, &mut findings);
     check::check(&config, &mut findings);
     tap::check(&config, &mut findings);
     tls::check(&config, &mut findings);

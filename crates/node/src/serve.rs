@@ -524,7 +524,9 @@ async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<()
     let listener = bind_tcp("admin.listen", admin.listen).await?;
     let mixers = tap::Mixers::of(config).map_err(io::Error::other);
     let mixers = mixers.named(|| "[[media.mixers]] cannot be used".into())?;
-    admin::start(listener, sender.clone(), Some(mixers), admin::Tokens::of(config));
+    let boxes = admin::Boxes::of(config).map_err(io::Error::other);
+    let boxes = boxes.named(|| "[storage] cannot be used".into())?;
+    admin::start(listener, sender.clone(), Some(mixers), boxes, admin::Tokens::of(config));
     Ok(())
 }
 

@@ -128,3 +128,6 @@ impl Storage {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -151,6 +151,20 @@ pub(crate) fn ensure_nats(root: &Path) -> Result<(), String> {
     fs::rename(unpacked, target).map_err(said)
 }
 
+/// Leaves conda-forge's rclone in `target/tools`, as a server of S3. Debian's is too old for that.
+pub(crate) fn ensure_rclone(root: &Path) -> Result<(), String> {
+    let folder = root.join("target/tools/rclone");
+    if std::env::var_os("REHOME_RCLONE").is_some() || folder.join("bin/rclone").is_file() {
+        return Ok(());
+    }
+    println!("installing: rclone into {}", folder.display());
+    let mut command = Command::new("micromamba");
+    command.args(["create", "-q", "-y", "-c", "conda-forge", "rclone=1.73", "-p"]).arg(folder);
+    run::finish(command).map_err(|error| {
+        format!("{error}\ninstall micromamba, or name an rclone of 1.65 or later in REHOME_RCLONE")
+    })
+}
+
 /// Leaves the stacks of the phones in `target/tools/phones`, unless just these are there.
 pub(crate) fn ensure_phones(root: &Path) -> Result<(), String> {
     ensure_python(root, PHONES, "target/tools/phones")

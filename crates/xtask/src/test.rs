@@ -162,9 +162,12 @@ fn report(root: &Path, is_report: bool, outcomes: &[(&str, bool, Duration)]) -> 
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn install_step(root: &Path, _: bool) -> Result<(), String> {
+fn install_step(root: &Path, full: bool) -> Result<(), String> {
     install::ensure(install::TEST)?;
     install::ensure_nats(root)?;
+    if full {
+        install::ensure_rclone(root)?;
+    }
     install::ensure_phones(root)?;
     sdk::ensure_tools(root)
 }

@@ -28,7 +28,9 @@ impl Address {
         Some(Self { name, domain: uri.host()?.to_string().to_ascii_lowercase() })
     }
 
-    pub(super) fn uri(&self) -> String {
+    /// The URI of the address.
+    #[must_use]
+    pub fn uri(&self) -> String {
         let escaped = self.name.bytes().map(|byte| {
             match byte.is_ascii_alphanumeric() || b"-_.!~*'()&=+$,".contains(&byte) {
                 true => char::from(byte).to_string(),
@@ -46,7 +48,7 @@ impl Address {
 }
 
 /// Whether a URI asks for the voicemail of its user.
-pub(super) fn is_voicemail(uri: &str) -> bool {
+pub(crate) fn is_voicemail(uri: &str) -> bool {
     uri.parse::<Uri>().is_ok_and(|uri| uri.has_param(VOICEMAIL))
 }
 

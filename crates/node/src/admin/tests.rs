@@ -13,6 +13,7 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
         listener,
         owner,
         None,
+        None,
         Tokens { operator: token.map(str::to_owned), ..Tokens::default() },
     );
     tokio::spawn(async move {
@@ -49,7 +50,8 @@ async fn ask_http(
 #[tokio::test(flavor = "current_thread")]
 async fn every_route_of_the_document_is_served() {
     let address = server(None).await;
-    for (method, path) in admin_api::ROUTES {
+    // Those of voicemail need messages, which real phones leave in their own test.
+    for (method, path) in admin_api::ROUTES.iter().filter(|it| !it.1.contains("voicemail")) {
         let success = if path.contains("{name}") { 202 } else { 200 };
         let path =
             path.replace("{name}", "click").replace("{key}", "000102030405060708090a0b0c0d0e0f");
@@ -95,6 +97,7 @@ async fn bad_requests_are_told_so() {
 async fn a_node_with_a_token_wants_it() {
     let address = server(Some("open sesame")).await;
     assert_eq!(ask_http(address, "GET", "/v1/status", None, "").await, 401);
+    assert_eq!(ask_http(address, "GET", "/v1/voicemail/bob", None, "").await, 401);
     assert_eq!(ask_http(address, "GET", "/v1/status", Some("open sesam"), "").await, 401);
     assert_eq!(ask_http(address, "GET", "/v1/status", Some("open sesame"), "").await, 200);
 }

@@ -89,6 +89,7 @@ pub fn check(config: &Config, findings: &mut Findings<'_>) {
         registrar::check(config, findings);
         super::users::check::check(config, findings);
         registrations(config, findings);
+        super::voicemail::check(config, findings);
     }
     accounting(config, findings);
     tier(config, findings);

@@ -124,6 +124,14 @@ pub struct Config {
     pub accounting: Option<Accounting>,
     /// Where recordings are kept.
     pub storage: Option<super::storage::Section>,
+    /// Each user has a box for messages.
+    pub voicemail: Option<applications::voicemail::Voicemail>,
+    /// The sections of voice menus, which are read into `menus`.
+    #[serde(default)]
+    pub menu: Vec<super::menu::Section>,
+    /// The application of the voice menus.
+    #[serde(skip)]
+    pub menus: Option<applications::menu::Menus>,
     /// Whom applications may ask and tell, by name.
     #[serde(default)]
     pub service: BTreeMap<String, Service>,

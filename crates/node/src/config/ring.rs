@@ -52,7 +52,7 @@ pub(crate) fn application(config: &Config) -> Option<ring::Ring> {
         ring_s,
         last: last.or(Some(VOICEMAIL.into())).filter(|last| last != REFUSE),
         numbers,
-        has_voicemail: false,
+        has_voicemail: config.voicemail.is_some(),
         has_relays: config.media.is_some(),
         may_dial: Some(Arc::new(move |dial, uri| {
             uri.parse().is_ok_and(|uri| admission.may_dial(dial, &uri))

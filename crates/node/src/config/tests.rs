@@ -4,6 +4,7 @@ mod admission;
 mod applications;
 mod media;
 mod next_hops;
+mod voice;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -395,7 +396,7 @@ fn the_manual_s_examples_can_start() {
         let text = std::fs::read_to_string(&path).unwrap();
         // The file of the secret is the reader's to make.
         let (file, literal) = ("secret_file = \"secret.hex\"", format!("secret = \"{SECRET}\""));
-        let makes_its_own = name.ends_with("office.toml");
+        let makes_its_own = name.contains("examples/office");
         assert!(makes_its_own || text.contains(file), "{name} names the secret as the manual does");
         match parse(&name, &text.replace(file, &literal), None) {
             Ok((config, _)) => roles.push(config.role.as_str()),

@@ -15,6 +15,7 @@ mod harness {
     pub(crate) mod messages;
     pub(crate) mod netns;
     pub(crate) mod process;
+    pub(crate) mod servers;
     pub(crate) mod sipp;
     pub(crate) mod stage;
     pub(crate) mod two_sites;
@@ -30,10 +31,14 @@ mod network;
 mod office;
 mod phone;
 mod scenarios;
+#[allow(dead_code, reason = "the tests in `e2e` use the rest of it")]
+#[path = "../e2e/sdk/script.rs"]
+mod script;
 mod sites;
 mod table;
 mod trio;
 mod users;
+mod voice;
 
 use std::thread;
 

@@ -124,6 +124,8 @@ pub(crate) const CORES: &[&str] = &[
 const CORES_MAY_NAME: &[&str] = &[
     "bytes",
     "hashbrown",
+    // For its calendar. The time and the time zone are arguments.
+    "jiff",
     "ipnet",
     "md-5",
     "memchr",

@@ -80,7 +80,13 @@ impl Admin {
         serde_json::from_slice(body).map_err(|error| told(error.to_string()))
     }
 
-    fn exchange(&self, method: &str, path: &str, body: &str) -> std::io::Result<Vec<u8>> {
+    /// The answer as it came, with its head.
+    pub(crate) fn exchange(
+        &self,
+        method: &str,
+        path: &str,
+        body: &str,
+    ) -> std::io::Result<Vec<u8>> {
         let connect = || TcpStream::connect_timeout(&self.address, TIMEOUT);
         let mut stream = netns::on(self.host.as_ref(), connect)?;
         stream.set_read_timeout(Some(TIMEOUT))?;

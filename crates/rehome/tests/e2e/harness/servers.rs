@@ -17,6 +17,8 @@ pub(crate) mod nats;
 pub(crate) mod postgres;
 #[path = "servers/rtpengine.rs"]
 pub(crate) mod rtpengine;
+#[path = "servers/s3.rs"]
+pub(crate) mod s3;
 
 #[cfg(test)]
 #[path = "servers/tests.rs"]

@@ -1,0 +1,244 @@
+//! Voice menus: a caller hears a prompt, presses keys, and is sent on to whom they stand for.
+//!
+//! A caller reaches only the targets that are configured, never a number that it has typed.
+
+pub mod hours;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use interface::{
+    Application, Begin, CALLER, Event, EventKind, LegState, NoSettings, Refused, Reply, Request,
+    Verb,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::ring::{Address, is_voicemail};
+use hours::Hours;
+
+/// Menus that one call may enter. Menus that lead to each other would else keep a line for ever.
+const ENTRIES_MAX: u32 = 20;
+/// The leg to a URI in another domain, and how long it rings.
+const OUTSIDE: &str = "outside";
+const OUTSIDE_RINGS: Duration = Duration::from_secs(60);
+
+type Call<'a> = interface::Call<'a, Walk>;
+
+/// The application.
+#[derive(Clone, Debug, Default)]
+pub struct Menus {
+    /// All menus, by name.
+    pub menus: BTreeMap<String, Menu>,
+    /// The domains of the users, in lower case.
+    pub domains: Vec<String>,
+    /// Rehome's own host.
+    pub host: String,
+}
+
+/// One menu.
+#[derive(Clone, Debug)]
+pub struct Menu {
+    /// What is dialled to reach it.
+    pub numbers: Vec<String>,
+    /// The domain of those numbers.
+    pub domain: String,
+    /// The sounds that explain the keys.
+    pub prompt: Vec<String>,
+    /// Where each key, or each row of keys, leads.
+    pub keys: BTreeMap<String, Goal>,
+    /// The sounds after a wrong key.
+    pub invalid: Vec<String>,
+    /// The sounds that are repeated while a phone rings for the caller.
+    pub ringing: Vec<String>,
+    /// The sounds before the call ends, when nobody has taken it.
+    pub busy: Vec<String>,
+    /// How long a key is waited for.
+    pub wait: Duration,
+    /// How often the prompt is played.
+    pub tries: u32,
+    /// Where a caller goes who has chosen nothing.
+    pub otherwise: Goal,
+    /// When it is open.
+    pub hours: Hours,
+    /// The sounds while it is closed.
+    pub closed_prompt: Vec<String>,
+    /// Where a caller goes after them.
+    pub closed: Goal,
+}
+
+/// Where a caller is sent.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Goal {
+    /// The call ends.
+    #[default]
+    HangUp,
+    /// The menu of this name.
+    Menu(String),
+    /// The applications behind this one, and the routes, with this URI.
+    Onward(String),
+    /// This URI, at its own host.
+    Outside(String),
+}
+
+/// What is remembered of a caller.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Walk {
+    menu: String,
+    typed: String,
+    tries: u32,
+    entries: u32,
+    /// Where the caller goes after an announcement.
+    then: Option<Goal>,
+    /// The caller hears that a phone rings.
+    is_ringing: bool,
+}
+
+impl Application for Menus {
+    const NAME: &'static str = "rehome.menu";
+    const EVENTS: &'static [EventKind] = &[
+        EventKind::Collected,
+        EventKind::SoundFailed,
+        EventKind::Played,
+        EventKind::Ringing,
+        EventKind::Answered,
+        EventKind::Failed,
+    ];
+    type Settings = NoSettings;
+    type State = Walk;
+
+    /// It has no menus yet. Their time zones are files, which this crate does not read.
+    fn new(_: NoSettings) -> Result<Self, String> {
+        Ok(Self::default())
+    }
+
+    fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
+        match self.menus.iter().find(|(_, menu)| self.is_called(menu, request)) {
+            Some((name, _)) => self.enter(call, name),
+            None => Ok(Begin::Pass),
+        }
+    }
+
+    fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        // A caller who was not answered here learns of ringing and failures by SIP.
+        if call.leg(CALLER) != Some(LegState::Answered) {
+            return Ok(());
+        }
+        let is_ringing = call.state().is_ringing;
+        if is_ringing && matches!(event, Event::Answered(_) | Event::Failed(..)) {
+            call.state().is_ringing = false;
+            call.stop(CALLER, Verb::Play)?;
+        }
+        let decision = match (self.menus.get(&call.state().menu), event) {
+            (Some(menu), Event::Collected(_, key)) => match call.state().then.take() {
+                Some(goal) => self.go(call, &goal)?,
+                None => self.on_key(call, menu, key)?,
+            },
+            // Without a relay nobody can choose, but somebody can still answer.
+            (Some(menu), Event::SoundFailed(_, Verb::Collect, _)) => {
+                let goal = call.state().then.take();
+                self.go(call, goal.as_ref().unwrap_or(&menu.otherwise))?
+            }
+            (Some(menu), Event::Ringing(_)) if !is_ringing => ring(call, menu)?,
+            (Some(menu), Event::Played(_)) if is_ringing => ring(call, menu)?,
+            (Some(menu), Event::Failed(..)) => self.announce(call, &menu.busy, &Goal::HangUp)?,
+            // The menu has been taken out of the configuration.
+            (None, Event::Collected(..) | Event::SoundFailed(_, Verb::Collect, _)) => {
+                return call.end();
+            }
+            _ => Begin::Hold,
+        };
+        match decision {
+            Begin::Hold => Ok(()),
+            Begin::Answer(_) => call.end(),
+            Begin::Pass => call.decide(Begin::Next),
+            decision => call.decide(decision),
+        }
+    }
+}
+
+impl Menus {
+    fn is_called(&self, menu: &Menu, request: &Request) -> bool {
+        if !menu.numbers.contains(&request.callee)
+            || request.emergency
+            || is_voicemail(&request.uri)
+        {
+            return false;
+        }
+        match Address::of(&request.uri).map(|address| address.domain) {
+            Some(domain) if self.domains.contains(&domain) => domain == menu.domain,
+            // A trunk may name any host, but a user who names another one means it.
+            Some(host) if request.caller.proven && host != self.host => false,
+            _ if request.caller.proven => {
+                Address::of(&request.caller.uri).is_some_and(|user| user.domain == menu.domain)
+            }
+            _ => true,
+        }
+    }
+
+    fn enter(&self, call: &mut Call, name: &str) -> Result<Begin, Refused> {
+        let entries = call.state().entries + 1;
+        let Some(menu) = self.menus.get(name).filter(|_| entries <= ENTRIES_MAX) else {
+            return Ok(Begin::Answer(Reply::new(482)));
+        };
+        *call.state() = Walk { menu: name.into(), entries, ..Walk::default() };
+        if !menu.hours.is_open(call.now()) {
+            self.announce(call, &menu.closed_prompt, &menu.closed)
+        } else if menu.keys.is_empty() {
+            self.announce(call, &menu.prompt, &menu.otherwise)
+        } else {
+            await_key(call, &menu.prompt, menu.wait)
+        }
+    }
+
+    /// Without sounds the caller is not answered here, and no relay is needed.
+    fn announce(&self, call: &mut Call, sounds: &[String], goal: &Goal) -> Result<Begin, Refused> {
+        if sounds.is_empty() {
+            return self.go(call, goal);
+        }
+        call.state().then = Some(goal.clone());
+        await_key(call, sounds, Duration::from_millis(200))
+    }
+
+    /// `key` is empty if none was pressed in time.
+    fn on_key(&self, call: &mut Call, menu: &Menu, key: &str) -> Result<Begin, Refused> {
+        let walk = call.state();
+        let mut typed = std::mem::take(&mut walk.typed);
+        if !key.is_empty() && (key != "#" || typed.is_empty()) {
+            typed.push_str(key);
+            if menu.keys.keys().any(|keys| keys.starts_with(&typed) && *keys != typed) {
+                walk.typed = typed;
+                return await_key(call, &[], menu.wait);
+            }
+        }
+        walk.tries += 1;
+        match menu.keys.get(&typed) {
+            Some(goal) => self.go(call, goal),
+            None if walk.tries >= menu.tries => self.go(call, &menu.otherwise),
+            None if typed.is_empty() => await_key(call, &menu.prompt, menu.wait),
+            None => await_key(call, &[&menu.invalid[..], &menu.prompt].concat(), menu.wait),
+        }
+    }
+
+    fn go(&self, call: &mut Call, goal: &Goal) -> Result<Begin, Refused> {
+        match goal {
+            Goal::HangUp => Ok(Begin::Answer(Reply::new(480))),
+            Goal::Menu(name) => self.enter(call, name),
+            Goal::Onward(uri) => call.retarget(uri).map(|()| Begin::Pass),
+            Goal::Outside(uri) => {
+                call.dial(OUTSIDE, uri, OUTSIDE_RINGS)?;
+                call.link(CALLER, OUTSIDE).map(|()| Begin::Hold)
+            }
+        }
+    }
+}
+
+fn await_key(call: &mut Call, sounds: &[String], within: Duration) -> Result<Begin, Refused> {
+    sounds.iter().try_for_each(|sound| call.play(CALLER, sound))?;
+    call.collect(CALLER, 1, "", within).map(|()| Begin::Hold)
+}
+
+fn ring(call: &mut Call, menu: &Menu) -> Result<Begin, Refused> {
+    call.state().is_ringing = true;
+    menu.ringing.iter().try_for_each(|sound| call.play(CALLER, sound)).map(|()| Begin::Hold)
+}

@@ -1,0 +1,233 @@
+//! Callers leave messages for a user, and the user listens to them by phone.
+//!
+//! A box is nothing but its objects in the storage (see [`mailbox`]). Deliberately absent: a lamp,
+//! which needs subscriptions, and a PIN: only who has logged in as a user hears that user's box.
+
+mod leaving;
+mod listening;
+pub mod mailbox;
+mod sounds;
+
+use std::time::Duration;
+
+use interface::{
+    Application, Begin, CALLER, Event, EventKind, Refused, Reply, Request, STORAGE, USERS, Value,
+    Verb, json,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::ring::{Address, is_voicemail};
+use mailbox::Contents;
+pub use sounds::Sounds;
+
+/// The largest `messages_max`. A list of that many fits into a reply and into the state of a call.
+pub const MESSAGES_MAX: usize = 100;
+/// Long enough to find that one folder is dead, and to ask the other one.
+const ASK_WITHIN: Duration = Duration::from_secs(10);
+
+type Call<'a> = interface::Call<'a, Visit>;
+
+/// The application, and its settings.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Voicemail {
+    /// What users dial to listen.
+    pub number: String,
+    /// Messages in one box.
+    pub messages_max: usize,
+    /// The longest message or greeting.
+    pub message_max_s: u32,
+    /// A shorter one is deleted: somebody has hung up at the beep.
+    pub message_min_ms: u32,
+    /// How long a key is waited for after a message.
+    pub wait_s: u32,
+    /// What is played.
+    pub sounds: Sounds,
+    /// The domains of the users, in lower case.
+    #[serde(skip)]
+    pub domains: Vec<String>,
+}
+
+impl Default for Voicemail {
+    fn default() -> Self {
+        Self {
+            number: "*97".into(),
+            messages_max: 50,
+            message_max_s: 120,
+            message_min_ms: 1_000,
+            wait_s: 4,
+            sounds: Sounds::default(),
+            domains: Vec::new(),
+        }
+    }
+}
+
+/// What is remembered of a call to a box.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Visit {
+    stage: Stage,
+    /// What the keys of the box begin with.
+    prefix: String,
+    /// Who leaves a message; `None` for the owner of the box.
+    from: Option<String>,
+    /// The messages that the owner has yet to pass, the present one first.
+    ahead: Vec<String>,
+    /// How many of the first of them are new.
+    new: usize,
+    /// The name of the owner's own greeting.
+    greeting: Option<String>,
+    /// Makes the name of each tell another one.
+    tells: u32,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Stage {
+    /// A service has been asked.
+    #[default]
+    Asking,
+    /// A caller hears the greeting.
+    Greeting,
+    /// A message or a greeting is recorded.
+    Recording,
+    /// The owner hears a message.
+    Hearing,
+    /// The owner may press a key.
+    Choosing,
+    /// The call ends after the sound that is played.
+    Parting,
+}
+
+impl Application for Voicemail {
+    const NAME: &'static str = "rehome.voicemail";
+    const SERVICES: &'static [&'static str] = &[USERS, STORAGE];
+    const EVENTS: &'static [EventKind] = &[
+        EventKind::Replied,
+        EventKind::Played,
+        EventKind::Collected,
+        EventKind::Recorded,
+        EventKind::SoundFailed,
+    ];
+    type Settings = Self;
+    type State = Visit;
+
+    fn new(settings: Self) -> Result<Self, String> {
+        Ok(settings)
+    }
+
+    fn on_begin(&self, call: &mut Call, request: &Request) -> Result<Begin, Refused> {
+        let local = |uri| Address::of(uri).filter(|address| self.domains.contains(&address.domain));
+        let owner = if request.emergency {
+            return Ok(Begin::Pass);
+        } else if request.callee == self.number {
+            match local(&request.caller.uri).filter(|_| request.caller.proven) {
+                Some(owner) => owner,
+                None => return Ok(Begin::Answer(Reply::new(403))),
+            }
+        } else if is_voicemail(&request.uri)
+            && let Some(owner) = local(&request.uri)
+        {
+            call.state().from = Some(leaving::sender(request));
+            owner
+        } else {
+            return Ok(Begin::Pass);
+        };
+        let Some(prefix) = mailbox::prefix(&owner) else {
+            return Ok(Begin::Answer(Reply::new(404)));
+        };
+        call.state().prefix = prefix;
+        call.ask("user", USERS, json!({ "user": owner.uri() }), ASK_WITHIN)?;
+        Ok(Begin::Hold)
+    }
+
+    fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        let is_owner = call.state().from.is_none();
+        match (call.state().stage, event) {
+            (_, Event::Recorded(_, key, ms)) if ms < self.message_min_ms.into() => {
+                tell(call, json!({ "delete": key }))?;
+                self.conclude(call, &self.sounds.failed)
+            }
+            (_, Event::Recorded(_, key, _)) if is_owner => self.replace_greeting(call, Some(key)),
+            _ if call.leg(CALLER).is_none() => Ok(()),
+            (_, Event::Recorded(..)) => self.conclude(call, &self.sounds.saved),
+            (_, Event::Replied(name, reply)) => self.on_reply(call, name, reply.ok()),
+            (_, Event::SoundFailed(_, Verb::Record, _)) => self.conclude(call, &self.sounds.failed),
+            (_, Event::SoundFailed(_, Verb::Collect, _))
+            | (Stage::Parting, Event::Played(_) | Event::SoundFailed(..)) => call.end(),
+            (Stage::Greeting, Event::Collected(..)) => self.take_message(call),
+            (Stage::Recording, Event::Collected(..)) => call.stop(CALLER, Verb::Record),
+            (Stage::Hearing, Event::Played(_)) => self.on_heard(call),
+            (Stage::Hearing | Stage::Choosing, Event::Collected(_, key)) => self.on_key(call, key),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Voicemail {
+    fn on_reply(&self, call: &mut Call, name: &str, reply: Option<&Value>) -> Result<(), Refused> {
+        match (name, reply) {
+            // A name that is no user's has no box, or strangers could make boxes without end.
+            ("user", Some(user)) if user["known"] != true => call.answer(CALLER, Reply::new(404)),
+            ("user", Some(_)) => {
+                let list = json!({ "list": call.state().prefix });
+                call.ask("list", STORAGE, list, ASK_WITHIN)
+            }
+            ("list", Some(list)) => {
+                let objects = list["objects"].as_array().into_iter().flatten();
+                let contents = Contents::of(objects.filter_map(|object| object["name"].as_str()));
+                match call.state().from {
+                    Some(_) => self.greet(call, &contents, list["more"] == true),
+                    None => self.open(call, contents),
+                }
+            }
+            ("delete", Some(_)) => self.on_deleted(call),
+            ("delete", None) => self.conclude(call, &self.sounds.failed),
+            _ => call.answer(CALLER, Reply::new(480)),
+        }
+    }
+
+    /// Records after the beep, until a key is pressed.
+    fn record(&self, call: &mut Call, name: &str) -> Result<(), Refused> {
+        let (key, max) = (call.state().key(name), Duration::from_secs(self.message_max_s.into()));
+        call.state().stage = Stage::Recording;
+        play(call, &self.sounds.beep)?;
+        call.record(CALLER, &key, max)?;
+        call.collect(CALLER, 1, "", 2 * max)
+    }
+
+    /// Tells by a sound how something went. Then the owner goes on, and any other caller is done.
+    fn conclude(&self, call: &mut Call, sound: &str) -> Result<(), Refused> {
+        if call.leg(CALLER).is_none() {
+            return Ok(());
+        }
+        play(call, sound)?;
+        if call.state().from.is_none() {
+            return self.present(call);
+        }
+        call.state().stage = Stage::Parting;
+        if sound.is_empty() { call.end() } else { call.stop(CALLER, Verb::Collect) }
+    }
+}
+
+impl Visit {
+    fn key(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
+    }
+}
+
+/// An empty name stands for no sound.
+fn play(call: &mut Call, sound: &str) -> Result<(), Refused> {
+    if sound.is_empty() { Ok(()) } else { call.play(CALLER, sound) }
+}
+
+fn play_stored(call: &mut Call, name: &str) -> Result<(), Refused> {
+    let sound = format!("stored:{}", call.state().key(name));
+    call.play(CALLER, &sound)
+}
+
+/// Has the storage do something that nobody waits for.
+fn tell(call: &mut Call, body: Value) -> Result<(), Refused> {
+    call.state().tells += 1;
+    let name = format!("change-{}", call.state().tells);
+    call.tell(&name, STORAGE, body)
+}

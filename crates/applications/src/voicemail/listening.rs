@@ -1,0 +1,98 @@
+//! The owner of a box hears its messages, the new ones first, and works on it with the keys.
+
+use std::time::Duration;
+
+use interface::{CALLER, Refused, STORAGE, json};
+
+use super::mailbox::{self, Contents};
+use super::{ASK_WITHIN, Call, MESSAGES_MAX, Stage, Voicemail, play, play_stored, tell};
+
+/// Leftovers that are deleted in one call.
+const LEFTOVERS_MAX: usize = 16;
+
+impl Voicemail {
+    pub(super) fn open(&self, call: &mut Call, contents: Contents) -> Result<(), Refused> {
+        let Contents { mut messages, greeting, leftovers } = contents;
+        messages.sort_by_key(|message| message.is_heard);
+        messages.truncate(MESSAGES_MAX);
+        let visit = call.state();
+        visit.new = messages.iter().filter(|message| !message.is_heard).count();
+        visit.ahead = messages.into_iter().map(|message| message.id).collect();
+        visit.greeting = greeting;
+        let keys: Vec<_> = leftovers.iter().take(LEFTOVERS_MAX).map(|it| visit.key(it)).collect();
+        if !keys.is_empty() {
+            tell(call, json!({ "delete": keys }))?;
+        }
+        self.present(call)
+    }
+
+    /// Plays the present message, or says that there is none.
+    pub(super) fn present(&self, call: &mut Call) -> Result<(), Refused> {
+        let visit = call.state();
+        if let Some(id) = visit.ahead.first().cloned() {
+            visit.stage = Stage::Hearing;
+            let before = if visit.new > 0 { &self.sounds.new } else { &self.sounds.heard };
+            play(call, before)?;
+            play_stored(call, &mailbox::sound_of(&id))?;
+        } else {
+            visit.stage = Stage::Choosing;
+            play(call, &self.sounds.no_more)?;
+        }
+        call.collect(CALLER, 1, "", Duration::from_secs(self.wait_s.into()))
+    }
+
+    pub(super) fn on_heard(&self, call: &mut Call) -> Result<(), Refused> {
+        let visit = call.state();
+        visit.stage = Stage::Choosing;
+        if let Some(id) = visit.ahead.first().filter(|_| visit.new > 0) {
+            let mark = visit.key(&mailbox::mark_of(id));
+            tell(call, json!({ "put": mark, "text": "" }))?;
+        }
+        play(call, &self.sounds.keys)
+    }
+
+    /// `key` is empty if none was pressed.
+    pub(super) fn on_key(&self, call: &mut Call, key: &str) -> Result<(), Refused> {
+        let now = call.now();
+        let visit = call.state();
+        match (key, visit.ahead.first()) {
+            ("" | "#", None) => call.end(),
+            ("" | "#", Some(_)) => self.go_on(call),
+            ("7", Some(id)) => {
+                let keys = [mailbox::sound_of(id), mailbox::mark_of(id)].map(|it| visit.key(&it));
+                visit.stage = Stage::Asking;
+                call.ask("delete", STORAGE, json!({ "delete": keys }), ASK_WITHIN)
+            }
+            ("0", _) => self.record(call, &mailbox::new_greeting(now)),
+            ("3", _) => self.replace_greeting(call, None),
+            _ => self.present(call),
+        }
+    }
+
+    pub(super) fn on_deleted(&self, call: &mut Call) -> Result<(), Refused> {
+        play(call, &self.sounds.deleted)?;
+        self.go_on(call)
+    }
+
+    /// Deletes the owner's greeting, in favour of the one that is stored under `key`, if any.
+    pub(super) fn replace_greeting(
+        &self,
+        call: &mut Call,
+        key: Option<&str>,
+    ) -> Result<(), Refused> {
+        let visit = call.state();
+        let name = key.and_then(|key| key.strip_prefix(&visit.prefix)).map(str::to_owned);
+        if let Some(old) = std::mem::replace(&mut visit.greeting, name) {
+            let old = visit.key(&old);
+            tell(call, json!({ "delete": old }))?;
+        }
+        self.conclude(call, if key.is_some() { &self.sounds.saved } else { &self.sounds.deleted })
+    }
+
+    fn go_on(&self, call: &mut Call) -> Result<(), Refused> {
+        let visit = call.state();
+        visit.ahead.drain(..visit.ahead.len().min(1));
+        visit.new = visit.new.saturating_sub(1);
+        self.present(call)
+    }
+}

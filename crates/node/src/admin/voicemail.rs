@@ -1,0 +1,141 @@
+//! `/v1/voicemail/USER`: lists, fetches, marks and deletes the messages of a box.
+//!
+//! These routes go to the storage, and not to the owner. They do not ask who is a user, so that the
+//! box of somebody who has left can still be emptied.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use admin_api::{VoicemailMessage, VoicemailReply};
+use applications::ring::Address;
+use applications::voicemail::mailbox::{self, Contents};
+use axum::Router;
+use axum::extract::{Json, Path, State};
+use axum::http::{Method, StatusCode, header};
+use axum::response::IntoResponse;
+use axum::routing::{get, put};
+use bytes::Bytes;
+
+use super::Refusal;
+use crate::config::{self, Config};
+use crate::failure::Failure;
+use crate::storage::{Object, Storage};
+
+/// The boxes of all users.
+pub(crate) struct Boxes {
+    storage: Storage,
+    domains: Vec<String>,
+}
+
+impl Boxes {
+    /// `None` without `[voicemail]`.
+    pub(crate) fn of(config: &Config) -> Result<Option<Self>, String> {
+        let Some(voicemail) = config::voicemail::application(config) else { return Ok(None) };
+        Ok(config.opened_storage()?.map(|storage| Self { storage, domains: voicemail.domains }))
+    }
+}
+
+type Shared = State<Option<Arc<Boxes>>>;
+/// A user, and the id of a message.
+type Named = Path<(String, String)>;
+
+pub(super) fn routes<S>(boxes: Option<Boxes>) -> Router<S> {
+    Router::new()
+        .route("/v1/voicemail/{user}", get(list).delete(empty))
+        .route("/v1/voicemail/{user}/{id}", get(fetch).delete(delete))
+        .route("/v1/voicemail/{user}/{id}/heard", put(mark).delete(mark))
+        .with_state(boxes.map(Arc::new))
+}
+
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Rejected(why) => Self::conflict(why),
+            Failure::Silent(error) => Self { status: 503, error },
+        }
+    }
+}
+
+/// One box, with its objects by their names.
+struct Opened {
+    storage: Storage,
+    prefix: String,
+    objects: BTreeMap<String, Object>,
+}
+
+impl Opened {
+    /// `user` is `NAME@DOMAIN`, or a name of the first domain.
+    async fn of(State(boxes): Shared, user: &str) -> Result<Self, Refusal> {
+        let boxes = boxes.ok_or_else(|| Refusal::wrong_role("this process has no [voicemail]"))?;
+        let first = boxes.domains.first().map_or("", String::as_str);
+        let (name, domain) = user.rsplit_once('@').unwrap_or((user, first));
+        let owner = Address { name: name.into(), domain: domain.to_ascii_lowercase() };
+        let Some(prefix) =
+            mailbox::prefix(&owner).filter(|_| boxes.domains.contains(&owner.domain))
+        else {
+            let error = format!("`{user}` has no box: write NAME, or NAME@{first}");
+            return Err(Refusal { status: 404, error });
+        };
+        let page = boxes.storage.list(&prefix, "").await?;
+        let named = |object: Object| Some((object.key.strip_prefix(&prefix)?.to_owned(), object));
+        let objects = page.objects.into_iter().filter_map(named).collect();
+        Ok(Self { storage: boxes.storage.clone(), prefix, objects })
+    }
+
+    /// The keys of the recording of a message, and of its mark.
+    fn keys(&self, id: &str) -> Result<[String; 2], Refusal> {
+        let sound = self.objects.get(&mailbox::sound_of(id)).ok_or_else(|| no_message(id))?;
+        Ok([sound.key.clone(), format!("{}{}", self.prefix, mailbox::mark_of(id))])
+    }
+}
+
+fn no_message(id: &str) -> Refusal {
+    Refusal { status: 404, error: format!("the box has no message `{id}`") }
+}
+
+async fn list(boxes: Shared, Path(user): Path<String>) -> Result<Json<VoicemailReply>, Refusal> {
+    let objects = Opened::of(boxes, &user).await?.objects;
+    let Contents { messages, greeting, .. } = Contents::of(objects.keys().map(String::as_str));
+    let messages = messages.into_iter().map(|mailbox::Message { id, left_ms, from, is_heard }| {
+        let Object { bytes, at_risk, .. } = objects[&mailbox::sound_of(&id)];
+        VoicemailMessage { id, from, left_ms, bytes, heard: is_heard, at_risk }
+    });
+    Ok(Json(VoicemailReply { has_greeting: greeting.is_some(), messages: messages.collect() }))
+}
+
+async fn empty(boxes: Shared, Path(user): Path<String>) -> Result<StatusCode, Refusal> {
+    let opened = Opened::of(boxes, &user).await?;
+    for object in opened.objects.values() {
+        opened.storage.delete(&object.key).await?;
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn fetch(boxes: Shared, Path((user, id)): Named) -> Result<impl IntoResponse, Refusal> {
+    let opened = Opened::of(boxes, &user).await?;
+    let [sound, _] = opened.keys(&id)?;
+    let file = opened.storage.get(&sound).await?.ok_or_else(|| no_message(&id))?;
+    Ok(([(header::CONTENT_TYPE, "audio/wav"), (header::CACHE_CONTROL, "no-store")], file))
+}
+
+async fn delete(boxes: Shared, Path((user, id)): Named) -> Result<StatusCode, Refusal> {
+    let opened = Opened::of(boxes, &user).await?;
+    for key in opened.keys(&id)? {
+        opened.storage.delete(&key).await?;
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn mark(
+    boxes: Shared,
+    method: Method,
+    Path((user, id)): Named,
+) -> Result<StatusCode, Refusal> {
+    let opened = Opened::of(boxes, &user).await?;
+    let [_, mark] = opened.keys(&id)?;
+    match method {
+        Method::PUT => opened.storage.put(&mark, Bytes::new()).await?,
+        _ => opened.storage.delete(&mark).await?,
+    }
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,38 @@
+//! Checks the sounds that a configuration names, so that no caller is the first to miss one.
+
+use super::check::Findings;
+use super::file::Config;
+use super::services::HttpUrl;
+
+/// Bytes of the name of a sound, as a call takes it.
+const NAME_BYTES_MAX: usize = 1024;
+
+/// Checks one sound. URLs are not fetched.
+pub(super) fn check(config: &Config, path: &[&str], sound: &str, findings: &mut Findings<'_>) {
+    let Some(media) = &config.media else { return };
+    let is_tone = |which: &str| {
+        let numbers = which.split_once('/').map(|(hertz, ms)| (hertz.parse(), ms.parse()));
+        matches!(numbers, Some((Ok(0..4_000), Ok(20..=60_000))))
+    };
+    let is_below = !sound.starts_with('/') && sound.split('/').all(|part| part != "..");
+    let (fits, remedy) = match sound.split_once(':') {
+        _ if sound.len() > NAME_BYTES_MAX => (false, "use a name of at most 1024 bytes"),
+        Some(("tone", which)) => {
+            (is_tone(which), "write a tone like \"tone:440/500\": below 4000 Hz, 20 to 60000 ms")
+        }
+        Some(("http" | "https", _)) => (HttpUrl::parse(sound).is_ok(), "mend the URL"),
+        Some(("stored", _)) => (config.storage.is_some(), "add [storage]"),
+        Some(_) | None => (
+            is_below && media.sounds.as_ref().is_some_and(|folder| folder.join(sound).is_file()),
+            "put the file into the folder of `media.sounds`, and name it from there",
+        ),
+    };
+    if !fits {
+        findings.mistake(path, format!("the sound `{sound}` cannot be played"), remedy);
+    }
+}
+
+/// Whether every relay hears keys, and records.
+pub(super) fn has_taps(config: &Config) -> bool {
+    config.media.as_ref().is_some_and(|media| media.relays.iter().all(|relay| relay.tap.is_some()))
+}
