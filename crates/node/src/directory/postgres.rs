@@ -60,7 +60,7 @@ impl Postgres {
         })
     }
 
-    /// Runs `create` if the table is missing, and then `statement`; says how many rows that changed.
+    /// Runs `create` if the table is missing, and then `statement`; counts the changed rows.
     pub(super) fn execute(
         &mut self,
         create: &str,

@@ -128,7 +128,8 @@ impl Load<'_> {
         let (rate, timeout, domain) = (self.rate, self.seconds + 45, servers::DOMAIN);
         let words = format!(
             "127.0.0.1:{server} -i 127.0.0.1 -p {port} -r {rate} -m {count} -l {count} -auth_uri \
-             {domain} -buff_size 4194304 -timeout {timeout} -default_behaviors abortunexp -trace_stat"
+             {domain} -buff_size 4194304 -timeout {timeout} -default_behaviors abortunexp \
+             -trace_stat"
         );
         let mut sipp = load::sipp(self.folder);
         sipp.args(words.split(' ')).arg("-stf").arg(&csv).arg("-inf").arg(self.fields);

@@ -34,7 +34,10 @@ impl<'a> Profile<'a> {
             perf.args(["report", "--stdio", "--quiet", "--sort", by, "--input"]).arg(self.file);
             let report = run::capture(perf)?;
             top.extend(
-                report.lines().take(LINES).map(|line| format!("{:.140}\n", line.trim_end())),
+                report
+                    .lines()
+                    .take(LINES)
+                    .map(|line| format!("{line:.140}").trim_end().to_owned() + "\n"),
             );
         }
         Ok(top)
