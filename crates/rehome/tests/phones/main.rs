@@ -25,6 +25,7 @@ mod harness {
     pub(crate) use waiting::{let_pass, try_wait_for, wait_for};
 }
 mod carrier;
+mod conference;
 mod ear;
 mod faults;
 mod network;
