@@ -114,12 +114,15 @@ impl Hearing {
 
     /// Keeps the subscription in step with the session, which engines change without telling.
     async fn follow(&self, socket: &Arc<UdpSocket>) -> Result<(), Error> {
-        let mut known = Known { codec: None, packets: 0, spoke_at: Instant::now() };
+        let mut known = Known { form: (None, false), packets: 0, spoke_at: Instant::now() };
         let mut answered_at = Instant::now();
         loop {
             match self.adjust(socket, &mut known).await {
                 Ok(()) => answered_at = Instant::now(),
                 Err(Error::Silent(_)) if answered_at.elapsed() < RELAY_SILENT_MAX => {}
+                // A phone may take its sound away, and offer it again.
+                Err(error @ Error::Refused(_))
+                    if !error.is_unknown_session() && self.report.borrow().is_some() => {}
                 Err(error) => return Err(error),
             }
             sleep(LOOK_EVERY).await;
@@ -138,9 +141,9 @@ impl Hearing {
         let mut seen = self.relay.look().await?;
         // A subscription that is there at first is of the tap's last life.
         let is_first = self.report.borrow().is_none();
-        if is_first || seen.copy.is_none() || seen.codec != known.codec {
+        if is_first || seen.copy.is_none() || seen.form != known.form {
             self.relay.subscribe(socket.local_addr().map_err(no_way)?).await?;
-            known.codec = seen.codec;
+            known.form = seen.form;
             seen = self.relay.look().await?;
         }
         let copy = seen.copy.ok_or_else(|| Error::Refused("it makes no copy".into()))?;
@@ -157,8 +160,8 @@ impl Hearing {
 }
 
 struct Known {
-    /// The codec for which the subscription was made.
-    codec: Option<String>,
+    /// What the subscription was made for.
+    form: (Option<String>, bool),
     packets: u64,
     spoke_at: Instant,
 }

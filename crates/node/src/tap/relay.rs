@@ -24,8 +24,8 @@ pub(super) struct Seen {
     pub(super) far: Option<SocketAddr>,
     /// Where the subscription comes from, if there is one.
     pub(super) copy: Option<SocketAddr>,
-    /// The codec of the party's last packets.
-    pub(super) codec: Option<String>,
+    /// The codec of the party's last packets, and whether it may send any.
+    pub(super) form: (Option<String>, bool),
     /// The RTP and RTCP packets that the party has sent.
     pub(super) packets: u64,
 }
@@ -59,7 +59,10 @@ impl AtRelay {
             near,
             far: port(ng::tag(Party::B)).filter(|_| self.party == Party::A),
             copy: port(&own).filter(|_| is_subscribed),
-            codec: media["codec"].as_str().map(str::to_owned),
+            form: (
+                media["codec"].as_str().map(str::to_owned),
+                list(&media["flags"]).any(|flag| flag == "recv"),
+            ),
             packets: list(&media["streams"]).filter_map(|it| it["stats"]["packets"].as_u64()).sum(),
         })
     }

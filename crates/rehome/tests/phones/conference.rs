@@ -42,7 +42,7 @@ fn run(stage: &Stage) -> Outcome {
     let users = [("alice", ""), ("bob", ""), ("carol", "")];
     let mut office = Office::two_sites(stage, &users, |site| {
         let own = if site == 1 { &tap[0] } else { "" };
-        format!("[media]\ndead_after_ms = 3000\n{}{mixing}{ROOMS}{own}", relaying.concat())
+        format!("[media]\ndead_after_ms = 20000\n{}{mixing}{ROOMS}{own}", relaying.concat())
     });
     let alice = (Kind::Baresip, "alice", Line::Open);
     let bob = (Kind::Pjsip, "bob", Line::BehindNat);
@@ -55,7 +55,11 @@ fn run(stage: &Stage) -> Outcome {
     }
     let mixer = members(&office.sites.one, "700", &["alice", "bob", "carol"]);
     hear_each_other(&phones)?;
-    phones[0].ear.wait_sip(&["SIP/2.0 200", "Contact: <sip:700@", ">;isfocus"])?;
+    phones[1].tell("hold", calls[1])?;
+    phones[1].wait(Event::Holding, calls[1])?;
+    phones[1].tell("resume", calls[1])?;
+    phones[1].wait(Event::Talking, calls[1])?;
+    hear_each_other(&phones)?;
 
     sites::wait_crossed(&mut office.sites);
     office.sites.one.kill();
@@ -63,10 +67,10 @@ fn run(stage: &Stage) -> Outcome {
     mixers.iter_mut().filter(|it| it.name == mixer).for_each(Janus::kill);
     let began = Instant::now();
     office.sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    phones[0].ear.wait_sip(&["INVITE sip:", ">;isfocus"])?;
     let ms = (hear_each_other(&phones)? - began).as_millis();
     stage.say(&format!("site, relay, tap and mixer die: all hear each other after {ms} ms"));
     assert_ne!(members(&office.sites.two, "700", &["alice", "bob", "carol"]), mixer);
-    phones[0].ear.wait_sip(&["INVITE sip:", ">;isfocus"])?;
 
     tap_2.kill();
     members(&office.sites.two, "700", &[]);
@@ -102,6 +106,7 @@ fn dial(phone: &mut Phone, keys: &str) -> Outcome<Call> {
     phone.ear.forget();
     let call = phone.call("700")?;
     phone.wait(Event::Talking, call)?;
+    phone.ear.wait_sip(&["SIP/2.0 200", "Contact: <sip:700@", ">;isfocus"])?;
     phone.ear.wait(300, 5).map_err(|why| format!("{phone} is not asked for the pin: {why}"))?;
     phone.digits(call, keys)?;
     Ok(call)

@@ -26,7 +26,7 @@ fn hear_each_other(phones: &[Endpoint; 3], when: &str) {
         for other in (0..3).filter(|other| *other != one) {
             gap = gap.max(phone.wait(TONES[other], before[one][other] + PACKETS).longest_gap);
         }
-        assert_eq!(phone.heard(TONES[one]).packets, 0, "nobody hears himself");
+        assert_eq!(phone.heard(TONES[one]).packets, 0, "no phone hears itself");
         assert_eq!(phone.heard(1700).packets, 0, "nobody hears another room");
     }
     println!("{when}: the longest gap is {} ms", gap.as_millis());

@@ -25,6 +25,7 @@ async fn a_tap_hears_keys_records_and_copies() {
     keys(&tap).await;
     recording(&tap).await;
     two_parties(&tap).await;
+    on_hold(&tap).await;
     another_codec(&tap).await;
     websockets(&tap, "ws", None).await;
     websockets(&tap, "wss", Some(&files)).await;
@@ -99,6 +100,15 @@ async fn two_parties(tap: &Tapped) {
     a.wait(1300, PACKETS);
     assert_eq!(witness.heard(1300).packets, 0);
     tap.done("two", Task::Delete).await;
+}
+
+async fn on_hold(tap: &Tapped) {
+    let [phone, witness] = [500, 0].map(Endpoint::new);
+    tap.negotiate("hold", &phone.sdp().replace("sendrecv", "inactive"), NOBODY).await;
+    tap.done("hold", copy(&witness)).await;
+    phone.send_to(&tap.negotiate("hold", &phone.sdp(), NOBODY).await[0]);
+    witness.wait(500, 5);
+    tap.done("hold", Task::Delete).await;
 }
 
 /// The relay converts what the tap cannot read, also after a key.
