@@ -8,6 +8,7 @@ mod flow;
 mod hints;
 mod homing;
 mod inbound;
+mod labels;
 mod lock;
 mod many;
 mod ordered;

@@ -9,7 +9,9 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use vocab::{CallKey, Epoch, LockToken, ReplicaId, SiteId, Stamp, Version, ViewNumber};
+use vocab::{
+    CallKey, Epoch, Label, LabelKind, LockToken, ReplicaId, SiteId, Stamp, Version, ViewNumber,
+};
 
 use super::*;
 use crate::batch::{self, Entry};
@@ -53,6 +55,16 @@ fn record() -> Record {
     };
     let (crossing, local) = (Bytes::from_static(b"crossing"), Bytes::from_static(b"local"));
     Record { header, crossing, local }
+}
+
+fn labels() -> Vec<Label> {
+    vec![Label::new(LabelKind::User, "sip:alice@example.com"), Label::new(LabelKind::Relay, "one")]
+}
+
+fn labelled() -> Record {
+    let mut record = record().trimmed();
+    record.header.labels = labels().into();
+    record
 }
 
 fn strike(kind: StrikeKind) -> Strike {
@@ -117,6 +129,9 @@ fn commands() -> Vec<(&'static str, TierFrame)> {
         ),
         ("get", Command::Get { view, key, turn }),
         ("confirm", Command::Confirm { view, key, turn }),
+        ("count", Command::Count { view, key, turn, labels: labels() }),
+        ("nudge", Command::Nudge { view, key, labels: labels() }),
+        ("store_labelled", Command::StoreDormant { view, batch, record: labelled() }),
         ("unlock", Command::Unlock { view, key, token }),
         ("renew", Command::Renew { view, key, token }),
         ("delete", Command::Delete { view, tombstone, base: BASE }),
@@ -153,6 +168,11 @@ fn replies() -> Vec<(&'static str, TierFrame)> {
         ("granted_resume", grant(Cause::Resume)),
         ("granted_activate", grant(Cause::Activate)),
         ("granted_hand_back", grant(Cause::HandBack { to: SiteId(2) })),
+        ("granted_nudged", grant(Cause::Nudged)),
+        (
+            "counted",
+            Reply::Counted { key, turn, counts: vec![crate::Count { calls: 2, begun: 3 }] },
+        ),
         ("granted_quarantined", grant(Cause::Quarantined)),
         ("unchanged", Reply::Unchanged { key, token: TOKEN, turn, stamp }),
         ("busy", Reply::Busy { key, turn }),
