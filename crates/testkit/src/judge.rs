@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use call::NoticeKind;
 use interface::RefusedKind;
-use interface::protocol::Action;
+use interface::protocol::{Action, Happened};
 
 use crate::ladder::{brief, printable};
 use crate::report::{Finding, Guarantee};
@@ -22,6 +22,7 @@ pub(crate) fn mistakes(world: &World) -> Vec<Finding> {
     if found.is_empty() {
         found.extend(world.notices.iter().filter_map(|notice| {
             let guarantee = match notice.kind {
+                NoticeKind::Refused if is_heard_failure(world, &notice.text) => return None,
                 NoticeKind::Refused | NoticeKind::Full => Guarantee::NothingRefused,
                 NoticeKind::Undelivered => Guarantee::ToldOnce,
                 _ => return None,
@@ -35,6 +36,12 @@ pub(crate) fn mistakes(world: &World) -> Vec<Finding> {
         found.push((Guarantee::Steady, what));
     }
     found
+}
+
+/// A sound that fails is no mistake of an application that hears of it: the call goes on.
+fn is_heard_failure(world: &World, notice: &str) -> bool {
+    let mut events = world.steps.iter().map(|taken| &taken.step.event);
+    events.any(|it| matches!(it, Happened::SoundFailed { reason, .. } if notice.ends_with(reason)))
 }
 
 fn of_step(Taken { step, made }: &Taken) -> Option<Finding> {

@@ -55,6 +55,7 @@ impl Kit {
             servlets: Vec::new(),
             services: BTreeMap::new(),
             has_registrar: false,
+            sounds: BTreeMap::new(),
             begins_at: MONDAY_NOON,
         };
         Self { cast, waived: Vec::new(), kills_max: 500, progress: Box::new(|_, _| ()) }
@@ -117,6 +118,19 @@ impl Kit {
         reply: impl FnMut(&Asked) -> Value + Clone + 'static,
     ) -> Self {
         self.cast.services.insert(name.into(), Box::new(move || Box::new(reply.clone())));
+        self
+    }
+
+    /// Says how long a sound is. A file or a URL takes 2.5 s otherwise, and a recording exists only
+    /// if the scenario has made it.
+    pub fn sound(mut self, sound: &str, length: Duration) -> Self {
+        self.cast.sounds.insert(sound.into(), Some(length));
+        self
+    }
+
+    /// Says that a file or a URL cannot be played.
+    pub fn without_sound(mut self, sound: &str) -> Self {
+        self.cast.sounds.insert(sound.into(), None);
         self
     }
 

@@ -5,7 +5,7 @@
 //! then plays the same moves again for each moment at which the engine or the site can die, and its
 //! [`Report`] says which [`Guarantee`] the application misses.
 //!
-//! Deliberately absent: sockets, media, the balancer, and messages that are lost on their way.
+//! Deliberately absent: sockets, RTP, the balancer, and messages that are lost on their way.
 
 mod account;
 mod judge;
@@ -14,6 +14,7 @@ mod ladder;
 mod moves;
 mod phones;
 mod purity;
+mod relay;
 pub mod remote;
 mod report;
 mod scene;

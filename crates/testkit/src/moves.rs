@@ -9,8 +9,8 @@ use interface::Body;
 use serde_json::Value;
 use sip_message::{Method, StatusCode};
 
+use crate::phones::Line;
 use crate::phones::Standing::{self, Calling, Over, Ringing, Up};
-use crate::phones::{Line, Phones};
 use crate::services::Service;
 use crate::world::{Arrival, World};
 
@@ -25,6 +25,9 @@ pub(crate) enum Move {
     Send(String, Method, Body),
     Tell { application: String, key: String, body: Value },
     Set(String, Service),
+    Press(String, String),
+    LoseRelay,
+    ExpectRecorded(String),
     Expect(String, Expected),
 }
 
@@ -33,6 +36,9 @@ pub(crate) enum Expected {
     TalkingWith(String),
     Status(u16),
     Ended,
+    Hearing(String),
+    InRoom(String),
+    CopiedTo(String),
 }
 
 /// A move, when it was made, and where the scenario says so.
@@ -81,8 +87,20 @@ impl Move {
                 world.ladder.note(world.now, service, format!("   is now {behaviour:?}"));
                 world.services.behaviour.insert(service.clone(), *behaviour);
             }
+            Self::Press(phone, keys) => press(world, patience, phone, keys)?,
+            Self::LoseRelay => {
+                world.ladder.note(world.now, "***", "the relay was killed".into());
+                let input = Input::Nudge(world.relay.die(world.now));
+                world.plan(world.now, Arrival { from: "relay".into(), what: None, input });
+            }
+            Self::ExpectRecorded(key) => {
+                if !world.wait(patience, |world| world.relay.stored.contains_key(key)) {
+                    let stored = world.relay.stored.keys();
+                    return Err(format!("{key:?} should be recorded, but there is {stored:?}"));
+                }
+            }
             Self::Expect(phone, expected) => {
-                if !world.wait(patience, |world| expected.holds(phone, &world.phones)) {
+                if !world.wait(patience, |world| expected.holds(phone, world)) {
                     return Err(disappointed(world, phone, &expected.verb()));
                 }
             }
@@ -92,7 +110,8 @@ impl Move {
 }
 
 impl Expected {
-    fn holds(&self, phone: &str, phones: &Phones) -> bool {
+    fn holds(&self, phone: &str, world: &World) -> bool {
+        let (phones, seat) = (&world.phones, world.seat(phone).map(|(_, seat)| seat));
         let mut lines = phones.of(phone);
         match self {
             Self::Ringing => lines.any(|line| line.standing == Ringing),
@@ -101,6 +120,9 @@ impl Expected {
             }
             Self::Status(status) => lines.next_back().is_some_and(|it| it.status == Some(*status)),
             Self::Ended => lines.rfind(|it| it.is_call()).is_some_and(|it| it.standing == Over),
+            Self::Hearing(sound) => seat.and_then(|it| it.playing(world.now)) == Some(sound),
+            Self::InRoom(room) => seat.and_then(|it| it.room.as_ref()) == Some(room),
+            Self::CopiedTo(to) => seat.and_then(|it| it.copies_to.as_ref()) == Some(to),
         }
     }
 
@@ -110,12 +132,15 @@ impl Expected {
             Self::TalkingWith(other) => format!("talk with {other}"),
             Self::Status(status) => format!("get {status}"),
             Self::Ended => "be at the end of a call".into(),
+            Self::Hearing(sound) => format!("hear {sound}"),
+            Self::InRoom(room) => format!("be in the room {room}"),
+            Self::CopiedTo(to) => format!("be copied to {to}"),
         }
     }
 }
 
 fn disappointed(world: &World, phone: &str, verb: &str) -> String {
-    format!("{phone} should {verb}, but {}", world.phones.describe(phone))
+    format!("{phone} should {verb}, but {}", world.describe(phone))
 }
 
 /// Waits until the phone has a line that stands in one of these ways.
@@ -130,6 +155,29 @@ fn line<'a>(
     let found = world.phones.find(phone, standings);
     let number = found.ok_or_else(|| disappointed(world, phone, verb))?;
     Ok((world.now, &mut world.phones.lines[number]))
+}
+
+fn press(world: &mut World, patience: Duration, phone: &str, keys: &str) -> Result<(), String> {
+    check_keys(keys)?;
+    world.wait(patience, |world| world.seat(phone).is_some());
+    let seat = world.seat(phone);
+    let (at, _) = seat.ok_or_else(|| disappointed(world, phone, "press keys at a relay"))?;
+    world.ladder.note(world.now, phone, format!("   presses {keys}"));
+    if let Some(question) = world.relay.seats[at].press(world.now, keys) {
+        world.ask_relay(&question);
+    }
+    Ok(())
+}
+
+/// Checks that a phone has these keys.
+///
+/// # Errors
+/// When it lacks one, or none is named.
+pub fn check_keys(keys: &str) -> Result<(), String> {
+    match !keys.is_empty() && keys.chars().all(|key| "0123456789*#ABCD".contains(key)) {
+        true => Ok(()),
+        false => Err(format!("{keys:?} cannot be pressed: a phone has 0 to 9, *, # and A to D")),
+    }
 }
 
 fn tell(

@@ -13,6 +13,8 @@ use sip_message::{
 use user_agent::{Dialog, Received, UserAgent};
 use vocab::CallKey;
 
+use crate::relay::seat_in;
+
 /// Where phones reach whichever site serves.
 pub(crate) const EDGE: SocketAddr =
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1)), 5060);
@@ -73,6 +75,8 @@ pub(crate) struct Line {
     first: Request,
     /// The latest session description of the other end.
     session: String,
+    /// That description names a seat which no relay has any more.
+    pub(crate) is_cut_off: bool,
 }
 
 impl Line {
@@ -89,6 +93,7 @@ impl Line {
             dialog,
             first,
             session: String::new(),
+            is_cut_off: false,
         }
     }
 
@@ -96,9 +101,15 @@ impl Line {
         self.first.method == Method::Invite
     }
 
+    /// Its seat at the relay, if it sends its sound there.
+    pub(crate) fn seat(&self) -> Option<usize> {
+        seat_in(&self.session)
+    }
+
     /// Whether its sound would go to the other line.
     pub(crate) fn sends_to(&self, other: &Self) -> bool {
         self.standing == Standing::Up
+            && !self.is_cut_off
             && self.session.contains(&format!("m=audio {} ", other.agent.media_port))
             && !self.session.contains("a=inactive")
             && !self.session.contains("a=sendonly")

@@ -1,5 +1,6 @@
 //! What a scenario is written with.
 
+use std::collections::BTreeSet;
 use std::panic::{Location, resume_unwind};
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use sip_message::{Method, StatusCode};
 use crate::account::Account;
 use crate::moves::{Expected, Move, Played};
 use crate::phones::{Message, Standing};
+use crate::relay::seat_in;
 use crate::services::{Asked, Service};
 use crate::world::World;
 
@@ -114,6 +116,18 @@ impl<'a> Scene<'a> {
         self.next_act_at = self.world.now;
     }
 
+    /// A phone presses these keys, all at once (RFC 4733). Its sound must go through the relay.
+    #[track_caller]
+    pub fn press(&mut self, phone: &str, keys: &str) {
+        self.act(Move::Press(phone.into(), keys.into()));
+    }
+
+    /// The relay dies with all its sessions, and another one takes its place.
+    #[track_caller]
+    pub fn lose_relay(&mut self) {
+        self.act(Move::LoseRelay);
+    }
+
     /// Lets virtual time pass.
     pub fn advance(&mut self, time: Duration) {
         self.world.pass_until(self.world.now + time);
@@ -141,6 +155,44 @@ impl<'a> Scene<'a> {
     #[track_caller]
     pub fn expect_ended(&mut self, phone: &str) {
         self.play(Move::Expect(phone.into(), Expected::Ended));
+    }
+
+    /// This sound is being played to the phone.
+    #[track_caller]
+    pub fn expect_hearing(&mut self, phone: &str, sound: &str) {
+        self.play(Move::Expect(phone.into(), Expected::Hearing(sound.into())));
+    }
+
+    /// The phone is in this conference.
+    #[track_caller]
+    pub fn expect_in_room(&mut self, phone: &str, room: &str) {
+        self.play(Move::Expect(phone.into(), Expected::InRoom(room.into())));
+    }
+
+    /// What the phone says is being copied to this URL.
+    #[track_caller]
+    pub fn expect_copied(&mut self, phone: &str, to: &str) {
+        self.play(Move::Expect(phone.into(), Expected::CopiedTo(to.into())));
+    }
+
+    /// A recording is stored under this key.
+    #[track_caller]
+    pub fn expect_recorded(&mut self, key: &str) {
+        self.play(Move::ExpectRecorded(key.into()));
+    }
+
+    /// The sounds that were begun for a phone, in their order.
+    #[must_use]
+    pub fn played(&self, phone: &str) -> Vec<String> {
+        let messages = self.messages(phone);
+        let seats: BTreeSet<_> = messages.iter().filter_map(|it| seat_in(it.body())).collect();
+        seats.into_iter().flat_map(|at| self.world.relay.seats[at].played.clone()).collect()
+    }
+
+    /// The length of the recording that is stored under this key.
+    #[must_use]
+    pub fn recording(&self, key: &str) -> Option<Duration> {
+        self.world.relay.stored.get(key).copied()
     }
 
     /// The time since the scenario began.

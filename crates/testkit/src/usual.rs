@@ -6,8 +6,10 @@ use std::time::Duration;
 use serde_json::Value;
 use sip_message::Uri;
 
+pub use crate::moves::check_keys;
 use crate::phones::{Standing, uri_of};
 use crate::scene::Scene;
+use crate::world::World;
 
 /// It is no whole second, so that an act seldom meets a timer of the application: a kill could
 /// change which of them comes first.
@@ -17,6 +19,8 @@ const TALK: Duration = Duration::from_secs(5);
 const LONG_TALK: Duration = Duration::from_secs(35 * 60);
 /// Longer than a phone may ring.
 const RING: Duration = Duration::from_secs(200);
+/// How long a phone stays with a menu, which may repeat itself for ever.
+const LISTEN: Duration = Duration::from_secs(60);
 /// How long an application may take to make the first phone ring.
 const DIAL: Duration = Duration::from_secs(30);
 /// How many phones are answered or refused one after the other.
@@ -54,6 +58,10 @@ pub struct Opening {
     pub told: Option<(String, Value)>,
     /// An application and an event that it is told once the call is answered.
     pub told_in_call: Option<(String, Value)>,
+    /// Groups of keys. Each is pressed by the next phone whose keys are collected.
+    pub keys: Vec<String>,
+    /// The relay dies when the call has begun, and again while it is answered.
+    pub loses_relay: bool,
 }
 
 impl Opening {
@@ -67,7 +75,15 @@ impl Opening {
             uri.map_err(|error| format!("{party:?} is neither a user nor a URI: {error}"))?;
         }
         let (caller, callee) = (caller.into(), callee.into());
-        Ok(Self { caller, callee, registered: Vec::new(), told: None, told_in_call: None })
+        Ok(Self {
+            caller,
+            callee,
+            registered: Vec::new(),
+            told: None,
+            told_in_call: None,
+            keys: Vec::new(),
+            loses_relay: false,
+        })
     }
 
     fn play(&self, scene: &mut Scene) {
@@ -82,6 +98,14 @@ impl Opening {
             world.phones.lines.iter().any(|it| it.is_call() && it.standing != Standing::Calling)
         });
         scene.advance(PAUSE);
+        self.lose_relay(scene);
+    }
+
+    fn lose_relay(&self, scene: &mut Scene) {
+        if self.loses_relay {
+            scene.lose_relay();
+            scene.advance(PAUSE);
+        }
     }
 }
 
@@ -114,6 +138,7 @@ impl Course {
     /// Plays it, and says in a few words how the call was set up or why it was not.
     pub fn play(self, scene: &mut Scene, opening: &Opening) -> String {
         opening.play(scene);
+        let keys = press(scene, &opening.keys);
         match self {
             Self::Answered | Self::CalleeHangsUp | Self::Long => {
                 each_ringing(scene, PHONES_MAX, |scene, phone| scene.answer(phone));
@@ -123,21 +148,23 @@ impl Course {
                 each_ringing(scene, 1, |scene, phone| scene.refuse(phone, 486));
                 each_ringing(scene, PHONES_MAX, |scene, phone| scene.answer(phone));
             }
-            Self::NoAnswer => scene.advance(RING),
+            Self::NoAnswer => stay(scene, RING),
             Self::Cancelled => {
                 each_ringing(scene, opening.told.iter().len(), |scene, phone| scene.answer(phone));
                 self.hang_up(scene);
             }
         }
-        let phones = &scene.world.phones;
-        let first = phones.lines.iter().find(|line| line.is_call());
-        let story = first.map_or("no phone rang".into(), |line| phones.describe(&line.phone));
+        press(scene, keys);
+        let world = &scene.world;
+        let first = world.phones.lines.iter().find(|line| line.is_call());
+        let story = first.map_or("no phone rang".into(), |line| world.describe(&line.phone));
         expect_the_same(scene);
         if self != Self::Cancelled && !scene.phones(Standing::Up).is_empty() {
             if let Some((application, body)) = &opening.told_in_call {
                 scene.tell(application, &scene.call_id(), body.clone());
             }
-            scene.advance(if self == Self::Long { LONG_TALK } else { TALK });
+            opening.lose_relay(scene);
+            stay(scene, if self == Self::Long { LONG_TALK } else { TALK });
             expect_the_same(scene);
             self.hang_up(scene);
             expect_the_same(scene);
@@ -153,6 +180,32 @@ impl Course {
             scene.hang_up(phone);
             scene.advance(PAUSE);
         }
+    }
+}
+
+/// The phone whose keys the relay is asked for.
+fn collected(world: &World) -> Option<String> {
+    let mut phones = world.phones.lines.iter().map(|line| &line.phone);
+    phones.find(|it| world.seat(it).is_some_and(|(_, seat)| seat.is_collected())).cloned()
+}
+
+/// Presses groups of keys for as long as they are collected, and returns those that are left.
+fn press<'a>(scene: &mut Scene, mut groups: &'a [String]) -> &'a [String] {
+    while let [keys, rest @ ..] = groups {
+        let rings = |it: &World| it.phones.lines.iter().any(|it| it.standing == Standing::Ringing);
+        scene.world.wait(DIAL, |world| collected(world).is_some() || rings(world));
+        let Some(phone) = collected(&scene.world) else { break };
+        scene.press(&phone, keys);
+        scene.advance(PAUSE);
+        groups = rest;
+    }
+    groups
+}
+
+fn stay(scene: &mut Scene, time: Duration) {
+    scene.advance(time.min(LISTEN));
+    if collected(&scene.world).is_none() {
+        scene.advance(time.saturating_sub(LISTEN));
     }
 }
 

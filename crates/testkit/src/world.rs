@@ -11,6 +11,7 @@ use std::time::Duration;
 use applications::redirect::Redirect;
 use applications::registrar::{self, Registrar};
 use applications::ring::Ring;
+use call::media::{self, MediaSetting};
 use call::{Destination, Heard, Notice, NoticeKind, Question, Replied, Setting, Whom};
 use engine::{Input, Output};
 use interface::REGISTRATIONS;
@@ -19,8 +20,9 @@ use sip_message::Bytes;
 use tier_protocol::{PutFlags, Veto};
 use vocab::{CallKey, SiteId, WallTime};
 
-use crate::ladder::{Ladder, brief};
-use crate::phones::{DOMAIN, Phones, headline};
+use crate::ladder::{Ladder, brief, printable};
+use crate::phones::{DOMAIN, Phones, Standing, headline};
+use crate::relay::{Relay, Seat, Sounds};
 use crate::services::{Handler, Services};
 use crate::sites::{Death, Kill, START, Seen, Sites, Victim};
 use crate::subject::{Code, Made, Subject, Taken};
@@ -36,6 +38,7 @@ pub(crate) struct Cast {
     pub(crate) servlets: Vec<Arc<dyn servlet::Application>>,
     pub(crate) services: BTreeMap<String, Box<dyn Fn() -> Handler>>,
     pub(crate) has_registrar: bool,
+    pub(crate) sounds: Sounds,
     pub(crate) begins_at: WallTime,
 }
 
@@ -68,6 +71,7 @@ impl Cast {
         // Overdue timers of a servlet would else be later than a scenario waits.
         setting.limits.activation_spread = TAKE_OVER;
         setting.accounts = true;
+        setting.media = Some(MediaSetting::default());
         setting.wall = (START, self.begins_at);
         setting
     }
@@ -87,6 +91,7 @@ pub(crate) struct World<'a> {
     pub(crate) sites: Sites<'a>,
     pub(crate) phones: Phones,
     pub(crate) services: Services,
+    pub(crate) relay: Relay,
     pub(crate) ladder: Ladder,
     pub(crate) steps: Vec<Taken>,
     pub(crate) notices: Vec<Notice>,
@@ -119,6 +124,7 @@ impl<'a> World<'a> {
             sites: Sites::new(Box::new(move |here| cast.setting(here, &sender)), kill),
             phones: Phones::default(),
             services,
+            relay: Relay::new(cast.sounds.clone()),
             ladder: Ladder::default(),
             steps: Vec::new(),
             notices: Vec::new(),
@@ -195,8 +201,11 @@ impl<'a> World<'a> {
                 Some(Seen::Put(key, flags)) => self.on_put(key, flags),
                 Some(Seen::Died(death)) => self.on_death(death),
                 None if self.hear_phones() || self.arrive() => {}
-                None => return,
+                None => break,
             }
+        }
+        for line in &mut self.phones.lines {
+            line.is_cut_off = line.seat().is_some_and(|at| self.relay.seats[at].has_ended());
         }
     }
 
@@ -269,6 +278,9 @@ impl<'a> World<'a> {
             }
             Output::Ask(question) => match &question.whom {
                 Whom::Server { .. } => self.ask_server(&question),
+                Whom::Service { service, .. } if service == media::SERVICE => {
+                    self.ask_relay(&question)
+                }
                 Whom::Service { service, name, .. } => self.ask_service(service, name, &question),
             },
             Output::Heard { heard: Heard::NotNow, .. } => {}
@@ -287,6 +299,28 @@ impl<'a> World<'a> {
         let Some(line) = self.phones.deliver(self.now, to, bytes) else { return };
         line.record = line.record.or(self.sites.last_put);
         self.ladder.note(self.now, &line.phone, format!("<- {}", headline(bytes)));
+    }
+
+    pub(crate) fn ask_relay(&mut self, question: &Question) {
+        let Some(reply) = self.relay.ask(self.now, question) else { return };
+        let reply = reply.map(|done| serde_json::json!(done).to_string().into());
+        let input = replied(question, reply);
+        self.plan(self.now, Arrival { from: "relay".into(), what: None, input });
+    }
+
+    /// The seat of a phone that is in a call, and sends its sound to a relay that lives.
+    pub(crate) fn seat(&self, phone: &str) -> Option<(usize, &Seat)> {
+        let line = &self.phones.lines[self.phones.find(phone, &[Standing::Up])?];
+        line.seat().filter(|_| !line.is_cut_off).map(|at| (at, &self.relay.seats[at]))
+    }
+
+    /// Where a phone stands and what it hears, in words.
+    pub(crate) fn describe(&self, phone: &str) -> String {
+        match self.seat(phone).map(|(_, seat)| (seat.playing(self.now), &seat.room)) {
+            Some((Some(sound), _)) => printable(&format!("{phone} hears {sound}")),
+            Some((_, Some(room))) => printable(&format!("{phone} is in the room {room}")),
+            _ => self.phones.describe(phone),
+        }
     }
 
     fn ask_service(&mut self, service: &str, name: &str, question: &Question) {

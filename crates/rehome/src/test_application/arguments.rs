@@ -6,13 +6,14 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use interface::EventKind;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use testkit::usual::{Course, Opening};
+use testkit::usual::{Course, Opening, check_keys};
 use testkit::{Asked, Guarantee};
 
 pub(crate) const EXAMPLES: &str = r#"Examples:
   rehome test-application http://127.0.0.1:8000/ --run 'python3 app.py'
   rehome test-application http://127.0.0.1:8000/ --service 'billing={"seconds": 60}'
   rehome test-application http://127.0.0.1:8000/ --tell '{"to": "sip:bob@example.com"}'
+  rehome test-application http://127.0.0.1:8000/ --press '1,4711#' --lose-relay
 
 Exit status: 0 if all guarantees are kept, 1 if one is missed, 2 if nothing could be tested."#;
 
@@ -42,6 +43,12 @@ pub(crate) struct Arguments {
     /// An event of a program that is told to each call once it is answered.
     #[arg(long, value_name = "JSON", value_parser = json)]
     tell_in_call: Option<Value>,
+    /// Groups of keys. Each is pressed by the next phone whose keys the application collects.
+    #[arg(long, value_name = "KEYS", value_delimiter = ',', value_parser = keys)]
+    press: Vec<String>,
+    /// Kills the relay when each call has begun, and again while it is answered.
+    #[arg(long)]
+    lose_relay: bool,
     /// A service, and what it replies to all questions or to those of one name. May be repeated.
     #[arg(long, value_name = "NAME[.QUESTION]=JSON", value_parser = reply)]
     pub(super) service: Vec<Reply>,
@@ -86,6 +93,8 @@ impl Arguments {
         opening.registered.clone_from(&self.registered);
         opening.told = self.tell.clone().map(|body| (self.name.clone(), body));
         opening.told_in_call = self.tell_in_call.clone().map(|body| (self.name.clone(), body));
+        opening.keys.clone_from(&self.press);
+        opening.loses_relay = self.lose_relay;
         Ok(opening)
     }
 }
@@ -100,6 +109,10 @@ pub(super) fn reply_to(asked: &Asked, replies: &[Reply]) -> Value {
 
 fn json(text: &str) -> Result<Value, String> {
     serde_json::from_str(text).map_err(|error| format!("it is no JSON: {error}"))
+}
+
+fn keys(text: &str) -> Result<String, String> {
+    check_keys(text).map(|()| text.into())
 }
 
 fn reply(text: &str) -> Result<Reply, String> {

@@ -17,6 +17,7 @@ mod bad;
 mod examples;
 mod ringing;
 mod scenes;
+mod sound;
 
 use std::time::Duration;
 
