@@ -6,7 +6,7 @@ use sip_message::{Host, Uri};
 
 use crate::digest::Algorithm;
 use crate::peers::Peers;
-use crate::user::Name;
+use crate::user::{Bounds, Name};
 
 /// The rules of admission.
 #[derive(Clone, Debug)]
@@ -41,6 +41,10 @@ pub struct Config {
     pub emergency: Vec<String>,
     /// Calls to them that one engine takes from all strangers in a minute.
     pub emergency_strangers_per_minute: usize,
+    /// Calls to them that all strangers have at once.
+    pub emergency_strangers_calls_max: u32,
+    /// How many calls an address may make that is no peer.
+    pub source_bounds: Bounds,
 }
 
 /// What becomes of a request whose From names another than the user who has logged in.
@@ -70,6 +74,8 @@ impl Default for Config {
             internal: Vec::new(),
             emergency: vec!["112".into(), "911".into()],
             emergency_strangers_per_minute: 2,
+            emergency_strangers_calls_max: 4,
+            source_bounds: Bounds::default(),
         }
     }
 }

@@ -17,6 +17,7 @@ mod known;
 mod login;
 mod nonce;
 mod peers;
+mod quota;
 mod recent;
 mod stage;
 mod stats;
@@ -31,7 +32,7 @@ pub use peers::{Network, Peers, TrustedPeer};
 pub use stage::Admission;
 pub use stats::Stats;
 pub use user::{Bounds, Hashes, Name, User};
-pub use verdict::{Admitted, Arrived, Refusal, Stop};
+pub use verdict::{Admitted, Arrived, Quota, Refusal, Stop};
 
 #[cfg(test)]
 mod tests;

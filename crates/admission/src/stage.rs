@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use interface::identity::Identity;
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, StatusCode, Uri};
-use vocab::{Instant, TokenSecret};
+use vocab::{Instant, LabelKind, TokenSecret};
 
 use crate::claims;
 use crate::config::{Config, WrongFrom};
@@ -17,9 +17,10 @@ use crate::emergency::{self, Strangers};
 use crate::known::{Known, Nearness};
 use crate::login::{Login, sender};
 use crate::peers::TrustedPeer;
+use crate::quota;
 use crate::stats::Stats;
-use crate::user::{Name, User};
-use crate::verdict::{Admitted, Arrived, Refusal, Stop, forbidden};
+use crate::user::{Bounds, Name, User};
+use crate::verdict::{Admitted, Arrived, Quota, Refusal, Stop, forbidden};
 
 /// For how many seconds at most a REGISTER is remembered. After that its record tells of it.
 const REGISTERED_S_MAX: u32 = 3_600;
@@ -110,6 +111,7 @@ impl Admission {
         }
         self.clean(&mut request.headers, arrived.source);
         claims::assert(&mut request.headers, identity);
+        quota::add(&mut admitted, request, arrived, &config);
         Ok(admitted)
     }
 
@@ -157,7 +159,7 @@ impl Admission {
         };
         let asserted = claims::asserted(&request.headers);
         let identity = Identity { asserted, is_barred, ..Identity::default() };
-        Admitted { identity, bounds: peer.bounds }
+        Admitted { identity, bounds: peer.bounds, quotas: Vec::new() }
     }
 
     fn prove(
@@ -310,6 +312,14 @@ impl Admission {
         }
         if self.strangers.take(arrived, config.emergency_strangers_per_minute) {
             stats.emergencies_of_strangers += 1;
+            let calls_max = Some(config.emergency_strangers_calls_max);
+            let mut quota =
+                Quota::new(LabelKind::Emergency, "", Bounds { calls_max, ..Bounds::default() });
+            let unsent = || self.prove(request, arrived, &mut Stats::default()).err();
+            if let Some(Stop::Refused(challenge)) = refusal.or_else(unsent) {
+                quota.challenge = Some(challenge);
+            }
+            by_address.quotas.push(quota);
             return Ok(by_address);
         }
         stats.emergencies_refused += 1;
@@ -323,7 +333,7 @@ impl Admission {
 fn proven(name: &Name, user: &User) -> Admitted {
     let uri = Some(name.uri().to_string());
     let identity = Identity { user: uri, is_proven: true, ..Identity::default() };
-    Admitted { identity, bounds: user.bounds }
+    Admitted { identity, bounds: user.bounds, quotas: Vec::new() }
 }
 
 /// RFC 3515 §2.4.1: "A REFER request MUST contain exactly one Refer-To header field value."

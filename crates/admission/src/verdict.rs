@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use interface::identity::Identity;
 use sip_message::{HeaderName, Headers, StatusCode};
-use vocab::Instant;
+use vocab::{Instant, Label};
 
 use crate::known::Question;
 use crate::user::Bounds;
@@ -35,6 +35,18 @@ pub struct Admitted {
     pub identity: Identity,
     /// The bounds of its user, or else of its peer.
     pub bounds: Bounds,
+    /// Each of these must have room for its call.
+    pub quotas: Vec<Quota>,
+}
+
+/// The bounds on the calls that have one label.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Quota {
+    /// What the calls are counted by.
+    pub label: Label,
+    pub(crate) bounds: Bounds,
+    /// The answer to a caller who can get past the bounds by logging in.
+    pub(crate) challenge: Option<Refusal>,
 }
 
 /// Why a request does not pass.

@@ -69,6 +69,10 @@ pub(crate) struct Arrival {
     pub(crate) identity: u64,
     /// It overtook what its peer had sent before it, and waits for that until this moment.
     pub(crate) waits_until: Option<Instant>,
+    /// Each of these must have room if it is an INVITE that begins a call.
+    pub(crate) quotas: Vec<admission::Quota>,
+    /// The number of the question by which the partitions count for it.
+    pub(crate) counted_by: Option<u64>,
 }
 
 impl Arrival {
@@ -86,6 +90,8 @@ impl Arrival {
             aimed_at: None,
             identity,
             waits_until: None,
+            quotas: Vec::new(),
+            counted_by: None,
         }
     }
 

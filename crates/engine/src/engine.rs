@@ -10,8 +10,10 @@ use tier_protocol::{Cause, Command, ForwardedMessage, GateMessage, Reply, SCHEMA
 use vocab::{CallKey, Instant, ReplicaId, SiteId, ViewNumber};
 
 use crate::arrival::{Arrival, Content, Kind, Origin};
+use crate::bounds::Bounds;
 use crate::cache::Cache;
 use crate::config::Config;
+use crate::counting;
 use crate::door::{Input, Output, Reason};
 use crate::entering;
 use crate::entrance::Entrance;
@@ -43,6 +45,7 @@ pub struct Engine {
     pub(crate) sites: Sites,
     pub(crate) inbox: SiteInbox,
     pub(crate) cache: Cache,
+    pub(crate) bounds: Bounds,
     pub(crate) stats: Stats,
     pub(crate) refusals: Refusals,
     pub(crate) turns: Turns,
@@ -64,6 +67,7 @@ impl Engine {
             sites: Sites::new(config.here, config.start),
             inbox: SiteInbox::default(),
             cache: Cache::new(config.limits.cache_calls_max),
+            bounds: Bounds::default(),
             stats: Stats::default(),
             refusals: Refusals::default(),
             turns: Turns::default(),
@@ -85,6 +89,7 @@ impl Engine {
 
     /// Takes one input in.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
+        self.bounds.sweep(now, &mut self.stats);
         match input {
             Input::Datagram { source, bytes, offered_by } => {
                 let origin = offered_by.map_or(Origin::Outside, Origin::Offered);
@@ -211,7 +216,7 @@ impl Engine {
     }
 
     /// Lets a message wait for its call, within the bounds.
-    pub(crate) fn admit(&mut self, now: Instant, key: CallKey, arrival: Arrival) {
+    pub(crate) fn admit(&mut self, now: Instant, key: CallKey, mut arrival: Arrival) {
         if !self.tier.map.is_up(key, now) {
             return self.refuse_closed(&arrival);
         }
@@ -225,6 +230,7 @@ impl Engine {
             return self.refuse_until(&arrival, StatusCode::SERVICE_UNAVAILABLE, away);
         }
         let Some(mut turn) = self.turns.take(key) else {
+            self.bounds.ask(now, key, &mut arrival, &mut self.tier);
             return self.ask(now, key, Turn::new(vec![arrival]));
         };
         if turn.has(arrival.identity) {
@@ -233,6 +239,7 @@ impl Engine {
             self.turn_away([&arrival], &Heard::Full);
             self.refuse_overload(&arrival);
         } else {
+            self.bounds.ask(now, key, &mut arrival, &mut self.tier);
             turn.arrivals.push(arrival);
             if turn.waits_for_order() {
                 // It may be what the others wait for.
@@ -361,7 +368,10 @@ impl Engine {
             Reply::Quarantined { key, turn } => self.on_quarantined(key, turn),
             Reply::NotHere { key, turn } => self.on_not_here(now, key, turn),
             Reply::StaleView { key, current } => self.on_stale_view(now, from, key, current),
-            Reply::Counted { .. } => {}
+            Reply::Counted { key, turn, counts } => counting::hear(self, now, key, turn, &counts),
+            Reply::Confirmed { key, turn } if self.bounds.awaits(turn) => {
+                counting::hear(self, now, key, turn, &[]);
+            }
             Reply::Confirmed { key, turn } if self.is_read(key, turn) => {
                 self.on_read(now, key, turn, Answer::Confirmed(from));
             }

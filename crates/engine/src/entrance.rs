@@ -105,7 +105,10 @@ impl Entrance {
             {
                 return Entry::Pings;
             }
-            None if !is_hop_by_hop => self.admission.judge(request, &arrived, stats).map(drop),
+            None if !is_hop_by_hop => {
+                let admitted = self.admission.judge(request, &arrived, stats);
+                admitted.map(|admitted| incoming.quotas = admitted.quotas)
+            }
             Some(_) | None => self.admission.judge_within(request, &arrived, stats),
         };
         judged.map_or_else(Entry::Stops, |()| Entry::Passes)

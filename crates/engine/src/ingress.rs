@@ -43,17 +43,19 @@ pub(crate) struct Incoming {
     pub(crate) identity: u64,
     /// The site that forwarded it has admitted it.
     pub(crate) is_admitted: bool,
+    /// As [`Arrival::quotas`].
+    pub(crate) quotas: Vec<admission::Quota>,
 }
 
 impl Incoming {
     pub(crate) fn find_call(self, setting: &call::Setting) -> Result<(CallKey, Arrival), Nameless> {
-        let Self { request, source, raw, origin, identity, is_admitted: _ } = self;
+        let Self { request, source, raw, origin, identity, is_admitted: _, quotas } = self;
         let named = find_by_request(&request, setting)?;
         let names = call::named_call(&request, &setting.secret);
         let message = Message::Request(request);
         let kind = kind_of(&message, named.by_token);
         let arrival = Arrival::new(Content::Sip(message, source), raw, kind, identity);
-        Ok((named.key, Arrival { origin, has_token: named.by_token, names, ..arrival }))
+        Ok((named.key, Arrival { origin, has_token: named.by_token, names, quotas, ..arrival }))
     }
 }
 
@@ -99,7 +101,15 @@ fn take_request(
         request.headers.remove(&interface::identity::HEADER);
     }
     let identity = identify(&request, via.as_ref(), &setting.secret);
-    Ingress::Request(Incoming { request, source, raw, origin, identity, is_admitted })
+    Ingress::Request(Incoming {
+        request,
+        source,
+        raw,
+        origin,
+        identity,
+        is_admitted,
+        quotas: Vec::new(),
+    })
 }
 
 fn take_response(

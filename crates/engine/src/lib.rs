@@ -17,9 +17,11 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 mod arrival;
+mod bounds;
 mod cache;
 mod config;
 mod confirm;
+mod counting;
 mod door;
 mod engine;
 mod entering;

@@ -94,7 +94,7 @@ impl Engine {
         match failure {
             Failure::Panicked { .. } => self.stats.panics += 1,
             Failure::Undecodable { .. } | Failure::UnknownSchema => self.stats.undecodable += 1,
-            Failure::NoGhost | Failure::ForAnother { .. } => {}
+            Failure::NoGhost | Failure::ForAnother { .. } | Failure::Hindered { .. } => {}
         }
     }
 

@@ -34,6 +34,16 @@ pub struct Stats {
     pub refused_overload: u64,
     /// REGISTERs refused with 503, as more came than the engine takes.
     pub refused_registrations: u64,
+    /// INVITEs refused beyond a bound of their user.
+    pub bound_user: u64,
+    /// The same, of their peer.
+    pub bound_peer: u64,
+    /// The same, of their source.
+    pub bound_source: u64,
+    /// Emergency calls of strangers that were refused beyond their bound at once.
+    pub bound_emergency: u64,
+    /// INVITEs for which a partition did not count in time.
+    pub bound_uncounted: u64,
     /// Requests that begin calls, refused as the site is returning, the engine drains or the tier
     /// is away.
     pub refused_closed: u64,

@@ -11,9 +11,10 @@ use interface::host::said;
 use sip_message::{Message, Request};
 use tier_protocol::quarantine::shortened;
 use tier_protocol::{Hint, Record, RecordHeader, Veto};
-use vocab::{CallKey, Instant, TokenSecret};
+use vocab::{CallKey, Instant, Label, TokenSecret};
 
 use crate::arrival::{Arrival, Content};
+use crate::bounds::{Bounds, Hindrance};
 use crate::cache::Cached;
 
 /// A deadline is never nearer than this: a call that stays due cannot keep an engine busy without
@@ -41,6 +42,7 @@ pub(crate) struct Job<'a> {
     pub(crate) key: CallKey,
     pub(crate) now: Instant,
     pub(crate) setting: &'a Setting,
+    pub(crate) bounds: &'a Bounds,
     pub(crate) start: Start<'a>,
     /// A deadline has passed.
     pub(crate) due: bool,
@@ -82,6 +84,8 @@ pub(crate) struct Form {
     /// To other sites the call is over.
     pub(crate) ended: bool,
     pub(crate) hints: Vec<(u16, Hint)>,
+    /// The labels of the callers that came in this turn, with the identities of their INVITEs.
+    pub(crate) gained: Vec<(Label, u64)>,
 }
 
 /// Why the work came to nothing.
@@ -95,6 +99,8 @@ pub(crate) enum Failure {
     Panicked { over: Option<usize>, what: String },
     /// The message of this index belongs to another call, of the same peer's request.
     ForAnother { index: usize },
+    /// The INVITE of this index may not begin a call, or not yet.
+    Hindered { index: usize, by: Hindrance },
     /// The 2xx names nothing that could be ended.
     NoGhost,
 }
@@ -257,15 +263,12 @@ impl Job<'_> {
             take(call.step_since(before, self.now, input, self.setting));
         }
 
+        let mut gained = Vec::new();
         // In order of arrival, but for those that overtook others: they follow what they lack.
         while let Some(next) = left.iter().position(|index| !self.is_ahead(&call, *index)) {
             let index = left.remove(next);
             at.set(Some(index));
-            let arrival = &self.arrivals[index];
-            if is_for_another(&call, arrival, self.setting) {
-                return Err(Failure::ForAnother { index });
-            }
-            take(call.step_since(before, self.now, input(arrival), self.setting));
+            take(self.arrive(&mut call, before, index, &mut gained)?);
         }
         at.set(None);
         // Effects of a state that is already stored need no put, unless others have to leave with
@@ -277,9 +280,34 @@ impl Job<'_> {
             && (!resume || self.arrivals.is_empty());
         let next = match same && !call.is_over() {
             true => Next::Same(Box::new(call)),
-            false => self.next(call, &effects, resume.then_some(&unreleased)),
+            false => self.next(call, &effects, resume.then_some(&unreleased), gained),
         };
         Ok(Outcome { effects, unreleased, changed, next, ahead: left })
+    }
+
+    /// Steps one message. Only here is it known whether an INVITE is a new call or a repetition.
+    fn arrive(
+        &self,
+        call: &mut Call,
+        before: &Call,
+        index: usize,
+        gained: &mut Vec<(Label, u64)>,
+    ) -> Result<call::Step, Failure> {
+        let arrival = &self.arrivals[index];
+        if is_for_another(call, arrival, self.setting) {
+            return Err(Failure::ForAnother { index });
+        }
+        if arrival.quotas.is_empty() || arrival.request().is_none_or(|it| call.has_seen(it)) {
+            return Ok(call.step_since(before, self.now, input(arrival), self.setting));
+        }
+        let held = self.start.header().map_or(0, |header| header.labels.len());
+        self.bounds.judge(arrival, held, gained).map_err(|by| Failure::Hindered { index, by })?;
+        let callers = call.callers();
+        let step = call.step_since(before, self.now, input(arrival), self.setting);
+        if call.callers() > callers {
+            gained.extend(arrival.quotas.iter().map(|quota| (quota.label, arrival.identity)));
+        }
+        Ok(step)
     }
 
     /// What a passed deadline or a nudge brings. A reply that is here counts before the deadline of
@@ -293,12 +321,18 @@ impl Job<'_> {
 
     /// The call as it is to be stored, with what has yet to leave: of the put before, too, when
     /// that is resumed.
-    fn next(&self, call: Call, effects: &[Effect], resumed: Option<&Vec<Effect>>) -> Next {
+    fn next(
+        &self,
+        call: Call,
+        effects: &[Effect],
+        resumed: Option<&Vec<Effect>>,
+        gained: Vec<(Label, u64)>,
+    ) -> Next {
         if call.is_over() {
             return Next::Over;
         }
         let all: Vec<Effect> = resumed.into_iter().flatten().chain(effects).cloned().collect();
-        Next::Lives(Box::new(form(call, self.now, &all)))
+        Next::Lives(Box::new(Form { gained, ..form(call, self.now, &all) }))
     }
 
     /// Whether this message can wait for one that its peer sent before it. What woke a call cannot:
@@ -340,7 +374,7 @@ fn form(call: Call, now: Instant, unreleased: &[Effect]) -> Form {
     let (veto, ended) = (call.veto(), call.has_ended());
     let boundary = veto.is_none_or(call::Veto::is_at_boundary);
     let veto = veto.map(veto_word);
-    Form { encoded, boundary, veto, ended, hints, call: Box::new(call) }
+    Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), call: Box::new(call) }
 }
 
 fn veto_word(veto: call::Veto) -> Veto {

@@ -12,7 +12,9 @@ use tier_protocol::{Cause, PutFlags, Record, RecordHeader, StrikeKind, Tombstone
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, Version};
 
 use crate::arrival::Arrival;
+use crate::bounds::{self, Hindrance};
 use crate::cache::Cached;
+use crate::counting;
 use crate::engine::Engine;
 use crate::held::{Grant, Held, Stored};
 use crate::homing::{Homing, find_home, is_stub};
@@ -241,8 +243,8 @@ impl Engine {
             }
             let setting = &self.config.setting;
             let restores = resume && !self.tier.map.is_alone(key);
-            let arrivals = &turn.arrivals;
-            let job = Job { key, now, setting, start, due, nudged, restores, arrivals };
+            let (arrivals, bounds) = (&turn.arrivals, &self.bounds);
+            let job = Job { key, now, setting, bounds, start, due, nudged, restores, arrivals };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
             let worked = step::work(&job, resume);
             self.on_step.iter().for_each(|tell| tell(None));
@@ -282,8 +284,10 @@ impl Engine {
                     return self.poison(key, turn, grant);
                 }
                 Err(Failure::ForAnother { index }) => {
-                    let arrival = turn.arrivals.remove(index);
-                    self.admit_second(now, arrival);
+                    self.admit_second(now, turn.arrivals.remove(index));
+                }
+                Err(Failure::Hindered { index, by }) => {
+                    return go_on_without(self, now, turn, &work, index, by);
                 }
                 Err(Failure::NoGhost) => {
                     self.stats.strays += 1;
@@ -367,6 +371,7 @@ impl Engine {
                     unreleased: unsent,
                     ended: form.ended,
                 };
+                self.bounds.note_begun(key, &form.gained, &mut self.tier);
                 let (record, call) = self.record(stamp, key, start.header(), *form);
                 (What::Put { record, base, flags }, Some(call), became)
             }
@@ -469,7 +474,7 @@ impl Engine {
         before: Option<&RecordHeader>,
         form: Form,
     ) -> (Record, Box<Call>) {
-        let Form { call, encoded, boundary: _, veto: _, ended: _, hints } = form;
+        let Form { call, encoded, boundary: _, veto: _, ended: _, hints, gained } = form;
         let header = RecordHeader {
             key,
             stamp,
@@ -481,7 +486,7 @@ impl Engine {
             crossing_deadline: encoded.crossing_deadline,
             hints,
             crossed: before.map(|before| before.crossed.clone()).unwrap_or_default(),
-            labels: call.labels().into(),
+            labels: bounds::labels(&call, before.map_or(&[], |it| &it.labels), &gained),
             newer: before.map(|before| before.newer.clone()).unwrap_or_default(),
         };
         (Record { header, crossing: encoded.crossing, local: encoded.local }, call)
@@ -496,6 +501,33 @@ pub(crate) struct Work<'a> {
     pub(crate) start: Start<'a>,
     pub(crate) due: bool,
     pub(crate) resume: bool,
+}
+
+/// Works a turn without an INVITE that is hindered. What came behind one that waits, such as its
+/// CANCEL, waits with it.
+fn go_on_without(
+    engine: &mut Engine,
+    now: Instant,
+    mut turn: Turn,
+    work: &Work<'_>,
+    index: usize,
+    by: Hindrance,
+) {
+    let Work { key, grant, start, .. } = *work;
+    let waiting = match by {
+        Hindrance::Uncounted(until) => Some((turn.arrivals.split_off(index), until)),
+        Hindrance::Full(label, refusal) => {
+            counting::refuse(engine, &turn.arrivals.remove(index), label, *refusal);
+            None
+        }
+    };
+    match start.header() {
+        Some(_) => engine.step(now, key, turn, grant, start),
+        None => engine.work_nothing(now, key, turn, grant),
+    }
+    if let Some((arrivals, until)) = waiting {
+        counting::put_off(engine, key, arrivals, until);
+    }
 }
 
 /// The epoch of the record that came with the grant; the lowest of all when none did.

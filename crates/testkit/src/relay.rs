@@ -18,7 +18,7 @@ const USUAL_LENGTH: Duration = Duration::from_millis(2_500);
 const SEAT: &str = "a=seat:";
 /// What the relay offers and answers to a phone that is alone.
 const OWN: &str = "v=0\r\no=- 1 1 IN IP4 198.51.100.2\r\ns=-\r\nc=IN IP4 198.51.100.2\r\nt=0 0\r\n\
-                   m=audio 4000 RTP/AVP 8 101\r\na=rtpmap:101 telephone-event/8000\r\na=sendrecv\r\n";
+                   m=audio 4000 RTP/AVP 8 101\r\na=rtpmap:101 telephone-event/8000\r\n";
 
 /// The lengths of sounds; `None` for one that cannot be played.
 pub(crate) type Sounds = BTreeMap<String, Option<Duration>>;

@@ -23,7 +23,7 @@ pub enum LabelKind {
     Mixer = 9,
 }
 
-/// A kind in the highest four bits, and the hash of a name. It is stored, so the hash never changes.
+/// A kind in the highest four bits, and the hash of a name. Stored records fix both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Label(pub u64);
 

@@ -6,6 +6,7 @@ mod accounting;
 mod admission;
 mod away;
 mod basic;
+mod bounds;
 mod cached;
 mod early;
 mod forked;

@@ -36,7 +36,7 @@ pub(crate) fn nothing_about(key: CallKey) -> Reply {
 pub(crate) struct World {
     pub(crate) here: SiteId,
     pub(crate) site: Site,
-    config: Config,
+    pub(crate) config: Config,
     /// Everything sent, in order.
     pub(crate) sent: Vec<(SocketAddr, Message)>,
     pub(crate) messages: Vec<EngineMessage>,

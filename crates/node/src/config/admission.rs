@@ -17,6 +17,12 @@ pub struct Admission {
     pub emergency: Vec<String>,
     /// Calls to them that an engine takes from strangers.
     pub emergency_strangers_per_minute: usize,
+    /// Calls to them that all strangers have at once.
+    pub emergency_strangers_calls_max: u32,
+    /// Calls at once from an address that is no peer.
+    pub source_calls_max: Option<u32>,
+    /// Calls from such an address that begin within a minute.
+    pub source_calls_per_minute: Option<u32>,
     /// What a challenge offers, in this order.
     pub algorithms: Vec<String>,
     /// Beginnings of the User-Agent of phones that are offered MD5 alone.
@@ -43,6 +49,9 @@ impl Default for Admission {
         Self {
             emergency: default.emergency,
             emergency_strangers_per_minute: default.emergency_strangers_per_minute,
+            emergency_strangers_calls_max: default.emergency_strangers_calls_max,
+            source_calls_max: None,
+            source_calls_per_minute: None,
             algorithms: default.algorithms.iter().map(|it| it.as_str().into()).collect(),
             md5_agents: default.md5_agents,
             nonce_s: default.nonce_life.as_secs(),
@@ -138,6 +147,11 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         internal: built_in_numbers(config).cloned().chain(section.internal).collect(),
         emergency: section.emergency,
         emergency_strangers_per_minute: section.emergency_strangers_per_minute,
+        emergency_strangers_calls_max: section.emergency_strangers_calls_max,
+        source_bounds: Bounds {
+            calls_max: section.source_calls_max,
+            calls_per_minute: section.source_calls_per_minute,
+        },
     })
 }
 

@@ -12,6 +12,7 @@ mod admission;
 mod any_site;
 mod application_names;
 mod billing;
+mod bounds;
 mod bulk_wake;
 mod cli;
 mod disaster;

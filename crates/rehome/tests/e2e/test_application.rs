@@ -95,6 +95,17 @@ fn good_applications_keep_all_guarantees() {
 }
 
 #[test]
+fn keys_are_pressed_and_the_relay_is_lost() {
+    let stage = Stage::new("test_application_sound");
+    let run = "--run=python3 crates/rehome/tests/e2e/test_application/door.py";
+    let mut test = command(&stage, stage.address(), &[run, "--press=08,15#", "--lose-relay", "-v"]);
+    test.args(sized(&["--only=answered", "--kills-max=10"][..], &[]));
+    let said = ["alice is in the room board", "the relay was killed", "All guarantees are kept"];
+    has(&ends_with(0, &mut test), &said);
+    has(&ends_with(2, test.arg("--press=x")), &["a phone has 0 to 9"]);
+}
+
+#[test]
 fn a_global_variable_is_found_with_and_without_a_kill() {
     let stage = Stage::new("test_application_forgetful");
     let at = stage.address();

@@ -1,7 +1,7 @@
 //! The calls of the partition by their labels: how many each has, and which are owed a nudge.
 //!
 //! Every member keeps this index from the headers that it holds, so a new primary needs no message
-//! for it. It stays in memory while a record is in the database. A call without labels is not in it.
+//! for it. It stays in memory while a record is in the database. Most calls have no label.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -100,7 +100,7 @@ impl Labels {
         }
     }
 
-    /// A record is about to have these labels. Each counted one that it gains is a call that begins.
+    /// A record is about to have these labels. Each counted one that it gains is a new call.
     pub(super) fn note_begun(&mut self, now: Instant, key: CallKey, labels: &[Label]) {
         for (at, label) in labels.iter().enumerate().filter(|(_, label)| label.is_counted()) {
             let times = |among: &[Label]| among.iter().filter(|other| *other == label).count();

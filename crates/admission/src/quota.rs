@@ -1,0 +1,63 @@
+//! Which bounds an admitted call counts against, and what it is answered beyond one.
+//!
+//! Deliberately absent: the counts. Replicas have them, and the engine asks for them.
+
+use std::net::{IpAddr, Ipv6Addr};
+
+use sip_message::{Method, Request, StatusCode};
+use vocab::{Label, LabelKind};
+
+use crate::config::Config;
+use crate::login::sender;
+use crate::user::Bounds;
+use crate::verdict::{Admitted, Arrived, Quota, Refusal};
+
+impl Quota {
+    pub(crate) fn new(kind: LabelKind, name: &str, bounds: Bounds) -> Self {
+        Self { label: Label::new(kind, name), bounds, challenge: None }
+    }
+
+    /// The answer to one more call, if there is no room for it beside `calls` at once and `begun`
+    /// in the last minute.
+    #[must_use]
+    pub fn refusal(&self, calls: u32, begun: u32) -> Option<Refusal> {
+        let reason = if self.bounds.calls_max.is_some_and(|max| calls >= max) {
+            "Too Many Calls At Once"
+        } else if self.bounds.calls_per_minute.is_some_and(|max| begun >= max) {
+            "Too Many Calls A Minute"
+        } else {
+            return None;
+        };
+        // A 503 lets a trunk try its next server. With Retry-After it would send us nothing for
+        // that long, not even an emergency call (RFC 3261 §21.5.4).
+        let status = match self.label.is(LabelKind::Peer) {
+            true => StatusCode::SERVICE_UNAVAILABLE,
+            false => StatusCode::FORBIDDEN,
+        };
+        Some(self.challenge.clone().unwrap_or_else(|| Refusal::new(status, reason)))
+    }
+}
+
+/// Adds the quotas of the user, the peer and the source of a call that is no emergency.
+pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived, config: &Config) {
+    let Admitted { identity, bounds, quotas, .. } = admitted;
+    if request.method != Method::Invite || identity.is_emergency {
+        return;
+    }
+    let peer = config.peers.at(arrived.source);
+    quotas.extend(identity.user.as_ref().map(|user| Quota::new(LabelKind::User, user, *bounds)));
+    quotas.extend(peer.map(|peer| Quota::new(LabelKind::Peer, &peer.name, peer.bounds)));
+    if peer.is_none_or(|peer| peer.is_for_phones) {
+        let source = network_of(sender(request, arrived, config).ip()).to_string();
+        quotas.push(Quota::new(LabelKind::Source, &source, config.source_bounds));
+    }
+    quotas.retain(|quota| quota.bounds != Bounds::default());
+}
+
+/// Whoever has one IPv6 address has its whole /64.
+fn network_of(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(v6) => Ipv6Addr::from_bits(v6.to_bits() >> 64 << 64).into(),
+        v4 @ IpAddr::V4(_) => v4,
+    }
+}
