@@ -13,6 +13,7 @@ mod lone;
 mod relay;
 mod relays;
 mod session;
+mod sound_file;
 mod sounds;
 mod watch;
 
@@ -38,8 +39,8 @@ use watch::Watch;
 
 /// The kinds of orders, and how many of each may be on their way. Callers who are waited for to
 /// press a key, and slow downloads, must not keep a new call from its session.
-const LANES: [(&str, usize); 4] =
-    [("sessions", 256), ("sounds", 64), ("taps", 256), ("digits", 4_096)];
+const LANES: [(&str, usize); 5] =
+    [("sessions", 256), ("ends", 256), ("sounds", 64), ("taps", 256), ("digits", 4_096)];
 /// An order is dropped after this, so that the call's repetition gets a new attempt.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -125,7 +126,7 @@ impl Media {
     }
 
     fn lane(&self, task: &Task) -> &Arc<Flights> {
-        let [sessions, sounds, taps, digits] = &self.lanes;
+        let [sessions, ends, sounds, taps, digits] = &self.lanes;
         match task {
             Task::Offer { .. }
             | Task::Answer { .. }
@@ -134,8 +135,8 @@ impl Media {
             | Task::Check
             | Task::Hush => sessions,
             Task::Play { .. } => sounds,
-            Task::Delete
-            | Task::Record { .. }
+            Task::Delete => ends,
+            Task::Record { .. }
             | Task::Keep { .. }
             | Task::Copy { .. }
             | Task::Uncopy

@@ -64,8 +64,9 @@ pub enum Task {
     Check,
     /// Ends the session, with its copies and its place in a conference.
     Delete,
-    /// Begins to play a sound. [`Done::ms`] is its length.
-    Play { sound: String },
+    /// Begins to play a sound. [`Done::ms`] is its length. A party that `is_linked` with a phone
+    /// does not hear that one until `Hush`, since a relay does not mix.
+    Play { sound: String, is_linked: bool },
     /// Stops what is played.
     Hush,
     /// Asks for the keys that were pressed `after` this [`Done::cursor`], but at most `back_ms`

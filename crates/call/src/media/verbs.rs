@@ -32,7 +32,7 @@ impl Media<'_, '_> {
             return self.stop(at);
         }
         let leg = doing.leg?;
-        let is_placed = doing.place.is_some_and(|it| self.sound.session(it.id).is_some());
+        let is_placed = doing.place.as_ref().is_some_and(|it| self.sound.session(it.id).is_some());
         if !is_placed {
             self.sound.doings[at].until = None;
             let peer = self.step.call.crossing.leg(leg)?.peer;
@@ -56,10 +56,19 @@ impl Media<'_, '_> {
             self.sound.doings[at].is_stopped = true;
         } else {
             self.sound.doings.remove(at);
+            self.end_interruption(&doing);
             if !self.plays(leg).any(|it| it.member == doing.member) {
                 self.tell(doing.member, Happened::Played { leg: doing.name });
             }
         }
+        Some(())
+    }
+
+    /// After a sound, a phone hears the phone again that it is linked with.
+    fn end_interruption(&mut self, doing: &Doing) -> Option<()> {
+        let place = doing.place.as_ref().filter(|it| doing.kind == Kind::Play && it.b.is_some())?;
+        self.sound.session(place.id)?;
+        self.order(Aim::Verb, 0, (place, doing.leg?), Task::Hush);
         Some(())
     }
 
@@ -84,7 +93,7 @@ impl Media<'_, '_> {
         let (id, leg, what) = (doing.id, doing.leg.unwrap_or_default(), doing.what.clone());
         let task = match doing.kind {
             Kind::Collect => return self.ask_for_keys(id, session, leg),
-            Kind::Play => Task::Play { sound: what },
+            Kind::Play => Task::Play { sound: what, is_linked: session.b.is_some() },
             Kind::Record => Task::Record { key: what, max_ms: ms(doing.time) },
             Kind::Copy => Task::Copy { to: what },
             Kind::Join => {
@@ -166,7 +175,9 @@ impl Media<'_, '_> {
     }
 
     fn fail(&mut self, at: usize, why: &str) {
-        let Doing { member, name: leg, kind, .. } = self.forget(at);
+        let doing = self.forget(at);
+        self.end_interruption(&doing);
+        let Doing { member, name: leg, kind, .. } = doing;
         self.tell(member, Happened::SoundFailed { leg, verb: kind.verb(), reason: why.into() });
     }
 

@@ -6,14 +6,13 @@ use std::sync::atomic::Ordering;
 
 use call::QuestionId;
 use call::media::order::{Done, Order, Task};
-use futures_util::future::join_all;
 use siphasher::sip::SipHasher13;
 
 use super::lone;
 use super::relay::{NUDGE_EVERY, Relay};
 use super::session::{Said, Session};
 use super::sounds::Sounds;
-use super::watch::Found;
+use super::watch::{Found, PAUSE};
 use crate::failure::Failure;
 use crate::ng::Error;
 use crate::tap_link::Client;
@@ -41,11 +40,6 @@ impl Relays {
 
     /// Carries out an order that names no relay. `None` if none takes it.
     async fn at_any(&self, id: QuestionId, order: &Order) -> Result<Option<Done>, Error> {
-        if order.task == Task::Delete {
-            // The call ended before it heard where its session was made.
-            let all = join_all(self.all.iter().map(|relay| self.at(relay, id, order))).await;
-            return all.into_iter().try_fold(None, |done, next| Ok(done.or(next?)));
-        }
         for relay in self.ranked(&order.session) {
             match self.at(relay, id, order).await {
                 Ok(None) => {}
@@ -89,8 +83,12 @@ impl Relays {
     ) -> Result<Option<Done>, Error> {
         let mut probes = relay.standing.subscribe();
         let work = self.work(relay, id, order);
-        // A tap outlives its relay, and a relay that only stands still reads its commands later.
-        let result = if matches!(order.task, Task::Keep { .. } | Task::Delete) {
+        let result = if order.task == Task::Delete && relay.is_dead() {
+            // A relay that only stands still reads the command later.
+            let Ok(result) = tokio::time::timeout(PAUSE, work).await else { return Ok(None) };
+            result
+        } else if matches!(order.task, Task::Keep { .. }) {
+            // A tap outlives its relay.
             work.await
         } else {
             let death =
@@ -140,9 +138,12 @@ impl Relays {
                 let (deleted, _) = tokio::join!(session.delete(), self.at_tap(relay, order));
                 deleted?;
             }
-            Task::Play { sound } => {
+            Task::Play { sound, is_linked } => {
                 let file = self.sounds.fetch(sound).await?;
                 done.ms = relay.play(id, order, file).await?;
+                if *is_linked {
+                    session.interrupt(order.party).await?;
+                }
             }
             Task::Hush => session.hush(order.party).await?,
             Task::Digits { .. }

@@ -57,7 +57,7 @@ impl Session<'_> {
             }),
             Profile::WebRtc => json!({
                 "transport-protocol": "UDP/TLS/RTP/SAVPF", "ICE": "force", "rtcp-mux": ["require"],
-                "SDES": ["off"], "flags": ["generate-mid"],
+                "SDES": ["off"],
             }),
         };
         command["command"] = "offer".into();
@@ -84,13 +84,11 @@ impl Session<'_> {
         command["sdp"] = said.sdp.into();
         // A hold by the address 0.0.0.0 becomes one by direction (RFC 3264 §8.4).
         command["replace"] = json!(["origin", "session-connection", "zero-address"]);
-        let mut flags = command["flags"].as_array().cloned().unwrap_or_default();
-        // A party keeps its port at the relay when the other one moves, as after a forked INVITE.
-        flags.push("port-latching".into());
         // Once the relay has learned where a phone is, nobody else can speak or press keys for it.
         // Of a far side it learns nothing, or whoever sent a packet there would hear the phone.
-        flags.push(if said.is_phone { "strict-source" } else { "asymmetric" }.into());
-        command["flags"] = flags.into();
+        let source = if said.is_phone { "strict-source" } else { "asymmetric" };
+        // A party keeps its port at the relay when the other one moves, as after a forked INVITE.
+        command["flags"] = json!([source, "port-latching"]);
         if let Some(from) = said.from.map(|from| from.to_canonical()) {
             command["received-from"] = json!([family(from), from.to_string()]);
         }
@@ -110,11 +108,17 @@ impl Session<'_> {
         self.ng.ask(&command).await.map(drop)
     }
 
-    /// Stops what is played to a party, if anything is.
+    /// Keeps the other party's sound from this one, which could not make sense of two streams.
+    pub(super) async fn interrupt(&self, party: Party) -> Result<(), Error> {
+        self.tell("block media", other(party)).await
+    }
+
+    /// Stops what is played to a party, and lets it hear the other one again.
     pub(super) async fn hush(&self, party: Party) -> Result<(), Error> {
         match self.tell("stop media", party).await {
-            Err(error @ Error::Refused(_)) if !error.is_unknown_session() => Ok(()),
-            result => result,
+            // It refuses if nothing has been played.
+            Ok(()) | Err(Error::Refused(_)) => self.tell("unblock media", other(party)).await,
+            silence @ Err(Error::Silent(_)) => silence,
         }
     }
 

@@ -4,8 +4,7 @@
 //! cached, and no redirection is followed.
 
 use std::collections::BTreeMap;
-use std::f64::consts::TAU;
-use std::io::{Cursor, Read};
+use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,20 +14,16 @@ use hyper::Request;
 use hyper::header::HOST;
 use tokio::sync::Mutex;
 
+use super::sound_file::{BYTES_MAX, playable, tone, too_long};
 use crate::config::media::Media;
 use crate::config::services::HttpUrl;
 use crate::connections::Connections;
 use crate::failure::Failure;
 use crate::storage::Storage;
 
-/// Bytes of one sound: 17 minutes of a recording.
-const BYTES_MAX: usize = 16 << 20;
 const DOWNLOAD_MAX: Duration = Duration::from_secs(4);
 /// Web servers to which connections are kept.
 const SERVERS_MAX: usize = 16;
-const TONE_MS_MAX: u32 = 60_000;
-/// Samples in a second of a tone.
-const RATE: u32 = 8_000;
 
 /// Whether it is `https`, host and port.
 type Origin = (bool, String, u16);
@@ -67,7 +62,9 @@ impl Sounds {
         };
         // The query of a URL may hold a key.
         let shown: String = sound.chars().take_while(|letter| *letter != '?').take(100).collect();
-        found.and_then(playable).map_err(|why| Failure::Rejected(format!("`{shown}`: {why}")))
+        aside(|| playable(found?))
+            .await
+            .map_err(|why| Failure::Rejected(format!("`{shown}`: {why}")))
     }
 
     async fn download(&self, url: &str) -> Result<Bytes, String> {
@@ -118,38 +115,4 @@ fn file(folder: &Path, name: &Path) -> Result<Bytes, String> {
     let file = std::fs::File::open(path).map_err(unread)?;
     file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes).map_err(unread)?;
     Ok(bytes.into())
-}
-
-/// A WAV file of `HERTZ/MILLISECONDS`. At 0 Hz it is a pause.
-fn tone(which: &str) -> Result<Bytes, String> {
-    let numbers = which.split_once('/').map(|(hertz, ms)| (hertz.parse::<u32>(), ms.parse()));
-    let Some((Ok(hertz @ ..4_000), Ok(ms @ 20..=TONE_MS_MAX))) = numbers else {
-        return Err("write a tone like `tone:440/500`: below 4000 Hz, for 20 to 60000 ms".into());
-    };
-    let (sample_rate, sample_format) = (RATE, hound::SampleFormat::Int);
-    let form = hound::WavSpec { channels: 1, sample_rate, bits_per_sample: 16, sample_format };
-    let mut file = Cursor::new(Vec::new());
-    let written = hound::WavWriter::new(&mut file, form).and_then(|mut writer| {
-        for index in 0..ms * (RATE / 1_000) {
-            let phase = TAU * f64::from(hertz) * f64::from(index) / f64::from(RATE);
-            writer.write_sample((phase.sin() * 8_000.0) as i16)?;
-        }
-        writer.finalize()
-    });
-    written.map(|()| file.into_inner().into()).map_err(|error| error.to_string())
-}
-
-/// The relay would open all that FFmpeg knows, also a playlist that names other files.
-fn playable(file: Bytes) -> Result<Bytes, String> {
-    match file[..] {
-        _ if file.len() > BYTES_MAX => Err(too_long()),
-        [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'A', b'V', b'E', ..]
-        | [b'I', b'D', b'3', ..]
-        | [0xff, 0xe0..=0xfb, ..] => Ok(file),
-        _ => Err("it is neither WAV nor MP3".into()),
-    }
-}
-
-fn too_long() -> String {
-    format!("it has more than {} MiB", BYTES_MAX >> 20)
 }

@@ -97,7 +97,7 @@ impl Desk {
     }
 
     async fn play(&mut self, at: &str, sound: &str) -> Result<Done, String> {
-        self.order(at, Party::A, Task::Play { sound: sound.into() }).await
+        self.order(at, Party::A, Task::Play { sound: sound.into(), is_linked: false }).await
     }
 
     async fn is_gone(&mut self, at: &str) -> bool {

@@ -233,6 +233,26 @@ fn verbs_begin_again_at_another_relay_and_a_recording_outlives_its_leg() {
 }
 
 #[test]
+fn a_sound_takes_the_place_of_the_other_phone_until_it_ends_or_fails() {
+    for is_played in [true, false] {
+        let mut stage = Stage::with_relay(Relay::Always, &["app"]);
+        stage.call();
+        stage.hears("app", "begin", &[dial("desk"), link("caller", "desk")]);
+        stage.relay("Offer A", &port(30_000));
+        stage.responds("desk", Method::Invite, 200);
+        stage.relay("Answer B", &port(30_002));
+        stage.sends("alice", Method::Ack);
+        stage.hears("app", "answered desk", &[play()]);
+        assert_eq!(stage.orders()[0].2["play"]["is_linked"], true);
+        if is_played {
+            stage.relay("Play A", &json!({ "ms": 15_000 }));
+        }
+        stage.after(15);
+        stage.relay("Hush A", &json!({}));
+    }
+}
+
+#[test]
 fn a_verb_without_a_relay_fails_and_the_call_goes_on() {
     let mut stage = Stage::with_relay(Relay::Never, &["app"]);
     stage.call();

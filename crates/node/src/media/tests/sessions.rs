@@ -38,9 +38,20 @@ async fn two_phones_hear_each_other_behind_nat_after_a_fork_and_after_hold() {
         talk(&a, &b);
     }
 
+    let play = Task::Play { sound: "tone:1000/60000".into(), is_linked: true };
+    desk.order("r/s", A, play).await.unwrap();
+    desk.until("the sound in place of the other phone", |_| {
+        a.forget();
+        a.wait(1_000, 20);
+        a.heard(700).packets == 0
+    })
+    .await;
+    desk.order("r/s", A, Task::Hush).await.unwrap();
+    talk(&a, &b);
+
     assert!(!desk.is_gone("r/s").await && desk.is_gone("unknown/s").await);
-    for at in ["/s", "r/s"] {
-        desk.order(at, A, Task::Delete).await.unwrap();
+    for _ in 0..2 {
+        desk.order("r/s", A, Task::Delete).await.unwrap();
         relay.wait_sessions(0);
     }
     assert!(desk.is_gone("r/s").await && desk.answer("r/s", B, &b.sdp()).await.is_gone);

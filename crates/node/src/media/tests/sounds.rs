@@ -1,6 +1,7 @@
 //! What can be played, and what cannot.
 
 use axum::routing::get;
+use hound::SampleFormat::{Float, Int};
 
 use super::*;
 
@@ -84,4 +85,41 @@ async fn what_cannot_be_played_is_rejected_with_the_reason() {
     }
     assert_eq!(desk.play("r/s", "tone:600/3500").await.unwrap().ms, 3_500);
     phone.wait(600, 5);
+}
+
+#[tokio::test]
+async fn files_are_played_as_editors_save_them() {
+    let scratch = Scratch::new("media-forms");
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let mut desk = Desk::new(&format!("{PATIENT}sounds = {:?}{}", scratch.path(), relay.section()));
+    let (phone, path) = (Endpoint::new(0), scratch.path().join("a"));
+    desk.meet("/s", &phone.sdp()).await.unwrap();
+    for (hertz, channels, sample_rate, bits_per_sample, sample_format) in [
+        (500, 2, 44_100, 16, Int),
+        (700, 2, 48_000, 24, Int),
+        (900, 1, 48_000, 32, Float),
+        (1_100, 1, 11_025, 8, Int),
+    ] {
+        let form = hound::WavSpec { channels, sample_rate, bits_per_sample, sample_format };
+        let mut file = hound::WavWriter::create(&path, form).unwrap();
+        for index in (0..sample_rate).flat_map(|index| vec![index; channels.into()]) {
+            let turns = (index * hertz % sample_rate) as f32 / sample_rate as f32;
+            let sample = (std::f32::consts::TAU * turns).sin() / 4.0;
+            let written = match sample_format {
+                Float => file.write_sample(sample),
+                Int => file.write_sample((sample * (1 << (bits_per_sample - 1)) as f32) as i32),
+            };
+            written.unwrap();
+        }
+        file.finalize().unwrap();
+        assert_eq!(desk.play("r/s", "a").await.unwrap().ms, 1_000, "{form:?}");
+        phone.wait(hertz, 5);
+    }
+    // The head of a WAV file alone, and silent frames of MP3 at 128 kbit/s.
+    let head = sound_file::tone("0/500").unwrap()[..44].to_vec();
+    let frames = [&b"\xff\xfb\x90\x64"[..], &[0; 413]].concat().repeat(77);
+    for (file, ms) in [(head, 20), (frames, 2_000)] {
+        std::fs::write(&path, file).unwrap();
+        assert!(desk.play("r/s", "a").await.unwrap().ms.abs_diff(ms) < 50);
+    }
 }
