@@ -6,3 +6,4 @@ mod examples;
 mod mid_call;
 mod script;
 mod site;
+mod webrtc;

@@ -31,6 +31,7 @@ mod faults;
 mod network;
 mod office;
 mod phone;
+mod relayed;
 mod scenarios;
 #[allow(dead_code, reason = "the tests in `e2e` use the rest of it")]
 #[path = "../e2e/sdk/script.rs"]

@@ -37,7 +37,8 @@ class PhoneCall(pj.Call):
         info = self.getInfo()
         media = info.media
         if self.phone.tone and len(media) and media[0].status == pj.PJSUA_CALL_MEDIA_ACTIVE:
-            self.phone.tone.startTransmit(self.getAudioMedia(0))
+            line = self.getAudioMedia(0)
+            (line if self.phone.echoes else self.phone.tone).startTransmit(line)
         self.look()
 
     def look(self):
@@ -94,6 +95,11 @@ class Phone(pj.Account):
             config.regConfig.registrarUri = f"sip:{self.domain}"
             config.regConfig.timeoutSec = 3600
             config.regConfig.retryIntervalSec = 0
+        if settings.get("srtp"):
+            config.mediaConfig.srtpUse = pj.PJMEDIA_SRTP_MANDATORY
+            config.mediaConfig.srtpSecureSignaling = 0
+        # It sends back what it hears, in place of its tone.
+        self.echoes = settings.get("echo", False)
         self.tone = None
         if "tone" in settings:
             self.tone = pj.AudioMediaPlayer()
