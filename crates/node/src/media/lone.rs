@@ -47,7 +47,8 @@ pub(super) async fn meet(session: &Session<'_>, said: Said<'_>) -> Result<String
 pub(super) async fn greet(session: &Session<'_>, to: Profile) -> Result<String, Error> {
     let sdp = HEAD.to_owned() + &sound(Some("101"));
     let said = far_side(&sdp);
-    let offer = session.offer(said, to, &["PCMA", "G722", "opus"]).await?;
+    // A codec without a fixed number might get one that the phone knows for another.
+    let offer = session.offer(said, to, &["PCMA", "G722"]).await?;
     Ok(directed(&offer, DIRECTIONS[0].0))
 }
 
