@@ -30,6 +30,7 @@ mod registrar;
 mod registrations;
 mod rust_guide;
 mod sdk;
+mod servers;
 mod set_up_crash;
 mod site_health;
 mod site_killed;

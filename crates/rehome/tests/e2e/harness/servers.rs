@@ -20,10 +20,6 @@ pub(crate) mod rtpengine;
 #[path = "servers/s3.rs"]
 pub(crate) mod s3;
 
-#[cfg(test)]
-#[path = "servers/tests.rs"]
-mod tests;
-
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};

@@ -1,8 +1,10 @@
 //! The servers themselves: they start, keep what they have over a crash, and leave nothing behind.
 
-use super::*;
-use etcd::Etcd;
-use postgres::Postgres;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+
+use crate::harness::servers::etcd::Etcd;
+use crate::harness::servers::postgres::Postgres;
 
 struct Folder(PathBuf);
 
