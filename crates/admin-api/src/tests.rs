@@ -90,6 +90,10 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("Inbound", &Inbound::default());
     check("BackupReply", &BackupReply::default());
     check("DormantOfSite", &DormantOfSite::default());
+}
+
+#[test]
+fn the_schemas_of_orders_have_the_fields_of_the_types() {
     check("ActivateOrder", &ActivateOrder::default());
     check("EvacuateOrder", &EvacuateOrder::default());
     check("Evacuation", &Evacuation::default());

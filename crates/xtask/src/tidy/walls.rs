@@ -25,6 +25,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "call",
             "chain",
             "compose",
+            "contact",
             "crossing",
             "ending",
             "initial",
