@@ -141,11 +141,16 @@ def python_dataclass(name: str, schema: Schema) -> Iterator[str]:
     if "type" in schema["properties"]:
         yield f'    type: ClassVar[str] = "{tag(schema)}"'
     for field in own:
-        yield from [f"    {field.name}: {spell(field.schema, 'py')}", *docstring(field.schema)]
+        kind = spell(field.schema, "py")
+        # With a default, a new field breaks no test that makes such a value itself.
+        default = "" if field.required else " = False" if kind == "bool" else " = None"
+        yield from [f"    {field.name}: {kind}{default}", *docstring(field.schema)]
     yield from ["", "    @classmethod", f"    def read(cls, data: Any) -> {name}:"]
     yield "        return cls(" if own else "        return cls()"
     for field in own:
         value = f'data["{field.name}"]' if field.required else f'data.get("{field.name}")'
+        if not field.required and field.schema.get("type") == "boolean":
+            value = f'data.get("{field.name}", False)'
         yield f"            {field.name}={python_reader(field.schema, value)},"
     if own:
         yield "        )"

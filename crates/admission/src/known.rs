@@ -13,7 +13,7 @@ use vocab::{Instant, TokenSecret};
 use crate::recent::Recent;
 use crate::stats::Stats;
 use crate::user::{Name, User};
-use crate::verdict::{Arrived, Refusal, Stop};
+use crate::verdict::{Arrived, Question, Refusal, Stop};
 
 /// For how long an answer is believed without asking again.
 const FRESH_FOR: Duration = Duration::from_secs(2);
@@ -30,15 +30,6 @@ const PHONES_MAX: usize = 16;
 const FOUND_FOR: Duration = Duration::from_secs(60);
 /// Senders are hashed into so many lanes, and each lane has one record read in a second.
 const LANES: usize = 256;
-
-/// What the stage needs to know.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Question {
-    /// Whether there is such a user: [`Admission::is`](crate::Admission::is).
-    WhoIs(Name),
-    /// From where the user's phones have registered: [`Admission::is_at`](crate::Admission::is_at).
-    WhereIs(Name),
-}
 
 /// How near a sender is to a registered phone of a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,7 +50,7 @@ pub(crate) struct Known {
     hosts: Recent<u64>,
     /// By user: when the record was asked for, and whether it has been read since.
     readings: Recent<(Instant, bool)>,
-    /// When each lane may read again. Emergency calls have lanes of their own, which no guesses use.
+    /// When each lane may read again. Emergency calls have lanes of their own.
     lanes: Vec<Instant>,
 }
 

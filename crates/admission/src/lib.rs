@@ -27,12 +27,11 @@ mod verdict;
 pub use config::{Config, WrongFrom};
 pub use destination::is_destination;
 pub use digest::{Algorithm, answer};
-pub use known::Question;
 pub use peers::{Network, Peers, TrustedPeer};
 pub use stage::Admission;
 pub use stats::Stats;
 pub use user::{Bounds, Hashes, Name, User};
-pub use verdict::{Admitted, Arrived, Quota, Refusal, Stop};
+pub use verdict::{Admitted, Arrived, Question, Quota, Refusal, Stop};
 
 #[cfg(test)]
 mod tests;

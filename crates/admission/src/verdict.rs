@@ -8,8 +8,7 @@ use interface::identity::Identity;
 use sip_message::{HeaderName, Headers, StatusCode};
 use vocab::{Instant, Label};
 
-use crate::known::Question;
-use crate::user::Bounds;
+use crate::user::{Bounds, Name};
 
 /// How and when a request came.
 #[derive(Clone, Copy, Debug)]
@@ -56,6 +55,15 @@ pub enum Stop {
     Refused(Refusal),
     /// It is to be judged again when this question is answered, or else at this moment.
     Waits(Question, Instant),
+}
+
+/// What the stage needs to know.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Question {
+    /// Whether there is such a user: [`Admission::is`](crate::Admission::is).
+    WhoIs(Name),
+    /// From where the user's phones have registered: [`Admission::is_at`](crate::Admission::is_at).
+    WhereIs(Name),
 }
 
 /// A final answer.

@@ -232,7 +232,11 @@ macro_rules! counters {
     };
 }
 
-fn admission_counters(stats: &admission::Stats, map: &mut BTreeMap<String, u64>) {
+fn admission_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
+    if seat.trusted.is_none() {
+        return;
+    }
+    let stats = seat.core.stats().admission;
     counters!(map, "admission", stats, challenged, stale, replayed, proven_sha256, proven_md5);
     counters!(map, "admission", stats, wrong_passwords, unknown_users, no_hash, told_to_wait);
     counters!(map, "admission", stats, wrong_from, barred, not_peers, no_directory, not_read);
@@ -245,10 +249,6 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
         map,
         "engine",
         stats,
-        datagrams,
-        malformed,
-        strays,
-        repeated,
         overtook,
         nudged,
         bound_user,
@@ -296,26 +296,18 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
         not_torn_down,
         refused_poison,
         orphan_grants,
-        batches_done,
-        batches_deferred,
-        batches_yielded,
-        batches_poison,
-        entries_poison,
-        entries_stored,
-        entries_stale,
-        entries_superseded,
-        other_view,
-        confirmed,
-        cache_hits,
     );
+    counters!(map, "engine", stats, batches_done, batches_deferred, batches_yielded);
+    counters!(map, "engine", stats, batches_poison, entries_poison);
+    counters!(map, "engine", stats, entries_stored, entries_stale, entries_superseded);
+    counters!(map, "engine", stats, datagrams, malformed, strays, repeated);
+    counters!(map, "engine", stats, other_view, confirmed, cache_hits);
+    admission_counters(seat, map);
     counters!(map, "engine", stats, told, told_refused, dropped_replies, lookups, lookups_unread);
     map.insert("udp_send_dropped".into(), seat.door.dropped());
     map.insert("edge_bad_frames".into(), seat.door.bad_frames());
     map.insert("names_dropped".into(), seat.names.dropped());
     map.insert("refusal_lines_left_out".into(), seat.refusals.all_left_out());
-    if seat.trusted.is_some() {
-        admission_counters(&stats.admission, map);
-    }
     accounting_counters(seat, map);
 }
 

@@ -15,6 +15,8 @@ export interface Target {
   edge?: string | null;
   /** The URIs of proxies that the request passes, the nearest first. They become its Route. */
   path?: string[];
+  /** The URI in the To header of a dialled leg. Without it, the Request-URI. */
+  to?: string | null;
   /**
    * The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's
    * host.
@@ -36,6 +38,8 @@ export interface Reply {
   status: number;
   /** Its headers and text. */
   body?: Body;
+  /** The words behind the status, which many phones show. Without them, the usual ones. */
+  reason?: string | null;
 }
 
 /** When the sound of a call goes through a relay. */
@@ -306,15 +310,17 @@ export interface Outcome {
 
 /** Who sent a request. */
 export interface Caller {
-  /** The user or number of the From header, without escapes. */
+  /** The user or number of `uri`, without escapes. */
   user: string;
-  /** The URI of the From header. */
-  uri: string;
   /**
-   * Whether the name was proven. If not, it is only what the sender claims. Rehome
-   * authenticates no users yet, so this is always false.
+   * The address of the user who has logged in, or the one that a trusted peer asserts, or else
+   * that of the From header. It is given even if the caller asks for `Privacy`.
    */
+  uri: string;
+  /** Whether the caller is a user who has proven the password. */
   proven: boolean;
+  /** The name of the trusted peer that the request came from. */
+  peer?: string | null;
 }
 
 /** A request of a phone. */
@@ -331,6 +337,8 @@ export interface Request {
   headers: [string, string][];
   /** The body. */
   body: string;
+  /** Whether it calls an emergency number. Let such a call pass, whoever makes it. */
+  emergency?: boolean;
 }
 
 /** Why a leg ended. */

@@ -28,6 +28,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "contact",
             "crossing",
             "ending",
+            "identity",
             "initial",
             "link",
             "local",
@@ -47,7 +48,17 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
     ),
     (
         "engine",
-        &["engine", "order", "quarantine", "reading", "site_inbox", "turn", "turns", "work"],
+        &[
+            "engine",
+            "entering",
+            "order",
+            "quarantine",
+            "reading",
+            "site_inbox",
+            "turn",
+            "turns",
+            "work",
+        ],
         "one type, `Engine`, whose methods have a file for each subject",
     ),
     (

@@ -28,6 +28,8 @@ class Target(TypedDict):
     """The balancer that the request leaves through, as `registrations` names it."""
     path: NotRequired[list[str]]
     """The URIs of proxies that the request passes, the nearest first. They become its Route."""
+    to: NotRequired[str | None]
+    """The URI in the To header of a dialled leg. Without it, the Request-URI."""
     via: NotRequired[str | None]
     """The next hop: `host:port`, or the name of a group of next hops. Without it, the URI's
     host."""
@@ -49,6 +51,8 @@ class Reply(TypedDict):
     """From 101 to 699. A 2xx to an INVITE without a text accepts the call without sound."""
     body: NotRequired[Body]
     """Its headers and text."""
+    reason: NotRequired[str | None]
+    """The words behind the status, which many phones show. Without them, the usual ones."""
 
 
 Relay = Literal[
@@ -357,12 +361,14 @@ class Caller:
     """Who sent a request."""
 
     user: str
-    """The user or number of the From header, without escapes."""
+    """The user or number of `uri`, without escapes."""
     uri: str
-    """The URI of the From header."""
+    """The address of the user who has logged in, or the one that a trusted peer asserts, or else
+    that of the From header. It is given even if the caller asks for `Privacy`."""
     proven: bool
-    """Whether the name was proven. If not, it is only what the sender claims. Rehome authenticates
-    no users yet, so this is always false."""
+    """Whether the caller is a user who has proven the password."""
+    peer: str | None = None
+    """The name of the trusted peer that the request came from."""
 
     @classmethod
     def read(cls, data: Any) -> Caller:
@@ -370,6 +376,7 @@ class Caller:
             user=data["user"],
             uri=data["uri"],
             proven=data["proven"],
+            peer=data.get("peer"),
         )
 
 
@@ -389,6 +396,8 @@ class Request(HasHeaders):
     """Name and value of each header line, in their order."""
     body: str
     """The body."""
+    emergency: bool = False
+    """Whether it calls an emergency number. Let such a call pass, whoever makes it."""
 
     @classmethod
     def read(cls, data: Any) -> Request:
@@ -399,6 +408,7 @@ class Request(HasHeaders):
             caller=Caller.read(data["caller"]),
             headers=[tuple(item) for item in data["headers"]],
             body=data["body"],
+            emergency=data.get("emergency", False),
         )
 
 
@@ -624,7 +634,7 @@ class Replied:
     """The name of the question."""
     body: Any
     """The reply; null after an error."""
-    error: Unanswered | None
+    error: Unanswered | None = None
     """Why there is no reply."""
 
     @classmethod
