@@ -125,7 +125,7 @@ impl Relay {
             Task::Meet { .. } | Task::Greet { .. } => done.sdp = format!("{OWN}{SEAT}{at}\r\n"),
             Task::Check => {}
             Task::Delete => [at, other].iter().for_each(|at| self.seats[*at].ended_at = Some(now)),
-            Task::Play { sound } => {
+            Task::Play { sound, .. } => {
                 let Some(length) = length_of(&sound, &self.sounds, &self.stored) else {
                     return Some(Err(format!("there is no sound {sound:?}")));
                 };
