@@ -61,6 +61,15 @@ impl Session<'_> {
             }),
         };
         command["command"] = "offer".into();
+        // Against a lite agent a browser always leads (RFC 8445 §6.1.1). Otherwise the roles change
+        // with each offer, and a browser needs many seconds to move to another relay.
+        let offerer_leads = said.sdp.contains("a=ice-ufrag") && !said.sdp.contains("a=ice-lite");
+        match (offerer_leads, to == Profile::WebRtc) {
+            (true, true) => command["ICE-lite"] = "both".into(),
+            (true, false) => command["ICE-lite"] = "backward".into(),
+            (false, true) => command["ICE-lite"] = "forward".into(),
+            (false, false) => {}
+        }
         if !codecs.is_empty() {
             command["codec"] = json!({ "transcode": codecs });
         }
