@@ -158,7 +158,9 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
 /// The numbers that built-in applications take.
 fn built_in_numbers(config: &Config) -> impl Iterator<Item = &String> {
     let rooms = config.conference.iter().map(|room| &room.number);
-    rooms.chain(config.ring.iter().flat_map(|ring| ring.numbers.keys()))
+    let menus = config.menus.iter().flat_map(|all| all.menus.values()).flat_map(|it| &it.numbers);
+    let numbers = rooms.chain(menus).chain(config.voicemail.iter().map(|it| &it.number));
+    numbers.chain(config.ring.iter().flat_map(|ring| ring.numbers.keys()))
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {

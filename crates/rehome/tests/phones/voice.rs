@@ -1,5 +1,6 @@
 //! Real phones use voicemail and menus, at two sites that each have a relay, a tap and a folder.
 
+mod example;
 mod menu;
 mod voicemail;
 
@@ -39,6 +40,14 @@ fn office(stage: &Stage, users: &[(&str, &str)], more: &str) -> (Office, [Rtpeng
         )
     });
     (office, relays)
+}
+
+/// Kills site 1 with its relay, once site 2 has just so many calls and registrations. A call whose
+/// end had not crossed would wake there, and keep a session until its phone is given up.
+fn lose_site_1(office: &mut Office, relay: &mut Rtpengine, records: u64) {
+    office.sites.wait_crossed(records);
+    office.lose_site_1();
+    relay.kill();
 }
 
 #[track_caller]

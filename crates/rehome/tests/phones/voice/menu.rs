@@ -35,7 +35,7 @@ closed = "voicemail:bob"
 
 [[menu]]
 name = "switch"
-number = "101"
+number = "10101"
 otherwise = "bob"
 "#;
 const PROMPT: u32 = 800;
@@ -93,14 +93,13 @@ fn play(stage: &Stage) -> Outcome {
     hears(alice, BUSY)?;
     alice.wait(Ended, call)?;
 
-    let call = alice.call("101")?;
+    let call = alice.call("10101")?;
     takes(bob, (alice, call))?;
     relays[0].wait_sessions(0);
 
     let call = dial(bob, "100")?;
     hears(bob, PROMPT)?;
-    office.lose_site_1();
-    relays[0].kill();
+    super::lose_site_1(&mut office, &mut relays[0], 4);
     bob.ear.forget();
     hears(bob, PROMPT)?;
     press(bob, call, "3")?;
@@ -127,7 +126,7 @@ fn choose(phone: &mut Phone, keys: &str) -> Outcome<Call> {
 }
 
 /// The callee answers, both hear each other, and the call ends. Gives the packets of their tones.
-fn takes(callee: &mut Phone, (caller, ours): (&mut Phone, Call)) -> Outcome<[usize; 2]> {
+pub(super) fn takes(callee: &mut Phone, (caller, ours): (&mut Phone, Call)) -> Outcome<[usize; 2]> {
     let theirs = callee.new_call(Incoming)?;
     callee.tell("answer", theirs)?;
     callee.wait(Talking, theirs)?;

@@ -60,8 +60,7 @@ fn play(stage: &Stage) -> Outcome {
     hears(bob, NO_MORE)?;
     hang_up(bob, call)?;
 
-    office.lose_site_1();
-    relays[0].kill();
+    super::lose_site_1(&mut office, &mut relays[0], 3);
     let two = &office.sites.two;
     leave_and_hang_up(carol, bob)?;
     let second = messages(two, |all| all.len() == 2).remove(1);
