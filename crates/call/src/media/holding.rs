@@ -158,7 +158,7 @@ impl Media<'_, '_> {
     /// Sends held messages, up to the first one that needs the relay.
     pub(super) fn release_messages(&mut self) {
         while let Some(held) = self.sound.held.first().cloned() {
-            if self.sound.orders.iter().any(|order| order.aim == Aim::Held) {
+            if self.sound.orders.iter().any(|it| matches!(it.aim, Aim::Held | Aim::Silence)) {
                 return;
             }
             match held.carries {
@@ -171,6 +171,9 @@ impl Media<'_, '_> {
     }
 
     fn on_offer(&mut self, held: &Held) {
+        if held.of.is_some() && self.silence_lone_session(held.leg) {
+            return;
+        }
         let described = description_in(&held.bytes);
         let to = self.sound.phone(held.leg).profile.unwrap_or_default();
         match held.of {

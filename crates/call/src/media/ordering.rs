@@ -14,7 +14,7 @@ impl Aim {
     /// How long a reply is waited for, and the pause between two tries.
     fn times(self) -> (Duration, Duration) {
         let (within_s, pause_ms) = match self {
-            Self::Held | Self::Check | Self::Delete => (3, 250),
+            Self::Held | Self::Check | Self::Delete | Self::Silence => (3, 250),
             Self::Verb => (15, 500),
             Self::Keep => (120, 1_000),
             // It ends with its verb.
@@ -109,7 +109,7 @@ impl Media<'_, '_> {
 
     fn close(&mut self, order: &Ordered, result: Result<Done, String>) {
         match (order.aim, result) {
-            (Aim::Delete, _) => {}
+            (Aim::Delete | Aim::Silence, _) => {}
             (Aim::Keep, Ok(done)) if done.is_gone => {
                 self.on_verb_done(order, Err("the relay died with the recording".into()));
             }

@@ -10,7 +10,7 @@ use interface::Relay;
 
 use super::Media;
 use super::order::{Profile, Task};
-use super::state::{Aim, Session};
+use super::state::{Aim, Kind, Session};
 use crate::NoticeKind;
 use crate::codec::SCHEMA_SOUND;
 use crate::crossing::LegState;
@@ -93,11 +93,27 @@ impl Media<'_, '_> {
 
     /// Forgets a session. A relay that only seemed dead is told to forget it, too.
     pub(super) fn end_session(&mut self, id: u32) -> Option<Session> {
+        self.end_session_for(Aim::Delete, id)
+    }
+
+    /// Ends the session that a phone has alone, if that may be sending to it; says whether it did.
+    ///
+    /// This must be done before the phone is offered another address. PJSIP sends to where the first
+    /// packet after a re-INVITE came from, and behind NAT no other packet would ever reach it.
+    pub(super) fn silence_lone_session(&mut self, leg: u16) -> bool {
+        let Some(id) = self.sound.between(leg, None).map(|it| it.id) else { return false };
+        let mut doings = self.sound.doings.iter().filter(|it| it.leg == Some(leg));
+        let may_sound = doings.any(|it| matches!(it.kind, Kind::Play | Kind::Join))
+            || self.sound.orders.iter().any(|it| (it.aim, it.session) == (Aim::Verb, id));
+        may_sound && self.end_session_for(Aim::Silence, id).is_some()
+    }
+
+    fn end_session_for(&mut self, aim: Aim, id: u32) -> Option<Session> {
         let at = self.sound.sessions.iter().position(|session| session.id == id)?;
         let session = self.sound.sessions.remove(at);
         self.sound.orders.retain(|order| order.session != id || order.aim == Aim::Keep);
         if !session.relay.is_empty() {
-            self.order(Aim::Delete, 0, (&session, session.a), Task::Delete);
+            self.order(aim, 0, (&session, session.a), Task::Delete);
         }
         Some(session)
     }

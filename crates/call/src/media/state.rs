@@ -123,6 +123,8 @@ pub(crate) enum Aim {
     Held,
     Check,
     Delete,
+    /// Deletes a session while the held messages wait.
+    Silence,
     /// Begins a verb, or stops one.
     Verb,
     Digits,

@@ -253,6 +253,19 @@ fn a_sound_takes_the_place_of_the_other_phone_until_it_ends_or_fails() {
 }
 
 #[test]
+fn a_sound_has_stopped_before_its_phone_is_offered_another_address() {
+    let mut stage = Stage::alone(&["app"], &[play()]);
+    stage.relay("Play A", &json!({ "ms": 1_000 }));
+    stage.after(1);
+    stage.hears("app", "played caller", &[play(), dial("desk"), link("caller", "desk")]);
+    stage.relay("Play A", &json!({ "ms": 20_000 }));
+    assert_eq!(stage.responds("desk", Method::Invite, 200), "");
+    assert_eq!(stage.orders().len(), 1);
+    assert_eq!(stage.relay("Delete A", &json!({})), "");
+    assert_eq!(stage.relay("Offer A", &port(40_000)), "INVITE>alice");
+}
+
+#[test]
 fn a_verb_without_a_relay_fails_and_the_call_goes_on() {
     let mut stage = Stage::with_relay(Relay::Never, &["app"]);
     stage.call();
