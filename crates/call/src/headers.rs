@@ -5,6 +5,8 @@
 //! other names are translated; all others are end to end and pass as they came, known or not.
 //! `docs/operating/headers.md` tells it to operators, and a test holds that page against this file.
 
+pub(crate) mod own_contact;
+
 use bytes::Bytes;
 use servlet::HeaderEdits;
 use sip_message::{HeaderName, Headers, StatusCode};
@@ -170,8 +172,8 @@ pub(crate) struct Edit {
 
 pub(crate) fn apply(edits: &[Edit], headers: &mut Headers) {
     for Edit { name, value } in edits {
-        if name == crate::contact::EDIT {
-            crate::contact::edit(headers, value.as_deref().unwrap_or_default());
+        if name == own_contact::EDIT {
+            own_contact::edit(headers, value.as_deref().unwrap_or_default());
             continue;
         }
         let name = HeaderName::parse(name);

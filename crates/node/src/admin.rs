@@ -5,7 +5,6 @@
 //! network with a token.
 
 mod bounded;
-mod conferences;
 pub(crate) mod metrics;
 mod tell;
 mod tokens;
@@ -32,7 +31,6 @@ use tokio::sync::{mpsc, oneshot};
 use vocab::{CallKey, SiteId};
 
 use crate::event::Event;
-use crate::tap::Mixers;
 pub(crate) use tell::{Posted, Tell};
 pub(crate) use tokens::Tokens;
 pub(crate) use voicemail::Boxes;
@@ -139,11 +137,11 @@ type Owner = mpsc::Sender<Event>;
 pub(crate) fn start(
     listener: TcpListener,
     owner: Owner,
-    mixers: Option<Arc<Mixers>>,
+    conferences: Router<Owner>,
     boxes: Option<Boxes>,
     tokens: Tokens,
 ) {
-    let router = router(owner, mixers, boxes, Arc::new(tokens));
+    let router = router(owner, conferences, boxes, Arc::new(tokens));
     tokio::spawn(async move {
         if let Err(error) = axum::serve(bounded::Bounded::new(listener), router).await {
             tracing::error!(%error, "the admin server ended");
@@ -153,7 +151,7 @@ pub(crate) fn start(
 
 fn router(
     owner: Owner,
-    mixers: Option<Arc<Mixers>>,
+    conferences: Router<Owner>,
     boxes: Option<Boxes>,
     tokens: Arc<Tokens>,
 ) -> Router {
@@ -166,7 +164,7 @@ fn router(
         .route("/v1/applications", get(applications))
         .route("/v1/quarantine", get(quarantine).delete(drop_all_quarantined))
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
-        .merge(conferences::routes(mixers))
+        .merge(conferences)
         .merge(voicemail::routes(boxes))
         .route("/v1/statistics", get(statistics))
         .route("/v1/backup", get(backup))

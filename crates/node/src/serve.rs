@@ -522,11 +522,11 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
     let Some(admin) = &config.admin else { return Ok(()) };
     let listener = bind_tcp("admin.listen", admin.listen).await?;
-    let mixers = tap::Mixers::of(config).map_err(io::Error::other);
-    let mixers = mixers.named(|| "[[media.mixers]] cannot be used".into())?;
+    let rooms = tap::Mixers::of(config).map(tap::conferences::routes).map_err(io::Error::other);
+    let rooms = rooms.named(|| "[[media.mixers]] cannot be used".into())?;
     let boxes = admin::Boxes::of(config).map_err(io::Error::other);
     let boxes = boxes.named(|| "[storage] cannot be used".into())?;
-    admin::start(listener, sender.clone(), Some(mixers), boxes, admin::Tokens::of(config));
+    admin::start(listener, sender.clone(), rooms, boxes, admin::Tokens::of(config));
     Ok(())
 }
 

@@ -13,6 +13,7 @@
 //!
 //! Nothing is on a disk. Engines notice a restart (`tap_link`), and their calls repeat the orders.
 
+pub(crate) mod conferences;
 mod copy;
 pub(crate) mod counters;
 mod ear;

@@ -13,7 +13,7 @@ use super::dial::Plan;
 use super::state::{End, OpenKind, Sent, To, Waiting};
 use super::valid::{self, at_most};
 use super::{Chain, questions};
-use crate::headers::Edit;
+use crate::headers::{Edit, own_contact};
 use crate::link;
 use crate::local::Purpose;
 use crate::media::state::Kind;
@@ -359,7 +359,7 @@ impl Hearing<'_, '_, '_> {
     fn header(&mut self, leg: String, name: &str, value: Option<&str>) -> Result<(), Refused> {
         valid::name(&leg)?;
         let name = match value {
-            Some(value) if crate::contact::is_edit(name, value) => crate::contact::EDIT.into(),
+            Some(value) if own_contact::is_edit(name, value) => own_contact::EDIT.into(),
             _ => Bytes::copy_from_slice(valid::header(name, None)?.as_bytes()),
         };
         let edit = Edit { name, value: value.map(valid::line).transpose()? };

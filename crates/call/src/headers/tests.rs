@@ -62,3 +62,19 @@ fn the_page_lists_the_extensions_that_pass() {
         told.into_iter().filter(|tag| *tag != b"Supported" && *tag != b"Require").collect();
     assert_eq!(told, THROUGH);
 }
+
+#[test]
+fn an_application_changes_user_and_tags_of_our_contact_and_never_its_host() {
+    for (value, contact) in [
+        ("700;isfocus", "<sip:700@edge:5060>;isfocus"),
+        (";isfocus;audio", "<sip:bob@edge:5060>;isfocus;audio"),
+        ("<sip:700@elsewhere>;isfocus", "<sip:bob@edge:5060>"),
+        ("700;", "<sip:bob@edge:5060>"),
+    ] {
+        let mut headers = Headers::default();
+        headers.push(HeaderName::Contact, "<sip:bob@edge:5060>");
+        let edit = Edit { name: own_contact::EDIT.into(), value: Some(value.into()) };
+        apply(&[edit.clone(), edit], &mut headers);
+        assert_eq!(headers.get(&HeaderName::Contact).unwrap(), contact);
+    }
+}

@@ -9,10 +9,12 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (owner, mut events) = crate::event::channel();
+    let site = format!("[site]\nsecret = {:?}", "5a".repeat(32));
+    let mixers = crate::tap::Mixers::of(&toml::from_str(&site).unwrap()).unwrap();
     start(
         listener,
         owner,
-        None,
+        crate::tap::conferences::routes(mixers),
         None,
         Tokens { operator: token.map(str::to_owned), ..Tokens::default() },
     );

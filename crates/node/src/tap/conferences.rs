@@ -6,9 +6,10 @@ use admin_api::ConferencesReply;
 use axum::extract::{Json, Path, State};
 use axum::{Router, routing::get};
 
-use crate::tap::Mixers;
+use super::Mixers;
 
-pub(crate) fn routes<S>(mixers: Option<Arc<Mixers>>) -> Router<S> {
+/// Routes of the admin API.
+pub(crate) fn routes<S>(mixers: Arc<Mixers>) -> Router<S> {
     Router::new()
         .route("/v1/conferences", get(list))
         .route("/v1/conferences/{room}", get(list))
@@ -16,9 +17,8 @@ pub(crate) fn routes<S>(mixers: Option<Arc<Mixers>>) -> Router<S> {
 }
 
 async fn list(
-    State(mixers): State<Option<Arc<Mixers>>>,
+    State(mixers): State<Arc<Mixers>>,
     room: Option<Path<String>>,
 ) -> Json<ConferencesReply> {
-    let Some(mixers) = mixers else { return Json::default() };
     Json(mixers.conferences(room.as_ref().map(|room| room.as_str())).await)
 }
