@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use sip_message::HeaderName;
 
-use super::{Fate, THROUGH, in_request, in_response};
+use super::{Edit, Fate, Headers, THROUGH, apply, in_request, in_response, own_contact};
 
 const PAGE: &str = include_str!("../../../../docs/operating/headers.md");
 
