@@ -253,10 +253,13 @@ impl Stepper<'_> {
         let leg = self.call.local.serving(serving).and_then(|serving| serving.leg);
         self.respond(serving, Answer::new(StatusCode::REQUEST_TERMINATED));
         let Some(leg) = leg else { return };
+        // Several phones may ring for the caller, and each is to hear the reason.
         let peer = self.call.crossing.leg(leg).and_then(|leg| leg.peer);
+        let others = self.call.crossing.legs.iter().filter(|it| it.peer == Some(leg));
+        let others: Vec<u16> = others.map(|it| it.id).filter(|id| Some(*id) != peer).collect();
         self.detach(leg, StatusCode::REQUEST_TERMINATED);
         self.forget_leg(leg, EndReason::Cancelled);
-        if let Some(peer) = peer {
+        for peer in peer.into_iter().chain(others) {
             self.end_leg(peer, EndReason::Cancelled, Some(request));
         }
     }
@@ -276,7 +279,10 @@ impl Stepper<'_> {
             asking.cancelled_by = cause.map(Request::print);
             return;
         }
-        let kept = asking.cancelled_by.take().and_then(|bytes| crate::step::kept_request(&bytes));
+        // The one cause that is no whole request, and cannot be parsed, is the one made here.
+        let kept = asking.cancelled_by.take().map(|bytes| {
+            crate::step::kept_request(&bytes).unwrap_or_else(crate::ending::answered_elsewhere)
+        });
         let Packet { to, bytes } = machine.request.clone();
         let branch = machine.key.branch;
         let (leg, fork, cseq) = (asking.leg, asking.fork, asking.cseq);

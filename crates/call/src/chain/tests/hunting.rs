@@ -56,6 +56,30 @@ fn the_first_answer_wins_and_a_second_one_is_hung_up() {
 }
 
 #[test]
+fn a_phone_that_rings_only_after_another_has_answered_shows_no_missed_call() {
+    let mut stage = Stage::called(&["a"]);
+    stage.hears("a", "begin", &ring(&["desk", "mobile"]));
+    assert_eq!(stage.responds("desk", Invite, 200), "200>alice");
+    assert_eq!(stage.responds("mobile", Invite, 180), "CANCEL>mobile");
+    let cancel = stage.text("mobile");
+    assert!(cancel.contains("Reason: SIP;cause=200") && !cancel.contains("invalid"), "{cancel}");
+}
+
+#[test]
+fn every_phone_that_rings_hears_why_the_caller_cancels() {
+    let mut stage = Stage::called(&["a"]);
+    stage.hears("a", "begin", &ring(&["desk", "mobile"]));
+    stage.responds("desk", Invite, 180);
+    stage.responds("mobile", Invite, 180);
+    let mut cancel = stage.world.cancel();
+    cancel.headers.push(HeaderName::parse(b"Reason"), "SIP;cause=200");
+    stage.request("alice", &cancel);
+    for phone in ["desk", "mobile"] {
+        assert!(stage.text(phone).contains("Reason: SIP;cause=200"), "{phone}");
+    }
+}
+
+#[test]
 fn the_caller_gets_the_best_failure_when_the_last_leg_has_failed() {
     for (first, second, best) in
         [(486, 500, 486), (486, 603, 603), (302, 404, 302), (407, 486, 407)]
