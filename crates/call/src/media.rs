@@ -9,6 +9,7 @@ mod holding;
 mod keys;
 pub mod order;
 mod ordering;
+mod profiles;
 mod sessions;
 pub(crate) mod state;
 mod verbs;
@@ -25,6 +26,7 @@ use crate::step::Stepper;
 use crate::{Call, Destination, Effect, Input, Notice, NoticeKind};
 pub(crate) use keys::{KEYS, note_info};
 use order::Profile;
+pub(crate) use profiles::guess_again;
 use state::{Kind, Sound};
 
 /// How often applications may hear of verbs in one step.

@@ -16,7 +16,7 @@ use crate::crossing::{Dialog, LegState};
 use crate::local::{Cancel, ClientMachine, Purpose};
 use crate::phones::keep_alive;
 use crate::step::{Known, Stepper, forms_dialog, kept_request};
-use crate::transaction::{Event, client, invite_client};
+use crate::transaction::{Event, Packet, client, invite_client};
 use crate::{link, number_of, proxy, session_description};
 
 impl Known<'_> {
@@ -135,9 +135,7 @@ impl Stepper<'_> {
             }
             return;
         }
-        if response.status == StatusCode::SESSION_INTERVAL_TOO_SMALL
-            && self.ask_again_for_longer(index, response)
-        {
+        if response.status.code() >= 400 && self.ask_again(index, response) {
             return;
         }
         if response.status.is_provisional() {
@@ -328,14 +326,20 @@ impl Stepper<'_> {
     }
 
     /// RFC 4028 §7.4: after a 422, "the UAC … MAY retry the request" with the Min-SE of the
-    /// response, which must be longer than what was refused: this ends.
-    fn ask_again_for_longer(&mut self, index: usize, response: &Response) -> bool {
+    /// response, which must be longer than what was refused: this ends. A relayed offer is made
+    /// once more in another profile.
+    fn ask_again(&mut self, index: usize, response: &Response) -> bool {
         let asking = &self.call.local.askings[index];
         let (id, purpose, fork) = (asking.leg, asking.purpose, asking.fork);
-        let (to, bytes) = (asking.request().to.clone(), asking.request().bytes.clone());
-        if asking.cancel != Cancel::No || !self.learn_min_se(id, response) {
+        let is_mended = asking.cancel == Cancel::No
+            && match response.status == StatusCode::SESSION_INTERVAL_TOO_SMALL {
+                true => self.learn_min_se(id, response),
+                false => crate::media::guess_again(self.call, index, response.status).is_some(),
+            };
+        if !is_mended {
             return false;
         }
+        let Packet { to, bytes } = self.call.local.askings[index].request().clone();
         let Some(mut request) = kept_request(&bytes) else { return false };
         let Some(dialog) = self.call.crossing.dialog_mut(id, fork) else { return false };
         dialog.local_cseq = dialog.local_cseq.saturating_add(1).min(CSEQ_MAX);

@@ -229,7 +229,9 @@ impl Stepper<'_> {
         if is_busy || leg.state != LegState::Confirmed {
             return self.refresh_again(id, PUT_OFF);
         }
-        if self.known().is_refreshed_from_beyond(leg) {
+        // Many peers ask for a password only at the beginning, so a move to a relay is tried.
+        let is_moved = leg.has_news && self.setting.media.is_some();
+        if self.known().is_refreshed_from_beyond(leg) && !is_moved {
             return self.leave_refresh(id);
         }
         let sdp = raised(&leg.sdp, 0..leg.sdp.len(), leg.sdp_offset);
@@ -272,7 +274,7 @@ impl Stepper<'_> {
             return;
         }
         let Some(leg) = self.call.crossing.leg(id) else { return };
-        let side = leg.side;
+        let (side, was_news) = (leg.side, leg.has_news);
         if status.is_success() {
             self.refresh_target(id, fork, &method, self.heard, &response.headers);
             self.note_session(id, &response.headers);
@@ -282,7 +284,7 @@ impl Stepper<'_> {
             {
                 leg.has_news = false;
             }
-            return self.tell_of_answer(id, response);
+            return self.tell_of_answer(id, response, was_news);
         }
         if is_challenge(status) {
             // The peer is there, and wants a password that we do not have. Its own timer decides.
@@ -331,10 +333,12 @@ impl Stepper<'_> {
 
     /// RFC 3264 §8: the answer to an offer counts, a refresh's too. When the peer changed something
     /// in it, the other leg's peer is offered what it says now.
-    fn tell_of_answer(&mut self, id: u16, response: &Response) {
+    fn tell_of_answer(&mut self, id: u16, response: &Response, was_news: bool) {
         let Some(at) = find(&response.headers, &response.body) else { return };
         let answer = response.body.slice(at);
         let peer = self.call.crossing.leg(id).and_then(|leg| leg.peer);
+        let sound = self.call.crossing.sound.as_ref().zip(peer);
+        let is_at_relay = sound.is_some_and(|(sound, peer)| sound.is_settled(id, peer));
         let Some(peer) = peer.and_then(|peer| self.call.crossing.leg_mut(peer)) else { return };
         let answer =
             if peer.keeps_origin { continued(&peer.sdp, &answer, peer.streams) } else { answer };
@@ -343,6 +347,10 @@ impl Stepper<'_> {
         }
         let id = peer.id;
         peer.sdp = answer;
+        // Phones that change each answer would be invited in turn for ever. The relay hears it.
+        if was_news && is_at_relay {
+            return;
+        }
         peer.has_news = true;
         self.refresh(id);
     }

@@ -47,6 +47,10 @@ impl Stepper<'_> {
         self.ended.clear();
         self.news.clear();
         self.call.crossing.chain.members.clear();
+        // The next step stores what was recorded, and ends the sessions at the relays.
+        for doing in self.call.crossing.sound.iter_mut().flat_map(|sound| &mut sound.doings) {
+            doing.is_stopped = true;
+        }
         // What an application has told is still delivered: that runs none of its code.
         self.call.crossing.chain.questions.retain(|open| open.kind == OpenKind::Tell);
         proxy::end_all(self, EndReason::Lost, |_| true);

@@ -12,6 +12,7 @@ mod proxying;
 mod random;
 mod refusing;
 mod sound;
+mod sound_corners;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -47,7 +47,8 @@ message! {
         keys: String = 14,
         keys_at: Option<Instant> = 15,
         cursor: u64 = 16,
-        newer: Bytes = 17 as Rest,
+        is_routed: bool = 17,
+        newer: Bytes = 18 as Rest,
     }
 }
 

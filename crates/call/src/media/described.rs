@@ -6,8 +6,9 @@ use bytes::Bytes;
 use sip_message::Method;
 
 use super::Media;
-use super::order::Profile;
+use super::profiles::profile_of;
 use super::state::{Carries, Held};
+use crate::local::Purpose;
 use crate::step::Known;
 use crate::{Input, session_description as sdp};
 
@@ -17,7 +18,9 @@ pub(super) fn awaited_on(known: Known<'_>, input: Input<'_>) -> Option<u16> {
     let local = &known.call.local;
     if let Input::Response { response, .. } = input {
         let (branch, method) = (known.branch_of(response)?.0, response.headers.cseq().ok()?.method);
-        let mut askings = local.askings.iter().filter(|it| it.is_pending());
+        // A next hop that was given up shares its leg with the one that has answered.
+        let mut askings =
+            local.askings.iter().filter(|it| it.is_pending() && it.purpose != Purpose::Ending);
         let asking = askings.find(|it| it.branch() == branch && *it.method() == method)?;
         return matches!(method, Method::Invite | Method::Update).then_some(asking.leg);
     }
@@ -32,7 +35,7 @@ impl Media<'_, '_> {
         let phone = self.sound.phone(leg);
         let (said, is_offer, source) = if let Input::Response { response, source } = input {
             if response.status.code() >= 300 {
-                self.on_refusal(leg);
+                self.on_refusal(leg, response.status);
                 return None;
             }
             let to_invite = response.headers.cseq().ok()?.method == Method::Invite;
@@ -55,7 +58,7 @@ impl Media<'_, '_> {
             return None;
         }
         let (text, from) = (String::from_utf8_lossy(&said), source.addr.ip().to_canonical());
-        phone.profile = Some(profile_of(&text));
+        phone.profile = profile_of(&said).or(phone.profile);
         phone.from = from.to_string();
         phone.is_behind_nat |= is_behind_nat(&text, from);
         phone.streams = u8::try_from(sdp::streams(&said)).unwrap_or(u8::MAX);
@@ -82,15 +85,6 @@ impl Media<'_, '_> {
                 });
             }
         }
-    }
-}
-
-fn profile_of(described: &str) -> Profile {
-    let audio = described.lines().find(|line| line.starts_with("m=audio")).unwrap_or_default();
-    match (audio.contains("SAVP"), described.contains("\na=fingerprint:")) {
-        (true, true) => Profile::WebRtc,
-        (true, false) => Profile::Srtp,
-        (false, _) => Profile::Rtp,
     }
 }
 

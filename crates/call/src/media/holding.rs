@@ -32,12 +32,21 @@ fn description_in(bytes: &Bytes) -> Bytes {
     sdp::of(headers, body)
 }
 
-fn with_description(bytes: &Bytes, described: &[u8]) -> Option<Bytes> {
+pub(super) fn with_description(bytes: &Bytes, described: &[u8]) -> Option<Bytes> {
     let mut message = kept_message(bytes)?;
     let (headers, body) = parts(&mut message);
     let at = sdp::find(headers, body)?;
     *body = [&body[..at.start], described, &body[at.end..]].concat().into();
     Some(message.print())
+}
+
+/// An answer has as many streams as were `offered` (RFC 3264 §6). If the phone was sent more, it
+/// has refused them.
+fn without_refused_streams(sent: &Bytes, offered: u8) -> Bytes {
+    match memchr::memmem::find_iter(sent, b"\nm=").nth(offered.max(1).into()) {
+        Some(at) => sdp::raised(&sent.slice(..=at), 0..at + 1, 1),
+        None => sent.clone(),
+    }
 }
 
 /// Lets the transactions repeat `new` where they would repeat `old`.
@@ -151,7 +160,7 @@ impl Media<'_, '_> {
         let mut routes = self.step.setting.media.as_ref()?.routes.iter();
         let route = routes.find(|it| it.to == to && user.starts_with(it.user_prefix.as_bytes()))?;
         let phone = self.sound.phone(held.leg);
-        (phone.when, phone.profile) = (route.relay, route.profile);
+        (phone.is_routed, phone.when, phone.profile) = (true, route.relay, route.profile);
         Some(())
     }
 
@@ -175,7 +184,7 @@ impl Media<'_, '_> {
             return;
         }
         let described = description_in(&held.bytes);
-        let to = self.sound.phone(held.leg).profile.unwrap_or_default();
+        let to = self.sound.phone(held.leg).profile_for(&described);
         match held.of {
             Some(of) if self.has_or_wants_session(of, Some(held.leg)) => {
                 let (sdp, from) = self.said_by(of, &described);
@@ -184,8 +193,19 @@ impl Media<'_, '_> {
             None if self.is_alone_at_relay(held.leg, &described) => {
                 self.order_for_held(held.leg, None, Task::Greet { to });
             }
-            Some(_) | None => self.release(0, None),
+            Some(_) | None => self.release_unrelayed(held),
         }
+    }
+
+    /// A phone that has lost its relay could not use the description of one with another profile.
+    /// It is told nothing new until there is a relay again.
+    fn release_unrelayed(&mut self, held: &Held) {
+        let other = held.of.and_then(|of| self.sound.phone(of).profile);
+        let is_waiting = self.sound.without_until.is_some();
+        let phone = self.sound.phone(held.leg);
+        let differs = phone.profile.zip(other).is_some_and(|(one, other)| one != other);
+        let same = Some(phone.sent.clone()).filter(|it| is_waiting && differs && !it.is_empty());
+        self.release(0, same);
     }
 
     fn on_answer(&mut self, held: &Held) {
@@ -203,7 +223,7 @@ impl Media<'_, '_> {
             (None, _) => self.is_alone_at_relay(held.leg, &description_in(&held.bytes)),
         };
         if !meets || phone.offer.is_empty() {
-            return self.release(0, None);
+            return self.release_unrelayed(held);
         }
         let (sdp, from) = self.said_by(held.leg, &phone.offer);
         self.order_for_held(held.leg, None, Task::Meet { sdp, from });
@@ -268,6 +288,9 @@ impl Media<'_, '_> {
             if to.is_some() && (rewritten.is_some() || !phone.sent.is_empty()) {
                 // To the phone it is one session, whoever writes the descriptions (RFC 3264 §8).
                 let own = description_in(&bytes);
+                if carries == Carries::Answer {
+                    phone.sent = without_refused_streams(&phone.sent, phone.streams);
+                }
                 let last = if phone.sent.is_empty() { &own } else { &phone.sent };
                 phone.sent =
                     sdp::continued(last, rewritten.as_ref().unwrap_or(&own), phone.streams);

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use interface::Relay;
+use sip_message::{Method, StatusCode};
 
 use super::Media;
 use super::order::{Profile, Task};
@@ -129,10 +130,15 @@ impl Media<'_, '_> {
 
     /// The relay has heard an offer that the phone refused. Unless the offer is made again soon, as
     /// after a challenge or a 491, the session as it was is offered.
-    pub(super) fn on_refusal(&mut self, leg: u16) {
+    pub(super) fn on_refusal(&mut self, leg: u16, status: StatusCode) {
         let phone = self.sound.phone(leg);
-        if phone.offered != 0 && phone.offered == phone.agreed {
-            (phone.agreed, phone.again_at) = (DISAGREED, Some(self.step.now + pause(3)));
+        if phone.sent.is_empty() {
+            // It is called again in another profile, which gets a session of its own.
+            let refused = phone.offered;
+            self.end_session(refused);
+        } else if phone.offered != 0 && phone.offered == phone.agreed {
+            let wait = pause(if matches!(status.code(), 401 | 407 | 491) { 3 } else { 0 });
+            (phone.agreed, phone.again_at) = (DISAGREED, Some(self.step.now + wait));
         }
     }
 
@@ -144,7 +150,9 @@ impl Media<'_, '_> {
             call.local.open_invite_to(leg.id).is_some()
                 || call.local.open_invite_from(leg.id).is_some()
         });
-        if is_busy {
+        // An UPDATE may carry an offer, too (RFC 3311 §5.1).
+        let mut askings = call.local.askings.iter();
+        if is_busy || askings.any(|it| it.is_pending() && *it.method() == Method::Update) {
             return;
         }
         // The callee is first, so that the relay hears offer and answer as at the call's beginning.

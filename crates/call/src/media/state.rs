@@ -36,6 +36,8 @@ pub(crate) struct Phone {
     pub(crate) leg: u16,
     /// By its own session description, or by its route.
     pub(crate) profile: Option<Profile>,
+    /// It is the next hop of a route.
+    pub(crate) is_routed: bool,
     /// What its route says about relaying.
     pub(crate) when: Option<Relay>,
     /// The IP address that its last session description came from.
@@ -209,6 +211,13 @@ impl Sound {
 
     pub(super) fn session(&mut self, id: u32) -> Option<&mut Session> {
         self.sessions.iter_mut().find(|session| session.id == id)
+    }
+
+    /// Whether a phone and the one that it talks with have both agreed to their session.
+    pub(crate) fn is_settled(&self, leg: u16, other: u16) -> bool {
+        self.between(leg, Some(other)).is_some_and(|session| {
+            self.phones.iter().filter(|phone| phone.agreed == session.id).count() == 2
+        })
     }
 
     pub(super) fn has_verb(&self, leg: u16) -> bool {

@@ -97,8 +97,10 @@ impl Media<'_, '_> {
             Kind::Record => Task::Record { key: what, max_ms: ms(doing.time) },
             Kind::Copy => Task::Copy { to: what },
             Kind::Join => {
-                let remote = self.step.call.crossing.leg(leg).map(|leg| &leg.remote);
-                let who = remote.and_then(|it| sip_message::NameAddr::parse(it).ok());
+                let remote = self.step.call.crossing.leg(leg);
+                let remote =
+                    remote.map(|it| crate::identity::withheld(it).unwrap_or(it.remote.clone()));
+                let who = remote.and_then(|it| sip_message::NameAddr::parse(&it).ok());
                 Task::Join { room: what, who: who.map(|it| it.uri.to_string()).unwrap_or_default() }
             }
         };

@@ -132,6 +132,8 @@ impl<'a> Scene<'a> {
         let [ours, theirs] = scenarios::talk(&mut secure, &mut self.pairs[0][0])?;
         secure.ear.wait_sip(&["RTP/SAVP", "a=crypto"])?;
         let plain = &self.pairs[0][0];
+        // It has refused a first offer of SRTP.
+        plain.ear.forget();
         hears(plain, plain, &self.relays[AT_2])?;
         self.relays[EDGE].start_again();
         self.office.sites.two.wait_until("hears the relay", SOON, is_alive(EDGE));
@@ -139,6 +141,11 @@ impl<'a> Scene<'a> {
         hears(plain, plain, &self.relays[EDGE])?;
         assert_eq!(plain.ear.sip(&["a=crypto"]), [""; 0]);
         scenarios::hang_up((&mut secure, ours), (&mut self.pairs[0][0], theirs))?;
+        let plain = &mut self.pairs[0][0];
+        let [theirs, ours] = scenarios::talk(plain, &mut secure)?;
+        plain.ear.forget();
+        hears(plain, plain, &self.relays[EDGE])?;
+        scenarios::hang_up((&mut secure, ours), (plain, theirs))?;
         self.relays[EDGE].wait_sessions(0);
         Ok(())
     }

@@ -7,7 +7,7 @@ use crate::media::MediaSetting;
 use crate::media::order::Order;
 
 impl Stage {
-    fn with_relay(relay: Relay, names: &[&str]) -> Self {
+    pub(super) fn with_relay(relay: Relay, names: &[&str]) -> Self {
         let mut stage = Self::new(names);
         stage.world.setting.media = Some(MediaSetting { relay, routes: Vec::new() });
         stage
@@ -40,7 +40,7 @@ impl Stage {
         (fields.join(" "), version)
     }
 
-    fn relayed() -> Self {
+    pub(super) fn relayed() -> Self {
         let mut stage = Self::with_relay(Relay::Always, &[]);
         assert_eq!(stage.call(), "100>alice");
         assert_eq!(stage.relay("Offer A", &port(30_000)), "INVITE>bob");
@@ -62,7 +62,7 @@ impl Stage {
 
     /// Both phones accept a new session, Bob first.
     #[track_caller]
-    fn moves(&mut self) {
+    pub(super) fn moves(&mut self) {
         assert_eq!(self.relay("Offer A", &port(40_000)), "INVITE>bob");
         assert!(self.text("bob").contains("m=audio 40000"));
         self.responds("bob", Method::Invite, 200);

@@ -1,0 +1,47 @@
+//! The profile that a phone is offered. One that has not spoken yet and has no route gets SRTP if
+//! its caller uses that, and otherwise plain RTP. If it refuses, it gets the other one.
+
+use sip_message::StatusCode;
+
+use super::holding::with_description;
+use super::order::Profile;
+use super::state::Phone;
+use crate::Call;
+use crate::local::ClientMachine;
+
+/// `None` for a description without sound, such as that of a fax.
+pub(super) fn profile_of(described: &[u8]) -> Option<Profile> {
+    let described = String::from_utf8_lossy(described);
+    let audio = described.lines().find(|line| line.starts_with("m=audio"))?;
+    Some(match (audio.contains("SAVP"), described.contains("\na=fingerprint:")) {
+        (true, true) => Profile::WebRtc,
+        (true, false) => Profile::Srtp,
+        (false, _) => Profile::Rtp,
+    })
+}
+
+impl Phone {
+    /// The profile in which it gets this offer of another phone.
+    pub(super) fn profile_for(&self, offer: &[u8]) -> Profile {
+        let guess = profile_of(offer).filter(|it| *it == Profile::Srtp && !self.is_routed);
+        self.profile.or(guess).unwrap_or_default()
+    }
+}
+
+/// If a first INVITE may have been refused for a profile that was guessed, it gets the caller's own
+/// offer back, so that it can be made again in the other profile.
+pub(crate) fn guess_again(call: &mut Call, asking: usize, status: StatusCode) -> Option<()> {
+    let is_about_offer = matches!(status.code(), 406 | 415 | 488 | 606);
+    let asking = call.local.askings.get_mut(asking).filter(|_| is_about_offer)?;
+    let ClientMachine::Invite(machine) = &mut asking.machine else { return None };
+    let offer = call.crossing.leg(asking.leg)?.sdp.clone();
+    let phone = call.crossing.sound.as_mut()?.phone(asking.leg);
+    if phone.profile.is_some() || phone.is_routed || offer.is_empty() {
+        return None;
+    }
+    let was_plain = profile_of(&phone.sent)? == Profile::Rtp;
+    machine.request.bytes = with_description(&machine.request.bytes, &offer)?;
+    phone.profile = Some(if was_plain { Profile::Srtp } else { Profile::Rtp });
+    phone.sent.clear();
+    Some(())
+}
