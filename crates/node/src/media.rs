@@ -152,7 +152,7 @@ impl Media {
             Failure::Rejected(why) => (&self.rejected_log, "is rejected", why),
         };
         if let Some(left_out) = log.admit() {
-            tracing::warn!(call = %question.call, relay, ?why, left_out, "an order of sound {what}");
+            tracing::warn!(call = %question.call, relay, ?why, left_out, "a media order {what}");
         }
     }
 

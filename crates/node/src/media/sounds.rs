@@ -100,7 +100,7 @@ async fn aside<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())?
 }
 
-/// An application may have made `name` of what a caller sent. Not even a link leads out of `folder`.
+/// An application may have made `name` of what a caller sent. No link leads out of `folder`.
 fn file(folder: &Path, name: &Path) -> Result<Bytes, String> {
     let outside = || Err("it is no file below `media.sounds`".into());
     if !name.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
