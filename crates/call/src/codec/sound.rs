@@ -106,7 +106,9 @@ message! {
 }
 
 choice! { impl Carries { Nothing = 0, Offer = 1, Answer = 2 } }
-choice! { impl Aim { Held = 0, Check = 1, Delete = 2, Verb = 3, Digits = 4, Keep = 5, Silence = 6 } }
+choice! {
+    impl Aim { Held = 0, Check = 1, Delete = 2, Verb = 3, Digits = 4, Keep = 5, Silence = 6 }
+}
 choice! { impl Kind { Play = 0, Collect = 1, Record = 2, Copy = 3, Join = 4 } }
 
 /// A word of the configuration, as JSON. One that this version does not know counts as none.

@@ -99,7 +99,7 @@ impl Media<'_, '_> {
 
     /// Ends the session that a phone has alone, if that may be sending to it; says whether it did.
     ///
-    /// This must be done before the phone is offered another address. PJSIP sends to where the first
+    /// It comes before the offer of another address to the phone. PJSIP sends to where the first
     /// packet after a re-INVITE came from, and behind NAT no other packet would ever reach it.
     pub(super) fn silence_lone_session(&mut self, leg: u16) -> bool {
         let Some(id) = self.sound.between(leg, None).map(|it| it.id) else { return false };

@@ -1,4 +1,4 @@
-//! Objects as plain files below a folder, with an index in memory that is read from it at the start.
+//! Objects as plain files below a folder, with an index in memory that is read at the start.
 //!
 //! The time at which a file was modified is the version of its object. A deletion leaves an empty
 //! file in `.deleted`, so that a mirror that missed it does not bring the object back.

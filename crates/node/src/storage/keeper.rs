@@ -158,7 +158,7 @@ impl Keeper {
     }
 
     /// Offers one page of what is at risk, and copies what is wanted. Gives the key to go on after,
-    /// and whether to go on at once. A copy that fails ends the page, and is tried in the next pass.
+    /// and whether to go on at once. A copy that fails ends the page, and waits for the next pass.
     async fn offer(&self, after: &str) -> (String, bool) {
         let versions = self.folder.at_risk(after);
         let answer = self.ask_mirror(&Request::Offer { versions: versions.clone() }, &[]).await;

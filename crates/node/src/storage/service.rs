@@ -57,7 +57,10 @@ pub(crate) async fn answer(storage: &Storage, body: &[u8]) -> Result<Bytes, Fail
 
 /// As much of a page as fits into a reply.
 fn listed(prefix: &str, page: &Page) -> Value {
-    let line = |Object { key, bytes, at_risk }: &Object| json!({ "name": key.strip_prefix(prefix), "bytes": bytes, "at_risk": at_risk });
+    let line = |Object { key, bytes, at_risk }: &Object| {
+        let name = key.strip_prefix(prefix);
+        json!({ "name": name, "bytes": bytes, "at_risk": at_risk })
+    };
     let mut bytes = r#"{"objects":[],"more":false}"#.len();
     let fits = |line: &Value| {
         bytes += line.to_string().len() + 1;
