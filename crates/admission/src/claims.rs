@@ -3,9 +3,10 @@
 //! What leaves is decided elsewhere: [`Peers::shown_to`](crate::Peers::shown_to).
 
 use interface::identity::Identity;
-use sip_message::{HeaderName, Headers, NameAddr, Uri};
+use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
 
 use crate::config::{Config, WrongFrom};
+use crate::destination::Dialled;
 use crate::digest::Fields;
 use crate::stats::Stats;
 use crate::user::Name;
@@ -54,6 +55,31 @@ pub(crate) fn forget_routes(headers: &mut Headers) {
     if let Some(first) = first {
         headers.set(HeaderName::Route, first);
     }
+}
+
+/// Some trunks dial the number in To. If that is neither the one that was checked nor one that
+/// everybody may dial, it is replaced. The URI of a call for a dialog was not checked.
+pub(crate) fn align_to(request: &mut Request, is_for_a_dialog: bool, config: &Config) {
+    if request.method != Method::Invite {
+        return;
+    }
+    let Ok(mut to) = request.headers.to() else { return };
+    let named = Dialled::by(&to.uri);
+    let is_checked = to.uri.as_bytes() == request.uri.as_bytes()
+        || named != Dialled::Unclear && named == Dialled::by(&request.uri);
+    if named == Dialled::Name
+        || to.uri.scheme().eq_ignore_ascii_case(b"urn")
+        || is_checked && !is_for_a_dialog
+        || named.number().is_some_and(|number| config.is_short(number))
+        || config.may_dial(&[], &to.uri)
+    {
+        return;
+    }
+    to.uri = match config.domains.first().filter(|_| is_for_a_dialog) {
+        Some(domain) => Uri::sip(Some("transfer"), domain.as_str(), None),
+        None => request.uri.clone(),
+    };
+    request.headers.set(HeaderName::To, to.print());
 }
 
 /// The URI that a peer asserts.

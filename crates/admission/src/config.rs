@@ -85,6 +85,11 @@ impl Config {
         !self.domains.is_empty()
     }
 
+    /// Whether a number has so few digits that it counts as an extension.
+    pub(crate) fn is_short(&self, number: &str) -> bool {
+        number.bytes().filter(u8::is_ascii_digit).count() <= self.extension_digits
+    }
+
     /// The domain of ours that a URI is in.
     pub(crate) fn domain_of(&self, uri: &Uri) -> Option<&str> {
         let host = uri.host()?.to_string();

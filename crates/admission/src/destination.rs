@@ -58,7 +58,8 @@ impl Dialled {
         let (number, context) = user.split_once(";phone-context=").unwrap_or((&user, ""));
         // Other parameters, such as `rn` and `cic` of RFC 4694, say where the call is routed.
         let (number, context) = (plain(number), plain(context));
-        match is_number(&number) && !context.contains([';', '%']) {
+        let is_routed = uri.has_param("rn") || uri.has_param("cic");
+        match is_number(&number) && !is_routed && !context.contains([';', '%']) {
             true => Self::Number { number, context: context.starts_with('+').then_some(context) },
             false => Self::Unclear,
         }

@@ -108,7 +108,12 @@ impl Login {
         }
         let guess = self.secret.authenticate(&[b"guess", fields.response.as_bytes()]);
         self.guesses.note_wrong(arrived.now, guesser, guess);
-        Err(wait.map_or_else(|| forbidden("Wrong User Or Password"), Stop::from))
+        // The name is part of the stored hash, so no other spelling of it can be checked.
+        let reason = match name.name.contains('@') {
+            true => "Log In Without The Domain In The Name",
+            false => "Wrong User Or Password",
+        };
+        Err(wait.map_or_else(|| forbidden(reason), Stop::from))
     }
 
     /// The newest and strongest credentials: baresip answers every challenge that it is offered.

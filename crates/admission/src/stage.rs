@@ -108,6 +108,7 @@ impl Admission {
         }
         if !is_open {
             claims::forget_routes(&mut request.headers);
+            claims::align_to(request, arrived.is_for_a_dialog, &config);
         }
         self.clean(&mut request.headers, arrived.source);
         claims::assert(&mut request.headers, identity);
@@ -184,10 +185,20 @@ impl Admission {
     ) -> Result<Admitted, Stop> {
         let (name, user) = self.prove(request, arrived, stats)?;
         let config = &*self.config;
-        if request.headers.to().ok().and_then(|to| config.name_of(&to.uri)).as_ref() != Some(&name)
-        {
+        let to = request.headers.to().ok().map(|to| to.uri);
+        if to.as_ref().and_then(|to| config.name_of(to)).as_ref() != Some(&name) {
             stats.wrong_from += 1;
-            return Err(forbidden("To Is Not The User"));
+            return Err(forbidden(match to.and_then(|to| config.domain_of(&to)) {
+                Some(_) => "To Is Not The User",
+                None => "Domain Is Not Served Here",
+            }));
+        }
+        // Phones with a setting for the registrar write its address here, and the domain in To.
+        if request.uri.is_sip()
+            && !request.uri.is_sips()
+            && config.domain_of(&request.uri) != Some(name.domain.as_str())
+        {
+            request.uri = Uri::sip(None, name.domain.as_str(), None);
         }
         claims::check_from(&mut request.headers, &name, (config, config.wrong_from), stats)?;
         if let Some(time) = registers_for(&request.headers) {
@@ -234,7 +245,14 @@ impl Admission {
         let (name, user) = self.prove(request, arrived, stats)?;
         let mut admitted = proven(&name, &user);
         if !allows(&[&self.config.home_prefixes, &user.dial], target, self.config.is_ours(target)) {
-            let is_inside = self.is_inside(target, &name.domain, arrived, stats);
+            // The trunk may dial a short number of a REFER itself, so the bars hold for those, too.
+            let may_be_short = request.method != Method::Refer
+                || allows(
+                    &[&["*".to_owned()], &self.config.home_prefixes, &user.dial],
+                    target,
+                    true,
+                );
+            let is_inside = self.is_inside(target, &name.domain, may_be_short, arrived, stats);
             if let Err(Stop::Waits(..)) = is_inside {
                 // The login is counted when the request is judged again.
                 *stats = before;
@@ -253,6 +271,7 @@ impl Admission {
         &self,
         target: &Uri,
         domain: &str,
+        may_be_short: bool,
         arrived: &Arrived,
         stats: &mut Stats,
     ) -> Result<bool, Stop> {
@@ -263,7 +282,7 @@ impl Admission {
         match Dialled::by(target) {
             Dialled::Name => return Ok(true),
             Dialled::Number { number, context: None }
-                if number.bytes().filter(u8::is_ascii_digit).count() <= config.extension_digits
+                if may_be_short && config.is_short(&number)
                     || config.internal.contains(&number) =>
             {
                 return Ok(true);

@@ -21,6 +21,7 @@ use sip_message::{Bytes, HeaderName, Headers, Method, Request, StatusCode, Uri};
 mod binding;
 mod phone;
 
+use crate::b2bua::{self, B2bua};
 use binding::{Binding, NO_SLOT, all, give_slots, keep};
 
 /// The methods that are understood of a request to a domain itself, for `Allow`.
@@ -47,6 +48,9 @@ pub struct Config {
     pub evicts: bool,
     /// Path is kept, and named in the answer (RFC 3327). Otherwise it is ignored.
     pub has_path: bool,
+    /// Every request for a user gets a 302. Otherwise only an INVITE does, by which the service
+    /// `registrations` asks: the INVITEs of callers go to the chain and the routes.
+    pub redirects: bool,
 }
 
 impl Default for Config {
@@ -59,6 +63,7 @@ impl Default for Config {
             contacts_max: 8,
             evicts: false,
             has_path: false,
+            redirects: true,
         }
     }
 }
@@ -282,6 +287,10 @@ impl Application for Registrar {
     fn on_initial_request(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         match &request.method {
             Method::Register => self.register(cx, request),
+            other if !self.config.redirects && *other != Method::Invite => {
+                let closed = b2bua::Config { is_closed: true, ..b2bua::Config::default() };
+                B2bua::new(closed).on_initial_request(cx, request)
+            }
             Method::Options if request.uri.user().is_none() => {
                 Decision::Respond(Reply::new(StatusCode::OK).with(HeaderName::Allow, ALLOW))
             }

@@ -86,7 +86,7 @@ impl Application for Ring {
         }
         let mut hunt = Hunt::of(request);
         hunt.ahead.extend(called.map(|dialled| {
-            let named = self.numbers.get(&dialled.name);
+            let named = self.owner_of(&dialled.name);
             let to = named.and_then(|target| self.target(target, &dialled));
             Stop { is_dialled: to.is_none(), to: to.unwrap_or(dialled.uri()), ..Stop::default() }
         }));

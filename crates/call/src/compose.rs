@@ -161,7 +161,7 @@ impl Known<'_> {
         let mut dialog = Dialog::begin(STATELESS_TAG, called);
         let heard = (*self.heard)?;
         dialog.at = Some(heard.addr);
-        dialog.hear(self.setting.nat, heard, Some(&response.headers));
+        dialog.hear(self.setting, heard, Some(&response.headers));
         // §12.1.2: "The route set MUST be set to the list of URIs in the Record-Route header field
         // from the response, taken in reverse order".
         dialog.routes = reversed_routes(&response.headers, self.setting.limits.routes_max)?;

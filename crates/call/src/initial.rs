@@ -280,7 +280,7 @@ impl Stepper<'_> {
             ..Dialog::begin(served.tag, caller_target(headers).unwrap_or_default())
         };
         if let Some(peer) = served.peer() {
-            dialog.hear(self.setting.nat, peer, Some(headers));
+            dialog.hear(self.setting, peer, Some(headers));
         }
         let id = self.call.crossing.fresh_ordinal();
         let application = self.call.local.serving(serving)?.application;

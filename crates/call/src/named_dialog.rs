@@ -8,12 +8,13 @@
 //! through here; they are passed on as they are.
 
 use bytes::{Bytes, BytesMut};
+use interface::identity;
 use sip_message::{HeaderName, Headers, Method, Request, Uri};
 use vocab::{CallKey, Token, TokenKind, TokenSecret};
 
 use crate::compose::hop;
 use crate::crossing::{Dialog, Leg, LegState};
-use crate::{Call, Destination};
+use crate::{Call, Destination, Peer};
 
 /// The headers, in the order in which they decide which call is read.
 static NAMING: [HeaderName; 3] = [HeaderName::Replaces, HeaderName::Join, HeaderName::TargetDialog];
@@ -120,6 +121,10 @@ impl Call {
         let name = names.next()?;
         let (ours, token) = name.token(secret)?;
         let (_, dialog) = self.end_of(&name, ours, &token, secret)?;
+        // Where callers are checked, a route that a phone has recorded opens no way to a trunk.
+        if let Some(addr) = dialog.at.filter(|_| aimed.headers.contains(&identity::HEADER)) {
+            return Some(Destination::Peer(Peer { flow: dialog.flow, ..Peer::from(addr) }));
+        }
         dialog.reach(&hop(&Uri::parse(&dialog.target).ok()?, &dialog.routes)?)
     }
 

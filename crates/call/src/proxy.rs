@@ -202,7 +202,7 @@ pub(crate) fn within(step: &mut Stepper<'_>, request: &Request, source: Peer) ->
     let (sender, receiver, by_caller) = proxied.sides(&request.headers)?;
     let contact =
         matches!(request.method, Method::Invite | Method::Update).then_some(&request.headers);
-    sender.hear(step.setting.nat, reply_peer(request, source), contact);
+    sender.hear(step.setting, reply_peer(request, source), contact);
     let to = way_to(receiver)?;
     let mut copy = match forwarded(request, 1) {
         Ok(copy) => copy,

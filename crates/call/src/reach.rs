@@ -10,11 +10,11 @@ use std::net::{IpAddr, SocketAddr};
 use bytes::Bytes;
 use sip_message::{Headers, Uri};
 
-use crate::compose::destination;
+use crate::compose::{destination, hop};
 use crate::contact;
 use crate::crossing::Dialog;
 use crate::step::Stepper;
-use crate::{Destination, Peer};
+use crate::{Destination, Peer, Setting};
 
 /// How the first request to a callee gets there.
 #[derive(Clone, Debug)]
@@ -90,16 +90,35 @@ pub(crate) fn is_private(ip: IpAddr) -> bool {
 
 impl Dialog {
     /// Notes where the peer was heard from, and its Contact if the message has one that counts.
-    pub(crate) fn hear(&mut self, nat: Nat, heard: Peer, contact: Option<&Headers>) {
+    pub(crate) fn hear(&mut self, setting: &Setting, heard: Peer, contact: Option<&Headers>) {
         let named = contact.and_then(|headers| Some((headers, contact::uri_of(headers)?)));
         if let Some((headers, target)) = named {
-            self.at = nat.way_round(&target, heard.addr);
+            self.at = setting.nat.way_round(&target, heard.addr);
             self.target = target;
             self.features = contact::features_of(headers);
         } else if self.at.is_some() {
             self.at = Some(heard.addr);
         }
         self.flow = heard.flow.or(self.flow);
+        // A phone could name an expensive number at the trunk as its own address, and have it
+        // called by an INVITE that replaces this dialog.
+        if let Some(is_trusted) = setting.is_trusted.as_ref().filter(|_| contact.is_some())
+            && setting.nat != Nat::Never
+            && !is_trusted(heard.addr)
+            && self.next_address().is_none_or(|next| {
+                is_trusted(next) || next.ip().to_canonical() != heard.addr.ip().to_canonical()
+            })
+        {
+            self.at = Some(heard.addr);
+        }
+    }
+
+    /// The address that the first route names, or else the target.
+    fn next_address(&self) -> Option<SocketAddr> {
+        match destination(&hop(&Uri::parse(&self.target).ok()?, &self.routes)?)? {
+            Destination::Peer(peer) => Some(peer.addr),
+            Destination::Host { .. } => None,
+        }
     }
 
     /// Where a request of ours goes whose next hop has this URI.
@@ -118,9 +137,8 @@ impl Dialog {
 impl Stepper<'_> {
     /// A message of a peer within its dialog: requests go where it came from, where that counts.
     pub(crate) fn hear(&mut self, leg: u16, fork: u16, heard: Peer, contact: Option<&Headers>) {
-        let nat = self.setting.nat;
         if let Some(dialog) = self.call.crossing.dialog_mut(leg, fork) {
-            dialog.hear(nat, heard, contact);
+            dialog.hear(self.setting, heard, contact);
         }
     }
 }

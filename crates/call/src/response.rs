@@ -270,7 +270,7 @@ impl Stepper<'_> {
         }
         let limits = &self.setting.limits;
         let routes = reversed_routes(&response.headers, limits.routes_max).unwrap_or_default();
-        let (nat, heard) = (self.setting.nat, self.heard?);
+        let heard = self.heard?;
         let asking = &self.call.local.askings[index];
         let hop = asking.next_hop().unwrap_or(heard);
         let is_nameless =
@@ -304,7 +304,7 @@ impl Stepper<'_> {
         if known.is_none() || response.status.is_success() {
             dialog.routes = routes;
         }
-        dialog.hear(nat, heard, Some(&response.headers));
+        dialog.hear(self.setting, heard, Some(&response.headers));
         // Nothing but the URI that was dialled is known of who answers without a Contact: requests
         // go where the INVITE went.
         if called.is_some_and(|called| called == dialog.target) {

@@ -57,6 +57,8 @@ pub struct Setting {
     pub accounts: bool,
     /// When peers are taken to be behind NAT.
     pub nat: Nat,
+    /// Who may name another host than its own as the way to itself. `None`: everybody.
+    pub is_trusted: Option<Arc<dyn Fn(std::net::SocketAddr) -> bool + Send + Sync>>,
     /// How registered phones are reached.
     pub phones: crate::PhoneSetting,
     /// Routes that a request brings along are followed wherever they lead, not only back to its
@@ -94,6 +96,7 @@ impl Setting {
             early: BTreeSet::new(),
             accounts: false,
             nat: Nat::default(),
+            is_trusted: None,
             phones: crate::PhoneSetting::default(),
             follows_routes: false,
             media: None,

@@ -196,6 +196,9 @@ pub(crate) fn engine(
     install(config, &mut setting);
     setting.accounts = config.accounting.is_some();
     setting.media = media(config);
+    if let Some(rules) = config.users.as_ref().and(crate::config::admission::resolved(config)) {
+        setting.is_trusted = Some(Arc::new(move |address| rules.peers.at(address).is_some()));
+    }
     if let Some(sip) = &config.sip {
         setting.nat = match sip.nat {
             file::Nat::Auto => Nat::Auto,
@@ -277,11 +280,11 @@ fn applications(config: &Config) -> Vec<Arc<dyn Application>> {
     let closed = || applications::b2bua::Config { is_closed: true, ..Default::default() };
     let Some(b2bua) = b2bua.or(has_others.then(closed)) else { return Vec::new() };
     let mut all: Vec<Arc<dyn Application>> = vec![Arc::new(B2bua::new(b2bua))];
-    all.extend(
-        registrar.map(|section| -> Arc<dyn Application> {
-            Arc::new(Registrar::new(section.resolved()))
-        }),
-    );
+    all.extend(registrar.map(|section| -> Arc<dyn Application> {
+        let mut settings = section.resolved();
+        settings.redirects = config.users.is_none();
+        Arc::new(Registrar::new(settings))
+    }));
     let Some(header) = config.test.panic_on.as_deref().filter(|_| config.test.allow_faults) else {
         return all;
     };

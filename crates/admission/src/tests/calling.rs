@@ -128,3 +128,22 @@ fn an_emergency_call_needs_no_login_and_strangers_have_a_bound() {
     office.after(60);
     assert_eq!(office.send(ABROAD, &text), PASSES);
 }
+
+#[test]
+fn a_barred_number_reaches_the_trunk_in_no_other_place() {
+    let home_prefixes = vec!["0".into(), "!118".into()];
+    let mut office = Office::new(Config { home_prefixes, ..config() });
+    for (to, shown) in [("0044201", "030123"), ("0044201;x", "030123"), ("11", "11")] {
+        let text = office.request("INVITE sip:030123@d.test", "alice");
+        let text = text.replace("To: <sip:alice", &format!("To: <sip:{to}"));
+        assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), PASSES);
+        assert!(office.shows(&format!("To: <sip:{shown}@d.test>")), "{to}");
+    }
+    let text = office.request("INVITE sip:030123@d.test;rn=+44201", "alice");
+    assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), 403);
+    for (number, status) in [("1188", 403), ("700", PASSES)] {
+        let text = office.request("REFER sip:d.test", "alice");
+        let text = text.replace("\nCall-ID", &format!(";tag=2\nr: <tel:{number}>\nCall-ID"));
+        assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), status, "{number}");
+    }
+}

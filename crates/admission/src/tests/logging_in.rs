@@ -143,3 +143,16 @@ fn known_users_go_on_without_the_directory_and_removed_ones_do_not() {
     office.users = Some(vec!["bob"]);
     assert_eq!(["alice", "bob"].map(|user| office.register(DESK, user, RIGHT)), [403, PASSES]);
 }
+
+#[test]
+fn a_phone_with_a_wrong_setting_is_told_which() {
+    let mut office = Office::new(config());
+    for (domain, name, reason) in [
+        ("@d.test", "alice@d.test", "Log In Without The Domain In The Name"),
+        ("@192.0.2.9", "alice", "Domain Is Not Served Here"),
+    ] {
+        let text = office.request("REGISTER sip:d.test", "alice").replace("@d.test", domain);
+        assert_eq!(office.send_as(DESK, &text, name, RIGHT), 403);
+        assert_eq!(office.refusal, [reason]);
+    }
+}

@@ -61,9 +61,13 @@ impl Ring {
         if is_for_others && request.method == "INVITE" || request.callee.is_empty() {
             return None;
         }
+        // A trunk may write its own host, or that of a NAT in front of Rehome.
+        let is_own_number = request.caller.peer.is_some()
+            && !request.caller.proven
+            && self.owner_of(&request.callee).is_some();
         let domain = match Address::of(&request.uri).map(|address| address.domain) {
             Some(domain) if self.domains.contains(&domain) => domain,
-            Some(host) if host != self.host => return None,
+            Some(host) if host != self.host && !is_own_number => return None,
             // Rehome's own host and a `tel` URI name no domain. A user means the own one.
             Some(_) | None => {
                 let caller = self.local(&request.caller.uri).filter(|_| request.caller.proven);
@@ -72,6 +76,12 @@ impl Ring {
         };
         Some(Address { name: request.callee.clone(), domain })
             .filter(|called| called.uri().len() <= BYTES_MAX)
+    }
+
+    /// The target that `numbers` has for a number. `00` is the same as `+`.
+    pub(super) fn owner_of(&self, number: &str) -> Option<&String> {
+        let with = |old, new| self.numbers.get(&format!("{new}{}", number.strip_prefix(old)?));
+        self.numbers.get(number).or_else(|| with("00", "+")).or_else(|| with("+", "00"))
     }
 
     /// The address of a URI in one of the domains of the users.

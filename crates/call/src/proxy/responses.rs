@@ -176,7 +176,7 @@ fn note_callee(step: &mut Stepper<'_>, response: &Response) -> Option<()> {
         at: Some(heard.addr),
         ..Dialog::begin(0, called.as_bytes().clone())
     };
-    callee.hear(step.setting.nat, heard, Some(&response.headers));
+    callee.hear(step.setting, heard, Some(&response.headers));
     let callees = &mut step.call.crossing.proxied[at].callees;
     let is_new = callees.iter().all(|other| other.remote_tag != callee.remote_tag);
     if is_new && callees.len() < step.setting.limits.forks_max {
@@ -194,7 +194,7 @@ fn note_within(step: &mut Stepper<'_>, response: &mut Response) -> Option<()> {
     let (sender, receiver, by_caller) = proxied.sides(&response.headers)?;
     let callee = if by_caller { receiver.remote_tag.clone() } else { sender.remote_tag.clone() };
     if status.is_success() && matches!(method, Method::Invite | Method::Update) {
-        receiver.hear(step.setting.nat, step.heard?, Some(&response.headers));
+        receiver.hear(step.setting, step.heard?, Some(&response.headers));
         proxied.until = step.now + lifetime(response);
     }
     let edits = if by_caller { &proxied.to_caller } else { &proxied.to_callees };
