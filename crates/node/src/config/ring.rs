@@ -1,5 +1,7 @@
 //! The `[ring]` section: how long the phones of a user ring, and where a call goes after that.
 
+mod slips;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -61,6 +63,9 @@ pub(crate) fn application(config: &Config) -> Option<ring::Ring> {
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
+    if let Some((ring, rules)) = application(config).zip(super::admission::resolved(config)) {
+        slips::warn(config, (&ring, &rules), findings);
+    }
     let Some(section) = &config.ring else { return };
     let Some(ring) = application(config) else {
         let what = "there are no users whose phones could ring".into();
@@ -72,6 +77,10 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     }
     let Some(domain) = ring.domains.first() else { return };
     let user = Address { name: "user".into(), domain: domain.clone() };
+    // A domain that is no host is a mistake of `[registrar]`, and makes every target look wrong.
+    if Address::of(&user.uri()).as_ref() != Some(&user) {
+        return;
+    }
     if let Some(last) = section.last.as_ref().filter(|last| ring.target(last, &user).is_none()) {
         let remedy = match last.as_str() {
             VOICEMAIL => "add [voicemail]",

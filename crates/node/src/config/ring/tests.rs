@@ -107,3 +107,21 @@ fn a_process_that_shares_its_secret_does_not_make_one() {
     let text = OFFICE.replace(r#"listen = "127.0.0.1:5060""#, edge);
     assert!(parse("office.toml", &text, None).unwrap_err()[0].to_string().contains("no secret"));
 }
+
+#[test]
+fn what_would_fail_at_the_first_call_is_warned_of() {
+    let office = OFFICE.replace("127.0.0.1", "192.0.2.1");
+    let warnings = |text: &str| parse("office.toml", text, None).unwrap().1;
+    for (old, new, said) in [
+        (" }]", r#", forward = ["alice", "030123", "alcie"] }]"#, "forwarded to `alcie`"),
+        (" }]", r#", forward = ["+44201"] }]"#, "forwarded to `+44201`"),
+        (" }]", " }]\nring.numbers = { 1 = 'alice', 2 = 'bbo' }", "`bbo` is no user"),
+        ("alice", "112", "emergency call"),
+        ("a long password", "change-me-alice", "password of the example"),
+        ("Example.com", "127.0.0.1", "192.0.2.1 as their domain"),
+    ] {
+        let all = warnings(&office.replace(old, new));
+        assert_eq!(all.len(), warnings(&office).len() + 1, "{new}");
+        assert!(all.iter().any(|warning| warning.what.contains(said)), "{new}");
+    }
+}
