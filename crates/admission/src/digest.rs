@@ -72,7 +72,7 @@ impl<'a> Fields<'a> {
         let (scheme, mut rest) = text.split_once([' ', '\t'])?;
         let mut fields = scheme.eq_ignore_ascii_case("Digest").then(Self::default)?;
         while !rest.is_empty() {
-            let (name, behind) = rest.split_once('=')?;
+            let (name, behind) = cut(rest, b'=')?;
             let (value, behind) = value_of(behind.trim_ascii_start())?;
             if let Some(field) = fields.field(name.trim_ascii()) {
                 *field = field.is_empty().then_some(value)?;
@@ -122,13 +122,19 @@ impl<'a> Fields<'a> {
     }
 }
 
+/// As `split_once` at an ASCII character, whose search costs more than these short texts are worth.
+fn cut(text: &str, at: u8) -> Option<(&str, &str)> {
+    let at = text.bytes().position(|byte| byte == at)?;
+    Some((&text[..at], &text[at + 1..]))
+}
+
 /// A token or a quoted string, and what follows it.
 fn value_of(text: &str) -> Option<(Cow<'_, str>, &str)> {
     let Some(quoted) = text.strip_prefix('"') else {
-        let (token, rest) = text.split_once(',').unwrap_or((text, ""));
+        let (token, rest) = cut(text, b',').unwrap_or((text, ""));
         return Some((token.trim_ascii().into(), rest));
     };
-    let (plain, rest) = quoted.split_once('"')?;
+    let (plain, rest) = cut(quoted, b'"')?;
     if !plain.contains('\\') {
         return Some((plain.into(), rest));
     }

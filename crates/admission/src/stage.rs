@@ -51,6 +51,13 @@ impl Admission {
         self.known.note_user(now, name, user);
     }
 
+    /// The user who will answer the challenge of a REGISTER. If the directory is asked at once,
+    /// that answer does not have to wait, and is judged only once.
+    #[must_use]
+    pub fn expected_after(&self, register: &Request) -> Option<Name> {
+        self.config.name_of(&register.headers.to().ok()?.uri)
+    }
+
     /// The answer to [`Question::WhereIs`](crate::Question::WhereIs).
     pub fn is_at(&mut self, now: Instant, name: &Name, sources: &[SocketAddr]) {
         self.known.note_reading(now, name, sources);

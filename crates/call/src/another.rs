@@ -34,8 +34,8 @@ impl Call {
     /// one: that of another user, who was asked for by the same request of the same peer.
     #[must_use]
     pub fn is_for_another(&self, request: &Request, setting: &Setting) -> bool {
-        let begins_nothing = request.headers.to_tag().is_ok_and(|tag| tag.is_some());
-        if begins_nothing || self.local.servings.is_empty() || request.method == Method::Ack {
+        let begins_nothing = || request.headers.to_tag().is_ok_and(|tag| tag.is_some());
+        if self.local.servings.is_empty() || begins_nothing() || request.method == Method::Ack {
             return false;
         }
         let asked = asked_for(&setting.secret, request);

@@ -92,7 +92,8 @@ fn section(now: Instant, write: impl FnOnce(&mut Writer<'_>)) -> Bytes {
     let mut out = Writer::new(&mut bytes);
     out.clock.now = now;
     write(&mut out);
-    bytes.freeze()
+    // A registration is small, and would keep the whole buffer for an hour.
+    if bytes.len() <= USUAL_BYTES / 2 { Bytes::copy_from_slice(&bytes) } else { bytes.freeze() }
 }
 
 impl Call {

@@ -156,6 +156,9 @@ impl Stepper<'_> {
         let setting = self.setting;
         let first = setting.takers(&request.method).next().map(|first| first.name.as_str());
         let application = if first.is_some() { NO_SERVLET } else { setting.servlet_for(request).0 };
+        if phones::registering::is_for_it(application, request) {
+            return phones::registering::on_register(self, request, key, source);
+        }
         let servlet = setting.servlet(application).filter(|_| application >= FIRST_NAMED);
         let named = first.or(servlet.map(|servlet| servlet.name()));
         if let Some(notice) = named.and_then(|name| setting.older_engines(name, self.call.key)) {
@@ -191,7 +194,15 @@ impl Stepper<'_> {
         let (decision, mut asked) = self.consult(application, None, |application, cx| {
             application.on_initial_request(cx, request)
         });
-        phones::change(self, application, serving, request, std::mem::take(&mut asked.phones));
+        if let Some(sender) = self.call.local.serving(serving).and_then(|it| it.peer()) {
+            phones::change(
+                self,
+                application,
+                (sender, 0),
+                request,
+                std::mem::take(&mut asked.phones),
+            );
+        }
         // A container without applications serves nobody.
         let nobody = || Decision::Respond(servlet::Reply::new(StatusCode::NOT_FOUND));
         let mut decision = decision.unwrap_or_else(nobody);

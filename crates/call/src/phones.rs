@@ -4,6 +4,7 @@
 //! carry along unread. `keep_alive` keeps the ways open.
 
 pub(crate) mod keep_alive;
+pub(crate) mod registering;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use vocab::Instant;
 
 use crate::compose::destination;
 use crate::step::Stepper;
-use crate::{Destination, Flow, Nat, Notice, NoticeKind, Setting};
+use crate::{Destination, Flow, Nat, Notice, NoticeKind, Peer, Setting};
 
 /// How registered phones are reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,6 +57,8 @@ pub(crate) struct Kept {
     pub(crate) ping_at: Option<Instant>,
     /// Pings since the last answer.
     pub(crate) unanswered: u8,
+    /// The hash of its REGISTER, if that has no transaction.
+    pub(crate) made_by: u64,
     pub(crate) newer: Bytes,
 }
 
@@ -70,7 +73,7 @@ impl Kept {
 pub(crate) fn change(
     step: &mut Stepper<'_>,
     application: u16,
-    serving: u16,
+    (sender, made_by): (Peer, u64),
     request: &Request,
     changes: PhoneChanges,
 ) {
@@ -80,9 +83,6 @@ pub(crate) fn change(
     }
     let (now, setting) = (step.now, step.setting);
     for phone in changes.kept {
-        let Some(sender) = step.call.local.serving(serving).and_then(|it| it.peer()) else {
-            return;
-        };
         let state = step.call.crossing.application_mut(application);
         if !state.timers.contains_key(&phone.timer) {
             continue;
@@ -99,9 +99,11 @@ pub(crate) fn change(
             since_ms: same.map_or_else(|| setting.wall_ms(now), |same| same.since_ms),
             ping_at: None,
             unanswered: 0,
+            made_by,
             newer: Bytes::new(),
         };
         kept.ping_at = keep_alive::of(&kept, setting).map(|pings| now + pings.every);
+        state.phones.reserve_exact(1);
         state.phones.insert(0, kept);
     }
 }

@@ -23,7 +23,14 @@ pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, s
             let any_call = secret.call_key(&[&incoming.identity.to_be_bytes()]);
             entrance::pong(engine.is_open() && engine.tier.map.is_up(any_call, now))
         }
-        Entry::Stops(Stop::Refused(refusal)) => refusal,
+        Entry::Stops(Stop::Refused(refusal)) => {
+            if refusal.status == StatusCode::UNAUTHORIZED
+                && let Some(name) = entrance.admission.expected_after(&incoming.request)
+            {
+                engine.tier.push(Output::WhoIs(name));
+            }
+            refusal
+        }
         Entry::Stops(Stop::Waits(question, until)) if entrance.has_room(&incoming) => {
             if entrance.keep((&question, until), (incoming, since), secret) {
                 match question {

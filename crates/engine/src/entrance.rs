@@ -152,7 +152,9 @@ impl Entrance {
         secret: &TokenSecret,
     ) {
         self.admission.is(now, &name, user);
-        self.release(key_of(&Question::WhoIs(name), secret));
+        if !self.waiting.is_empty() {
+            self.release(key_of(&Question::WhoIs(name), secret));
+        }
     }
 
     /// The reply to a [`lookup`].

@@ -82,7 +82,7 @@ fn add_to_tag(response: &mut Response, request: &Request, secret: &TokenSecret) 
         return;
     }
     to.set_tag(&tag(request, secret));
-    response.headers.set(HeaderName::To, to.to_string());
+    response.headers.set(HeaderName::To, to.print());
 }
 
 /// The To tag of such an answer, by which its ACK is known.

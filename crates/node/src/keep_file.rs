@@ -28,6 +28,8 @@ pub(crate) struct KeepFile {
     path: PathBuf,
     secret: TokenSecret,
     file: File,
+    /// The lines of this turn of the main loop, which are written at once.
+    unwritten: String,
     bytes: u64,
     rewrite_at: u64,
     /// How much of the file a thread is writing anew, and that thread.
@@ -67,6 +69,7 @@ impl KeepFile {
             secret,
             bytes: file.metadata()?.len(),
             file,
+            unwritten: String::new(),
             rewrite_at: 0,
             rewriting: None,
             restored,
@@ -91,11 +94,19 @@ impl KeepFile {
     }
 
     fn append(&mut self, record: &Record) {
-        let line = lines::line(&record.trimmed(), &self.secret, wall_time());
-        match self.file.write_all(line.as_bytes()) {
-            Ok(()) => self.bytes += line.len() as u64,
+        self.unwritten += &lines::line(&record.trimmed(), &self.secret, wall_time());
+    }
+
+    /// Writes what was noted. The answers of its REGISTERs must not leave before this.
+    pub(crate) fn flush(&mut self) {
+        if self.unwritten.is_empty() {
+            return;
+        }
+        match self.file.write_all(self.unwritten.as_bytes()) {
+            Ok(()) => self.bytes += self.unwritten.len() as u64,
             Err(error) => self.fail(&error),
         }
+        self.unwritten.clear();
         if let Some((read, thread)) = self.rewriting.take_if(|(_, thread)| thread.is_finished()) {
             let new = thread.join().unwrap_or_else(|_| Err(io::Error::other("a thread panicked")));
             self.go_on_with(new, read);

@@ -224,7 +224,7 @@ pub(crate) fn engine(
     let mut limits = engine::Limits::default();
     set(&mut limits.turns_max, config.limits.turns_max);
     // With users, only REGISTERs with the right password get as far as this limit.
-    set(&mut limits.registrations_per_s, config.users.as_ref().map(|_| 5_000));
+    set(&mut limits.registrations_per_s, config.users.as_ref().map(|_| 10_000));
     set(&mut limits.registrations_per_s, config.limits.registrations_per_s);
     set(&mut limits.registrations_max, config.limits.registrations_max);
     set(&mut limits.message.message_bytes_max, config.limits.message_bytes_max);

@@ -445,6 +445,7 @@ impl Site {
     }
 
     fn flush(&mut self) {
+        self.keep_file.iter_mut().for_each(KeepFile::flush);
         if let Some(seat) = &mut self.engine {
             seat.door.flush();
             seat.core.flush();

@@ -92,7 +92,8 @@ message! {
         ping_at: Option<Instant> = 6,
         unanswered: u8 = 7,
         behind_peer: Option<SocketAddr> = 8 as Address,
-        newer: Bytes = 9 as Rest,
+        made_by: u64 = 9,
+        newer: Bytes = 10 as Rest,
     }
 }
 

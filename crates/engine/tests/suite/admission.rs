@@ -44,14 +44,37 @@ fn statuses(world: &mut World, at: SocketAddr) -> Vec<u16> {
 }
 
 fn log_in(world: &mut World, user: &str, cseq: u32, password: &str) {
-    let request = register(user, cseq, 600);
+    with_password(world, register(user, cseq, 600), user, password);
+}
+
+/// Sends a REGISTER and answers its challenge. Returns that second request.
+fn with_password(world: &mut World, request: Bytes, user: &str, password: &str) -> Bytes {
     world.deliver(GUARDED, ALICE, request.clone());
     let challenge = responses(world.take(ALICE)).pop().expect("it is challenged");
     let challenge = challenge.headers.get(&HeaderName::WwwAuthenticate).expect("by a 401");
     let challenge = String::from_utf8_lossy(challenge);
     let answer = admission::answer(&challenge, user, password, "REGISTER", "sip:home.test", 1);
     let line = format!("Authorization: {}\r\nExpires", answer.expect("it is a digest"));
-    world.deliver(GUARDED, ALICE, changed(&request, "Expires", &line));
+    let request = changed(&request, "Expires", &line);
+    world.deliver(GUARDED, ALICE, request.clone());
+    request
+}
+
+#[test]
+fn a_registration_is_one_put_and_its_repetition_changes_nothing_even_after_its_removal() {
+    let mut world = world(1);
+    tell_of_alice(&mut world);
+    let first = with_password(&mut world, register("alice", 1, 600), "alice", "right");
+    let answer = responses(world.take(ALICE));
+    world.deliver(GUARDED, ALICE, first.clone());
+    assert_eq!((responses(world.take(ALICE)), world.puts.len()), (answer, 1));
+    assert_eq!(world.last_put().header.deadline, Some(Duration::from_secs(600)));
+
+    let removal = with_password(&mut world, register("alice", 2, 0), "alice", "right");
+    world.deliver(GUARDED, ALICE, removal);
+    world.deliver(GUARDED, ALICE, first);
+    assert_eq!(statuses(&mut world, ALICE), [200, 200, 500]);
+    assert_eq!(world.last_put().header.crossing_deadline, None);
 }
 
 #[test]

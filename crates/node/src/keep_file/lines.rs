@@ -35,7 +35,8 @@ pub(super) fn line(record: &Record, secret: &TokenSecret, now: WallTime) -> Stri
     record.encode(&mut bytes);
     let (sum, rest) = bytes.split_at_mut(size_of::<u64>());
     sum.copy_from_slice(&checksum(rest, secret).to_be_bytes());
-    let mut line = String::from("\n");
+    let mut line = String::with_capacity(bytes.len() * 4 / 3 + 8);
+    line.push('\n');
     STANDARD.encode_string(&bytes, &mut line);
     line
 }

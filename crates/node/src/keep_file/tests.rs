@@ -53,12 +53,15 @@ fn a_file_that_is_written_anew_loses_nothing_that_came_meanwhile() {
     let (mut file, _) = KeepFile::open(&path, secret()).unwrap();
     while file.rewriting.is_none() {
         file.append(&registered(0));
+        file.flush();
     }
     let (read, thread) = file.rewriting.take().unwrap();
     file.rewrite_at = u64::MAX;
     file.append(&registered(1));
+    file.flush();
     file.go_on_with(thread.join().unwrap(), read);
     file.append(&registered(2));
+    file.flush();
     assert_eq!(fs::read_to_string(&path).unwrap().lines().count(), 1 + 3);
     let (file, records) = KeepFile::open(&path, secret()).unwrap();
     assert_eq!((records.len(), file.damaged, file.failed), (3, 0, 0));

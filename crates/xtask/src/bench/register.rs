@@ -1,8 +1,8 @@
 //! CPU time of a registration with a password: Rehome beside Kamailio, with the same users and the
 //! same SIPp load, one after the other.
 //!
-//! A registration is REGISTER, 401, REGISTER with an MD5 digest, 200. The time runs until the
-//! transactions have ended, 32 s after the load, because ending them is part of the cost.
+//! A registration is REGISTER, 401, REGISTER with an MD5 digest, 200. The time runs on for 32 s
+//! after the load, so that whatever a server leaves for later is counted.
 
 mod profile;
 mod servers;

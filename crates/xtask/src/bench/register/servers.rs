@@ -38,7 +38,7 @@ pub(super) fn rehome(program: &Path, folder: &Path, rate: u32) -> Result<(Server
          [admin]\nlisten = '{admin}'\n[registrar]\ndomains = ['{DOMAIN}']\n\
          [users]\nfile = {users:?}\n\
          [limits]\nregistrations_per_s = {}\n",
-        rate.max(5_000)
+        (2 * rate).max(10_000)
     );
     let mut command = Command::new(program);
     command.args(["serve", "--config"]).arg(write(folder, "site.toml", &text)?);

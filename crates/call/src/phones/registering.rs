@@ -1,0 +1,59 @@
+//! A REGISTER that admission has let in is answered without a transaction (RFC 3261 §8.2.7).
+//!
+//! A transaction would linger for 32 s, and need a second turn to end. Instead the phone's entry
+//! remembers which request made it, and a repetition of that request gets the present contacts, at
+//! any site. A REGISTER that leaves no entry, such as a removal, has a transaction as usual.
+
+use servlet::{Decision, Reply};
+use sip_message::{HeaderName, Method, Request, StatusCode};
+
+use crate::compose::{Answer, reply_peer};
+use crate::setting::REGISTRAR;
+use crate::step::Stepper;
+use crate::transaction::ServerKey;
+use crate::{Peer, Setting};
+
+pub(crate) fn is_for_it(servlet: u16, request: &Request) -> bool {
+    servlet == REGISTRAR
+        && request.method == Method::Register
+        && request.headers.contains(&interface::identity::HEADER)
+}
+
+/// Equal for the repetitions of a request.
+fn hash(request: &Request, setting: &Setting) -> u64 {
+    let names = [HeaderName::Via, HeaderName::CallId, HeaderName::CSeq];
+    let values = names.map(|name| request.headers.get(&name).map_or(&[][..], |value| value));
+    setting.secret.authenticate(&values)
+}
+
+pub(crate) fn on_register(step: &mut Stepper<'_>, request: &Request, key: ServerKey, source: Peer) {
+    // A repetition that comes after its contact was removed must not bring that back.
+    let is_overtaken = step.call.local.servings.iter().any(|later| {
+        request.headers.call_id().is_ok_and(|id| *id == later.call_id)
+            && request.headers.cseq().is_ok_and(|cseq| cseq.number < later.cseq)
+    });
+    if is_overtaken {
+        return step.refuse(request, source, Answer::new(StatusCode::SERVER_INTERNAL_ERROR));
+    }
+    let made_by = hash(request, step.setting);
+    let mut phones = step.call.crossing.applications.iter().flat_map(|state| &state.phones);
+    // Without a Contact, a REGISTER only asks what is registered (§10.2.3).
+    let query = phones.any(|kept| kept.made_by == made_by).then(|| {
+        let mut query = request.clone();
+        query.headers.remove(&HeaderName::Contact);
+        query
+    });
+    let (decision, asked) = step.consult(REGISTRAR, None, |registrar, cx| {
+        registrar.on_initial_request(cx, query.as_ref().unwrap_or(request))
+    });
+    let is_remembered = query.is_some() || !asked.phones.kept.is_empty();
+    super::change(step, REGISTRAR, (reply_peer(request, source), made_by), request, asked.phones);
+    let reply = match decision {
+        Some(Decision::Respond(reply)) => reply,
+        Some(Decision::BackToBack(_) | Decision::Defer) | None => Reply::new(StatusCode::NOT_FOUND),
+    };
+    match (!is_remembered).then(|| step.serve(request, key, source, None, REGISTRAR)).flatten() {
+        Some(serving) => step.respond_to(serving, request, reply.into()),
+        None => step.refuse(request, source, reply.into()),
+    }
+}
