@@ -13,8 +13,8 @@ use vocab::{CallKey, Instant};
 use wire::{Clock, Frame, Message, Reader, Writer};
 
 use crate::local::Purpose;
+use crate::setting::{SCHEMA_CHAIN, SCHEMA_SOUND};
 use crate::{Call, Effect};
-pub(crate) use outbox::stored;
 
 mod chain;
 mod crossing;
@@ -27,10 +27,6 @@ mod tests;
 /// The highest schema that this version writes and reads. A record's schema is
 /// the lowest version that can read it: fields that an older version may pass over do not raise it.
 pub const SCHEMA: u32 = SCHEMA_SOUND;
-/// The schema of records with applications of the chain.
-pub(crate) const SCHEMA_CHAIN: u32 = 2;
-/// The schema of records whose sound is relayed.
-pub(crate) const SCHEMA_SOUND: u32 = 3;
 
 /// The field of the crossing section that has the transactions of legs that ring and may cross, as
 /// the local section has them.

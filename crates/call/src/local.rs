@@ -11,6 +11,7 @@ use crate::next_hop::Fallback;
 use crate::transaction::invite_client::State;
 use crate::transaction::{
     Client, ClientKey, InviteClient, InviteServer, Packet, Server, ServerKey, Unacknowledged,
+    invite_client, invite_server, server,
 };
 use crate::{Destination, Peer};
 
@@ -421,4 +422,42 @@ pub(crate) fn is_same_origin(serving: &Serving, request: &Request) -> bool {
         && headers.cseq().is_ok_and(|cseq| cseq.number == serving.cseq)
         && headers.call_id().is_ok_and(|call_id| *call_id == serving.call_id)
         && headers.from_tag().is_ok_and(|tag| tag.unwrap_or_default() == serving.from_tag)
+}
+
+/// Every message that the local section holds, in the order in which it is written.
+pub(crate) fn stored(local: &Local) -> Vec<&Bytes> {
+    let mut all = Vec::new();
+    for serving in &local.servings {
+        match &serving.machine {
+            ServerMachine::Invite(machine) => match &machine.state {
+                invite_server::State::Proceeding { last } => all.extend(last),
+                invite_server::State::Completed { last, .. } => all.push(last),
+                invite_server::State::Accepted { .. }
+                | invite_server::State::Confirmed { .. }
+                | invite_server::State::Terminated => {}
+            },
+            ServerMachine::Other(machine) => match &machine.state {
+                server::State::Proceeding { last, .. } | server::State::Completed { last, .. } => {
+                    all.push(last);
+                }
+                server::State::Trying { .. } | server::State::Terminated => {}
+            },
+        }
+        all.extend(serving.unacknowledged.as_ref().map(|waiting| &waiting.response.bytes));
+    }
+    for asking in &local.askings {
+        all.push(&asking.request().bytes);
+        match &asking.machine {
+            ClientMachine::Invite(machine) => match &machine.state {
+                invite_client::State::Completed { ack, .. } => all.extend(ack),
+                invite_client::State::Calling { .. }
+                | invite_client::State::Proceeding
+                | invite_client::State::Accepted { .. }
+                | invite_client::State::Terminated => {}
+            },
+            ClientMachine::Other(_) => {}
+        }
+        all.extend(asking.acks.iter().map(|acked| &acked.packet.bytes));
+    }
+    all
 }

@@ -17,15 +17,14 @@ mod verbs;
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::Relay;
 use servlet::{EndReason, Side};
 
 use crate::chain::{self, CallId};
 use crate::crossing::LegState;
+pub use crate::setting::sound::{MediaSetting, RouteSound};
 use crate::step::Stepper;
-use crate::{Call, Destination, Effect, Input, Notice, NoticeKind};
+use crate::{Call, Effect, Input, Notice, NoticeKind};
 pub(crate) use keys::{KEYS, note_info};
-use order::Profile;
 pub(crate) use profiles::guess_again;
 use state::{Kind, Sound};
 
@@ -34,28 +33,6 @@ const ROUNDS_MAX: usize = 64;
 
 /// The service that carries out an [`order::Order`]. No application can ask it.
 pub const SERVICE: &str = "rehome.media";
-
-/// `[media]`, as far as calls see it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MediaSetting {
-    /// When sound is relayed, unless an application or a route says otherwise.
-    pub relay: Relay,
-    /// The routes of the B2BUA in their order, and last its default next hop.
-    pub routes: Vec<RouteSound>,
-}
-
-/// What a route says about sound.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RouteSound {
-    /// Its next hop.
-    pub to: Destination,
-    /// What the user part of the Request-URI begins with; empty for all.
-    pub user_prefix: String,
-    /// In place of [`MediaSetting::relay`].
-    pub relay: Option<Relay>,
-    /// What a relay offers to the next hop, in place of plain RTP.
-    pub profile: Option<Profile>,
-}
 
 /// The work on the sound of a call, at the end of a step.
 struct Media<'s, 'a> {
@@ -75,7 +52,7 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
     if step.setting.media.is_none() && step.call.crossing.sound.is_none() {
         return sip(step);
     }
-    let repeatable = crate::codec::stored(&step.call.local).into_iter().cloned().collect();
+    let repeatable = crate::local::stored(&step.call.local).into_iter().cloned().collect();
     let (awaited, next_serving) =
         (described::awaited_on(step.known(), input), step.call.local.next_serving);
     sip(step);

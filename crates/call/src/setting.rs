@@ -1,6 +1,8 @@
 //! What a step may know besides the call itself: the configuration, which all calls of an engine
 //! share. Nothing here changes with a call.
 
+pub(crate) mod sound;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -17,6 +19,10 @@ use crate::{Nat, SipTimers, Watch};
 pub(crate) const REGISTRAR: u16 = 1;
 /// Numbers from here on are made of names.
 pub(crate) const FIRST_NAMED: u16 = 256;
+/// The schema of records with applications of the chain.
+pub(crate) const SCHEMA_CHAIN: u32 = 2;
+/// The schema of records whose sound is relayed.
+pub(crate) const SCHEMA_SOUND: u32 = 3;
 
 /// Configuration of an engine, as far as calls see it.
 #[derive(Clone)]
@@ -65,7 +71,7 @@ pub struct Setting {
     /// sender.
     pub follows_routes: bool,
     /// `None` without relays.
-    pub media: Option<crate::media::MediaSetting>,
+    pub media: Option<sound::MediaSetting>,
     /// Bounds on one call.
     pub limits: CallLimits,
 }

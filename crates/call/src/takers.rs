@@ -98,7 +98,7 @@ impl Setting {
         let text = "a call is refused, because an engine of this site or another one is too old to \
                     read its record: upgrade all engines, or take the application out until then";
         let notice = || Notice::effect(application, key, NoticeKind::OlderEngines, text.into());
-        (self.schema_max < crate::codec::SCHEMA_CHAIN).then(notice)
+        (self.schema_max < crate::setting::SCHEMA_CHAIN).then(notice)
     }
 }
 

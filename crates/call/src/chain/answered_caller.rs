@@ -18,7 +18,7 @@ impl Chain<'_, '_> {
     /// Keeps the first request of a caller who is answered here, where there is sound to hear.
     pub(super) fn keep_first_request(&mut self, at: usize, request: &Request) {
         let has_sound = self.step.setting.media.is_some()
-            && self.step.setting.schema_max >= crate::codec::SCHEMA_SOUND;
+            && self.step.setting.schema_max >= crate::setting::SCHEMA_SOUND;
         self.member(at).has_used_sound |= has_sound;
         if let Some(first) = self.member(at).first.as_mut().filter(|_| has_sound) {
             let mut request = request.clone();

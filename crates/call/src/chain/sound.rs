@@ -11,9 +11,9 @@ use super::actions::{Hearing, not_now};
 use super::state::To;
 use super::valid::{self, at_most};
 use crate::NoticeKind;
-use crate::codec::SCHEMA_SOUND;
 use crate::media::KEYS;
 use crate::media::state::{Doing, Kind};
+use crate::setting::SCHEMA_SOUND;
 
 /// Verbs that run or wait in one call.
 const VERBS_MAX: usize = 32;

@@ -12,8 +12,7 @@ use wire::{
     write_each,
 };
 
-use crate::local::{ClientMachine, Local, ServerMachine};
-use crate::transaction::{invite_client, invite_server, server};
+use crate::local::{Local, stored};
 use crate::{Account, Destination, Effect, Flow, Peer, Transport};
 
 /// A message as it is written.
@@ -49,44 +48,6 @@ message! {
         referred_by: Bytes = 17,
         identity: Bytes = 18,
     }
-}
-
-/// Every message that the local section holds, in the order in which it is written.
-pub(crate) fn stored(local: &Local) -> Vec<&Bytes> {
-    let mut all = Vec::new();
-    for serving in &local.servings {
-        match &serving.machine {
-            ServerMachine::Invite(machine) => match &machine.state {
-                invite_server::State::Proceeding { last } => all.extend(last),
-                invite_server::State::Completed { last, .. } => all.push(last),
-                invite_server::State::Accepted { .. }
-                | invite_server::State::Confirmed { .. }
-                | invite_server::State::Terminated => {}
-            },
-            ServerMachine::Other(machine) => match &machine.state {
-                server::State::Proceeding { last, .. } | server::State::Completed { last, .. } => {
-                    all.push(last);
-                }
-                server::State::Trying { .. } | server::State::Terminated => {}
-            },
-        }
-        all.extend(serving.unacknowledged.as_ref().map(|waiting| &waiting.response.bytes));
-    }
-    for asking in &local.askings {
-        all.push(&asking.request().bytes);
-        match &asking.machine {
-            ClientMachine::Invite(machine) => match &machine.state {
-                invite_client::State::Completed { ack, .. } => all.extend(ack),
-                invite_client::State::Calling { .. }
-                | invite_client::State::Proceeding
-                | invite_client::State::Accepted { .. }
-                | invite_client::State::Terminated => {}
-            },
-            ClientMachine::Other(_) => {}
-        }
-        all.extend(asking.acks.iter().map(|acked| &acked.packet.bytes));
-    }
-    all
 }
 
 /// The messages among `effects`.

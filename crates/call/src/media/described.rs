@@ -71,7 +71,7 @@ impl Media<'_, '_> {
     }
 
     fn hold_answer(&mut self, leg: u16, bytes: Bytes) {
-        // Of many provisional answers that wait for a slow relay, the newest is the one that counts.
+        // Of many provisional answers that wait for a slow relay, only the newest counts.
         let mut waiting = self.sound.held.iter_mut().skip(1);
         match waiting.find(|it| it.to.is_none() && it.leg == leg) {
             Some(earlier) => earlier.bytes = bytes,

@@ -8,6 +8,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::setting::sound::Profile;
+
 /// One order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
@@ -30,19 +32,6 @@ pub enum Party {
     A,
     /// The second.
     B,
-}
-
-/// How a phone wants its sound.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Profile {
-    /// Plain RTP.
-    #[default]
-    Rtp,
-    /// SRTP with keys in the session description (RFC 4568).
-    Srtp,
-    /// ICE and DTLS-SRTP.
-    WebRtc,
 }
 
 /// What a relay is to do for a party.

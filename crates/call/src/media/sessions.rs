@@ -13,8 +13,8 @@ use super::Media;
 use super::order::{Profile, Task};
 use super::state::{Aim, Kind, Session};
 use crate::NoticeKind;
-use crate::codec::SCHEMA_SOUND;
 use crate::crossing::LegState;
+use crate::setting::SCHEMA_SOUND;
 
 /// How often a phone is offered its session before it is left as it is.
 const TRIES_MAX: u8 = 5;

@@ -32,6 +32,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "initial",
             "link",
             "local",
+            "media",
             "named_dialog",
             "next_hop",
             "phones",
@@ -49,6 +50,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
     (
         "engine",
         &[
+            "counting",
             "engine",
             "entering",
             "order",
