@@ -92,8 +92,8 @@ impl Config {
 
     /// The domain of ours that a URI is in.
     pub(crate) fn domain_of(&self, uri: &Uri) -> Option<&str> {
-        let host = uri.host()?.to_string();
-        self.domains.iter().map(String::as_str).find(|domain| domain.eq_ignore_ascii_case(&host))
+        let host = uri.host()?;
+        self.domains.iter().map(String::as_str).find(|domain| host.is_written(domain))
     }
 
     /// The user whose address this would be.

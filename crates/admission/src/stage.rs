@@ -207,7 +207,9 @@ impl Admission {
         {
             request.uri = Uri::sip(None, name.domain.as_str(), None);
         }
-        claims::check_from(&mut request.headers, &name, (config, config.wrong_from), stats)?;
+        if !is_from_its_to(&request.headers) {
+            claims::check_from(&mut request.headers, &name, (config, config.wrong_from), stats)?;
+        }
         if let Some(time) = registers_for(&request.headers) {
             self.known.note_phone(&name, sender(request, arrived, config), arrived.now + time);
         }
@@ -356,8 +358,20 @@ impl Admission {
     }
 }
 
+/// Whether From is the bytes of To with parameters, as in nearly every REGISTER.
+fn is_from_its_to(headers: &Headers) -> bool {
+    let both = headers.get(&HeaderName::From).zip(headers.get(&HeaderName::To));
+    both.is_some_and(|(from, to)| {
+        to.ends_with(b">") && from.strip_prefix(&to[..]).is_some_and(|it| it.starts_with(b";tag="))
+    })
+}
+
 fn proven(name: &Name, user: &User) -> Admitted {
-    let uri = Some(name.uri().to_string());
+    // A name that needs no escapes is not parsed back, which is a hundredth of a registration.
+    let uri = Some(match name.name.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+        true => ["sip:", &name.name, "@", &name.domain].concat(),
+        false => name.uri().to_string(),
+    });
     let identity = Identity { user: uri, is_proven: true, ..Identity::default() };
     Admitted { identity, bounds: user.bounds, quotas: Vec::new() }
 }

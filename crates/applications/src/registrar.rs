@@ -90,9 +90,7 @@ impl Registrar {
     }
 
     fn is_ours(&self, uri: &Uri) -> bool {
-        let host = uri.host().map(ToString::to_string);
-        let is = |domain: &String| host.as_ref().is_some_and(|h| h.eq_ignore_ascii_case(domain));
-        self.config.domains.iter().any(is)
+        uri.host().is_some_and(|host| self.config.domains.iter().any(|it| host.is_written(it)))
     }
 
     fn register(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {

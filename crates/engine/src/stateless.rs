@@ -77,6 +77,11 @@ pub(crate) fn return_path(via: &Via, source: Option<Peer>) -> Destination {
 /// RFC 3261 §8.2.6.2: the UAS MUST add a tag to the To header; §8.2.7: a stateless UAS MUST
 /// generate the same one for the same request.
 fn add_to_tag(response: &mut Response, request: &Request, secret: &TokenSecret) {
+    // An address that ends with its bracket has no parameters, and need not be parsed.
+    if let Some(to) = request.headers.get(&HeaderName::To).filter(|to| to.ends_with(b">")) {
+        let tagged = [to, &b";tag="[..], tag(request, secret).as_bytes()].concat();
+        return response.headers.set(HeaderName::To, tagged);
+    }
     let Ok(mut to) = request.headers.to() else { return };
     if to.tag().is_some() {
         return;

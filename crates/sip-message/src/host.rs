@@ -66,6 +66,16 @@ impl Host {
         }
     }
 
+    /// Whether it is printed as this text, in any case.
+    #[must_use]
+    pub fn is_written(&self, text: &str) -> bool {
+        match self {
+            Host::Name(name) => name.eq_ignore_ascii_case(text.as_bytes()),
+            Host::Ip(IpAddr::V4(ip)) => text.parse() == Ok(*ip),
+            Host::Ip(IpAddr::V6(_)) => self.to_string().eq_ignore_ascii_case(text),
+        }
+    }
+
     /// Appends `host [ ":" port ]`.
     pub fn print_with_port(&self, port: Option<u16>, out: &mut BytesMut) {
         self.print_into(out);

@@ -5,13 +5,13 @@
 //! any site. A REGISTER that leaves no entry, such as a removal, has a transaction as usual.
 
 use servlet::{Decision, Reply};
-use sip_message::{HeaderName, Method, Request, StatusCode};
+use sip_message::{HeaderName, Method, Request, Response, StatusCode};
 
-use crate::compose::{Answer, reply_peer};
+use crate::compose::{Answer, reply_peer, tagged};
 use crate::setting::REGISTRAR;
 use crate::step::Stepper;
 use crate::transaction::ServerKey;
-use crate::{Peer, Setting};
+use crate::{Destination, Effect, Peer, Setting};
 
 pub(crate) fn is_for_it(servlet: u16, request: &Request) -> bool {
     servlet == REGISTRAR
@@ -22,8 +22,9 @@ pub(crate) fn is_for_it(servlet: u16, request: &Request) -> bool {
 /// Equal for the repetitions of a request.
 fn hash(request: &Request, setting: &Setting) -> u64 {
     let names = [HeaderName::Via, HeaderName::CallId, HeaderName::CSeq];
-    let values = names.map(|name| request.headers.get(&name).map_or(&[][..], |value| value));
-    setting.secret.authenticate(&values)
+    let [via, id, cseq] =
+        names.map(|name| request.headers.get(&name).map_or(&[][..], |value| value));
+    setting.secret.authenticate(&[b"register", via, id, cseq])
 }
 
 pub(crate) fn on_register(step: &mut Stepper<'_>, request: &Request, key: ServerKey, source: Peer) {
@@ -47,13 +48,29 @@ pub(crate) fn on_register(step: &mut Stepper<'_>, request: &Request, key: Server
         registrar.on_initial_request(cx, query.as_ref().unwrap_or(request))
     });
     let is_remembered = query.is_some() || !asked.phones.kept.is_empty();
-    super::change(step, REGISTRAR, (reply_peer(request, source), made_by), request, asked.phones);
+    let sender = reply_peer(request, source);
+    super::change(step, REGISTRAR, (sender, made_by), request, asked.phones);
     let reply = match decision {
         Some(Decision::Respond(reply)) => reply,
         Some(Decision::BackToBack(_) | Decision::Defer) | None => Reply::new(StatusCode::NOT_FOUND),
     };
     match (!is_remembered).then(|| step.serve(request, key, source, None, REGISTRAR)).flatten() {
         Some(serving) => step.respond_to(serving, request, reply.into()),
-        None => step.refuse(request, source, reply.into()),
+        None => {
+            let bytes = response(request, reply, made_by).print();
+            step.effects.push(Effect::Transmit { to: Destination::Peer(sender), bytes });
+        }
     }
+}
+
+/// A REGISTER begins no dialog, so its To tag need not be a token that leads to the record.
+fn response(request: &Request, reply: Reply, tag: u64) -> Response {
+    let mut response = Response::to_request(request, reply.status);
+    if let Some(to) = request.headers.get(&HeaderName::To) {
+        response.headers.set(HeaderName::To, tagged(to, format!("{tag:x}").as_bytes()));
+    }
+    for (name, value) in reply.headers.iter() {
+        response.headers.push(name.clone(), value.clone());
+    }
+    response
 }

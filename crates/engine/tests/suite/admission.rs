@@ -105,7 +105,7 @@ fn h47_a_stranger_costs_one_answer_and_no_put() {
 fn a_token_in_a_new_request_is_no_login() {
     let mut world = world(1);
     tell_of_alice(&mut world);
-    log_in(&mut world, "alice", 1, "right");
+    with_password(&mut world, register("alice", 1, 0), "alice", "right");
     let tag = responses(world.take(ALICE))[0].headers.to_tag().ok().flatten().expect("a token");
     let route = format!("Route: <sip:{}@home.test;lr>\r\nExpires", String::from_utf8_lossy(&tag));
     world.deliver(GUARDED, ALICE, changed(&register("alice", 2, 0), "Expires", &route));

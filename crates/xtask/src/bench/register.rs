@@ -3,6 +3,9 @@
 //!
 //! A registration is REGISTER, 401, REGISTER with an MD5 digest, 200. The time runs on for 32 s
 //! after the load, so that whatever a server leaves for later is counted.
+//!
+//! The ratio compares two registrars that keep their contacts in memory alone. Rehome is measured
+//! once more with the file that a lone server writes.
 
 mod profile;
 mod servers;
@@ -27,7 +30,7 @@ const LINGER: Duration = Duration::from_secs(34);
 #[derive(Args)]
 pub(crate) struct Options {
     /// Registrations a second; each rate gets fresh servers.
-    #[arg(long, value_delimiter = ',', default_value = "1000,5000",
+    #[arg(long, value_delimiter = ',', default_value = "5000",
         value_parser = value_parser!(u32).range(1..=50_000))]
     rates: Vec<u32>,
     /// Seconds of load at each rate.
@@ -67,11 +70,12 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     for &rate in &rates {
         let load = Load { root, folder: &folder, fields: &fields, rate, seconds: options.seconds };
         let kamailio = load.measure(&servers::kamailio(root, &folder)?)?;
-        let rehome = load.measure(&servers::rehome(&program, &folder, rate)?)?;
-        rows.push((rate, rehome, kamailio));
+        let rehome = load.measure(&servers::rehome(&program, &folder, rate, false)?)?;
+        let with_file = load.measure(&servers::rehome(&program, &folder, rate, true)?)?;
+        rows.push((rate, [rehome, kamailio, with_file]));
         if let Some(file) = options.profile.as_ref().filter(|_| rates.last() == Some(&rate)) {
             println!("once more for the profile:");
-            let server = servers::rehome(&program, &folder, rate)?;
+            let server = servers::rehome(&program, &folder, rate, false)?;
             let profile = Profile::start(&server.0, file)?;
             load.measure(&server)?;
             drop(server);
@@ -149,16 +153,20 @@ impl Figure {
     }
 }
 
-fn report(root: &Path, options: &Options, rows: &[(u32, Figure, Figure)]) -> Result<(), String> {
+fn report(root: &Path, options: &Options, rows: &[(u32, [Figure; 3])]) -> Result<(), String> {
     println!("\nCPU time per registration in microseconds, with {} users", options.users);
-    println!("a second   rehome   of it after the load   kamailio   ratio (at most {RATIO_MAX})");
+    println!("a second   kamailio   rehome   ratio (at most {RATIO_MAX})   with its file   ratio");
     let mut all = Vec::new();
-    for (rate, rehome, kamailio) in rows {
-        let (after, ratio) = (rehome.us - rehome.under_load_us, rehome.us / kamailio.us);
-        println!("{rate:>8} {:>8.0} {after:>22.0} {:>10.0} {ratio:>7.2}", rehome.us, kamailio.us);
+    for (rate, [rehome, kamailio, with_file]) in rows {
+        let (peer, own, filed) = (kamailio.us, rehome.us, with_file.us);
+        let (ratio, filed_ratio) = (own / peer, filed / peer);
+        println!(
+            "{rate:>8} {peer:>10.0} {own:>8.0} {ratio:>21.2} {filed:>15.0} {filed_ratio:>7.2}"
+        );
         all.push(json!({
             "registrations_per_s": rate,
             "rehome": rehome.json(),
+            "rehome_with_file": with_file.json(),
             "kamailio": kamailio.json(),
             "ratio": (ratio * 1e3).round() / 1e3,
         }));
@@ -170,10 +178,10 @@ fn report(root: &Path, options: &Options, rows: &[(u32, Figure, Figure)]) -> Res
         write(&root.join("bench/results"), "register.json", &format!("{all}\n"))?;
     }
     match rows.last() {
-        Some((rate, rehome, kamailio)) if !rehome.is_sustained || !kamailio.is_sustained => {
+        Some((rate, [rehome, kamailio, _])) if !rehome.is_sustained || !kamailio.is_sustained => {
             Err(format!("{rate} registrations a second were not sustained"))
         }
-        Some((_, rehome, kamailio)) if rehome.us > RATIO_MAX * kamailio.us => {
+        Some((_, [rehome, kamailio, _])) if rehome.us > RATIO_MAX * kamailio.us => {
             Err(format!("a registration costs more than {RATIO_MAX} of Kamailio's"))
         }
         Some(_) | None => Ok(()),

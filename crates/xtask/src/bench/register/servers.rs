@@ -28,15 +28,22 @@ pub(super) fn write_users(folder: &Path, count: u32) -> Result<PathBuf, String> 
     write(folder, "users.csv", &sipp)
 }
 
-/// It has its defaults, unless the rate is above what they let in.
-pub(super) fn rehome(program: &Path, folder: &Path, rate: u32) -> Result<(Server, u16), String> {
+/// It has its defaults, unless the rate is above what they let in. `keeps`: it writes its file of
+/// registrations, as a lone server does.
+pub(super) fn rehome(
+    program: &Path,
+    folder: &Path,
+    rate: u32,
+    keeps: bool,
+) -> Result<(Server, u16), String> {
+    let file = if keeps { "registrations.db" } else { "" };
     let (sip, admin) = (udp()?, address()?);
     let (data, users) = (folder.join(format!("data-{sip}")), folder.join("users.toml"));
     let text = format!(
         "[site]\nid = 1\ndata_dir = {data:?}\nsecret = '{SECRET}'\n\
          [sip]\nlisten = '127.0.0.1:{sip}'\nadvertise = '127.0.0.1:{sip}'\n\
          [admin]\nlisten = '{admin}'\n[registrar]\ndomains = ['{DOMAIN}']\n\
-         [users]\nfile = {users:?}\n\
+         keep_file = '{file}'\n[users]\nfile = {users:?}\n\
          [limits]\nregistrations_per_s = {}\n",
         (2 * rate).max(10_000)
     );
