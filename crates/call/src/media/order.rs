@@ -24,6 +24,14 @@ pub struct Order {
     pub task: Task,
 }
 
+impl Order {
+    /// What the names of all sessions of one call begin with.
+    #[must_use]
+    pub fn call(&self) -> &str {
+        self.session.rsplit_once('-').map_or(&self.session, |(call, _)| call)
+    }
+}
+
 /// One of the two sides of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -40,7 +40,7 @@ impl Relays {
 
     /// Carries out an order that names no relay. `None` if none takes it.
     async fn at_any(&self, id: QuestionId, order: &Order) -> Result<Option<Done>, Error> {
-        for relay in self.ranked(&order.session) {
+        for relay in self.ranked(order.call()) {
             match self.at(relay, id, order).await {
                 Ok(None) => {}
                 Ok(done) => {
@@ -61,13 +61,14 @@ impl Relays {
         Ok(None)
     }
 
-    /// The relays at edges and at this site come first. Among them the name of the session decides
-    /// (rendezvous hashing), so that each engine that carries a first order chooses the same one.
-    fn ranked(&self, session: &str) -> Vec<&Relay> {
+    /// The relays at edges and at this site come first. Among them the name of the call decides
+    /// (rendezvous hashing), so that each engine that carries a first order chooses the same one,
+    /// and a recording finds its beginning at the tap when its phone gets another session.
+    fn ranked(&self, call: &str) -> Vec<&Relay> {
         let mut ranked: Vec<_> = self.all.iter().collect();
         ranked.sort_by_cached_key(|relay| {
             let mut lot = SipHasher13::new();
-            lot.write(session.as_bytes());
+            lot.write(call.as_bytes());
             lot.write(relay.config.name.as_bytes());
             (relay.config.site.is_some_and(|site| site != self.here), lot.finish())
         });

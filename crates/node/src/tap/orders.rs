@@ -75,12 +75,13 @@ impl Orders {
             }
             Task::Record { key, max_ms } => {
                 let begin = |heard: &mut Heard| {
-                    self.recordings.begin((session, key.clone()), *max_ms, heard.ear.listen())?;
+                    let name = (order.call().into(), key.clone());
+                    self.recordings.begin(name, *max_ms, heard.ear.listen())?;
                     Ok(heard.ear.running.outcome())
                 };
                 self.hear(&order, begin).await
             }
-            Task::Keep { key } => self.recordings.keep((session, key.clone())).await,
+            Task::Keep { key } => self.recordings.keep((order.call().into(), key.clone())).await,
             Task::Copy { to } => {
                 let begin = |Heard { ear, copy, .. }: &mut Heard| {
                     let ca_file = self.section.ca_file.clone();

@@ -27,7 +27,7 @@ const KEPT_FOR: Duration = Duration::from_secs(600);
 /// Sound that is on its way when the time is over is still taken for this long.
 const LATE_MAX: Duration = Duration::from_secs(1);
 
-/// Session and key.
+/// Call and key. The phone gets another session whenever it is linked with somebody else.
 type Name = (String, String);
 
 pub(super) struct Recordings {

@@ -24,6 +24,7 @@ async fn a_tap_hears_keys_records_and_copies() {
     let tap = Tapped::start(&scratch, "r", &more);
     keys(&tap).await;
     recording(&tap).await;
+    recording_over_two_sessions(&tap).await;
     two_parties(&tap).await;
     on_hold(&tap).await;
     another_codec(&tap).await;
@@ -79,6 +80,18 @@ async fn recording(tap: &Tapped) {
     assert!(packets.iter().all(|count| *count >= PACKETS - 5));
     assert_eq!(kept(tap, "record", "long.wav", [500, 900]).await, (ms, packets));
     assert!(kept(tap, "record", "short.wav", [500, 900]).await.0 <= 200);
+}
+
+async fn recording_over_two_sessions(tap: &Tapped) {
+    for (session, hertz) in [("moved-1", 500), ("moved-2", 900)] {
+        let (_phone, witness) = (tap.alone(session, hertz).await, Endpoint::new(0));
+        tap.done(session, Task::Record { key: "moved.wav".into(), max_ms: 600_000 }).await;
+        tap.done(session, copy(&witness)).await;
+        witness.wait(hertz, PACKETS);
+        tap.done(session, Task::Delete).await;
+    }
+    let (_, packets) = kept(tap, "moved-2", "moved.wav", [500, 900]).await;
+    assert!(packets.iter().all(|count| *count >= 5), "{packets:?}");
 }
 
 async fn two_parties(tap: &Tapped) {
