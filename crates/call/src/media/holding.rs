@@ -193,7 +193,10 @@ impl Media<'_, '_> {
             None if self.is_alone_at_relay(held.leg, &described) => {
                 self.order_for_held(held.leg, None, Task::Greet { to });
             }
-            Some(_) | None => self.release_unrelayed(held),
+            Some(_) | None => match self.unencrypted_invite(held, &described) {
+                Some(invite) => self.withdraw(invite),
+                None => self.release_unrelayed(held),
+            },
         }
     }
 

@@ -3,11 +3,12 @@
 
 use sip_message::StatusCode;
 
+use super::Media;
 use super::holding::with_description;
 use super::order::Profile;
-use super::state::Phone;
-use crate::Call;
+use super::state::{Held, Phone};
 use crate::local::ClientMachine;
+use crate::{Call, NoticeKind};
 
 /// `None` for a description without sound, such as that of a fax.
 pub(super) fn profile_of(described: &[u8]) -> Option<Profile> {
@@ -25,6 +26,31 @@ impl Phone {
     pub(super) fn profile_for(&self, offer: &[u8]) -> Profile {
         let guess = profile_of(offer).filter(|it| *it == Profile::Srtp && !self.is_routed);
         self.profile.or(guess).unwrap_or_default()
+    }
+
+    /// Whether it is a next hop that takes only encrypted sound.
+    pub(super) fn is_secure_hop(&self) -> bool {
+        self.is_routed && self.profile.is_some_and(|it| it != Profile::Rtp)
+    }
+}
+
+impl Media<'_, '_> {
+    /// The first INVITE of a leg, if it lacks the encryption of its route for want of a relay.
+    pub(super) fn unencrypted_invite(&mut self, held: &Held, offer: &[u8]) -> Option<usize> {
+        self.lack()?;
+        if !self.sound.phone(held.leg).is_secure_hop() || profile_of(offer)? != Profile::Rtp {
+            return None;
+        }
+        let mut askings = self.step.call.local.askings.iter();
+        askings.position(|it| !it.is_in_dialog && it.request().bytes == held.bytes)
+    }
+
+    /// The first held message is this INVITE. It never leaves, and its leg fails.
+    pub(super) fn withdraw(&mut self, invite: usize) {
+        self.sound.held.remove(0);
+        let text = "a next hop is not called: the `profile` of its route needs a relay";
+        self.notice(NoticeKind::Refused, text.into());
+        self.step.fail_unsent(invite);
     }
 }
 

@@ -57,7 +57,13 @@ impl Media<'_, '_> {
                 .iter()
                 .any(|it| it.is_behind_nat || it.profile == Some(Profile::WebRtc))
             || one.profile.zip(two.profile).is_some_and(|(one, two)| one != two);
-        when == Some(Relay::Always) || when == Some(Relay::Nat) && cannot_meet
+        // No user or application can take away the encryption of a route.
+        let must_encrypt = [(&one, &two), (&two, &one)].iter().any(|(hop, phone)| {
+            hop.is_secure_hop()
+                && hop.when > Some(Relay::Never)
+                && phone.profile == Some(Profile::Rtp)
+        });
+        must_encrypt || when == Some(Relay::Always) || when == Some(Relay::Nat) && cannot_meet
     }
 
     /// The session that carries the sound of a leg, once its phones have agreed to it.

@@ -81,6 +81,37 @@ fn a_next_hop_is_offered_only_what_its_route_says() {
     assert_eq!(stage.responds("bob", Method::Invite, 488), "ACK>bob 488>alice");
 }
 
+/// Alice calls Bob, whose route says `profile = "srtp"`.
+fn to_secure_hop(applications: &[&str], offer: &str) -> Stage {
+    let mut stage = Stage::with_relay(Relay::Nat, applications);
+    let (to, user_prefix) = (address("bob").into(), String::new());
+    let (relay, profile) = (Some(Relay::Always), Some(crate::media::order::Profile::Srtp));
+    let route = crate::media::RouteSound { to, user_prefix, relay, profile };
+    stage.world.setting.media.as_mut().expect("[media]").routes.push(route);
+    let mut invite = stage.world.invite();
+    invite.body = offer.to_owned().into();
+    stage.request("alice", &invite);
+    stage
+}
+
+#[test]
+fn a_route_that_asks_for_srtp_never_gets_a_plain_offer() {
+    let mut stage = to_secure_hop(&[], OFFER);
+    assert_eq!(stage.relay("Offer A", &gone()), "500>alice");
+    stage.after(40);
+    assert_eq!(stage.requests("bob").count(), 0);
+
+    let mut stage = to_secure_hop(&["app"], OFFER);
+    let actions = [json!({ "type": "relay", "when": "never" }), json!({ "type": "next" })];
+    stage.hears("app", "begin", &actions);
+    assert_eq!(stage.ordered_profile(), "srtp");
+    stage.relay("Offer A", &gone());
+    assert_eq!(stage.hears("app", "failed next 500", &[]), "500>alice");
+    assert_eq!(stage.requests("bob").count(), 0);
+
+    assert_eq!(to_secure_hop(&[], &secure(OFFER)).relay("Offer A", &gone()), "INVITE>bob");
+}
+
 #[test]
 fn phones_of_different_profiles_keep_them_while_no_relay_lives() {
     let mut stage = Stage::calling(|invite| invite.body = secure(OFFER).into());
