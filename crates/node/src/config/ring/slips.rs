@@ -44,7 +44,9 @@ pub(super) fn warn(
         }
         for target in &user.forward {
             let uri = outside(target, address).and_then(|uri| uri.parse().ok());
-            if uri.is_some_and(|uri| !rules.may_dial(&user.dial, &uri)) {
+            if let Some(what) = out_of_reach(config, ring, target, address) {
+                warn("forward", &what);
+            } else if uri.is_some_and(|uri| !rules.may_dial(&user.dial, &uri)) {
                 let why = "it is no user, and neither `home_prefixes` nor `dial` allows it";
                 warn("forward", &format!("no call is forwarded to `{target}`: {why}"));
             }
@@ -59,10 +61,23 @@ pub(super) fn warn(
                 && it.name.starts_with(char::is_alphabetic)
                 && !ring.routed.iter().any(|prefix| it.name.starts_with(prefix))
         });
-        if is_nobody {
+        if let Some(what) = out_of_reach(config, ring, target, &anybody) {
+            findings.warning(&["ring", key], &what);
+        } else if is_nobody {
             findings.warning(&["ring", key], &format!("`{target}` is no user: its calls fail"));
         }
     }
+}
+
+/// Menus and conferences stand before the ringing of users, and a call never goes back to them.
+fn out_of_reach(config: &Config, ring: &Ring, target: &str, of: &Address) -> Option<String> {
+    let to = Address::of(&ring.target(target, of)?)?;
+    let mut menus = config.menus.iter().flat_map(|all| all.menus.values());
+    let is_taken = menus.any(|menu| menu.domain == to.domain && menu.numbers.contains(&to.name))
+        || config.conference.iter().any(|room| room.number == to.name);
+    (is_taken && target != VOICEMAIL && ring.domains.contains(&to.domain)).then(|| {
+        format!("a menu or a conference cannot be a target: name a user in place of `{target}`")
+    })
 }
 
 fn is_loopback(host: &str) -> bool {

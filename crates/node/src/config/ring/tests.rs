@@ -125,3 +125,12 @@ fn what_would_fail_at_the_first_call_is_warned_of() {
         assert!(all.iter().any(|warning| warning.what.contains(said)), "{new}");
     }
 }
+
+#[test]
+fn a_menu_is_no_target() {
+    let menu = "menu = [{ name = 'main', number = '100', otherwise = 'alice' }]\n";
+    for new in [", forward = ['100'] }]", "}]\nring.last = '100'", "}]\nring.numbers.1 = '100'"] {
+        let (_, all) = parse("office.toml", &(OFFICE.replace(" }]", new) + menu), None).unwrap();
+        assert!(all.iter().any(|warning| warning.what.contains("cannot be a target")), "{new}");
+    }
+}
