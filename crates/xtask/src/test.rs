@@ -57,6 +57,13 @@ const FIRST: &[(&str, usize)] = &[
     ("tier_network::", 2),
     ("wan_sites::", 2),
 ];
+/// Tests that need a program which only the full form builds or installs, by the beginning of their
+/// names, and the variable that may name such a program for the short form.
+const FULL_ONLY: &[(&str, &str)] = &[
+    ("storage::tests::a_bucket_conforms", "REHOME_RCLONE"),
+    ("bounds::older_replicas", "REHOME_OLDER"),
+    ("upgrade::d44_sites_of_two_versions", "REHOME_OLDER"),
+];
 /// Where the full form leaves its figures.
 const REPORT: &str = "bench/results/test-full.txt";
 
@@ -139,6 +146,9 @@ pub(crate) fn run(root: &Path, full: bool, only: Option<&str>) -> ExitCode {
             println!("error: {problem}");
         }
         outcomes.push((step.name, outcome.is_ok(), started.elapsed()));
+    }
+    if !left_out(full).is_empty() {
+        println!("\nnot run without --full: {}", left_out(full).join(", "));
     }
     report(root, is_report, &outcomes)
 }
@@ -237,6 +247,7 @@ fn unit(root: &Path, full: bool) -> Result<(), String> {
         let mut command = test.command();
         if !full {
             command.env("PROPTEST_RNG_SEED", PROPERTY_SEED);
+            command.args(left_out(full).into_iter().flat_map(|name| ["--skip", name]));
         }
         let (took, status) = times::run(&test.name(), command)?;
         if !status.success() {
@@ -250,6 +261,12 @@ fn unit(root: &Path, full: bool) -> Result<(), String> {
     }
     let documented = ["test", "--profile", PROFILE, "--quiet", "--workspace", "--doc", "--locked"];
     run::cargo(root, &documented, &[])
+}
+
+/// The tests that would have nothing to run against.
+fn left_out(full: bool) -> Vec<&'static str> {
+    let lacking = FULL_ONLY.iter().filter(|(_, named)| !full && std::env::var_os(named).is_none());
+    lacking.map(|(name, _)| *name).collect()
 }
 
 fn sim(root: &Path, full: bool) -> Result<(), String> {
@@ -289,7 +306,7 @@ fn e2e(root: &Path, full: bool) -> Result<(), String> {
     let is_one_by_one = full || !Uid::effective().is_root();
     let places = if is_one_by_one { 1 } else { PLACES_BY_CPU * cpus };
     let logs = root.join("target/e2e");
-    Turns { places, first: FIRST, environment, logs }.run(&tests)
+    Turns { places, first: FIRST, left_out: left_out(full), environment, logs }.run(&tests)
 }
 
 fn demo(root: &Path, full: bool) -> Result<(), String> {

@@ -148,7 +148,11 @@ fn wait_for_refusal(site: &mut Many, pair: &mut Pair) {
 
 #[test]
 fn older_replicas_count_nothing_and_keep_the_labels_for_their_successors() {
-    for (old, name) in older::released() {
+    let programs = older::released();
+    if programs.is_empty() {
+        println!("nothing was tested: it needs the full size, or REHOME_OLDER");
+    }
+    for (old, name) in programs {
         let mut stage = Stage::new("bounds_older");
         stage.run_as("s", &old);
         let (callee, engines) = (stage.address(), "[admission]\nsource_calls_max = 1\n".into());

@@ -27,6 +27,8 @@ pub(super) struct Turns {
     /// Tests whose names begin so begin before all others, in this order, and each takes so many
     /// places; any other takes one.
     pub(super) first: &'static [(&'static str, usize)],
+    /// Tests whose names begin so are not run.
+    pub(super) left_out: Vec<&'static str>,
     pub(super) environment: Vec<(&'static str, OsString)>,
     /// Where the output of a test is.
     pub(super) logs: PathBuf,
@@ -96,6 +98,7 @@ impl Turns {
                 jobs.push(Job { program, name: name.to_owned(), places: 1 });
             }
         }
+        jobs.retain(|job| !self.left_out.iter().any(|names| job.name.starts_with(names)));
         let rank = |name: &str| self.first.iter().position(|(names, _)| name.starts_with(names));
         for job in &mut jobs {
             job.places = rank(&job.name).map_or(1, |rank| self.first[rank].1).min(self.places);
