@@ -1,6 +1,7 @@
 //! Real phones use voicemail and menus, at two sites that each have a relay, a tap and a folder.
 
 mod example;
+mod listener;
 mod menu;
 mod voicemail;
 

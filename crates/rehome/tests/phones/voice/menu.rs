@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{PACKETS, SOON, dial, hang_up, hears, press};
+use super::{PACKETS, SOON, dial, hang_up, hears, listener, press};
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 use crate::network::Line::{BehindNat, Open};
@@ -54,8 +54,11 @@ fn callers_pass_menus_whose_server_or_site_dies() {
 fn play(stage: &Stage) -> Outcome {
     let server = stage.address();
     let mut python = serve(stage, server);
-    let more =
-        format!("{SECTIONS}[application.menu]\nurl = \"http://{server}/\"\nwithin_ms = 15000");
+    let (mut listener, listens_at) = listener::serve(stage);
+    let mut more = format!("{SECTIONS}[applications]\norder = ['menu', 'listener']\n");
+    for (name, at) in [("menu", server), ("listener", listens_at)] {
+        more += &format!("[application.{name}]\nurl = 'http://{at}/'\nwithin_ms = 15000\n");
+    }
     let users = [("alice", ""), ("bob", ""), ("carol", "")];
     let (mut office, mut relays) = super::office(stage, &users, &more);
     let all = [(Baresip, "alice", Open), (Pjsip, "bob", BehindNat), (Linphone, "carol", Open)];
@@ -69,6 +72,8 @@ fn play(stage: &Stage) -> Outcome {
     let _python = serve(stage, server);
     let [there, back] = takes(bob, (alice, call))?;
     stage.say(&format!("after the restart of the menu in Python: {there} and {back} packets"));
+
+    listener::hears_both(&mut listener, alice, bob)?;
 
     let call = choose(carol, "1")?;
     // More packets than one ringing tone has.
