@@ -207,17 +207,6 @@ impl Stepper<'_> {
         self.forget_leg(callee, why);
     }
 
-    /// Forgets a first INVITE that has not left. The status is the one that a 503 of the next hop
-    /// would become (§16.7).
-    pub(crate) fn fail_unsent(&mut self, index: usize) {
-        let asking = self.call.local.askings.remove(index);
-        let serving =
-            if let Purpose::Relay { serving } = asking.purpose { Some(serving) } else { None };
-        if asking.purpose != Purpose::Ending && self.call.crossing.leg(asking.leg).is_some() {
-            self.on_failed(serving, asking.leg, Answer::new(StatusCode::SERVER_INTERNAL_ERROR));
-        }
-    }
-
     /// Both legs ring from here on, or no longer.
     fn set_early(&mut self, callee: u16, is_early: bool) {
         let caller = self.call.crossing.leg(callee).and_then(|leg| leg.peer);
@@ -472,6 +461,17 @@ impl Stepper<'_> {
             Purpose::Refresh => self.end_pair(id, EndReason::Lost),
             Purpose::Ending => {}
         }
+    }
+}
+
+/// Forgets a first INVITE that has not left. The status is the one that a 503 of the next hop
+/// would become (§16.7).
+pub(crate) fn fail_unsent(step: &mut Stepper<'_>, index: usize) {
+    let asking = step.call.local.askings.remove(index);
+    let serving =
+        if let Purpose::Relay { serving } = asking.purpose { Some(serving) } else { None };
+    if asking.purpose != Purpose::Ending && step.call.crossing.leg(asking.leg).is_some() {
+        step.on_failed(serving, asking.leg, Answer::new(StatusCode::SERVER_INTERNAL_ERROR));
     }
 }
 

@@ -50,7 +50,7 @@ impl Media<'_, '_> {
         self.sound.held.remove(0);
         let text = "a next hop is not called: the `profile` of its route needs a relay";
         self.notice(NoticeKind::Refused, text.into());
-        self.step.fail_unsent(invite);
+        crate::response::fail_unsent(self.step, invite);
     }
 }
 
