@@ -113,7 +113,9 @@ impl Application for Conference {
     }
 
     fn on_begin(&self, call: &mut Call<Visit>, request: &Request) -> Result<Begin, Refused> {
-        let Some(room) = self.room(&request.callee) else { return Ok(Begin::Pass) };
+        let Some(room) = self.room(&request.callee).filter(|_| !request.emergency) else {
+            return Ok(Begin::Pass);
+        };
         call.state().number.clone_from(&room.number);
         // The Contact of a focus is the URI of the conference (RFC 4579 §3.1).
         call.header(CALLER, "Contact", Some(&format!("{};isfocus", room.number)))?;

@@ -134,3 +134,16 @@ fn a_menu_is_no_target() {
         assert!(all.iter().any(|warning| warning.what.contains("cannot be a target")), "{new}");
     }
 }
+
+#[test]
+fn a_conference_takes_no_emergency_call() {
+    let rooms = serde_json::from_value(json!([{ "number": "112" }])).unwrap();
+    let conference = applications::conference::Conference { rooms };
+    let (mut request, mut noted) = (call_to("112"), Noted(Vec::new()));
+    request.emergency = true;
+    let (application, version, call, now_ms, state) = Default::default();
+    let (legs, event) = ([(CALLER.into(), LegState::Calling)].into(), Happened::Begin { request });
+    let step = Step { application, version, call, now_ms, state, legs, event };
+    assert!(matches!(conference.run(&step, &mut noted), Ran::Through(_, Ok(()))));
+    assert_eq!(noted.0, [Action::Pass {}]);
+}
