@@ -205,14 +205,16 @@ impl Login {
     ) -> Stop {
         stats.challenged += 1;
         let headers = &request.headers;
-        let (status, header, who) = match request.method == Method::Register {
-            true => (StatusCode::UNAUTHORIZED, HeaderName::WwwAuthenticate, headers.to()),
+        let (status, header, is_by_to) = match request.method == Method::Register {
+            true => (StatusCode::UNAUTHORIZED, HeaderName::WwwAuthenticate, true),
             false => {
                 let status = StatusCode::PROXY_AUTHENTICATION_REQUIRED;
-                (status, HeaderName::ProxyAuthenticate, headers.from())
+                (status, HeaderName::ProxyAuthenticate, false)
             }
         };
-        let realm = who.ok().and_then(|who| self.config.domain_of(&who.uri));
+        let who = (self.config.domains.len() > 1)
+            .then(|| if is_by_to { headers.to() } else { headers.from() });
+        let realm = who.and_then(|who| self.config.domain_of(&who.ok()?.uri));
         let realm = realm.or_else(|| self.config.domain_of(&request.uri));
         let realm = realm.or(self.config.domains.first().map(String::as_str)).unwrap_or_default();
         let (nonce, stale) =

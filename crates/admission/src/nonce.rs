@@ -35,7 +35,8 @@ impl Nonce {
 
     pub(crate) fn print(self, secret: &TokenSecret) -> String {
         let Self { made_s, source, request } = self;
-        format!("{:016x}{source:016x}{request:016x}{made_s:x}", self.signature(secret))
+        let words = [self.signature(secret), source, request, made_s].map(u64::to_be_bytes);
+        crate::digest::hex(words.as_flattened())
     }
 
     /// `None` if it is not ours.

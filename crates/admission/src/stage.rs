@@ -207,6 +207,8 @@ impl Admission {
         {
             request.uri = Uri::sip(None, name.domain.as_str(), None);
         }
+        // It ends here, so none of its credentials need be read again to see whose they are.
+        request.headers.remove(&HeaderName::Authorization);
         if !is_from_its_to(&request.headers) {
             claims::check_from(&mut request.headers, &name, (config, config.wrong_from), stats)?;
         }

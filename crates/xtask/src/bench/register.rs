@@ -1,8 +1,8 @@
 //! CPU time of a registration with a password: Rehome beside Kamailio, with the same users and the
 //! same SIPp load, one after the other.
 //!
-//! A registration is REGISTER, 401, REGISTER with an MD5 digest, 200. The time runs on for 32 s
-//! after the load, so that whatever a server leaves for later is counted.
+//! A registration is REGISTER, 401, REGISTER with an MD5 digest, 200. Neither server keeps a
+//! transaction for it, so its cost ends with the load. The servers take turns, and medians count.
 //!
 //! The ratio compares two registrars that keep their contacts in memory alone. Rehome is measured
 //! once more with the file that a lone server writes.
@@ -11,7 +11,6 @@ mod profile;
 mod servers;
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::{Args, value_parser};
 use serde_json::{Value, json};
@@ -24,8 +23,6 @@ use profile::Profile;
 
 /// A registration may cost this many of Kamailio's, at the highest rate.
 const RATIO_MAX: f64 = 1.5;
-/// Timer J of RFC 3261, and a little more.
-const LINGER: Duration = Duration::from_secs(34);
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -33,6 +30,9 @@ pub(crate) struct Options {
     #[arg(long, value_delimiter = ',', default_value = "5000",
         value_parser = value_parser!(u32).range(1..=50_000))]
     rates: Vec<u32>,
+    /// How often each server is measured at each rate.
+    #[arg(long, default_value_t = 5, value_parser = value_parser!(u32).range(1..=99))]
+    rounds: u32,
     /// Seconds of load at each rate.
     #[arg(long, default_value_t = 10, value_parser = value_parser!(u32).range(1..=600))]
     seconds: u32,
@@ -53,8 +53,7 @@ pub(crate) struct Options {
 /// One server at one rate.
 struct Figure {
     us: f64,
-    /// The part of it that was spent while the load ran.
-    under_load_us: f64,
+
     is_sustained: bool,
 }
 
@@ -69,10 +68,13 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let mut rows = Vec::new();
     for &rate in &rates {
         let load = Load { root, folder: &folder, fields: &fields, rate, seconds: options.seconds };
-        let kamailio = load.measure(&servers::kamailio(root, &folder)?)?;
-        let rehome = load.measure(&servers::rehome(&program, &folder, rate, false)?)?;
-        let with_file = load.measure(&servers::rehome(&program, &folder, rate, true)?)?;
-        rows.push((rate, [rehome, kamailio, with_file]));
+        let (mut kamailio, mut rehome, mut with_file) = (Vec::new(), Vec::new(), Vec::new());
+        for _ in 0..options.rounds {
+            kamailio.push(load.measure(&servers::kamailio(root, &folder)?)?);
+            rehome.push(load.measure(&servers::rehome(&program, &folder, rate, false)?)?);
+            with_file.push(load.measure(&servers::rehome(&program, &folder, rate, true)?)?);
+        }
+        rows.push((rate, [rehome, kamailio, with_file].map(Figure::median)));
         if let Some(file) = options.profile.as_ref().filter(|_| rates.last() == Some(&rate)) {
             println!("once more for the profile:");
             let server = servers::rehome(&program, &folder, rate, false)?;
@@ -110,8 +112,7 @@ impl Load<'_> {
         let before = server.cpu_seconds()?;
         let outcome = self.place((*port, own_port), placed)?;
         let each_us = |now: f64| (now - before) * 1e6 / outcome.successful.max(1) as f64;
-        let under_load_us = each_us(server.cpu_seconds()?);
-        std::thread::sleep(LINGER);
+
         let us = each_us(server.cpu_seconds()?);
         let is_sustained = outcome.successful == placed
             && outcome.retransmissions * 100 <= placed
@@ -123,7 +124,7 @@ impl Load<'_> {
             outcome.rate,
             if is_sustained { "" } else { "  (not sustained)" }
         );
-        Ok(Figure { us, under_load_us, is_sustained })
+        Ok(Figure { us, is_sustained })
     }
 
     fn place(&self, (server, port): (u16, u16), count: u64) -> Result<load::Outcome, String> {
@@ -144,10 +145,17 @@ impl Load<'_> {
 }
 
 impl Figure {
+    fn median(mut rounds: Vec<Self>) -> Self {
+        rounds.sort_by(|one, other| one.us.total_cmp(&other.us));
+        Self {
+            us: rounds[rounds.len() / 2].us,
+            is_sustained: rounds.iter().all(|it| it.is_sustained),
+        }
+    }
+
     fn json(&self) -> Value {
         json!({
             "us_per_registration": self.us.round(),
-            "us_under_load": self.under_load_us.round(),
             "sustained": self.is_sustained,
         })
     }
