@@ -50,6 +50,8 @@ pub struct Setting {
     pub chain: Vec<Deployed>,
     /// Applications that take no new calls, and go on with those that they have.
     pub retired: Vec<Deployed>,
+    /// The event packages that can be subscribed to.
+    pub packages: Vec<Arc<dyn interface::Package>>,
     /// Sees each callback of `servlets`, `chain` and `retired`.
     pub watch: Option<Arc<dyn Watch>>,
     /// One moment by both clocks, from which applications are told the time.
@@ -96,6 +98,7 @@ impl Setting {
             servlets: Vec::new(),
             chain: Vec::new(),
             retired: Vec::new(),
+            packages: Vec::new(),
             watch: None,
             wall: (Instant(0), WallTime(0)),
             schema_max: crate::SCHEMA,

@@ -122,6 +122,14 @@ impl Body {
         Self { headers: Vec::new(), text: text.into() }.header("Content-Type", content_type)
     }
 
+    /// Its `Content-Type`, without parameters.
+    #[must_use]
+    pub fn content_type(&self) -> Option<&str> {
+        let mut headers = self.headers.iter();
+        let (_, value) = headers.find(|(name, _)| name.eq_ignore_ascii_case("Content-Type"))?;
+        value.split(';').next().map(str::trim)
+    }
+
     /// Adds a header line.
     #[must_use]
     pub fn header(mut self, name: &str, value: &str) -> Self {
