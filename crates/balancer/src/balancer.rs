@@ -11,23 +11,28 @@
 //! found in the token of a later one, or computed from what a CANCEL and a retransmission repeat.
 //! One table ([`Copies`]) recognises retransmissions, and may forget them.
 
+mod connections;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use vocab::{CallKey, Instant, SiteId, Token, TokenKind, TokenSecret};
+use edge::refusal::{self, Refusal};
+use edge::scan::{Kind, Scan};
+use edge::{Edge, Remote, SocketOrder};
+use vocab::{CallKey, Connection, Instant, SiteId, Token, TokenKind, TokenSecret};
 
 use crate::choice::sites_of_request;
 use crate::copies::Copies;
 use crate::edge_frame::{EdgeFrame, MESSAGE_BYTES_MAX, Report};
 use crate::engines::Engines;
 use crate::health::{self, Judge, Observer, SiteHealth};
+use crate::pins::Pins;
 use crate::policy::Policy;
 use crate::probe;
-use crate::refusal;
-use crate::scan::{Kind, Scan};
 use crate::stats::{Drops, Stats};
+use crate::stream_frame::StreamFrame;
 
 /// A site's judgement of another is worth something for so long; it comes with each pong.
 const PEER_MESSAGE_VALID_FOR: Duration = Duration::from_secs(2);
@@ -54,6 +59,8 @@ pub struct Config {
     pub not_sip_per_second_max: u32,
     /// How sites are judged, and what is done about a death.
     pub health: health::Config,
+    /// Listeners, and the bounds of connections.
+    pub edge: edge::Config,
 }
 
 impl Config {
@@ -73,6 +80,7 @@ impl Config {
             route_memory: Duration::from_secs(32),
             not_sip_per_second_max: 200,
             health: health::Config::default(),
+            edge: edge::Config::default(),
         }
     }
 }
@@ -99,6 +107,8 @@ pub enum Input {
         /// The edge port.
         addr: SocketAddr,
     },
+    /// For the edge: the event of a socket, or the order to leave.
+    Edge(edge::Input),
     /// The operator's order. Ignored unless its version is higher than that in force.
     SetPolicy(Policy),
     /// What became of [`Output::Activate`]: calls it is about, or why not.
@@ -136,6 +146,8 @@ pub enum Output {
         /// The response.
         bytes: Bytes,
     },
+    /// Do this with a connection.
+    Socket(Connection, SocketOrder),
     /// Order `at` to wake the calls that it keeps for `home`, which is dead. Only with
     /// [`health::Config::auto_failover`].
     Activate {
@@ -159,6 +171,8 @@ pub enum Reason {
     RouteMemory,
     /// A site may have to be judged anew.
     Health,
+    /// The edge repeats a message, or looks at a connection.
+    Edge,
 }
 
 /// The balancer of one edge. See the module.
@@ -175,6 +189,9 @@ pub struct Balancer {
     /// Of each witness: the life and the number of its newest report.
     reports: BTreeMap<String, (u64, u64)>,
     copies: Copies,
+    edge: Edge,
+    edge_at: Instant,
+    pins: Pins,
     outputs: VecDeque<Output>,
     outside_in: u64,
     repeated: u64,
@@ -196,7 +213,7 @@ struct Before {
 /// A message from outside on its way to an engine.
 #[derive(Clone, Debug)]
 struct Message {
-    source: SocketAddr,
+    source: Remote,
     bytes: Bytes,
     /// The call it belongs to, or what stands for one where it names none.
     call: CallKey,
@@ -230,6 +247,9 @@ impl Balancer {
             judge_at: Instant::NEVER,
             reports: BTreeMap::new(),
             copies: Copies::new(),
+            edge: Edge::new(config.edge.clone()),
+            edge_at: Instant::NEVER,
+            pins: Pins::default(),
             outputs: VecDeque::new(),
             outside_in: 0,
             repeated: 0,
@@ -248,7 +268,8 @@ impl Balancer {
     /// The door in.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         match input {
-            Input::Outside { source, bytes } => self.take_outside(now, source, bytes),
+            Input::Outside { source, bytes } => self.take_outside(now, source.into(), bytes),
+            Input::Edge(input) => self.edge.handle_input(now, input),
             Input::Engine { from, bytes } => self.take_frame(now, from, &bytes),
             Input::EngineUnreachable { addr } => self.engines.note_unreachable(now, addr),
             Input::SetPolicy(policy) => self.set_policy(now, policy),
@@ -257,6 +278,7 @@ impl Balancer {
             }
             Input::Wake => self.wake(now),
         }
+        self.drain_edge(now);
     }
 
     /// The door out: drained until it says [`Output::WakeAt`].
@@ -268,7 +290,9 @@ impl Balancer {
         let silence = self.engines.next_silence().map(|at| (at, Reason::Silence));
         let memory = self.before.as_ref().map(|before| (before.forget_at, Reason::RouteMemory));
         let health = Some((self.judge_at, Reason::Health));
-        for (at, reason) in [silence, memory, health].into_iter().flatten() {
+        for (at, reason) in
+            [silence, memory, health, Some((self.edge_at, Reason::Edge))].into_iter().flatten()
+        {
             if at < wake.0 {
                 wake = (at, reason);
             }
@@ -309,6 +333,7 @@ impl Balancer {
 
     fn wake(&mut self, now: Instant) {
         self.engines.expire(now);
+        self.edge.handle_input(now, edge::Input::Wake);
         if self.before.as_ref().is_some_and(|before| now >= before.forget_at) {
             self.before = None;
         }
@@ -348,9 +373,11 @@ impl Balancer {
         let before = std::mem::replace(&mut self.policy, policy);
         let forget_at = now + self.config.route_memory;
         self.before = Some(Before { policy: before, forget_at });
+        self.pins = Pins::default();
+        self.edge.hurry(now);
     }
 
-    fn take_outside(&mut self, now: Instant, source: SocketAddr, bytes: Bytes) {
+    fn take_outside(&mut self, now: Instant, source: Remote, bytes: Bytes) {
         self.outside_in += 1;
         if bytes.len() > MESSAGE_BYTES_MAX {
             self.drops.too_long += 1;
@@ -363,6 +390,7 @@ impl Balancer {
         if let Some(token) = asker
             && let Some(engine) = probe::asker(&scan, &token)
         {
+            self.repeat_no_more(now, source, &bytes);
             let engine = self.engines.pick_by_id(token.site, engine);
             return self.send_to(engine, source, None, bytes);
         }
@@ -376,6 +404,7 @@ impl Balancer {
             // §18.1.2: a response whose top Via is not ours "MUST be silently discarded".
             Kind::Response if token.is_none() => {
                 self.drops.strange_responses += 1;
+                self.repeat_no_more(now, source, &bytes);
                 return;
             }
             Kind::NotSip if !self.not_sip.admits(now, self.config.not_sip_per_second_max) => {
@@ -417,17 +446,27 @@ impl Balancer {
     /// A request without a token, or what an engine should answer with 400.
     fn begin(&mut self, now: Instant, message: Message, scan: &Scan<'_>) {
         let source = message.source;
-        let sites = sites_of_request(&self.policy, source.ip(), scan);
+        let over = source.transport;
+        if over.is_stream()
+            && let Some((site, offered_by)) = self.pins.get(now, message.call)
+        {
+            return self.send_to_site(site, offered_by, message);
+        }
+        let sites = sites_of_request(&self.policy, source.addr.ip(), scan);
         let healthy = |engines: &Engines, sites: &[SiteId]| {
-            sites.iter().copied().find(|&site| engines.is_healthy(site))
+            sites.iter().copied().find(|&site| engines.takes(site, over))
         };
         let chosen = healthy(&self.engines, &sites).or_else(|| {
             // A policy that gives new calls to nobody, or only to the dead, still serves: any
             // living site is better than silence.
-            self.engines.sites().find(|&site| self.engines.is_healthy(site))
+            self.engines.sites().find(|&site| self.engines.takes(site, over))
         });
         let Some(chosen) = chosen else {
-            match refusal::service_unavailable(source, &message.bytes, scan) {
+            match refusal::answer(Refusal::NoEngine, source.addr, &message.bytes, scan) {
+                Some((_, bytes)) if over.is_stream() => {
+                    self.refused += 1;
+                    self.send_by_edge(now, source, bytes);
+                }
                 Some((to, bytes)) => {
                     self.refused += 1;
                     self.outside_out += 1;
@@ -439,28 +478,33 @@ impl Balancer {
         };
         let before = self.before.as_ref().filter(|before| now < before.forget_at);
         let earlier = before.and_then(|before| {
-            let sites = sites_of_request(&before.policy, source.ip(), scan);
+            let sites = sites_of_request(&before.policy, source.addr.ip(), scan);
             healthy(&self.engines, sites.get(..1).unwrap_or_default())
         });
-        match earlier {
+        let (site, offered_by) = match earlier {
             Some(earlier) if earlier != chosen && scan.kind != Kind::NotSip => {
                 self.offered += 1;
-                self.send_to_site(earlier, Some(chosen), message);
+                (earlier, Some(chosen))
             }
-            Some(_) | None => self.send_to_site(chosen, None, message),
+            Some(_) | None => (chosen, None),
+        };
+        // Only an INVITE does harm when it begins twice.
+        if over.is_stream() && matches!(scan.kind, Kind::Request { method: b"INVITE", .. }) {
+            self.pins.set(now, message.call, (site, offered_by));
         }
+        self.send_to_site(site, offered_by, message);
     }
 
     fn send_to_site(&mut self, site: SiteId, offered_by: Option<SiteId>, message: Message) {
         let Message { source, bytes, call, copy } = message;
-        let engine = self.engines.pick(site, call, copy);
+        let engine = self.engines.pick(site, call, copy, source.transport);
         self.send_to(engine, source, offered_by, bytes);
     }
 
     fn send_to(
         &mut self,
         engine: Option<SocketAddr>,
-        source: SocketAddr,
+        source: Remote,
         offered_by: Option<SiteId>,
         bytes: Bytes,
     ) {
@@ -468,7 +512,10 @@ impl Balancer {
             self.drops.no_engine += 1;
             return;
         };
-        let frame = EdgeFrame::Inbound { source, offered_by, bytes };
+        let frame = match source.transport.is_stream() {
+            true => EdgeFrame::Stream(StreamFrame::Inbound(source, offered_by, bytes)),
+            false => EdgeFrame::Inbound { source: source.addr, offered_by, bytes },
+        };
         self.outputs.push_back(Output::ToEngine { addr, bytes: frame.encode(&self.config.secret) });
     }
 
@@ -486,8 +533,9 @@ impl Balancer {
             return;
         };
         match frame {
-            EdgeFrame::Pong { nonce, engine, serving, peers } => {
-                let site = self.engines.note_pong(now, from, Instant(nonce), engine, serving);
+            EdgeFrame::Pong { nonce, engine, serving, knows_flows, peers } => {
+                let site =
+                    self.engines.note_pong(now, from, Instant(nonce), engine, serving, knows_flows);
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {
                     self.take_peers(now, site, peers);
@@ -496,12 +544,18 @@ impl Balancer {
             EdgeFrame::Report(report) => self.take_report(now, report),
             EdgeFrame::Outbound { to, bytes } => {
                 self.engines.note_from(from);
-                self.send_outside(to, bytes);
+                match self.edge.wants(&bytes) {
+                    true => self.send_by_edge(now, to.into(), bytes),
+                    false => self.send_outside(to, bytes),
+                }
+            }
+            EdgeFrame::Stream(frame) => {
+                self.engines.note_from(from);
+                self.take_stream_frame(now, frame);
             }
             EdgeFrame::Bounce { source, to, bytes } => {
                 self.engines.note_from(from);
-                self.bounced += 1;
-                self.take_bounce(source, to, bytes);
+                self.take_bounce(source.into(), to, bytes);
             }
             EdgeFrame::Inbound { .. } | EdgeFrame::Ping { .. } => self.drops.bad_frames += 1,
         }
@@ -575,7 +629,8 @@ impl Balancer {
     }
 
     /// Goes to the site that the policy in force chose, without an offer: no message bounces twice.
-    fn take_bounce(&mut self, source: SocketAddr, to: SiteId, bytes: Bytes) {
+    fn take_bounce(&mut self, source: Remote, to: SiteId, bytes: Bytes) {
+        self.bounced += 1;
         let scan = Scan::of(&bytes);
         let call = self.call_of(&scan, None, &bytes);
         let message =
@@ -584,7 +639,7 @@ impl Balancer {
             self.send_to_site(to, None, message);
             return;
         }
-        let sites = sites_of_request(&self.policy, source.ip(), &scan);
+        let sites = sites_of_request(&self.policy, source.addr.ip(), &scan);
         match sites.into_iter().find(|&site| self.engines.is_healthy(site)) {
             Some(site) => self.send_to_site(site, None, message),
             None => self.drops.no_engine += 1,

@@ -13,7 +13,7 @@ use siphasher::sip::SipHasher24;
 use vocab::SiteId;
 
 use crate::Policy;
-use crate::scan::{Kind, Scan};
+use edge::scan::{Kind, Scan};
 
 /// The sites for a request from `source`, in the order of [`sites_for`].
 pub(crate) fn sites_of_request(policy: &Policy, source: IpAddr, scan: &Scan<'_>) -> Vec<SiteId> {

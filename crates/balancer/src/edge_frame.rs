@@ -17,6 +17,8 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes};
 use vocab::{EngineId, SiteId, TokenSecret};
 
+use crate::stream_frame::StreamFrame;
+
 /// Bytes before the payload. The buffers of the inner sockets need this much more than a message.
 pub const HEADER_BYTES: usize = COVERED + 8;
 
@@ -34,6 +36,8 @@ const PING: u8 = 3;
 const PONG: u8 = 4;
 const BOUNCE: u8 = 5;
 const REPORT: u8 = 6;
+/// The site field has the length of the words of a [`StreamFrame`].
+const STREAM: u8 = 7;
 
 /// Bytes of a witness's name.
 pub const WITNESS_NAME_MAX: usize = 32;
@@ -46,6 +50,8 @@ const PONG_BYTES: usize = 16;
 const FLAG_OFFERED: u8 = 1;
 /// Of a pong: the engine takes traffic.
 const FLAG_SERVING: u8 = 2;
+/// Of a pong: the engine reads a [`StreamFrame`].
+const FLAG_FLOWS: u8 = 4;
 
 /// One datagram between a balancer and an engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +89,8 @@ pub enum EdgeFrame {
         engine: EngineId,
         /// Whether this engine takes traffic.
         serving: bool,
+        /// Whether it takes messages of connections; an older release does not.
+        knows_flows: bool,
         /// Other sites, and whether their words arrive at this one. Those are left out of which it
         /// knows nothing.
         peers: Vec<(SiteId, bool)>,
@@ -98,6 +106,8 @@ pub enum EdgeFrame {
     },
     /// Witness to balancer: what its probes came to.
     Report(Report),
+    /// Either way: about a connection.
+    Stream(StreamFrame),
 }
 
 /// What a witness says of the sites.
@@ -154,14 +164,21 @@ impl EdgeFrame {
                 routed.iter().take(SITES_MAX).for_each(|home| words.put_u16(home.0));
                 (header(PING, 0, SiteId(0), None), &words)
             }
-            Self::Pong { nonce, engine, serving, peers } => {
+            Self::Pong { nonce, engine, serving, knows_flows, peers } => {
                 words.put_u64(*nonce);
                 words.put_u64(engine.0);
                 put_sites(peers, &mut words);
-                let flags = if *serving { FLAG_SERVING } else { 0 };
+                let flags =
+                    (u8::from(*serving) * FLAG_SERVING) | (u8::from(*knows_flows) * FLAG_FLOWS);
                 (header(PONG, flags, SiteId(0), None), &words)
             }
             Self::Bounce { source, to, bytes } => (header(BOUNCE, 0, *to, Some(*source)), bytes),
+            Self::Stream(frame) => {
+                let (addr, message) = frame.put(&mut words);
+                let length = u16::try_from(words.len()).expect("two short texts and a fixed part");
+                words.extend_from_slice(message);
+                (header(STREAM, 0, SiteId(length), Some(addr)), &words)
+            }
             Self::Report(report) => {
                 report.put(&mut words);
                 (header(REPORT, 0, SiteId(0), None), &words)
@@ -179,7 +196,7 @@ impl EdgeFrame {
             Self::Inbound { bytes, .. }
             | Self::Outbound { bytes, .. }
             | Self::Bounce { bytes, .. } => bytes.len(),
-            Self::Ping { .. } | Self::Pong { .. } | Self::Report(_) => 64,
+            Self::Ping { .. } | Self::Pong { .. } | Self::Report(_) | Self::Stream(_) => 64,
         };
         let mut out = Vec::with_capacity(HEADER_BYTES + payload);
         self.encode_into(secret, &mut out);
@@ -222,7 +239,20 @@ impl EdgeFrame {
                 let engine = EngineId(word(payload, 8).ok_or(FrameError::Unknown)?);
                 // Engines of an earlier release say nothing of other sites.
                 let peers = sites_in(payload.get(PONG_BYTES..).unwrap_or_default());
-                Ok(Self::Pong { nonce, engine, serving: flags & FLAG_SERVING != 0, peers })
+                Ok(Self::Pong {
+                    nonce,
+                    engine,
+                    serving: flags & FLAG_SERVING != 0,
+                    knows_flows: flags & FLAG_FLOWS != 0,
+                    peers,
+                })
+            }
+            STREAM => {
+                let mut bytes = message();
+                let words = bytes.split_to(usize::from(site.0).min(payload.len()));
+                StreamFrame::read(peer()?, words, bytes)
+                    .map(Self::Stream)
+                    .ok_or(FrameError::Unknown)
             }
             REPORT => Report::read(payload).map(Self::Report).ok_or(FrameError::Unknown),
             _ => Err(FrameError::Unknown),
@@ -320,6 +350,10 @@ fn mac(secret: &TokenSecret, header: &[u8; COVERED], payload: &[u8]) -> u64 {
     let length = (payload.len() as u64).to_be_bytes();
     let control: &[u8] = match header[4] {
         PING | PONG | REPORT => payload,
+        STREAM => {
+            let words = usize::from(u16::from_be_bytes([header[6], header[7]]));
+            payload.get(..words).unwrap_or(payload)
+        }
         _ => &[],
     };
     secret.authenticate(&[header, &length, control])

@@ -19,7 +19,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use siphasher::sip::SipHasher13;
-use vocab::{CallKey, EngineId, Instant, SiteId};
+use vocab::{CallKey, EngineId, Instant, SiteId, Transport};
 
 use crate::stats::{EngineStats, Health, SiteStats};
 
@@ -42,10 +42,17 @@ struct Engine {
     addr: SocketAddr,
     state: State,
     id: Option<EngineId>,
+    knows_flows: bool,
     /// Answers to pings before this moment say nothing: the port was unreachable then.
     ignore_before: Instant,
     to_engine: u64,
     from_engine: u64,
+}
+
+impl Engine {
+    fn takes(&self, over: Transport) -> bool {
+        matches!(self.state, State::Up { .. }) && (self.knows_flows || !over.is_stream())
+    }
 }
 
 /// The table of engines. Its length is fixed by the configuration.
@@ -74,6 +81,7 @@ impl Engines {
                     addr,
                     state: State::Unknown,
                     id: None,
+                    knows_flows: false,
                     ignore_before: Instant(0),
                     to_engine: 0,
                     from_engine: 0,
@@ -87,9 +95,15 @@ impl Engines {
 
     /// The healthy engine of `site` that works `call`. Each further copy of a message, of which
     /// `copy` came before, goes to the engine that would be next if the one before were gone.
-    pub(crate) fn pick(&mut self, site: SiteId, call: CallKey, copy: usize) -> Option<SocketAddr> {
+    pub(crate) fn pick(
+        &mut self,
+        site: SiteId,
+        call: CallKey,
+        copy: usize,
+        over: Transport,
+    ) -> Option<SocketAddr> {
         let here = self.by_site.get(&site)?.iter();
-        let healthy = here.filter(|&&at| matches!(self.table[at].state, State::Up { .. }));
+        let healthy = here.filter(|&&at| self.table[at].takes(over));
         let mut ranked: Vec<(u64, usize)> =
             healthy.map(|&at| (rank(self.table[at].addr, call), at)).collect();
         ranked.sort_unstable();
@@ -111,9 +125,14 @@ impl Engines {
     }
 
     pub(crate) fn is_healthy(&self, site: SiteId) -> bool {
-        self.by_site.get(&site).is_some_and(|here| {
-            here.iter().any(|&position| matches!(self.table[position].state, State::Up { .. }))
-        })
+        self.takes(site, Transport::Udp)
+    }
+
+    /// Whether a healthy engine of `site` takes messages of this transport.
+    pub(crate) fn takes(&self, site: SiteId, over: Transport) -> bool {
+        self.by_site
+            .get(&site)
+            .is_some_and(|here| here.iter().any(|&at| self.table[at].takes(over)))
     }
 
     /// Counts a datagram from `addr`; false when no engine of ours has this address.
@@ -136,6 +155,7 @@ impl Engines {
         pinged_at: Instant,
         id: EngineId,
         serving: bool,
+        knows_flows: bool,
     ) -> Option<SiteId> {
         let position = *self.by_addr.get(&addr)?;
         let engine = &mut self.table[position];
@@ -145,7 +165,7 @@ impl Engines {
         if late {
             return None;
         }
-        engine.id = Some(id);
+        (engine.id, engine.knows_flows) = (Some(id), knows_flows);
         engine.state = match engine.state {
             State::Up { proven_at } | State::NotServing { proven_at } if proven_at > pinged_at => {
                 return None;

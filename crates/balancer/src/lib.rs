@@ -2,12 +2,12 @@
 //! no call.
 //!
 //! [`Balancer`] is a value that takes inputs and gives outputs; the crate `node` has the sockets
-//! and the clock. Its tables are as long as the configured list of engines, and do not grow with
-//! traffic. So a balancer can be restarted at any moment, and several can work side by side. The
+//! and the clock. It hosts an [`edge::Edge`] for connections. A balancer can be restarted at any
+//! moment, which costs phones their connections and no call, and several can work side by side. The
 //! crate also has the judgement whether a site is dead ([`health`]), and the witness that probes
 //! sites from outside ([`Witness`]).
 //!
-//! Deliberately absent: transactions, dialogs, TCP, TLS, and any judgement of a message beyond
+//! Deliberately absent: transactions, dialogs, and any judgement of a message beyond
 //! where it goes. A balancer adds no Via, because the engines write the balancer's address into
 //! what they send.
 
@@ -17,11 +17,11 @@ mod copies;
 pub mod edge_frame;
 mod engines;
 pub mod health;
+mod pins;
 mod policy;
 mod probe;
-mod refusal;
-mod scan;
 mod stats;
+mod stream_frame;
 pub mod witness;
 
 pub use balancer::{Balancer, Config, Input, Output, Reason};
@@ -29,4 +29,5 @@ pub use edge_frame::{EdgeFrame, FrameError, Report};
 pub use health::SiteHealth;
 pub use policy::Policy;
 pub use stats::{Drops, EngineStats, Health, SiteStats, Stats};
+pub use stream_frame::StreamFrame;
 pub use witness::Witness;

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 
 use vocab::{CallKey, EngineId, SiteId, Token, TokenKind, TokenSecret};
 
-use crate::scan::{Kind, Scan, first_value, parameter};
+use edge::scan::{Kind, Scan, first_value, parameter};
 
 /// One probe, as it is sent and as its answer is known.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,7 +13,7 @@ use vocab::{CallKey, Instant};
 use wire::{Clock, Frame, Message, Reader, Writer};
 
 use crate::local::Purpose;
-use crate::setting::{SCHEMA_CHAIN, SCHEMA_SOUND};
+use crate::setting::{SCHEMA_CHAIN, SCHEMA_FLOWS, SCHEMA_SOUND};
 use crate::{Call, Effect};
 
 mod chain;
@@ -26,7 +26,7 @@ mod tests;
 
 /// The highest schema that this version writes and reads. A record's schema is
 /// the lowest version that can read it: fields that an older version may pass over do not raise it.
-pub const SCHEMA: u32 = SCHEMA_SOUND;
+pub const SCHEMA: u32 = SCHEMA_FLOWS;
 
 /// The field of the crossing section that has the transactions of legs that ring and may cross, as
 /// the local section has them.

@@ -17,7 +17,7 @@ use crate::step::{Known, Stepper, kept_request};
 use crate::transaction::{
     InviteServer, Packet, Reliability, Server, ServerKey, Unacknowledged, invite_server, server,
 };
-use crate::{Destination, Effect, Peer};
+use crate::{Choice, Destination, Effect, Peer, Transport};
 
 /// "A UAC MUST insert a Max-Forwards header field … its value … SHOULD be 70" (§8.1.1.6).
 pub(crate) const MAX_FORWARDS: u8 = 70;
@@ -457,8 +457,23 @@ pub(crate) fn hop(target: &Uri, routes: &[Bytes]) -> Option<Uri> {
 pub(crate) fn destination(uri: &Uri) -> Option<Destination> {
     let maddr = uri.param("maddr").flatten().and_then(Host::parse);
     let host = maddr.or_else(|| uri.host().cloned())?;
-    let port = uri.port().unwrap_or(5060);
-    names_a_peer(&host, port).then(|| at(host, port))
+    let named = uri.param("transport").flatten().and_then(|name| Transport::parse(name));
+    let transport = match named {
+        Some(Transport::Ws | Transport::Wss) if uri.is_sips() => Some(Transport::Wss),
+        _ if uri.is_sips() => Some(Transport::Tls),
+        named => named,
+    };
+    let port = uri.port().unwrap_or(transport.unwrap_or_default().default_port());
+    names_a_peer(&host, port).then(|| match host {
+        Host::Ip(ip) => {
+            let transport = transport.unwrap_or_default();
+            Destination::Peer(Peer { transport, addr: (ip, port).into(), flow: None })
+        }
+        Host::Name(name) => {
+            let choice = Choice { transport, by_srv: uri.port().is_none() };
+            Destination::Host { name, port, attempt: 0, choice }
+        }
+    })
 }
 
 /// Whether there can be one peer at this place: a Contact must not make us shout at a network.

@@ -71,7 +71,7 @@ pub use outside::{
     Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told, Watch, Whom,
     record_of_call,
 };
-pub use peer::{Destination, Flow, Peer, Transport};
+pub use peer::{Choice, Connection, Destination, Flow, Peer, Transport};
 pub use phones::{KeepAlive, PhoneSetting};
 pub use reach::Nat;
 pub use setting::{CallLimits, Edge, SessionTimers, Setting, number_of};

@@ -28,6 +28,7 @@ pub(crate) struct Fallback {
     pub(crate) name: Bytes,
     pub(crate) port: u16,
     pub(crate) attempt: u8,
+    pub(crate) choice: crate::Choice,
 }
 
 impl Fallback {
@@ -35,13 +36,14 @@ impl Fallback {
     pub(crate) fn behind(to: &Destination, at: Instant) -> Option<Self> {
         match to {
             Destination::Peer(_) => None,
-            Destination::Host { name, port, attempt } => {
+            Destination::Host { name, port, attempt, choice } => {
                 let attempt = attempt + 1;
                 (attempt < ATTEMPTS_MAX).then(|| Self {
                     at,
                     name: name.clone(),
                     port: *port,
                     attempt,
+                    choice: *choice,
                 })
             }
         }
@@ -50,8 +52,8 @@ impl Fallback {
 
 impl Fallback {
     pub(crate) fn to(&self) -> Destination {
-        let Self { at: _, name, port, attempt } = self;
-        Destination::Host { name: name.clone(), port: *port, attempt: *attempt }
+        let Self { at: _, name, port, attempt, choice } = self;
+        Destination::Host { name: name.clone(), port: *port, attempt: *attempt, choice: *choice }
     }
 }
 

@@ -23,6 +23,8 @@ pub(crate) const FIRST_NAMED: u16 = 256;
 pub(crate) const SCHEMA_CHAIN: u32 = 2;
 /// The schema of records whose sound is relayed.
 pub(crate) const SCHEMA_SOUND: u32 = 3;
+/// The schema of records with a connection, PRACK, a trunk, a subscription or a resource.
+pub(crate) const SCHEMA_FLOWS: u32 = 4;
 
 /// Configuration of an engine, as far as calls see it.
 #[derive(Clone)]

@@ -7,7 +7,9 @@ use admission::{Name, User};
 use bytes::Bytes;
 use call::{Account, Destination, Heard, Notice, Peer, Question, Replied, Told};
 use tier_protocol::{Command, EngineMessage, GateMessage, PartitionView, Reply};
-use vocab::{CallKey, Epoch, Instant, Label, PartitionId, ReplicaId, SiteId, ViewNumber, WallTime};
+use vocab::{
+    CallKey, Epoch, Instant, Label, Mark, PartitionId, ReplicaId, SiteId, ViewNumber, WallTime,
+};
 
 /// What reaches an engine.
 #[derive(Clone, Debug)]
@@ -110,6 +112,13 @@ pub enum Output {
     },
     /// Tell this site's gate.
     Gate(EngineMessage),
+    /// Tell the edge that an ACK or a response from a connection need not be repeated.
+    Taken {
+        /// Who sent it.
+        source: Peer,
+        /// Which message.
+        mark: Mark,
+    },
     /// Hand an offered datagram back to the edge, for another site.
     Bounce {
         /// Who sent it.

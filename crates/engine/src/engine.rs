@@ -174,7 +174,7 @@ impl Engine {
                 if let Some(telling) = telling {
                     return self.on_telling(now, from, telling);
                 }
-                let flow = edge.map(|edge| Flow { edge });
+                let flow = edge.map(|edge| Flow { edge, connection: None });
                 let source = Peer { flow, ..Peer::from(source) };
                 self.stats.forwarded_in += 1;
                 self.on_datagram(now, source, bytes, Origin::Forwarded(from));

@@ -7,7 +7,7 @@
 //! response that still carries a forwarding engine's Via can pass through any engine.
 
 use bytes::Bytes;
-use call::{Destination, Peer, Transport};
+use call::{Destination, Peer};
 use sip_message::{HeaderName, Host, Message, Method, Request, Response, StatusCode, Uri};
 use tier_protocol::ForwardedMessage;
 use vocab::{CallKey, Token, TokenKind, TokenSecret};
@@ -48,7 +48,7 @@ pub(crate) fn outgoing(
             copy.print()
         }
     };
-    let Peer { addr: source, flow, transport: Transport::Udp } = source;
+    let Peer { addr: source, flow, .. } = source;
     let edge = flow.map(|flow| flow.edge);
     Ok(ForwardedMessage { key, source, edge, bytes, telling: None })
 }

@@ -93,6 +93,7 @@ impl BalancerShell {
                     self.refusal_log.note(now, to, &bytes);
                     self.outer.send(to, bytes);
                 }
+                Output::Socket(..) => {}
                 Output::Activate { home, at } => {
                     tracing::warn!(home = home.0, at = at.0, "its calls are ordered to wake");
                     self.orders.activate(home, at);

@@ -30,7 +30,6 @@ pub mod directory;
 #[path = "../../rehome/tests/e2e/harness/disk.rs"]
 mod disk;
 mod disk_room;
-mod edge;
 mod engine_core;
 mod event;
 mod failure;
@@ -61,6 +60,7 @@ pub mod serve;
 #[path = "../../rehome/tests/e2e/harness/servers.rs"]
 mod servers;
 mod setting;
+mod sip_door;
 mod site;
 mod start_count;
 mod status;

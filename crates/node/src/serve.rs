@@ -24,7 +24,6 @@ use crate::clock::{self, Clock};
 use crate::config::{Config, Role};
 use crate::coordination::{Coordination, EtcdSetting};
 use crate::database::{self, Database};
-use crate::edge::SipDoor;
 use crate::engine_core::EngineCore;
 use crate::event::{self, Event};
 use crate::hops::{Asker, Hops};
@@ -35,6 +34,7 @@ use crate::order::Orders;
 use crate::ports::Ports;
 use crate::queue::{self, Queue};
 use crate::schema_file::SchemaFile;
+use crate::sip_door::SipDoor;
 use crate::site::{
     EngineSeat, Myself, Peers, Shared, Site, SiteLinks, TierSeat, Uplinks, new_replica_id,
 };
@@ -415,7 +415,13 @@ fn engine_seat(
     let mut door = match (&sip.edge, sip.listen) {
         (Some(edge), _) => {
             let udp = bind_udp("sip.edge", edge.listen, sip.receive_buffer_bytes)?;
-            SipDoor::framed(udp, setting::secret(config), id, &edge.balancers)
+            SipDoor::framed(
+                udp,
+                setting::secret(config),
+                id,
+                &edge.balancers,
+                setting::ours(config),
+            )
         }
         (None, listen) => {
             let listen = listen.expect("a checked engine listens or has an edge");

@@ -187,9 +187,7 @@ pub(crate) fn engine(
     start: u64,
     view: PartitionView,
 ) -> engine::Config {
-    let advertise = config.sip.as_ref().map_or("", |sip| sip.advertise.as_str());
-    let (name, port) = split_host_port(advertise).unwrap_or(("localhost", 5060));
-    let edge = Edge { host: host(name), port };
+    let edge = own_edge(config);
     let mut setting = Setting::new(here(config), secret(config), edge, applications(config));
     let is_early = config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early);
     setting.early = is_early.then(|| call::number_of("b2bua")).into_iter().collect();
@@ -241,6 +239,18 @@ pub(crate) fn engine(
         redirects: redirects(config),
         limits,
     }
+}
+
+fn own_edge(config: &Config) -> Edge {
+    let advertise = config.sip.as_ref().map_or("", |sip| sip.advertise.as_str());
+    let (name, port) = split_host_port(advertise).unwrap_or(("localhost", 5060));
+    Edge { host: host(name), port }
+}
+
+/// `host:port` as the engine writes it into its own Contact.
+pub(crate) fn ours(config: &Config) -> Bytes {
+    let Edge { host, port } = own_edge(config);
+    format!("{host}:{port}").into()
 }
 
 fn redirects(config: &Config) -> BTreeMap<SiteId, Edge> {

@@ -32,7 +32,6 @@ use crate::admin::Ask;
 use crate::callbacks::Callbacks;
 use crate::clock::Clock;
 use crate::config::Config;
-use crate::edge::SipDoor;
 use crate::engine_core::EngineCore;
 use crate::event::Event;
 use crate::hops::Hops;
@@ -42,6 +41,7 @@ use crate::names::Names;
 use crate::notices::Notices;
 use crate::ports::Ports;
 use crate::refusals::RefusalLog;
+use crate::sip_door::SipDoor;
 
 pub(crate) use peers::{Myself, Peers};
 pub(crate) use shared::{Shared, new_replica_id};
@@ -297,6 +297,7 @@ impl Site {
                     self.messages.extend(reply.map(CoreInput::Engine));
                 }
                 engine::Output::Ask(question) => seat.ports.ask(question),
+                engine::Output::Taken { source, mark } => seat.door.taken(now, source, mark),
                 engine::Output::Bounce { source, bytes, to } => {
                     seat.door.bounce(now, source, to, bytes);
                 }

@@ -204,6 +204,7 @@ impl Outside {
                 | balancer::Output::Refuse { to, bytes } => {
                     self.send(now, agenda, (EDGE, to), &bytes);
                 }
+                balancer::Output::Socket(..) => unreachable!("simulated phones speak UDP"),
                 balancer::Output::Activate { .. } => {
                     unreachable!("no simulated balancer may act upon a death")
                 }

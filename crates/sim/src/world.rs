@@ -285,13 +285,15 @@ impl World {
             Ok(EdgeFrame::Ping { nonce, routed: _ }) => {
                 let serving = self.watch.is_serving(engine);
                 let peers = Vec::new();
-                let pong = EdgeFrame::Pong { nonce, engine, serving, peers }.encode(&secret());
+                let pong = EdgeFrame::Pong { nonce, engine, serving, knows_flows: true, peers }
+                    .encode(&secret());
                 self.send(self.sizes.edge_addr(place), EDGE_INNER, &pong);
             }
             Ok(
                 EdgeFrame::Outbound { .. }
                 | EdgeFrame::Pong { .. }
                 | EdgeFrame::Bounce { .. }
+                | EdgeFrame::Stream(_)
                 | EdgeFrame::Report(_),
             )
             | Err(_) => {}
@@ -326,6 +328,7 @@ impl World {
                     self.send(here, EDGE_INNER, &frame);
                 }
                 engine::Output::Account { .. }
+                | engine::Output::Taken { .. }
                 | engine::Output::Ask(_)
                 | engine::Output::Heard { .. }
                 | engine::Output::WhoIs(_)

@@ -4,12 +4,14 @@
 
 pub mod id;
 pub mod label;
+pub mod peer;
 pub mod stamp;
 pub mod time;
 pub mod token;
 
 pub use id::{CallKey, EngineId, PartitionId, ReplicaId, SLOTS, SiteId, Slot};
 pub use label::{Label, LabelKind};
+pub use peer::{Connection, FLOW_GONE, Flow, Mark, Peer, Transport};
 pub use stamp::{Epoch, LockToken, Stamp, Version, ViewNumber};
 pub use time::{Instant, WallTime};
 pub use token::{Token, TokenKind, TokenSecret};

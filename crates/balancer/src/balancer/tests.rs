@@ -96,6 +96,7 @@ impl World {
                         other => panic!("not for an engine: {other:?}"),
                     }
                 }
+                Output::Socket(..) => {}
                 Output::ToOutside { to, bytes } | Output::Refuse { to, bytes } => {
                     let text = String::from_utf8_lossy(&bytes).into_owned();
                     sent.push((Sent::Out(to, text), to));
@@ -115,6 +116,7 @@ impl World {
         }
         let serving = !self.not_serving.contains(&addr);
         let pong = EdgeFrame::Pong {
+            knows_flows: true,
             nonce,
             engine: EngineId(addr.port().into()),
             serving,
@@ -331,7 +333,13 @@ fn a_late_or_early_pong_proves_nothing() {
     let mut world = World::new();
     world.kill(SITE1);
     for nonce in [world.now.0 - 400 * MS, world.now.0 + MS, 0, u64::MAX] {
-        let pong = EdgeFrame::Pong { nonce, engine: EngineId(1), serving: true, peers: Vec::new() };
+        let pong = EdgeFrame::Pong {
+            nonce,
+            engine: EngineId(1),
+            serving: true,
+            knows_flows: false,
+            peers: Vec::new(),
+        };
         let bytes = pong.encode(&secret());
         assert!(world.input(Input::Engine { from: engine(SITE1, 0), bytes }).is_empty());
         assert_eq!(world.balancer.stats().sites[0].engines[0].health, Health::Down);

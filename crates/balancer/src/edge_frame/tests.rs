@@ -29,12 +29,19 @@ fn frames() -> Vec<EdgeFrame> {
         EdgeFrame::Ping { nonce: u64::MAX, routed: Vec::new() },
         EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)] },
         EdgeFrame::Pong {
+            knows_flows: true,
             nonce: 7,
             engine: EngineId(9),
             serving: true,
             peers: vec![(SiteId(2), true), (SiteId(65_535), false)],
         },
-        EdgeFrame::Pong { nonce: 7, engine: EngineId(9), serving: false, peers: Vec::new() },
+        EdgeFrame::Pong {
+            nonce: 7,
+            engine: EngineId(9),
+            serving: false,
+            knows_flows: false,
+            peers: Vec::new(),
+        },
         EdgeFrame::Report(Report {
             witness: "w1".into(),
             life: 1 << 50,
@@ -82,7 +89,8 @@ fn a_pong_of_the_release_before_tells_of_no_site() {
     let payload = [7_u64.to_be_bytes(), 9_u64.to_be_bytes()].concat();
     let read = EdgeFrame::decode(&framed(PONG, &payload), &secret());
     let peers = Vec::new();
-    let pong = EdgeFrame::Pong { nonce: 7, engine: EngineId(9), serving: true, peers };
+    let pong =
+        EdgeFrame::Pong { nonce: 7, engine: EngineId(9), serving: true, knows_flows: false, peers };
     assert_eq!(read, Ok(pong));
 }
 

@@ -3,7 +3,7 @@
 use vocab::{CallKey, Token, TokenKind};
 
 use super::*;
-use crate::scan::Scan;
+use edge::scan::Scan;
 
 const MS: u64 = 1_000_000;
 const S1: SiteId = SiteId(1);

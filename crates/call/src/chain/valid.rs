@@ -98,7 +98,7 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
     })?;
     if let (Destination::Peer(peer), Some(edge)) = (&mut to, &target.edge) {
         let wrong = |_| invalid(format!("the edge {edge:?} is no address like 192.0.2.1:5070"));
-        peer.flow = Some(Flow { edge: edge.parse().map_err(wrong)? });
+        peer.flow = Some(Flow { edge: edge.parse().map_err(wrong)?, connection: None });
     }
     let next_hop = match &to {
         Destination::Peer(peer) => NextHop::Addr(peer.addr),

@@ -14,7 +14,7 @@ use wire::{
     read_each, write_each,
 };
 
-use super::outbox::Address;
+use super::outbox::{Address, ByEdge};
 use crate::Flow;
 use crate::account::Bill;
 use crate::chain::state::Applications;
@@ -51,7 +51,7 @@ message! {
         target: Bytes = 6,
         routes: Vec<Bytes> = 7,
         at: Option<SocketAddr> = 8 as Address,
-        flow: Option<Flow> = 9,
+        flow: Option<Flow> = 9 as ByEdge,
         features: Bytes = 10,
         newer: Bytes = 11 as Rest,
     }
@@ -86,7 +86,7 @@ message! {
     impl struct Kept {
         phone: Phone = 1 as Described,
         source: Option<SocketAddr> = 2 as Address,
-        flow: Option<Flow> = 3,
+        flow: Option<Flow> = 3 as ByEdge,
         is_at_source: bool = 4,
         since_ms: u64 = 5,
         ping_at: Option<Instant> = 6,

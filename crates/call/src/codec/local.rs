@@ -311,7 +311,9 @@ impl Message for Fallback {
     fn read_fields(from: &Reader<'_>) -> Result<Self, DecodeError> {
         read_each!(from, to: Destination = 1, at: Instant = 2);
         match to {
-            Destination::Host { name, port, attempt } => Ok(Self { at, name, port, attempt }),
+            Destination::Host { name, port, attempt, choice } => {
+                Ok(Self { at, name, port, attempt, choice })
+            }
             Destination::Peer(_) => Err(DecodeError::Missing { what: "name of the next hop" }),
         }
     }

@@ -167,15 +167,15 @@ impl Message for Destination {
 
     fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
         match self {
-            Self::Peer(Peer { transport: Transport::Udp, addr, flow }) => {
+            Self::Peer(Peer { addr, flow, .. }) => {
                 match addr.ip() {
                     IpAddr::V4(ip) => out.bytes(base + 1, &ip.octets()),
                     IpAddr::V6(ip) => out.bytes(base + 1, &ip.octets()),
                 }
                 let port = &addr.port();
-                write_each!(base, out, port: u16 = 3, flow: Option<Flow> = 4);
+                write_each!(base, out, port: u16 = 3, flow: Option<Flow> = 4 as ByEdge);
             }
-            Self::Host { name, port, attempt } => {
+            Self::Host { name, port, attempt, .. } => {
                 write_each!(base, out, name: Bytes = 2, port: u16 = 3, attempt: u8 = 5);
             }
         }
@@ -184,10 +184,11 @@ impl Message for Destination {
     fn read_fields(from: &Reader<'_>) -> Result<Self, DecodeError> {
         read_each!(
             from,
-            ip: Bytes = 1, name: Bytes = 2, port: u16 = 3, flow: Option<Flow> = 4, attempt: u8 = 5
+            ip: Bytes = 1, name: Bytes = 2, port: u16 = 3, flow: Option<Flow> = 4 as ByEdge,
+            attempt: u8 = 5
         );
         if ip.is_empty() {
-            return Ok(Self::Host { name, port, attempt });
+            return Ok(Self::Host { name, port, attempt, choice: crate::Choice::default() });
         }
         let ip = read_ip(&ip).ok_or(DecodeError::Missing { what: "address" })?;
         Ok(Self::Peer(Peer { transport: Transport::Udp, addr: (ip, port).into(), flow }))
@@ -229,19 +230,20 @@ impl Form<Option<SocketAddr>> for Address {
     }
 }
 
-/// The address of its edge.
-impl Form<Flow> for Plain {
-    fn write(value: &Flow, number: u32, out: &mut Writer<'_>) {
-        Address::write(&Some(value.edge), number, out);
+/// A flow, as the address of its edge.
+pub(super) struct ByEdge;
+
+impl Form<Option<Flow>> for ByEdge {
+    fn write(value: &Option<Flow>, number: u32, out: &mut Writer<'_>) {
+        Address::write(&value.map(|flow| flow.edge), number, out);
     }
 
-    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Flow, DecodeError> {
-        let edge = Address::read(value, from)?;
-        edge.map(|edge| Flow { edge }).ok_or(DecodeError::Missing { what: "edge of a flow" })
+    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Option<Flow>, DecodeError> {
+        Ok(Address::read(value, from)?.map(|edge| Flow { edge, connection: None }))
     }
 
-    fn absent() -> Result<Flow, DecodeError> {
-        Err(DecodeError::Missing { what: "flow" })
+    fn absent() -> Result<Option<Flow>, DecodeError> {
+        Ok(None)
     }
 }
 

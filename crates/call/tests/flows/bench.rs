@@ -252,7 +252,7 @@ impl Bench {
     fn speak(&mut self, index: usize, command: &Command) {
         let flow = command.option("edge").map(|port| {
             let port: u16 = port.parse().expect("an edge is named by its port");
-            Flow { edge: ([10, 0, 0, 1], port).into() }
+            Flow { edge: ([10, 0, 0, 1], port).into(), connection: None }
         });
         let source = Peer { flow, ..Peer::from(self.peers[index].addr) };
         if command.word(1).parse::<u16>().is_err() {

@@ -37,10 +37,10 @@ pub(crate) fn whom(to: &Destination) -> String {
             Some(flow) => format!("{} by edge {}", name_of(peer.addr), flow.edge.port()),
             None => name_of(peer.addr),
         },
-        Destination::Host { name, port, attempt: 0 } => {
+        Destination::Host { name, port, attempt: 0, .. } => {
             format!("{}:{port}", String::from_utf8_lossy(name))
         }
-        Destination::Host { name, port, attempt } => {
+        Destination::Host { name, port, attempt, .. } => {
             format!("{}:{port} ({attempt})", String::from_utf8_lossy(name))
         }
     }

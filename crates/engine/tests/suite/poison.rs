@@ -134,6 +134,7 @@ fn effects_that_this_build_cannot_read_are_left_for_another_engine() {
             | Output::WhoIs(_)
             | Output::Notice(_)
             | Output::Gate(_)
+            | Output::Taken { .. }
             | Output::Bounce { .. } => {}
         }
     }

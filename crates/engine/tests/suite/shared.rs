@@ -52,6 +52,7 @@ impl Pair {
                 | Output::WhoIs(_)
                 | Output::Notice(_)
                 | Output::Gate(_)
+                | Output::Taken { .. }
                 | Output::Bounce { .. } => {}
             }
         }

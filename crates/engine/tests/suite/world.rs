@@ -256,6 +256,7 @@ impl World {
         match output {
             engine::Output::Transmit { to, bytes } => self.note_sent(to, &bytes),
             engine::Output::Gate(message) => self.messages.push(message),
+            engine::Output::Taken { .. } => {}
             engine::Output::Bounce { bytes, to, .. } => self.bounced.push((to, bytes)),
             engine::Output::Account { account, epoch } => self.accounts.push((*account, epoch)),
             engine::Output::Command { command, .. } => self.command(id, command),
@@ -314,6 +315,7 @@ impl World {
                 | engine::Output::WhoIs(_)
                 | engine::Output::Notice(_)
                 | engine::Output::Gate(_)
+                | engine::Output::Taken { .. }
                 | engine::Output::Bounce { .. } => {}
             }
         }

@@ -33,7 +33,7 @@ impl EngineSeat {
                 self.transmit(now, to, bytes);
                 None
             }
-            Destination::Host { name, port, attempt } => {
+            Destination::Host { name, port, attempt, .. } => {
                 self.send_to_name(now, &name, Waiting { port, attempt, bytes })
             }
         }
@@ -46,7 +46,7 @@ impl EngineSeat {
         };
         self.refusals.note(now, to.addr, &bytes);
         self.transmitted += 1;
-        self.door.transmit(now, to, bytes);
+        self.door.transmit(now, to, None, bytes);
     }
 
     fn send_to_name(

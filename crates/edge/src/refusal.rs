@@ -1,6 +1,6 @@
-//! The only answer that a balancer gives by itself: 503, when no engine of any site is healthy.
+//! The answers that an edge gives by itself.
 //!
-//! It needs no state (RFC 3261 §8.2.7): the To tag is computed from the request, and an ACK is
+//! They need no state (RFC 3261 §8.2.7): the To tag is computed from the request, and an ACK is
 //! never answered.
 
 use std::hash::Hasher;
@@ -9,13 +9,29 @@ use std::net::{IpAddr, SocketAddr};
 use bytes::Bytes;
 use siphasher::sip::SipHasher24;
 
-use crate::scan::{Kind, Scan, first_value, lines_called, parameter, parameter_at};
+use crate::scan::{Kind, Scan, first_value, lines_called, parameter, parameter_at, sent_by};
 
 /// Seconds after which a refused caller may try again.
 const RETRY_AFTER: &str = "2";
 
-/// The answer and where it goes; `None` when the request lacks what an answer must repeat.
-pub(crate) fn service_unavailable(
+/// Why a request is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// To a peer: no engine of any site is healthy.
+    NoEngine,
+    /// To a peer: its message on a stream has no usable Content-Length.
+    BadLength,
+    /// To a peer: its message is too long.
+    TooLong,
+    /// To an engine: the connection that it names is gone.
+    FlowGone,
+    /// To an engine: no connection could be opened (§8.1.3.1).
+    NoConnection,
+}
+
+/// The answer and its way over UDP; `None` when the request lacks what an answer must repeat.
+pub fn answer(
+    refusal: Refusal,
     source: SocketAddr,
     datagram: &[u8],
     scan: &Scan<'_>,
@@ -27,7 +43,14 @@ pub(crate) fn service_unavailable(
     }
     let (via, from, to) = (scan.via?, scan.from?, scan.to?);
     let (call_id, cseq) = (scan.call_id?, scan.cseq?);
-    let mut answer = b"SIP/2.0 503 Service Unavailable\r\n".to_vec();
+    let (status, reason) = match refusal {
+        Refusal::NoEngine => (503, "Service Unavailable"),
+        Refusal::BadLength => (400, "Missing Or Bad Content-Length"),
+        Refusal::TooLong => (513, "Message Too Large"),
+        Refusal::FlowGone => (430, vocab::FLOW_GONE),
+        Refusal::NoConnection => (503, "No Connection To The Next Hop"),
+    };
+    let mut answer = format!("SIP/2.0 {status} {reason}\r\n").into_bytes();
     let mut vias = lines_called(datagram, b"via", b"v");
     let top = vias.next()?;
     line(&mut answer, b"Via", &[&note_source(top, source)]);
@@ -40,7 +63,9 @@ pub(crate) fn service_unavailable(
     }
     line(&mut answer, b"Call-ID", &[call_id]);
     line(&mut answer, b"CSeq", &[cseq]);
-    line(&mut answer, b"Retry-After", &[RETRY_AFTER.as_bytes()]);
+    if refusal == Refusal::NoEngine {
+        line(&mut answer, b"Retry-After", &[RETRY_AFTER.as_bytes()]);
+    }
     line(&mut answer, b"Content-Length", &[b"0"]);
     answer.extend_from_slice(b"\r\n");
     Some((answer_to(via, source), Bytes::from(answer)))
@@ -60,19 +85,7 @@ fn answer_to(via: &[u8], source: SocketAddr) -> SocketAddr {
     if parameter_at(top, b"rport").is_some() {
         return source;
     }
-    SocketAddr::new(source.ip(), sent_by_port(top))
-}
-
-fn sent_by_port(via: &[u8]) -> u16 {
-    let sent_by = via.split(|&c| c == b';').next().unwrap_or(via).trim_ascii();
-    let host = sent_by.iter().rposition(u8::is_ascii_whitespace).map_or(0, |at| at + 1);
-    let sent_by = &sent_by[host..];
-    let after_host = sent_by.iter().rposition(|&c| c == b']').map_or(sent_by, |at| &sent_by[at..]);
-    let digits = after_host.iter().rposition(|&c| c == b':').map(|at| &after_host[at + 1..]);
-    digits
-        .and_then(|digits| std::str::from_utf8(digits).ok())
-        .and_then(|digits| digits.parse().ok())
-        .unwrap_or(5060)
+    SocketAddr::new(source.ip(), sent_by(top).1.unwrap_or(5060))
 }
 
 /// RFC 3581 §4: the value of an empty `rport` and a `received` are filled in.

@@ -9,7 +9,7 @@ fn answer(via: &str, to: &str) -> Option<(String, String)> {
     );
     let source = "192.0.2.9:4444".parse().expect("an address");
     let scan = Scan::of(request.as_bytes());
-    service_unavailable(source, request.as_bytes(), &scan)
+    super::answer(Refusal::NoEngine, source, request.as_bytes(), &scan)
         .map(|(to, bytes)| (to.to_string(), String::from_utf8_lossy(&bytes).into_owned()))
 }
 
@@ -64,6 +64,6 @@ fn what_cannot_be_answered_is_not() {
         let request =
             format!("{start}\r\n{via}From: a\r\nTo: b\r\nCall-ID: c\r\nCSeq: 1 {method}\r\n\r\n");
         let scan = Scan::of(request.as_bytes());
-        assert_eq!(service_unavailable(source, request.as_bytes(), &scan), None);
+        assert_eq!(super::answer(Refusal::NoEngine, source, request.as_bytes(), &scan), None);
     }
 }

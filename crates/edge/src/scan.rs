@@ -1,4 +1,4 @@
-//! What a balancer reads of a SIP message: the kind of its start line, and the few header lines
+//! What an edge reads of a SIP message: the kind of its start line, and the few header lines
 //! that can name the call.
 //!
 //! It goes over the line ends once, reads at most [`LINES_MAX`] lines, and allocates nothing. It is
@@ -17,33 +17,44 @@ const COOKIE: &[u8] = b"z9hG4bK";
 
 /// The start line says what the rest is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind<'a> {
+pub enum Kind<'a> {
     /// Empty, or nothing but line ends: a keep-alive (RFC 5626 §3.5.1).
     KeepAlive,
+    /// A request.
     Request {
+        /// Its method.
         method: &'a [u8],
+        /// Its Request-URI.
         uri: &'a [u8],
     },
+    /// A response.
     Response,
+    /// Anything else.
     NotSip,
 }
 
 /// The lines that matter, as they stand in the datagram: value only, folding included.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Scan<'a> {
-    pub(crate) kind: Kind<'a>,
+pub struct Scan<'a> {
+    /// The start line.
+    pub kind: Kind<'a>,
     /// The first Via line.
-    pub(crate) via: Option<&'a [u8]>,
-    pub(crate) to: Option<&'a [u8]>,
-    pub(crate) from: Option<&'a [u8]>,
-    pub(crate) call_id: Option<&'a [u8]>,
-    pub(crate) cseq: Option<&'a [u8]>,
+    pub via: Option<&'a [u8]>,
+    /// To.
+    pub to: Option<&'a [u8]>,
+    /// From.
+    pub from: Option<&'a [u8]>,
+    /// Call-ID.
+    pub call_id: Option<&'a [u8]>,
+    /// CSeq.
+    pub cseq: Option<&'a [u8]>,
     /// The first Route line.
-    pub(crate) route: Option<&'a [u8]>,
+    pub route: Option<&'a [u8]>,
 }
 
 impl<'a> Scan<'a> {
-    pub(crate) fn of(datagram: &'a [u8]) -> Self {
+    /// Reads the lines of a message.
+    pub fn of(datagram: &'a [u8]) -> Self {
         let mut scan = Self {
             kind: Kind::KeepAlive,
             via: None,
@@ -83,7 +94,7 @@ impl<'a> Scan<'a> {
 
     /// The token of ours that this message carries: in its top branch when it is a response, else
     /// in its To tag, its topmost Route or its request-URI.
-    pub(crate) fn token(&self, secret: &TokenSecret) -> Option<Token> {
+    pub fn token(&self, secret: &TokenSecret) -> Option<Token> {
         match self.kind {
             Kind::Response => {
                 let top = self.via.map(first_value)?;
@@ -103,14 +114,14 @@ impl<'a> Scan<'a> {
     /// The call of a request without a token: by Call-ID and From tag, as engines name it, so that
     /// an INVITE, its CANCEL, and the ACK of a refusal with the INVITE that tries again have one
     /// key. `None` for what has no Call-ID.
-    pub(crate) fn call(&self, secret: &TokenSecret) -> Option<CallKey> {
+    pub fn call(&self, secret: &TokenSecret) -> Option<CallKey> {
         let tag = self.from.and_then(|from| parameter(from, b"tag")).unwrap_or_default();
         Some(secret.call_key(&[self.call_id?, tag]))
     }
 }
 
 /// Every value of the lines called `long` or `compact`, in order.
-pub(crate) fn lines_called<'a>(
+pub fn lines_called<'a>(
     datagram: &'a [u8],
     long: &'a [u8],
     compact: &'a [u8],
@@ -171,7 +182,7 @@ fn split_header(line: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// The first of several comma-separated values; commas in quotes and angle brackets do not count.
-pub(crate) fn first_value(line: &[u8]) -> &[u8] {
+pub fn first_value(line: &[u8]) -> &[u8] {
     let (mut quoted, mut angle, mut escaped) = (false, false, false);
     for (at, c) in line.iter().enumerate() {
         match c {
@@ -188,7 +199,7 @@ pub(crate) fn first_value(line: &[u8]) -> &[u8] {
 }
 
 /// A parameter of a header value: what stands after `;name=` outside quotes and angle brackets.
-pub(crate) fn parameter<'a>(value: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
+pub fn parameter<'a>(value: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     let at = parameter_at(value, name)?;
     let rest = trim(&value[at..]).strip_prefix(b"=")?;
     let rest = trim(rest);
@@ -197,7 +208,7 @@ pub(crate) fn parameter<'a>(value: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
 }
 
 /// Where the parameter called `name` of a header value ends, its own value not counted.
-pub(crate) fn parameter_at(value: &[u8], name: &[u8]) -> Option<usize> {
+pub fn parameter_at(value: &[u8], name: &[u8]) -> Option<usize> {
     let (mut quoted, mut angle, mut escaped) = (false, false, false);
     for (at, c) in value.iter().enumerate() {
         match c {
@@ -220,6 +231,19 @@ pub(crate) fn parameter_at(value: &[u8], name: &[u8]) -> Option<usize> {
         }
     }
     None
+}
+
+/// The host and the port that a Via names.
+pub(crate) fn sent_by(via: &[u8]) -> (&[u8], Option<u16>) {
+    let before_params = trim(via.split(|&c| c == b';').next().unwrap_or(via));
+    let place = before_params.rsplit(u8::is_ascii_whitespace).next().unwrap_or(before_params);
+    match memchr::memrchr(b':', place).filter(|_| !place.ends_with(b"]")) {
+        Some(colon) => {
+            let port = str::from_utf8(&place[colon + 1..]).ok().and_then(|port| port.parse().ok());
+            (&place[..colon], port)
+        }
+        None => (place, None),
+    }
 }
 
 /// The first token of ours in `text`: a run of a token's length and alphabet.

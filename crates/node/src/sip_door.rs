@@ -10,10 +10,11 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use balancer::EdgeFrame;
+use balancer::{EdgeFrame, StreamFrame};
 use bytes::Bytes;
-use call::{Flow, Peer};
-use vocab::{EngineId, Instant, SiteId, TokenSecret};
+use call::Peer;
+use edge::{Outgoing, Remote};
+use vocab::{EngineId, Instant, Mark, SiteId, TokenSecret};
 
 use crate::udp::Udp;
 
@@ -31,7 +32,7 @@ pub(crate) struct SipDoor {
 
 enum Mode {
     Direct,
-    Framed { secret: TokenSecret, engine: EngineId, balancers: Vec<BalancerSeen> },
+    Framed { secret: TokenSecret, engine: EngineId, balancers: Vec<BalancerSeen>, ours: Bytes },
 }
 
 struct BalancerSeen {
@@ -49,12 +50,13 @@ impl SipDoor {
         secret: TokenSecret,
         engine: EngineId,
         balancers: &[SocketAddr],
+        ours: Bytes,
     ) -> Self {
         let seen = |address: &SocketAddr| BalancerSeen { address: *address, heard_at: None };
         let balancers = balancers.iter().map(seen).collect();
         Self {
             udp,
-            mode: Mode::Framed { secret, engine, balancers },
+            mode: Mode::Framed { secret, engine, balancers, ours },
             bad_frames: 0,
             routed: BTreeSet::new(),
         }
@@ -106,7 +108,7 @@ impl SipDoor {
         peers: &[(SiteId, bool)],
         mut take: impl FnMut(engine::Input),
     ) -> usize {
-        let Mode::Framed { secret, engine, balancers } = &mut self.mode else {
+        let Mode::Framed { secret, engine, balancers, .. } = &mut self.mode else {
             return self.udp.receive(|source, bytes| {
                 take(engine::Input::Datagram { source: source.into(), bytes, offered_by: None });
             });
@@ -115,15 +117,18 @@ impl SipDoor {
         let mut bad = 0;
         let count = self.udp.receive(|from, bytes| match EdgeFrame::decode(&bytes, secret) {
             Ok(EdgeFrame::Inbound { source, offered_by, bytes }) => {
-                let source = Peer { flow: Some(Flow { edge: from }), ..Peer::from(source) };
+                let source = Remote::from(source).by(from);
                 take(engine::Input::Datagram { source, bytes, offered_by });
+            }
+            Ok(EdgeFrame::Stream(StreamFrame::Inbound(source, offered_by, bytes))) => {
+                take(engine::Input::Datagram { source: source.by(from), bytes, offered_by });
             }
             Ok(EdgeFrame::Ping { nonce, routed }) => {
                 if let Some(seen) = balancers.iter_mut().find(|seen| seen.address == from) {
                     seen.heard_at = Some(now);
                     self.routed.extend(routed);
                     let (engine, peers) = (*engine, peers.to_vec());
-                    let pong = EdgeFrame::Pong { nonce, engine, serving, peers };
+                    let pong = EdgeFrame::Pong { nonce, engine, serving, knows_flows: true, peers };
                     pongs.push((from, pong.encode(secret)));
                 } else {
                     bad += 1;
@@ -133,6 +138,7 @@ impl SipDoor {
                 EdgeFrame::Outbound { .. }
                 | EdgeFrame::Pong { .. }
                 | EdgeFrame::Bounce { .. }
+                | EdgeFrame::Stream(_)
                 | EdgeFrame::Report(_),
             )
             | Err(_) => bad += 1,
@@ -149,10 +155,14 @@ impl SipDoor {
         (!self.routed.is_empty()).then(|| std::mem::take(&mut self.routed).into_iter().collect())
     }
 
-    /// Sends a SIP message outside.
-    pub(crate) fn transmit(&mut self, now: Instant, to: Peer, bytes: Bytes) {
+    /// Sends a SIP message outside. `name` is the host name that its address was found by.
+    pub(crate) fn transmit(&mut self, now: Instant, to: Peer, name: Option<Bytes>, bytes: Bytes) {
         match &self.mode {
             Mode::Direct => self.udp.send(to.addr, bytes),
+            Mode::Framed { ours, .. } if to.transport.is_stream() => {
+                let outgoing = Outgoing { to: to.into(), name, ours: ours.clone(), bytes };
+                self.frame(now, to, EdgeFrame::Stream(StreamFrame::Outbound(outgoing)));
+            }
             Mode::Framed { .. } => {
                 self.frame(now, to, EdgeFrame::Outbound { to: to.addr, bytes });
             }
@@ -161,7 +171,16 @@ impl SipDoor {
 
     /// Gives an offered message back to a balancer. Nothing is offered in direct mode.
     pub(crate) fn bounce(&mut self, now: Instant, source: Peer, to: SiteId, bytes: Bytes) {
-        self.frame(now, source, EdgeFrame::Bounce { source: source.addr, to, bytes });
+        let frame = match source.transport.is_stream() {
+            true => EdgeFrame::Stream(StreamFrame::Bounce(source.into(), to, bytes)),
+            false => EdgeFrame::Bounce { source: source.addr, to, bytes },
+        };
+        self.frame(now, source, frame);
+    }
+
+    /// Tells the edge of a connection that a message need not be repeated.
+    pub(crate) fn taken(&mut self, now: Instant, source: Peer, mark: Mark) {
+        self.frame(now, source, EdgeFrame::Stream(StreamFrame::Taken(source.into(), mark)));
     }
 
     fn frame(&mut self, now: Instant, peer: Peer, frame: EdgeFrame) {

@@ -1,0 +1,97 @@
+//! Makes our own Via, Contact and Record-Route name what the peer of a connection can reach.
+//!
+//! Engines write them as for UDP, because only the edge knows which listener and transport a
+//! message takes in the end. Nothing else of the message changes.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use memchr::memmem;
+use vocab::Transport;
+
+use crate::config::Listener;
+use crate::scan::{Kind, Scan, first_value, lines_called};
+
+const VIA_UDP: &[u8] = b"SIP/2.0/UDP ";
+
+/// How the edge is called on one connection.
+#[derive(Clone, Copy)]
+pub(crate) struct Naming<'a> {
+    pub(crate) transport: Transport,
+    /// `None` on an outward connection of a transport that the edge does not accept.
+    pub(crate) listener: Option<&'a Listener>,
+    /// The peer is asked to send its own requests on this connection (RFC 5923).
+    pub(crate) offers_alias: bool,
+}
+
+impl Naming<'_> {
+    /// The message with its top Via renamed if it is a request, and with each Contact and
+    /// Record-Route renamed that names `ours`.
+    pub(crate) fn apply(self, message: &[u8], scan: &Scan<'_>, ours: &[u8]) -> Bytes {
+        let mut edits = Vec::new();
+        let via = scan.via.filter(|_| scan.kind != Kind::Response).map(first_value);
+        if let Some(via) = via.filter(|via| via.starts_with(VIA_UDP)) {
+            let before_params = &via[..memchr::memchr(b';', via).unwrap_or(via.len())];
+            let transport = self.transport.name().to_ascii_uppercase();
+            let sent_by = self.place(&before_params[VIA_UDP.len()..]);
+            edits.push((range(message, before_params), format!("SIP/2.0/{transport} {sent_by}")));
+            if self.offers_alias {
+                edits.push((range(message, &via[via.len()..]), ";alias".to_owned()));
+            }
+        }
+        let contacts = lines_called(message, b"contact", b"m");
+        let routes = lines_called(message, b"record-route", b"record-route");
+        for line in contacts.chain(routes).filter(|_| !ours.is_empty()) {
+            for at in memmem::find_iter(line, ours) {
+                let (before, rest) = line.split_at(at);
+                let (place, after) = rest.split_at(ours.len());
+                if let Some(parameter) = self.parameter(before, after) {
+                    edits.push((range(message, place), self.place(ours) + parameter));
+                }
+            }
+        }
+        edits.sort_by_key(|(range, _)| range.start);
+        let mut named = Vec::with_capacity(message.len() + 64);
+        let mut copied = 0;
+        for (range, text) in edits {
+            named.extend_from_slice(&message[copied..range.start]);
+            named.extend_from_slice(text.as_bytes());
+            copied = range.end;
+        }
+        named.extend_from_slice(&message[copied..]);
+        named.into()
+    }
+
+    /// The transport parameter for the `host:port` between two texts. `None` if it is not the host
+    /// of a URI, or if that URI has a transport already.
+    fn parameter(self, before: &[u8], after: &[u8]) -> Option<&'static str> {
+        let start = &before[memchr::memrchr2(b'<', b'>', before)?..];
+        let params = &after[..memchr::memchr(b'>', after)?];
+        let is_host = start.starts_with(b"<sip")
+            && matches!(start.last(), Some(b':' | b'@'))
+            && matches!(params.first(), None | Some(b';'));
+        let is_open = memmem::find(params, b";transport=").is_none();
+        (is_host && is_open).then_some(match self.transport {
+            Transport::Udp => "",
+            Transport::Tcp => ";transport=tcp",
+            Transport::Tls if start.starts_with(b"<sips:") => "",
+            Transport::Tls => ";transport=tls",
+            // RFC 7118 §5.2 has one value for both.
+            Transport::Ws | Transport::Wss => ";transport=ws",
+        })
+    }
+
+    /// `host:port` in the place of that of an engine.
+    fn place(self, of_engine: &[u8]) -> String {
+        let of_engine = String::from_utf8_lossy(of_engine);
+        let Some(listener) = self.listener else { return of_engine.into_owned() };
+        let host = of_engine.rsplit_once(':').map_or(&*of_engine, |(host, _)| host);
+        format!("{}:{}", listener.host.as_deref().unwrap_or(host), listener.port)
+    }
+}
+
+/// Where a slice of `whole` stands in it.
+fn range(whole: &[u8], part: &[u8]) -> Range<usize> {
+    let start = part.as_ptr().addr() - whole.as_ptr().addr();
+    start..start + part.len()
+}
