@@ -22,6 +22,7 @@ pub mod statistics;
 pub mod status;
 pub mod steer;
 pub mod storage;
+pub mod trunk;
 
 pub use application::{Application, ApplicationState, ApplicationsReply, Callbacks, ToldReply};
 pub use backup::{
@@ -50,6 +51,7 @@ pub use steer::{
     SweepOrder, SweepStatus,
 };
 pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};
+pub use trunk::{TrunkState, TrunkStatus};
 
 use serde::{Deserialize, Serialize};
 

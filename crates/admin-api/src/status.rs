@@ -14,6 +14,7 @@ use crate::relay::RelayStatus;
 use crate::route::Health;
 use crate::steer::{Evacuation, Retarget, ReturnStatus, SweepStatus};
 use crate::storage::StorageStatus;
+use crate::trunk::TrunkStatus;
 
 /// Answer to `GET /v1/status`. What a role does not have is zero, empty or absent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -101,6 +102,8 @@ pub struct StatusReply {
     pub ports: Vec<PortStatus>,
     /// The next hops of this engine that stand in a group or in a list.
     pub next_hops: Vec<NextHop>,
+    /// The trunks of this engine.
+    pub trunks: Vec<TrunkStatus>,
     /// The files and the database that this engine reads users from.
     pub directory: Vec<DirectoryStatus>,
     /// The relays of sound, as this engine sees them.

@@ -60,6 +60,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("PortStatus", &PortStatus::default());
     check("PortAddress", &PortAddress::default());
     check("NextHop", &NextHop::default());
+    check("TrunkStatus", &TrunkStatus::default());
     check("RelayStatus", &RelayStatus::default());
     check("BalancerStatus", &BalancerStatus::default());
     check("EdgeEngine", &EdgeEngine::default());

@@ -38,7 +38,10 @@ impl Algorithm {
 
     /// The hash of the parts with colons between them, in hexadecimal.
     pub(crate) fn hash(self, parts: &[&str]) -> String {
-        let text = parts.join(":");
+        self.of(parts.join(":").as_bytes())
+    }
+
+    pub(crate) fn of(self, text: &[u8]) -> String {
         match self {
             Self::Md5 => hex(&Md5::digest(text)),
             Self::Sha256 => hex(&Sha256::digest(text)),
@@ -63,8 +66,10 @@ pub(crate) struct Fields<'a> {
     pub(crate) response: Cow<'a, str>,
     pub(crate) nc: Cow<'a, str>,
     cnonce: Cow<'a, str>,
-    qop: Cow<'a, str>,
-    algorithm: Cow<'a, str>,
+    pub(crate) qop: Cow<'a, str>,
+    pub(crate) algorithm: Cow<'a, str>,
+    pub(crate) opaque: Cow<'a, str>,
+    pub(crate) stale: Cow<'a, str>,
 }
 
 impl<'a> Fields<'a> {
@@ -95,6 +100,8 @@ impl<'a> Fields<'a> {
             ("cnonce", &mut self.cnonce),
             ("qop", &mut self.qop),
             ("algorithm", &mut self.algorithm),
+            ("opaque", &mut self.opaque),
+            ("stale", &mut self.stale),
         ];
         all.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, field)| field)
     }

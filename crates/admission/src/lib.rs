@@ -7,6 +7,7 @@
 //!
 //! Deliberately absent: state that engines share, and sockets, clocks and randomness.
 
+mod challenge;
 mod claims;
 mod config;
 mod destination;
@@ -21,15 +22,18 @@ mod quota;
 mod recent;
 mod stage;
 mod stats;
+mod trunk;
 mod user;
 mod verdict;
 
+pub use challenge::Challenge;
 pub use config::{Config, WrongFrom};
 pub use destination::is_destination;
 pub use digest::{Algorithm, answer};
 pub use peers::{Network, Peers, TrustedPeer};
 pub use stage::Admission;
 pub use stats::Stats;
+pub use trunk::{Found, TrunkPeer};
 pub use user::{Bounds, Hashes, Name, User};
 pub use verdict::{Admitted, Arrived, Question, Quota, Refusal, Stop};
 

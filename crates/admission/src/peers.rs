@@ -6,6 +6,7 @@ use std::str::FromStr;
 use bytes::Bytes;
 use ipnet::IpNet;
 
+use crate::trunk::TrunkPeer;
 use crate::user::Bounds;
 
 /// How the header lines begin that tell who somebody really is.
@@ -38,7 +39,9 @@ impl Network {
         self.hosts.prefix_len() == 0
     }
 
-    fn has(&self, address: SocketAddr) -> bool {
+    /// Whether an address is in it.
+    #[must_use]
+    pub fn has(&self, address: SocketAddr) -> bool {
         self.hosts.contains(&address.ip().to_canonical())
             && self.port.is_none_or(|port| port == address.port())
     }
@@ -57,6 +60,19 @@ pub struct TrustedPeer {
     pub bounds: Bounds,
     /// The destinations that the routes take from it.
     pub dial: Option<Vec<String>>,
+    /// Of the carrier of a trunk.
+    pub trunk: Option<TrunkPeer>,
+}
+
+impl TrustedPeer {
+    /// How narrowly it names an address, if it does. What is written counts before what is found.
+    fn narrowness(&self, address: SocketAddr) -> Option<(u8, Option<u16>, bool)> {
+        let ip = address.ip().to_canonical();
+        let found = self.trunk.as_ref().filter(|trunk| trunk.found.has(ip));
+        let found = found.map(|_| (IpNet::from(ip).prefix_len(), None, false));
+        let written = self.networks.iter().filter(|network| network.has(address));
+        written.map(|it| (it.hosts.prefix_len(), it.port, true)).chain(found).max()
+    }
 }
 
 /// All of them.
@@ -67,9 +83,14 @@ impl Peers {
     /// The peer that names this address most narrowly.
     #[must_use]
     pub fn at(&self, address: SocketAddr) -> Option<&TrustedPeer> {
-        let all = self.0.iter().flat_map(|peer| peer.networks.iter().map(move |it| (peer, it)));
-        let found = all.filter(|(_, network)| network.has(address));
-        found.max_by_key(|(_, it)| (it.hosts.prefix_len(), it.port)).map(|(peer, _)| peer)
+        self.on_line(address, None)
+    }
+
+    /// The same; but of several trunks with one carrier, it is the one of this name.
+    pub(crate) fn on_line(&self, address: SocketAddr, line: Option<&[u8]>) -> Option<&TrustedPeer> {
+        let is_named = |it: &TrustedPeer| it.trunk.is_some() && line == Some(it.name.as_bytes());
+        let found = self.0.iter().filter_map(|peer| Some((peer, peer.narrowness(address)?)));
+        found.max_by_key(|(peer, narrowness)| (*narrowness, is_named(peer))).map(|(peer, _)| peer)
     }
 
     /// A message that we have printed, as this address may see it (RFC 3325 §5). That is decided as

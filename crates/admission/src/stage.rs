@@ -19,6 +19,7 @@ use crate::login::{Login, sender};
 use crate::peers::TrustedPeer;
 use crate::quota;
 use crate::stats::Stats;
+use crate::trunk;
 use crate::user::{Bounds, Name, User};
 use crate::verdict::{Admitted, Arrived, Quota, Refusal, Stop, forbidden};
 
@@ -91,7 +92,13 @@ impl Admission {
         stats: &mut Stats,
     ) -> Result<Admitted, Stop> {
         let config = self.config.clone();
-        let (peer, is_open) = (config.peers.at(arrived.source), self.is_open_to(arrived.source));
+        let peer = config.peers.on_line(arrived.source, trunk::line(request));
+        let is_open = self.is_open_to(arrived.source);
+        if peer.and_then(|peer| peer.trunk.as_ref()).is_some_and(|trunk| trunk.is_called_in_to)
+            && let Some(uri) = trunk::called_in_to(request)
+        {
+            request.uri = uri;
+        }
         let emergency = emergency::number(request, &config).filter(|_| !arrived.is_for_a_dialog);
         let mut admitted = if request.method == Method::Register && config.has_users() {
             self.register(request, arrived, stats)?

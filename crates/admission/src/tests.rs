@@ -2,6 +2,7 @@
 
 mod calling;
 mod logging_in;
+mod trunks;
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -34,6 +34,9 @@ impl Call {
         let gap = setting.cseq_gap;
         let crossing = &mut self.crossing;
         crossing.next_ordinal = crossing.next_ordinal.wrapping_add(ORDINAL_GAP).max(1);
+        if let Some(registration) = &mut crossing.registration {
+            registration.cseq = registration.cseq.saturating_add(gap).min(CSEQ_MAX);
+        }
         if let Some(sound) = &mut crossing.sound {
             sound.step_over(gap);
         }
@@ -52,6 +55,7 @@ impl Stepper<'_> {
         self.call.step_over(self.setting);
         self.spread_deadlines();
         keep_alive::take_over(self);
+        crate::trunk::registration::take_over(self);
         if !self.call.crossing.chain.is_empty() {
             self.news.push_back(News::TakenOver);
         }

@@ -222,9 +222,13 @@ impl Stepper<'_> {
     /// Sends a request of ours and begins its client transaction.
     pub(crate) fn launch(&mut self, launch: Launch) {
         let Launch { mut outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
-        if let Some(leg) = self.call.crossing.leg(leg) {
+        // A first request that goes to its trunk once more has the edits, and the trunk's on top.
+        if let Some(leg) = self.call.crossing.leg(leg)
+            && (is_in_dialog || leg.trunk.is_empty())
+        {
             headers::apply(&leg.edits, &mut outgoing.request.headers);
         }
+        let login = crate::trunk::prepare(self, leg, &mut outgoing, is_in_dialog);
         let (now, timers) = (self.now, &self.setting.timers);
         let method = outgoing.request.method.clone();
         let begins_leg = method == Method::Invite && !is_in_dialog;
@@ -253,6 +257,7 @@ impl Stepper<'_> {
             is_acknowledged: false,
             acks: Vec::new(),
             sdp_before: None,
+            login,
             fallback,
             cancelled_by: None,
             newer: Bytes::new(),

@@ -79,6 +79,8 @@ impl Call {
         let states = self.crossing.applications.iter();
         let mut hints: Vec<_> =
             states.map(|state| (state.index, state.hint.unwrap_or(default))).collect();
+        let registration = self.crossing.registration.iter();
+        hints.extend(registration.map(|_| (number_of(crate::trunk::APPLICATION), default)));
         let chain = &self.crossing.chain;
         let busy = chain.members.iter().filter(|member| member.is_busy);
         hints.extend(busy.map(|member| (number_of(&member.name), Hint::Busy)));

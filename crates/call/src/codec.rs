@@ -23,6 +23,7 @@ mod outbox;
 mod sound;
 #[cfg(test)]
 mod tests;
+mod trunk;
 
 /// The highest schema that this version writes and reads. A record's schema is
 /// the lowest version that can read it: fields that an older version may pass over do not raise it.
@@ -96,6 +97,9 @@ impl Call {
     /// Schema 1 knows the two built-in applications, and calls that they alone steer.
     fn schema(&self) -> u32 {
         let crossing = &self.crossing;
+        if crossing.registration.is_some() {
+            return SCHEMA_FLOWS;
+        }
         let is_of_sound = crossing.sound.as_ref().is_some_and(|sound| sound.is_relayed())
             || crossing.chain.members.iter().any(|member| member.has_used_sound);
         if is_of_sound {

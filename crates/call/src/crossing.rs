@@ -21,6 +21,7 @@ use crate::phones::Kept;
 use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::SessionTimer;
+use crate::trunk::state::Registration;
 
 /// Everything about a call that crosses to another site.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +38,8 @@ pub(crate) struct Crossing {
     /// All other applications.
     pub(crate) chain: Applications,
     pub(crate) proxied: Vec<Proxied>,
+    /// Of the record that keeps a trunk registered.
+    pub(crate) registration: Option<Box<Registration>>,
     /// `None` without relays.
     pub(crate) sound: Option<Box<Sound>>,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
@@ -76,6 +79,8 @@ pub(crate) struct Leg {
     /// Its peer asked for credentials, which only the other leg's peer has. An older version
     /// forgets it.
     pub(crate) is_challenging: bool,
+    /// The name of the trunk that its peer is; empty for any other peer.
+    pub(crate) trunk: String,
     /// The other leg's peer changed its session without an offer: this one is to be offered it.
     pub(crate) has_news: bool,
     /// It rings, and another site may go on with it: its INVITE's transaction crosses.
@@ -183,6 +188,7 @@ impl Crossing {
             applications,
             chain: Applications::default(),
             proxied: Vec::new(),
+            registration: None,
             sound: None,
             newer: Bytes::new(),
         }
@@ -285,12 +291,17 @@ impl Crossing {
                 (kept.ping_at, kept.unanswered) = (newer.ping_at, newer.unanswered);
             }
         }
+        if let (Some(told), Some(newer)) = (&mut told.registration, &self.registration) {
+            told.pings = newer.pings;
+        }
         told == *self
     }
 
-    /// When the next phone is to be pinged.
+    /// When the next phone or trunk is to be pinged.
     pub(crate) fn next_ping(&self) -> Option<Instant> {
-        self.applications.iter().flat_map(|state| &state.phones).filter_map(|it| it.ping_at).min()
+        let phones = self.applications.iter().flat_map(|state| &state.phones);
+        let trunk = self.registration.as_ref().and_then(|it| it.pings.next_at);
+        phones.filter_map(|it| it.ping_at).chain(trunk).min()
     }
 
     /// The next deadline that another site would have to keep.
@@ -303,6 +314,7 @@ impl Crossing {
     pub(crate) fn next_deadline_of_sip(&self) -> Option<Instant> {
         let sessions = self.legs.iter().filter_map(|leg| leg.timer?.next_deadline());
         let timers = self.applications.iter().flat_map(|state| state.timers.values().copied());
+        let timers = timers.chain(self.registration.as_ref().map(|it| it.due_at));
         let glares = self
             .legs
             .iter()
@@ -316,6 +328,7 @@ impl Crossing {
     pub(crate) fn is_empty(&self) -> bool {
         self.legs.is_empty()
             && self.applications.iter().all(|state| state.timers.is_empty())
+            && self.registration.is_none()
             && self.chain.is_empty()
             && self.proxied.is_empty()
             && self.sound.is_none()
@@ -392,6 +405,7 @@ impl Leg {
             is_update_allowed: false,
             min_se_s: 0,
             is_challenging: false,
+            trunk: String::new(),
             has_news: false,
             is_early: false,
             timer: None,

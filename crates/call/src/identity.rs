@@ -11,7 +11,7 @@ use crate::headers::Edit;
 use crate::number_of;
 
 /// RFC 3323 §4.1.1.3.
-const ANONYMOUS: &[u8] = b"\"Anonymous\" <sip:anonymous@anonymous.invalid>";
+pub(crate) const ANONYMOUS: &[u8] = b"\"Anonymous\" <sip:anonymous@anonymous.invalid>";
 
 /// What others are shown in place of the address of a leg's phone, if it has asked for that.
 pub(crate) fn withheld(leg: &Leg) -> Option<Bytes> {

@@ -301,6 +301,7 @@ impl Stepper<'_> {
             dialogs: vec![dialog],
             is_update_allowed: headers.has_option_tag(&HeaderName::Allow, "UPDATE"),
             bill,
+            trunk: crate::trunk::of_caller(self.setting, request),
             ..Leg::open(id, self.setting.here, Side::Uas, application, addresses)
         });
         if let Some(serving) = self.call.local.serving_mut(serving) {

@@ -104,6 +104,7 @@ impl Stepper<'_> {
         if let Some(leg) = self.call.crossing.leg(id) {
             headers::apply(&leg.edits, &mut outgoing.request.headers);
         }
+        crate::trunk::login::sign_ack(self, index, &mut outgoing);
         let tag = self.call.crossing.dialog(id, dialog).and_then(|d| d.remote_tag.clone());
         let packet = packet(&outgoing);
         let asking = &mut self.call.local.askings[index];

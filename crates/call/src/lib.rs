@@ -59,6 +59,7 @@ mod tear_down;
 #[cfg(test)]
 mod tests;
 mod transaction;
+pub mod trunk;
 mod veto;
 
 pub use account::Account;

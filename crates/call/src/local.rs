@@ -13,6 +13,7 @@ use crate::transaction::{
     Client, ClientKey, InviteClient, InviteServer, Packet, Server, ServerKey, Unacknowledged,
     invite_client, invite_server, server,
 };
+use crate::trunk::state::Login;
 use crate::{Destination, Peer};
 
 /// Everything about a call that does not cross.
@@ -101,6 +102,8 @@ pub(crate) struct Asking {
     /// What its offer took the place of as the leg's session description: that counts again when
     /// the offer is refused. Of [`Purpose::Own`]: the offer in its 2xx, until that is answered.
     pub(crate) sdp_before: Option<Bytes>,
+    /// Of a request to a trunk, whose challenges are answered.
+    pub(crate) login: Option<Box<Login>>,
     /// Who is tried next, until anybody is heard. Of an INVITE that begins a leg.
     pub(crate) fallback: Option<Fallback>,
     /// The CANCEL of the other leg that is to be passed on, while ours has to wait.

@@ -52,11 +52,19 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
     if step.setting.media.is_none() && step.call.crossing.sound.is_none() {
         return sip(step);
     }
-    let repeatable = crate::local::stored(&step.call.local).into_iter().cloned().collect();
-    let (awaited, next_serving) =
+    let mut repeatable: Vec<_> =
+        crate::local::stored(&step.call.local).into_iter().cloned().collect();
+    let (mut awaited, next_serving) =
         (described::awaited_on(step.known(), input), step.call.local.next_serving);
     sip(step);
     chain::run(step);
+    // A challenge refuses no offer, and the request that answers it has the relay's description.
+    if let Some(again) = crate::trunk::login::repeated(step.call)
+        && !repeatable.contains(again)
+    {
+        repeatable.push(again.clone());
+        awaited = None;
+    }
     let Call { crossing, local, .. } = &mut *step.call;
     if crossing.legs.is_empty() && crossing.sound.is_none() {
         return;

@@ -136,6 +136,10 @@ pub enum NoticeKind {
     PhoneEvicted,
     /// A phone has stopped answering pings.
     PhoneSilent,
+    /// A challenge of a trunk was answered. The notice names the trunk as its application.
+    TrunkChallenged,
+    /// A request has failed at a challenge of a trunk.
+    TrunkRefused,
     /// A call was refused, because an engine of an older release could not read its record.
     OlderEngines,
 }

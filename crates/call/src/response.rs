@@ -17,6 +17,8 @@ use crate::local::{Cancel, ClientMachine, Purpose};
 use crate::phones::keep_alive;
 use crate::step::{Known, Stepper, forms_dialog, kept_request};
 use crate::transaction::{Event, Packet, client, invite_client};
+use crate::trunk::login::{self, Verdict};
+use crate::trunk::registration;
 use crate::{link, number_of, proxy, session_description};
 
 impl Known<'_> {
@@ -54,6 +56,7 @@ impl Stepper<'_> {
         let Some(index) = found else {
             if cseq.method == Method::Options {
                 keep_alive::hear(self, salt);
+                registration::on_pong(self, response);
             }
             if response.status.is_success() && cseq.method == Method::Invite {
                 if has_more_vias {
@@ -76,7 +79,11 @@ impl Stepper<'_> {
         };
         self.carry_out(&outcome);
         if outcome.event == Some(Event::Response) {
-            self.on_answer(index, response);
+            match login::judge(self, index, response) {
+                Verdict::Passes => self.on_answer(index, response),
+                Verdict::Refused(refusal) => self.on_answer(index, &refusal),
+                Verdict::Answered => {}
+            }
         }
     }
 
@@ -114,7 +121,7 @@ impl Stepper<'_> {
                 self.on_unwanted_2xx(Some(index), &proxy::responses::as_our_own(self, response));
             }
             Purpose::Ending if is_2xx_to_invite => self.on_unwanted_2xx(Some(index), response),
-            Purpose::Ending => {}
+            Purpose::Ending => registration::on_response(self, response),
         }
     }
 

@@ -2,6 +2,7 @@
 //! share. Nothing here changes with a call.
 
 pub(crate) mod sound;
+pub(crate) mod trunk;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -74,6 +75,8 @@ pub struct Setting {
     /// Routes that a request brings along are followed wherever they lead, not only back to its
     /// sender.
     pub follows_routes: bool,
+    /// The accounts with carriers.
+    pub trunks: Vec<trunk::Trunk>,
     /// `None` without relays.
     pub media: Option<sound::MediaSetting>,
     /// Bounds on one call.
@@ -110,6 +113,7 @@ impl Setting {
             is_trusted: None,
             phones: crate::PhoneSetting::default(),
             follows_routes: false,
+            trunks: Vec::new(),
             media: None,
             limits: CallLimits::default(),
         }

@@ -16,6 +16,7 @@ use crate::chain::{self, News};
 use crate::phones::keep_alive;
 use crate::proxy;
 use crate::transaction::{Outcome, Packet};
+use crate::trunk::{self, registration};
 use crate::{Account, Call, Changed, Destination, Effect, Input, Peer, Setting, Step};
 
 /// Rounds of due deadlines in one step: an application may set a timer that is due at once.
@@ -87,6 +88,9 @@ impl Call {
             }
             Input::Response { response, source } => stepper.on_response(response, source),
             Input::Replied(replied) => stepper.news.push_back(News::Replied(replied.clone())),
+            Input::Told(told) if told.application == trunk::APPLICATION => {
+                registration::on_told(stepper, told);
+            }
             Input::Told(told) => stepper.news.push_back(News::Told(Box::new(told.clone()))),
             Input::Due => stepper.on_due(),
             Input::Activate => stepper.on_activate(),
@@ -164,6 +168,7 @@ impl Stepper<'_> {
             if next.into_iter().flatten().chain(ping).all(|at| at > self.now) {
                 return;
             }
+            registration::fire(self);
             self.fire_servings();
             self.fire_askings();
             self.fire_sessions();

@@ -44,6 +44,7 @@ impl Stepper<'_> {
             asking.purpose = Purpose::Ending;
         }
         self.call.crossing.applications.clear();
+        self.call.crossing.registration = None;
         self.ended.clear();
         self.news.clear();
         self.call.crossing.chain.members.clear();

@@ -17,6 +17,7 @@ mod refreshing;
 mod relaying;
 mod tearing_down;
 mod time;
+mod trunks;
 mod vetoes;
 mod waking;
 

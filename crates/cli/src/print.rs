@@ -7,6 +7,7 @@ pub(crate) mod partitions;
 pub(crate) mod registered;
 mod relays;
 pub(crate) mod statistics;
+mod trunks;
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
@@ -100,6 +101,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
     }
     status.directory.iter().for_each(|source| lines.add("users", directory(source)));
     applications::add(&mut lines, &status.applications);
+    trunks::add(&mut lines, &status.trunks);
     next_hops::add(&mut lines, &status.next_hops);
     relays::add(&mut lines, &status.relays);
     if let Some(balancer) = &status.balancer {

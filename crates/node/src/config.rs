@@ -25,6 +25,7 @@ pub mod spill;
 pub mod storage;
 pub mod tap;
 pub mod tls;
+pub mod trunk;
 pub mod users;
 pub mod voicemail;
 pub mod witness;
@@ -151,6 +152,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     tap::check(&config, &mut findings);
     tls::check(&config, &mut findings);
     admission::check(&config, &mut findings);
+    trunk::install(&mut config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))
 }
 

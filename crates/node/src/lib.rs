@@ -17,6 +17,7 @@ mod balancer_shell;
 mod blocking;
 mod built_in;
 mod callbacks;
+mod carrier;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/certificates.rs"]
 mod certificates;
@@ -69,6 +70,7 @@ mod tap;
 mod tap_link;
 mod tap_shell;
 mod tls;
+mod trunks;
 mod udp;
 mod witness_shell;
 

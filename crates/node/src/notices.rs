@@ -99,6 +99,8 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::Undelivered => "undelivered",
         NoticeKind::PhoneEvicted => "phone_evicted",
         NoticeKind::PhoneSilent => "phone_silent",
+        NoticeKind::TrunkChallenged => "trunk_challenged",
+        NoticeKind::TrunkRefused => "trunk_refused",
         NoticeKind::OlderEngines => "older_engines",
     }
 }

@@ -459,6 +459,7 @@ fn engine_seat(
         (names, hops, ports),
         ledger.transpose()?,
     );
+    seat.trunks = crate::trunks::Trunks::start(config);
     seat.trusted = crate::config::admission::resolved(config).map(|it| it.peers);
     Ok(seat)
 }

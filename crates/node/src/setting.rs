@@ -193,6 +193,7 @@ pub(crate) fn engine(
     setting.early = is_early.then(|| call::number_of("b2bua")).into_iter().collect();
     install(config, &mut setting);
     setting.accounts = config.accounting.is_some();
+    setting.trunks = config.trunk.iter().filter_map(|trunk| trunk.resolved(config)).collect();
     setting.media = media(config);
     if let Some(rules) = config.users.as_ref().and(crate::config::admission::resolved(config)) {
         setting.is_trusted = Some(Arc::new(move |address| rules.peers.at(address).is_some()));

@@ -42,6 +42,7 @@ use crate::notices::Notices;
 use crate::ports::Ports;
 use crate::refusals::RefusalLog;
 use crate::sip_door::SipDoor;
+use crate::trunks::Trunks;
 
 pub(crate) use peers::{Myself, Peers};
 pub(crate) use shared::{Shared, new_replica_id};
@@ -66,6 +67,7 @@ pub(crate) struct EngineSeat {
     pub(crate) door: SipDoor,
     pub(crate) names: Names,
     pub(crate) hops: Hops,
+    pub(crate) trunks: Trunks,
     /// Who is told asserted identities; `None` without admission, where everybody is.
     pub(crate) trusted: Option<admission::Peers>,
     pub(crate) ports: Ports,
@@ -104,6 +106,7 @@ impl EngineSeat {
             is_serving: false,
             peers: Vec::new(),
             trusted: None,
+            trunks: Trunks::default(),
             transmitted: 0,
             unreachable: 0,
             refusals: RefusalLog::default(),
@@ -229,7 +232,8 @@ impl Site {
         let engine = engine.map_or(Instant::NEVER, |seat| seat.wake_at.min(seat.hops.wake_at()));
         let tier = self.tier.as_ref().map_or(Instant::NEVER, TierSeat::wake_at);
         let uplinks = self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at);
-        engine.min(tier).min(uplinks)
+        let trunks = self.engine.as_ref().map_or(Instant::NEVER, |seat| seat.trunks.wake_at());
+        engine.min(tier).min(uplinks).min(trunks)
     }
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
@@ -240,7 +244,13 @@ impl Site {
             self.messages.push_back(CoreInput::Engine(engine::Input::Wake));
         }
         if let Some(seat) = &mut self.engine {
+            let may_have_moved = seat.hops.wake_at() <= now;
             seat.watch_hops(now);
+            if may_have_moved {
+                seat.trunks.note_addresses(now, &seat.hops);
+            }
+            let inquiries = seat.trunks.wake(now, seat.is_serving);
+            self.messages.extend(inquiries.into_iter().map(CoreInput::Engine));
         }
         self.pass_routes_on();
         if let Some(seat) = &self.tier {
@@ -287,10 +297,13 @@ impl Site {
                         ledger.write(&account, epoch, now);
                     }
                 }
+                engine::Output::Heard { ticket, heard }
+                    if seat.trunks.hears(now, ticket, &heard) => {}
                 engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
                 engine::Output::WhoIs(name) => {
                     self.messages.extend(seat.ports.directory.who_is(name).map(CoreInput::Engine));
                 }
+                engine::Output::Notice(notice) if seat.trunks.counts(now, &notice) => {}
                 engine::Output::Notice(notice) => self.notices.note(now, *notice),
                 engine::Output::Ask(question) if seat.ports.directory.is_asked(&question) => {
                     let reply = seat.ports.directory.reply(&question);

@@ -60,6 +60,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.directory = seat.ports.directory.status();
         seat.ports.directory.count(&mut status.counters);
         status.next_hops = next_hops::of(&seat.hops, now);
+        status.trunks = seat.trunks.status(now);
         status.ports = seat.ports.status();
         if let Some(media) = &seat.ports.media {
             media.report(&mut status);

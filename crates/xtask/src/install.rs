@@ -28,6 +28,7 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "postgres", package: "postgresql", what_for: "the database behind a store" },
     Program { name: "linphonec", package: "linphone-cli", what_for: "one of the real phones" },
     Program { name: "kamailio", package: "kamailio", what_for: "the carrier of the phones" },
+    Program { name: "tls.so", package: "kamailio-tls-modules", what_for: "a carrier over TLS" },
     Program { name: "rtpengine", package: "rtpengine-daemon", what_for: "the relay of sound" },
     Program { name: "janus", package: "janus", what_for: "the mixer of conferences" },
     Program { name: "nft", package: "nftables", what_for: "the NAT of a phone" },
@@ -235,6 +236,7 @@ fn is_here(program: &str) -> bool {
     let versions = fs::read_dir(POSTGRESQL).into_iter().flatten().flatten();
     std::env::split_paths(&path)
         .chain([PathBuf::from("/usr/sbin")])
+        .chain([format!("/usr/lib/{}-linux-gnu/kamailio/modules", std::env::consts::ARCH).into()])
         .chain(versions.map(|version| version.path().join("bin")))
         .any(|folder| folder.join(program).is_file())
 }

@@ -125,7 +125,12 @@ impl Chain<'_, '_> {
         let member = &self.all.members[at];
         let first = First { edits: member.edits_of(NEXT), ..member.first.clone()? };
         let caller = member.end(CALLER)?.to;
-        if caller == To::Request || matches!(caller, To::Leg { .. }) && self.may_leave(at) {
+        // A proxy could not answer the challenges of a trunk.
+        let has_trunk =
+            to.iter().any(|it| crate::trunk::at(self.step.setting, &it.way.to).is_some());
+        if caller == To::Request
+            || matches!(caller, To::Leg { .. }) && self.may_leave(at) && !has_trunk
+        {
             let request = self.first_request(&first)?;
             let targets: Vec<_> = to.into_iter().map(|it| (it.outbound.target, it.way)).collect();
             let member = self.member(at);

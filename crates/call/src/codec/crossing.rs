@@ -25,6 +25,7 @@ use crate::phones::Kept;
 use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::{Refresher, SessionTimer};
+use crate::trunk::state::Registration;
 
 message! {
     impl struct Crossing {
@@ -37,7 +38,8 @@ message! {
         chain: Applications = 7 as UnlessDefault,
         proxied: Vec<Proxied> = 8,
         sound: Option<Box<Sound>> = 9,
-        newer: Bytes = 10 as Rest,
+        registration: Option<Box<Registration>> = 40,
+        newer: Bytes = 72 as Rest,
     }
 }
 
@@ -218,6 +220,7 @@ fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { dialogs, sdp, sdp_offset, is_update_allowed, min_se_s, timer, is_early, .. } = leg;
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
     let Leg { bill, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
+    let trunk = &leg.trunk;
     let is_ours = &(*side == Side::Uac);
     let local = &peer.is_none_or(|peer| peer.remote != *local).then(|| local.clone());
     let remote = &peer.is_none_or(|peer| peer.local != *remote).then(|| remote.clone());
@@ -231,7 +234,7 @@ fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
-        streams: u8 = 27
+        streams: u8 = 27, trunk: String = 40
     );
     out.put(newer);
 }
@@ -247,8 +250,8 @@ fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, DecodeError> {
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
-        streams: u8 = 27,
-        newer: Bytes = 28 as Rest
+        streams: u8 = 27, trunk: String = 40,
+        newer: Bytes = 72 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -273,6 +276,7 @@ fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, DecodeError> {
         is_update_allowed,
         min_se_s,
         is_challenging,
+        trunk,
         has_news,
         is_early,
         timer,

@@ -24,6 +24,7 @@ use crate::transaction::{
     Client, ClientKey, InviteClient, InviteServer, Packet, Reliability, Repeat, Server, ServerKey,
     Unacknowledged,
 };
+use crate::trunk::state::Login;
 use crate::{Destination, Effect};
 
 /// The transactions, and effects that were decided and are not released.
@@ -92,7 +93,8 @@ message! {
         sdp_before: Option<Bytes> = 15,
         fallback: Option<Fallback> = 16,
         cancelled_by: Option<Bytes> = 17,
-        newer: Bytes = 18 as Rest,
+        login: Option<Box<Login>> = 40,
+        newer: Bytes = 72 as Rest,
     }
 }
 

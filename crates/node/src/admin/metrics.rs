@@ -6,6 +6,7 @@ mod directory;
 mod ports;
 mod relays;
 mod storage;
+mod trunks;
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
@@ -61,6 +62,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     }
     ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);
+    trunks::print(&mut page, &status.trunks);
     relays::print(&mut page, &status.relays);
     storage::print(&mut page, status.storage.as_ref());
     directory::print(&mut page, &status.directory);

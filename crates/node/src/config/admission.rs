@@ -115,7 +115,8 @@ impl Addresses {
 
 /// What the stage is told; `None` if the file asks for no admission.
 pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
-    if config.users.is_none() && config.admission.is_none() && config.peer.is_empty() {
+    let has_peers = !config.peer.is_empty() || !config.trunk.is_empty();
+    if config.users.is_none() && config.admission.is_none() && !has_peers {
         return None;
     }
     let section = config.admission.clone().unwrap_or_default();
@@ -127,7 +128,9 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         is_for_phones: peer.login,
         bounds: Bounds { calls_max: peer.calls_max, calls_per_minute: peer.calls_per_minute },
         dial: peer.dial.clone(),
+        trunk: None,
     });
+    let peers = config.trunk.iter().rev().map(|trunk| trunk.peer()).chain(peers);
     Some(admission::Config {
         domains: registrar.flat_map(|it| &it.domains).map(|it| it.to_ascii_lowercase()).collect(),
         edge: edge.map(|(host, _)| host.into()),
@@ -193,7 +196,7 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     }
 }
 
-fn check_addresses(
+pub(super) fn check_addresses(
     path: &[&str],
     addresses: &[String],
     taken: &mut Vec<Network>,
@@ -219,7 +222,7 @@ fn check_addresses(
     }
 }
 
-fn check_destinations(path: &[&str], list: &[String], findings: &mut Findings<'_>) {
+pub(super) fn check_destinations(path: &[&str], list: &[String], findings: &mut Findings<'_>) {
     for wrong in list.iter().filter(|text| !is_destination(text)) {
         findings.mistake(
             path,

@@ -140,6 +140,9 @@ pub struct Config {
     /// Next hops under one name.
     #[serde(default)]
     pub next_hops: Vec<Group>,
+    /// Accounts with carriers.
+    #[serde(default)]
+    pub trunk: Vec<super::trunk::Trunk>,
     /// Users that are registered here.
     pub registrar: Option<Registrar>,
     /// Who may begin what.

@@ -106,7 +106,7 @@ impl Hop {
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     for (index, group) in config.next_hops.iter().enumerate() {
-        check_group(config, index, group, findings);
+        check_group(config, ("next_hops", index), group, findings);
     }
     if config.next_hops.len() > GROUPS_MAX {
         findings.mistake(
@@ -152,9 +152,14 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     }
 }
 
-fn check_group(config: &Config, index: usize, group: &Group, findings: &mut Findings<'_>) {
+pub(super) fn check_group(
+    config: &Config,
+    (section, index): (&str, usize),
+    group: &Group,
+    findings: &mut Findings<'_>,
+) {
     let number = index.to_string();
-    let path = |word| ["next_hops", number.as_str(), word];
+    let path = |word| [section, number.as_str(), word];
     let Group { name, to, watch_s } = group;
     let is_name = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     if name.is_empty() || name.len() > NAME_MAX || !name.bytes().all(is_name) {
@@ -164,7 +169,7 @@ fn check_group(config: &Config, index: usize, group: &Group, findings: &mut Find
             "use letters, digits, `-` and `_`, like \"carrier\": a name with a dot is a host",
         );
     }
-    if config.next_hops[..index].iter().any(|other| other.name == *name) {
+    if section == "next_hops" && config.next_hops[..index].iter().any(|other| other.name == *name) {
         findings.mistake(
             &path("name"),
             format!("two groups are called `{name}`"),
@@ -228,6 +233,7 @@ fn check_hop(config: &Config, path: &[&str], hop: &NextHop, findings: &mut Findi
         }
         NextHop::One(hop) if split_host_port(hop).is_some() => {}
         NextHop::One(hop) if config.next_hops.iter().any(|group| group.name == *hop) => {}
+        NextHop::One(hop) if config.trunk.iter().any(|trunk| trunk.name == *hop) => {}
         NextHop::One(hop) => findings.mistake(
             path,
             format!("`{hop}` is neither a host and a port nor one of [[next_hops]]"),

@@ -4,6 +4,7 @@ mod admission;
 mod applications;
 mod media;
 mod next_hops;
+mod trunk;
 mod voice;
 
 use std::collections::BTreeMap;

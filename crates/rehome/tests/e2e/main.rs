@@ -48,6 +48,7 @@ mod tier_turns;
 mod topologies;
 mod torture;
 mod transfer;
+mod trunk;
 mod upgrade;
 mod users;
 mod wall_clocks;

@@ -1,0 +1,39 @@
+//! What is particular to a peer that is the carrier of a trunk: it may be known by name only, and
+//! its calls come to the Contact that we have registered.
+
+use std::fmt::Debug;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use sip_message::{Request, Uri};
+
+/// The addresses that the DNS gives for a carrier. The shell keeps them up to date.
+pub trait Found: Debug + Send + Sync {
+    /// Whether this is one of them.
+    fn has(&self, address: IpAddr) -> bool;
+}
+
+/// A peer that is a trunk.
+#[derive(Clone, Debug)]
+pub struct TrunkPeer {
+    /// Where it is, besides its networks.
+    pub found: Arc<dyn Found>,
+    /// The number that was called is in To, and the Request-URI names the account.
+    pub is_called_in_to: bool,
+}
+
+/// The name of the trunk whose registered Contact a request was sent to.
+pub(crate) fn line(request: &Request) -> Option<&[u8]> {
+    request.uri.param("line").flatten().map(|name| &name[..])
+}
+
+/// The Request-URI with the user or the number of To.
+pub(crate) fn called_in_to(request: &Request) -> Option<Uri> {
+    let to = request.headers.to().ok()?.uri;
+    if to.scheme().eq_ignore_ascii_case(b"tel") {
+        return Some(to);
+    }
+    let (scheme, user) = (request.uri.scheme(), to.user()?);
+    let rest = request.uri.as_bytes()[scheme.len() + 1..].splitn(2, |byte| *byte == b'@').last()?;
+    Uri::parse(&[scheme, b":", user, b"@", rest].concat().into()).ok()
+}

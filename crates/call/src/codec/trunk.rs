@@ -1,0 +1,64 @@
+//! The stored form of what records keep for trunks.
+
+use bytes::Bytes;
+use vocab::Instant;
+use wire::{DecodeError, Form, Plain, Reader, Rest, Value, Writer, message};
+
+use crate::Destination;
+use crate::trunk::state::{Answered, Login, Pings, Registration};
+
+message! {
+    impl struct Login { trunk: String = 1, rounds: u8 = 2, answers: Vec<Answered> = 3 }
+}
+
+message! {
+    impl struct Answered {
+        is_of_proxy: bool = 1,
+        realm: String = 2,
+        challenge: Bytes = 3,
+        count: u32 = 4,
+        credentials: Bytes = 5,
+    }
+}
+
+message! {
+    impl struct Registration {
+        trunk: String = 1,
+        id: u64 = 2,
+        cseq: u32 = 3,
+        due_at: Instant = 4,
+        attempt: Option<u8> = 5,
+        until: Option<Instant> = 6,
+        way: Option<Destination> = 7,
+        expires_min_s: u32 = 8,
+        retry_after_s: u32 = 9,
+        failures: u32 = 10,
+        problem: String = 11,
+        pings: Pings = 12,
+        newer: Bytes = 13 as Rest,
+    }
+}
+
+message! {
+    impl struct Pings { next_at: Option<Instant> = 1, unanswered: Option<u8> = 2 }
+}
+
+macro_rules! boxed {
+    ($($message:ty),*) => {$(
+        impl Form<Box<$message>> for Plain {
+            fn write(value: &Box<$message>, number: u32, out: &mut Writer<'_>) {
+                <Self as Form<$message>>::write(value, number, out);
+            }
+
+            fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Box<$message>, DecodeError> {
+                <Self as Form<$message>>::read(value, from).map(Box::new)
+            }
+
+            fn absent() -> Result<Box<$message>, DecodeError> {
+                Ok(Box::default())
+            }
+        }
+    )*};
+}
+
+boxed!(Login, Registration);

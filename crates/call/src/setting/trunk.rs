@@ -1,0 +1,78 @@
+//! What a step knows of a trunk. The password and the carrier's addresses change while a process
+//! runs, so they stay with the shell, behind [`Carrier`].
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Deserialize;
+use sip_message::{Request, Uri};
+
+/// An account with a carrier.
+#[derive(Clone, Debug)]
+pub struct Trunk {
+    /// Also the name of its group of next hops, and of the peer that it is admitted as.
+    pub name: String,
+    /// The address of record. It has no user where the carrier knows us by our address.
+    pub account: Uri,
+    /// Whether we have a password for it.
+    pub has_password: bool,
+    /// Its password and its addresses.
+    pub carrier: Arc<dyn Carrier>,
+    /// `None` if it wants no registration.
+    pub register: Option<Register>,
+    /// Which headers carry the caller's number.
+    pub caller: CallerProfile,
+    /// The number of callers who have none of their own.
+    pub number: Option<String>,
+    /// The numbers of users, by `name@domain` with the domain in lower case.
+    pub numbers: BTreeMap<String, String>,
+}
+
+/// How a trunk is registered.
+#[derive(Clone, Copy, Debug)]
+pub struct Register {
+    /// The time that is asked for.
+    pub expires_s: u32,
+    /// One registration stands for all numbers of the account (RFC 6140).
+    pub is_bulk: bool,
+    /// The pause between two OPTIONS that show whether the registered way is still open.
+    pub ping_every: Option<Duration>,
+}
+
+/// Which headers a carrier reads the caller's number from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CallerProfile {
+    /// From has the number.
+    From,
+    /// From has the number, and P-Asserted-Identity a number of the account.
+    #[default]
+    Asserted,
+    /// From has the account, and P-Preferred-Identity the number.
+    Preferred,
+    /// From has the account, and P-Asserted-Identity the number.
+    Account,
+}
+
+/// What only the shell knows of a trunk.
+pub trait Carrier: Debug + Send + Sync {
+    /// Whether this is one of its addresses.
+    fn is_at(&self, address: SocketAddr) -> bool;
+
+    /// Answers a challenge for the `count`-th time; `None` if its realm or kind is not ours.
+    fn prove(&self, challenge: &[u8], request: &Request, count: u32, cnonce: u64) -> Option<Proof>;
+}
+
+/// The answer to a challenge.
+#[derive(Clone, Debug)]
+pub struct Proof {
+    /// The realm of the challenge.
+    pub realm: String,
+    /// The challenge says that only the nonce of the last answer was wrong.
+    pub is_stale: bool,
+    /// The value of the header.
+    pub credentials: String,
+}

@@ -1,0 +1,282 @@
+//! The record that keeps a trunk registered (RFC 3261 §10.2).
+//!
+//! Every engine of every site sends it an [`inquiry`] now and then. Like any event, that begins the
+//! record if no site has it, and wakes it if its home is gone. So it has one home, which alone
+//! registers. Between two REGISTERs, pings show whether the carrier can still reach us.
+//!
+//! Deliberately absent: removing the binding, which another site may need, and redirects.
+
+mod messages;
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use sip_message::{Response, StatusCode};
+
+use super::state::{Login, Pings, Registration};
+use super::{APPLICATION, Register, Trunk, named};
+use crate::b2bua::Launch;
+use crate::compose::Outgoing;
+use crate::local::Purpose;
+use crate::setting::SCHEMA_FLOWS;
+use crate::step::Stepper;
+use crate::{Destination, Effect, Heard, Told};
+
+/// Addresses of the carrier that are tried before a pause.
+const ATTEMPTS_MAX: u8 = 4;
+/// The first and the longest pause, in seconds, while the carrier cannot be reached.
+const PAUSES_UNREACHED_S: (u32, u32) = (2, 60);
+/// The same while it refuses us. Carriers lock accounts that insist.
+const PAUSES_REFUSED_S: (u32, u32) = (60, 1_800);
+/// The longest Retry-After that is obeyed.
+const RETRY_AFTER_S_MAX: u32 = 3_600;
+/// The longest Min-Expires that is.
+const EXPIRES_S_MAX: u32 = 86_400;
+/// The way counts as closed after this many pings in a row without an answer.
+const UNANSWERED_MAX: u8 = 3;
+/// What an edge answers when a connection is gone (RFC 5626 §11.5).
+const FLOW_FAILED: u16 = 430;
+/// The body of an inquiry that has the trunk registered at once.
+const ANEW: &str = "true";
+
+/// How a registration stands: the answer to an [`inquiry`], as JSON in [`Heard::Taken`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Standing {
+    /// The site that keeps it.
+    pub site: u16,
+    /// For how much longer the carrier has it; `None` if it does not.
+    pub expires_in_s: Option<u64>,
+    /// The address that has taken it.
+    pub registrar: Option<String>,
+    /// Time until the next REGISTER.
+    pub next_in_s: u64,
+    /// Failures since the last success.
+    pub failures: u32,
+    /// What went wrong last.
+    pub problem: Option<String>,
+}
+
+/// The event that keeps a trunk registered. `is_anew`: its settings may have changed.
+#[must_use]
+pub fn inquiry(trunk: &str, ticket: u64, is_anew: bool) -> Told {
+    Told {
+        ticket,
+        application: APPLICATION.into(),
+        // With the `@` it is never taken for the id of a call.
+        key: format!("@{trunk}"),
+        idempotency_key: String::new(),
+        body: if is_anew { ANEW } else { "false" }.into(),
+    }
+}
+
+/// The work on a registration, which is taken out of its record meanwhile.
+struct Keeper<'s, 'a> {
+    step: &'s mut Stepper<'a>,
+    trunk: &'a Trunk,
+    rules: Register,
+    state: Box<Registration>,
+}
+
+/// Works the registration of a record. It ends if its trunk no longer asks for one.
+fn keep<T>(step: &mut Stepper<'_>, work: impl FnOnce(&mut Keeper<'_, '_>) -> T) -> Option<T> {
+    let state = step.call.crossing.registration.take()?;
+    let trunk = named(step.setting, state.trunk.as_bytes())?;
+    let mut keeper = Keeper { step, trunk, rules: trunk.register?, state };
+    let result = work(&mut keeper);
+    keeper.step.call.crossing.registration = Some(keeper.state);
+    Some(result)
+}
+
+/// An [`inquiry`] has come.
+pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
+    let (setting, crossing) = (step.setting, &mut step.call.crossing);
+    let begins = crossing.is_empty() && setting.schema_max >= SCHEMA_FLOWS;
+    if begins {
+        let time = setting.wall_ms(step.now).to_be_bytes();
+        crossing.registration = Some(Box::new(Registration {
+            trunk: told.key.trim_start_matches('@').into(),
+            id: setting.secret.authenticate(&[&step.call.key.0, &time]),
+            ..Registration::default()
+        }));
+    }
+    let standing = keep(step, |keeper| {
+        if (begins || told.body == ANEW) && keeper.state.attempt.is_none() {
+            keeper.register(0);
+        }
+        keeper.standing()
+    });
+    let heard = match standing.and_then(|standing| serde_json::to_string(&standing).ok()) {
+        Some(call) => Heard::Taken { call, is_repeated: false },
+        None => Heard::Nobody,
+    };
+    step.effects.push(Effect::Heard { ticket: told.ticket, heard });
+}
+
+/// The record has come to this site. The carrier may know only a way to the site that is gone.
+pub(crate) fn take_over(step: &mut Stepper<'_>) {
+    keep(step, |keeper| keeper.register(0));
+}
+
+/// Does what is due.
+pub(crate) fn fire(step: &mut Stepper<'_>) {
+    let now = step.now;
+    keep(step, |keeper| match keeper.state.attempt {
+        Some(_) if keeper.state.due_at <= now => keeper.try_next("the carrier does not answer"),
+        None if keeper.state.due_at <= now => keeper.register(0),
+        None if keeper.state.pings.next_at.is_some_and(|at| at <= now) => keeper.ping(),
+        Some(_) | None => {}
+    });
+}
+
+/// A response to the REGISTER that is under way.
+pub(crate) fn on_response(step: &mut Stepper<'_>, response: &Response) {
+    if response.status.is_final() {
+        keep(step, |keeper| keeper.on_final(response));
+    }
+}
+
+/// A response to a ping. If it comes by another edge, the registered one is gone.
+pub(crate) fn on_pong(step: &mut Stepper<'_>, response: &Response) {
+    let flow = step.heard.and_then(|heard| heard.flow);
+    keep(step, |keeper| {
+        let state = &mut keeper.state;
+        let is_current = response.headers.cseq().is_ok_and(|it| it.number == state.cseq);
+        let is_open = response.status.code() != FLOW_FAILED
+            && matches!(state.way, Some(Destination::Peer(way)) if way.flow == flow);
+        match is_current && state.pings.next_at.is_some() {
+            true if is_open => state.pings.unanswered = Some(0),
+            true => keeper.on_way_closed(),
+            false => {}
+        }
+    });
+}
+
+impl Keeper<'_, '_> {
+    fn expires_s(&self) -> u32 {
+        self.rules.expires_s.max(self.state.expires_min_s)
+    }
+
+    /// Sends a REGISTER. A further attempt is the same request to the next address (RFC 3263 §4.3).
+    fn register(&mut self, attempt: u8) {
+        let timers = &self.step.setting.timers;
+        // The next address is tried early, unless the carrier may just be slow.
+        let patience = if self.state.failures == 0 { timers.t1 * 8 } else { timers.patience() };
+        self.state.cseq += u32::from(attempt == 0);
+        (self.state.attempt, self.state.due_at) = (Some(attempt), self.step.now + patience);
+        self.state.pings = Pings::default();
+        self.step.call.local.askings.clear();
+        let (branch, cseq) = (self.step.fresh_branch(), self.state.cseq);
+        let mut to = Destination::host(self.trunk.name.clone().into(), 5060);
+        if let Destination::Host { attempt: which, .. } = &mut to {
+            *which = attempt;
+        }
+        let outgoing = Outgoing { request: self.register_request(branch), to };
+        let (leg, fork, purpose, is_in_dialog) = (0, 0, Purpose::Ending, false);
+        self.step.launch(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog });
+        if let Some(asking) = self.step.call.local.askings.last_mut() {
+            asking.login = Some(Login::to(&self.trunk.name));
+        }
+    }
+
+    fn on_final(&mut self, response: &Response) {
+        let (status, headers) = (response.status, &response.headers);
+        if status.is_success() {
+            return self.on_accepted(response);
+        }
+        let least = headers.min_expires().ok().flatten().unwrap_or(0);
+        // §10.2.8. Only the first 423 is followed at once, so that it cannot go on without end.
+        if status.code() == 423 && (self.expires_s() + 1..=EXPIRES_S_MAX).contains(&least) {
+            return match std::mem::replace(&mut self.state.expires_min_s, least) {
+                0 => self.register(0),
+                _ => self.fail("423 Interval Too Brief", PAUSES_UNREACHED_S),
+            };
+        }
+        let wait_s = headers.retry_after().ok().flatten().unwrap_or(0).min(RETRY_AFTER_S_MAX);
+        self.state.retry_after_s = self.state.retry_after_s.max(wait_s);
+        let reason = String::from_utf8_lossy(&response.reason).replace(char::is_control, " ");
+        let problem = format!("{} {reason:.100}", status.code());
+        let is_ours = self.step.heard.is_none_or(|heard| heard.addr.ip().is_unspecified());
+        if is_ours && status == StatusCode::SERVICE_UNAVAILABLE {
+            let earlier = Some(self.state.problem.clone()).filter(|_| self.state.attempt > Some(0));
+            let problem = earlier.unwrap_or("no address of the carrier can be reached".into());
+            self.fail(&problem, PAUSES_UNREACHED_S);
+        } else if matches!(status.code(), 408 | FLOW_FAILED | 480 | 500..600) {
+            self.try_next(&problem);
+        } else {
+            self.fail(&problem, PAUSES_REFUSED_S);
+        }
+    }
+
+    fn on_accepted(&mut self, response: &Response) {
+        let granted = Duration::from_secs(self.granted_s(response).into());
+        if granted.is_zero() {
+            self.state.until = None;
+            return self.fail("the carrier has granted 0 seconds", PAUSES_REFUSED_S);
+        }
+        let (now, state) = (self.step.now, &mut self.state);
+        // A quarter of the time is left for an address that fails, or for a take-over.
+        (state.until, state.due_at) = (Some(now + granted), now + granted * 3 / 4);
+        (state.attempt, state.failures, state.retry_after_s) = (None, 0, 0);
+        state.problem.clear();
+        state.way = self.step.heard.map(Destination::Peer);
+        state.pings.next_at = self.rules.ping_every.map(|every| now + every);
+    }
+
+    fn try_next(&mut self, problem: &str) {
+        match self.state.attempt.map(|last| last + 1).filter(|next| *next < ATTEMPTS_MAX) {
+            Some(next) => {
+                self.state.problem = problem.into();
+                self.register(next);
+            }
+            None => self.fail(problem, PAUSES_UNREACHED_S),
+        }
+    }
+
+    /// Waits for between half and all of a time that doubles with each failure (RFC 5626 §4.5).
+    fn fail(&mut self, problem: &str, (first_s, longest_s): (u32, u32)) {
+        let state = &mut self.state;
+        let half_ms = u64::from((first_s << state.failures.min(16)).min(longest_s)) * 500;
+        let drawn = state.id.rotate_left(state.cseq) % half_ms;
+        let asked_ms = u64::from(std::mem::take(&mut state.retry_after_s)) * 1000;
+        state.due_at = self.step.now + Duration::from_millis((half_ms + drawn).max(asked_ms));
+        (state.attempt, state.failures) = (None, state.failures.saturating_add(1));
+        state.problem = problem.into();
+        self.step.call.local.askings.clear();
+    }
+
+    fn ping(&mut self) {
+        let pings = &mut self.state.pings;
+        if pings.unanswered >= Some(UNANSWERED_MAX) {
+            return self.on_way_closed();
+        }
+        pings.unanswered = pings.unanswered.map(|count| count + 1);
+        pings.next_at = self.rules.ping_every.map(|every| self.step.now + every);
+        if let Some(to) = self.state.way.clone() {
+            let bytes = self.ping_request().print();
+            self.step.effects.push(Effect::Transmit { to, bytes });
+        }
+    }
+
+    fn on_way_closed(&mut self) {
+        self.state.until = None;
+        self.state.problem = "the way to the carrier has closed".into();
+        self.register(0);
+    }
+
+    fn standing(&self) -> Standing {
+        let (now, state) = (self.step.now, &self.state);
+        let until = state.until.filter(|until| *until > now);
+        Standing {
+            site: self.step.setting.here.0,
+            expires_in_s: until.map(|until| until.since(now).as_secs()),
+            registrar: match until.and(state.way.as_ref()) {
+                Some(Destination::Peer(peer)) => Some(peer.addr.to_string()),
+                Some(Destination::Host { .. }) | None => None,
+            },
+            next_in_s: state.attempt.map_or(state.due_at.since(now).as_secs(), |_| 0),
+            failures: state.failures,
+            problem: Some(state.problem.clone()).filter(|problem| !problem.is_empty()),
+        }
+    }
+}

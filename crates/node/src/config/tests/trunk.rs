@@ -1,0 +1,42 @@
+//! `[[trunk]]`: its mistakes, and what it comes to.
+
+use call::trunk::Carrier;
+use vocab::Instant;
+
+use super::*;
+
+#[test]
+fn trunks_that_cannot_work_are_told() {
+    let more = "[[trunk]]\nname = 'a'\ndomain = 'sip:c.test'\nregister = true\nexpires_s = 0\n\
+                number = '030 1'\nnumbers = { alice = '+49301' }\nfrom = ['c.test']\n\
+                [[trunk]]\nname = 'a'\ndomain = 'c.test'\nto = []\nuser = 'me@c.test'\n\
+                password_file = 'no-such-file'\nbulk = true\n";
+    check_golden("trunk", &(whole() + more), None);
+}
+
+#[test]
+fn the_example_of_the_page_is_a_route_a_peer_and_an_account() {
+    let scratch = Scratch::new("trunk");
+    let file = scratch.path().join("carrier.password");
+    std::fs::write(&file, "\u{feff}sesame\r\n").expect("it can be written");
+    let page = include_str!("../../../../../docs/operating/trunks.md");
+    let text = page.split("```").nth(1).and_then(|it| it.strip_prefix("toml")).expect("an example");
+    let text = text.replace("\"carrier.password\"", &format!("{file:?}"));
+    let (config, _) = parse("trunk.toml", &text, None).expect("it can start");
+    assert!(!format!("{config:?}").contains("sesame"));
+    let b2bua = config.b2bua.as_ref().expect("it has routes");
+    assert_eq!(b2bua.host.as_deref(), Some("sip.carrier.example"));
+    assert_eq!(crate::setting::hops(&config)[0].hops.len(), 1);
+    let trunk = config.trunk[0].resolved(&config).expect("it was checked");
+    assert_eq!(trunk.numbers.values().collect::<Vec<_>>(), ["+4930123456", "+4930123457"]);
+
+    let peers = crate::config::admission::resolved(&config).expect("it has users").peers;
+    let (carrier, address) = (&config.trunk[0].carrier, SocketAddr::from(([192, 0, 2, 7], 40_000)));
+    for (seconds, is_found, counts) in
+        [(0, false, false), (1, true, true), (3_600, false, true), (3_601, false, false)]
+    {
+        let now = Instant::default() + Duration::from_secs(seconds);
+        carrier.note(now, is_found.then_some(address.ip()).into_iter());
+        assert_eq!((peers.at(address).is_some(), carrier.is_at(address)), (counts, counts));
+    }
+}

@@ -1,0 +1,181 @@
+//! An engine's care for its trunks: it passes on what the DNS says of them, has their passwords
+//! read again, and asks each second how their registrations stand, which also keeps those alive.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use admin_api::{TrunkState, TrunkStatus};
+use call::trunk::{Standing, inquiry};
+use call::{Heard, Notice, NoticeKind};
+use vocab::Instant;
+
+use crate::carrier::Carrier;
+use crate::config::Config;
+use crate::hops::Hops;
+use crate::log_budget::LogBudget;
+
+const EVERY: Duration = Duration::from_secs(1);
+/// An answer about a registration is believed for so long.
+const BELIEVED_FOR: Duration = Duration::from_secs(5);
+/// The ticket of the first trunk's inquiries. Those of programs count up from 1.
+const FIRST_TICKET: u64 = u64::MAX - 0xffff;
+
+#[derive(Default)]
+pub(crate) struct Trunks {
+    all: Vec<Watched>,
+    ask_at: Instant,
+}
+
+#[derive(Default)]
+struct Watched {
+    name: String,
+    registers: bool,
+    carrier: Arc<Carrier>,
+    /// [`Carrier::passwords`] at the last inquiry, and at the last one that was answered.
+    asked_with: Option<u64>,
+    heard_with: Option<u64>,
+    standing: Option<(Standing, Instant)>,
+    challenges: u64,
+    logins_refused: u64,
+    log: LogBudget<2>,
+}
+
+impl Trunks {
+    pub(crate) fn start(config: &Config) -> Self {
+        let all = config.trunk.iter().map(|trunk| {
+            if let Some(file) = trunk.password_file.clone().filter(|file| file.is_file()) {
+                tokio::spawn(follow_password(Arc::downgrade(&trunk.carrier), file));
+            }
+            let (name, carrier) = (trunk.name.clone(), trunk.carrier.clone());
+            Watched { name, registers: trunk.register, carrier, ..Watched::default() }
+        });
+        Self { all: all.collect(), ask_at: Instant::default() }
+    }
+
+    pub(crate) fn wake_at(&self) -> Instant {
+        if self.all.is_empty() { Instant::NEVER } else { self.ask_at }
+    }
+
+    /// Takes the addresses that the next hops of the trunks have now.
+    pub(crate) fn note_addresses(&self, now: Instant, hops: &Hops) {
+        if self.all.is_empty() {
+            return;
+        }
+        let picture = hops.picture(now);
+        for trunk in &self.all {
+            let its = picture.iter().filter(|seen| seen.group == trunk.name);
+            trunk.carrier.note(now, its.filter_map(|seen| Some(seen.address?.ip())));
+        }
+    }
+
+    /// The inquiries that are due. An engine that does not serve would not ask the other sites.
+    pub(crate) fn wake(&mut self, now: Instant, is_serving: bool) -> Vec<engine::Input> {
+        if now < self.wake_at() {
+            return Vec::new();
+        }
+        self.ask_at = now + EVERY;
+        let all = self.all.iter_mut().zip(FIRST_TICKET..);
+        let asked =
+            all.filter(|(trunk, _)| trunk.registers && is_serving).map(|(trunk, ticket)| {
+                trunk.asked_with = Some(trunk.carrier.passwords());
+                let is_anew = trunk.asked_with != trunk.heard_with;
+                engine::Input::Told(Box::new(inquiry(&trunk.name, ticket, is_anew)))
+            });
+        asked.collect()
+    }
+
+    /// Takes the answer to an event. Says whether that was an inquiry.
+    pub(crate) fn hears(&mut self, now: Instant, ticket: u64, heard: &Heard) -> bool {
+        let index = ticket.checked_sub(FIRST_TICKET).and_then(|index| usize::try_from(index).ok());
+        let Some(trunk) = index.and_then(|index| self.all.get_mut(index)) else { return false };
+        match heard {
+            Heard::Taken { call, .. } => {
+                trunk.heard_with = trunk.asked_with;
+                trunk.note(now, serde_json::from_str(call).unwrap_or_default());
+            }
+            Heard::Nobody => {
+                let problem = "an engine of some site is older, or lacks this trunk: update it";
+                trunk.note(now, Standing { problem: Some(problem.into()), ..Standing::default() });
+            }
+            Heard::Invalid | Heard::Full | Heard::NotNow => {}
+        }
+        true
+    }
+
+    /// Counts a notice about a challenge. Says whether it was one.
+    pub(crate) fn counts(&mut self, now: Instant, notice: &Notice) -> bool {
+        let Notice { application: name, call, kind, text: why } = notice;
+        match (kind, self.all.iter_mut().find(|trunk| trunk.name == *name)) {
+            (NoticeKind::TrunkChallenged, Some(trunk)) => trunk.challenges += 1,
+            (NoticeKind::TrunkRefused, Some(trunk)) => {
+                trunk.logins_refused += 1;
+                if let Some(left_out) = trunk.log.admit(now) {
+                    let remedy = "check `login`, `password_file`, `realm` and `from` of the trunk";
+                    tracing::warn!(trunk = name, call, why, left_out, "a login failed: {remedy}");
+                }
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    pub(crate) fn status(&self, now: Instant) -> Vec<TrunkStatus> {
+        self.all.iter().map(|trunk| trunk.status(now)).collect()
+    }
+}
+
+impl Watched {
+    /// Keeps an answer, and logs what is new in it.
+    fn note(&mut self, now: Instant, standing: Standing) {
+        let gist = |it: &Standing| (it.site, it.registrar.clone(), it.problem.clone());
+        if self.standing.as_ref().is_none_or(|(before, _)| gist(before) != gist(&standing)) {
+            let (trunk, Standing { site, registrar, problem, .. }) = (&self.name, &standing);
+            if let Some(problem) = problem {
+                tracing::warn!(trunk, site, problem, "the registration of the trunk has failed");
+            } else if let Some(registrar) = registrar {
+                tracing::info!(trunk, site, registrar, "the trunk is registered");
+            }
+        }
+        self.standing = Some((standing, now));
+    }
+
+    fn status(&self, now: Instant) -> TrunkStatus {
+        let fresh = self.standing.as_ref().filter(|(_, at)| now.since(*at) <= BELIEVED_FOR);
+        let standing = fresh.map(|(standing, _)| standing.clone()).unwrap_or_default();
+        let Standing { site, expires_in_s, registrar, next_in_s, failures, problem } = standing;
+        TrunkStatus {
+            name: self.name.clone(),
+            state: match (self.registers, fresh, expires_in_s) {
+                (false, ..) => TrunkState::Static,
+                (true, None, _) => TrunkState::Unknown,
+                (true, Some(_), None) => TrunkState::Unregistered,
+                (true, Some(_), Some(_)) => TrunkState::Registered,
+            },
+            site: Some(site).filter(|site| *site != 0),
+            registrar,
+            expires_in_s,
+            next_in_s: fresh.map(|_| next_in_s),
+            failures,
+            problem,
+            addresses: self.carrier.addresses(),
+            challenges: self.challenges,
+            logins_refused: self.logins_refused,
+        }
+    }
+}
+
+/// Reads a password again and again, on a thread that may wait for the disk.
+async fn follow_password(carrier: Weak<Carrier>, file: PathBuf) {
+    let mut was_read = true;
+    while let Some(carrier) = carrier.upgrade() {
+        let file = file.clone();
+        let read = tokio::task::spawn_blocking(move || carrier.read_password(&file)).await;
+        let Ok(read) = read else { return };
+        if let Some(error) = read.as_ref().err().filter(|_| was_read) {
+            tracing::warn!(error, "the last password of a trunk stays in use");
+        }
+        was_read = read.is_ok();
+        tokio::time::sleep(EVERY).await;
+    }
+}
