@@ -9,6 +9,7 @@ pub mod application;
 pub mod backup;
 pub mod call;
 pub mod conference;
+pub mod connections;
 pub mod directory;
 pub mod health;
 pub mod next_hop;
@@ -30,6 +31,7 @@ pub use backup::{
 };
 pub use call::{CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDecision, HintLine};
 pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
+pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, WitnessStatus};
 pub use next_hop::{HopState, NextHop};

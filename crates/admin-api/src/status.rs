@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::application::Application;
+use crate::connections::ConnectionsStatus;
 use crate::directory::DirectoryStatus;
 use crate::health::{SiteHealth, WitnessStatus};
 use crate::next_hop::NextHop;
@@ -96,6 +97,8 @@ pub struct StatusReply {
     pub storage: Option<StorageStatus>,
     /// How long the certificate of the links to other sites is valid still; absent without TLS.
     pub certificate_ends_in_s: Option<u64>,
+    /// The listeners and connections of an edge; absent while it has only spoken UDP.
+    pub connections: Option<ConnectionsStatus>,
     /// What the engines of this process did.
     pub engine: Option<EngineStatus>,
     /// The services and the servers of applications that this engine asks.

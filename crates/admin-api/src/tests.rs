@@ -41,6 +41,8 @@ fn check<T: Serialize>(name: &str, value: &T) {
 #[test]
 fn the_schemas_have_the_fields_of_the_types() {
     check("StatusReply", &StatusReply::default());
+    check("ConnectionsStatus", &ConnectionsStatus::default());
+    check("ListenerStatus", &ListenerStatus::default());
     check("AtRisk", &AtRisk::default());
     check("Peer", &Peer::default());
     check("Crossing", &Crossing::default());

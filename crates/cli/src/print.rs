@@ -1,6 +1,7 @@
 //! Prints answers of the admin API for people.
 
 pub(crate) mod applications;
+mod connections;
 mod health;
 mod next_hops;
 pub(crate) mod partitions;
@@ -99,6 +100,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
         lines.add("refused, dropped", format!("{}, {}", engine.refused, engine.dropped));
         lines.add("forwarded", engine.forwarded);
     }
+    connections::add(&mut lines, status.connections.as_ref());
     status.directory.iter().for_each(|source| lines.add("users", directory(source)));
     applications::add(&mut lines, &status.applications);
     trunks::add(&mut lines, &status.trunks);

@@ -44,6 +44,8 @@ pub enum SocketEvent {
     Written(usize),
     /// The peer has ended it, it broke, or it could not be opened.
     Closed,
+    /// The owner has closed it over a fault of TLS or WebSocket, which only the owner sees.
+    Failed(Closing),
 }
 
 /// What the owner of the sockets is to do with a connection.

@@ -125,6 +125,7 @@ impl Edge {
             (SocketEvent::Written(bytes), Some(link)) => {
                 link.unwritten = link.unwritten.saturating_sub(bytes);
             }
+            (SocketEvent::Failed(why), Some(_)) => self.forget(now, id, why),
             (SocketEvent::Closed, Some(link)) => {
                 let why = link.failure();
                 self.forget(now, id, why);

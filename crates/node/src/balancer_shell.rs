@@ -1,5 +1,5 @@
-//! Runs a balancer: its outer and inner sockets, the admin requests about its policy, and the
-//! orders to sites that follow from a death.
+//! Runs a balancer: its outer and inner sockets, its connections, the admin requests about its
+//! policy, and the orders to sites that follow from a death.
 
 use std::collections::BTreeMap;
 
@@ -15,6 +15,7 @@ use crate::event::Event;
 use crate::order::Orders;
 use crate::refusals::RefusalLog;
 use crate::status;
+use crate::streams::Sockets;
 use crate::udp::Udp;
 
 pub(crate) struct BalancerShell {
@@ -22,6 +23,7 @@ pub(crate) struct BalancerShell {
     pub(crate) clock: Clock,
     outer: Udp,
     inner: Udp,
+    sockets: Sockets,
     orders: Orders,
     wake_at: Instant,
     /// What was logged last: of each site, and of the policy.
@@ -35,7 +37,7 @@ impl BalancerShell {
     pub(crate) fn new(
         core: Balancer,
         clock: Clock,
-        (outer, inner): (Udp, Udp),
+        (outer, inner, sockets): (Udp, Udp, Sockets),
         orders: Orders,
     ) -> Self {
         let told_version = core.policy().version;
@@ -46,6 +48,7 @@ impl BalancerShell {
             clock,
             outer,
             inner,
+            sockets,
             orders,
             wake_at,
             told,
@@ -59,6 +62,7 @@ impl BalancerShell {
         tokio::select! {
             () = self.outer.ready() => {}
             () = self.inner.ready() => {}
+            () = self.sockets.ready() => {}
         }
     }
 
@@ -76,7 +80,12 @@ impl BalancerShell {
         let outer = self.outer.receive(|source, bytes| {
             core.handle_input(now, Input::Outside { source, bytes });
         });
-        inner + outer
+        inner + outer + self.sockets.receive(now, core)
+    }
+
+    /// This process is about to end.
+    pub(crate) fn drain(&mut self) {
+        self.sockets.leave(self.clock.now(), &mut self.core);
     }
 
     pub(crate) fn turn(&mut self, now: Instant) {
@@ -93,7 +102,7 @@ impl BalancerShell {
                     self.refusal_log.note(now, to, &bytes);
                     self.outer.send(to, bytes);
                 }
-                Output::Socket(..) => {}
+                Output::Socket(id, order) => self.sockets.obey(id, order),
                 Output::Activate { home, at } => {
                     tracing::warn!(home = home.0, at = at.0, "its calls are ordered to wake");
                     self.orders.activate(home, at);
@@ -106,6 +115,7 @@ impl BalancerShell {
         }
         self.inner.flush();
         self.outer.flush();
+        self.sockets.flush(now, &mut self.core);
         if is_woken {
             self.log(now);
         }
@@ -206,6 +216,7 @@ impl BalancerShell {
         let dropped = self.outer.dropped() + self.inner.dropped();
         status.counters.extend(crate::tap::counters::all());
         status.counters.insert("udp_send_dropped".into(), dropped);
+        self.sockets.report(self.core.edge(), &mut status);
         status.refusals = status::by_method(&self.refusals);
         let left_out = self.refusal_log.all_left_out();
         status.counters.insert("refusal_lines_left_out".into(), left_out);

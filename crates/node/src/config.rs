@@ -11,6 +11,7 @@ pub mod applications;
 pub mod check;
 pub mod database;
 pub mod file;
+pub mod listeners;
 pub mod media;
 pub mod menu;
 pub mod mistake;
@@ -150,6 +151,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     config.menus = menu::install(&config, &mut findings);
     check::check(&config, &mut findings);
     tap::check(&config, &mut findings);
+    listeners::check::check(&config, &mut findings);
     tls::check(&config, &mut findings);
     admission::check(&config, &mut findings);
     trunk::install(&mut config, &mut findings);

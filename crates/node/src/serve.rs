@@ -31,6 +31,7 @@ use crate::keep_file::KeepFile;
 use crate::link::{LINK_BYTES_MAX, LinkId, Links};
 use crate::names::Names;
 use crate::order::Orders;
+use crate::own_edge::OwnEdge;
 use crate::ports::Ports;
 use crate::queue::{self, Queue};
 use crate::schema_file::SchemaFile;
@@ -38,6 +39,7 @@ use crate::sip_door::SipDoor;
 use crate::site::{
     EngineSeat, Myself, Peers, Shared, Site, SiteLinks, TierSeat, Uplinks, new_replica_id,
 };
+use crate::streams::Sockets;
 use crate::tap;
 use crate::tap_shell::TapShell;
 use crate::tls::Tls;
@@ -120,6 +122,10 @@ trait Owner {
     fn wake_at(&self) -> Instant;
     fn has_messages(&self) -> bool;
     fn drain(&mut self);
+    /// Whether its connections are closed after [`Self::drain`].
+    fn has_left(&self) -> bool {
+        true
+    }
 }
 
 impl Owner for Site {
@@ -143,6 +149,9 @@ impl Owner for Site {
     }
     fn drain(&mut self) {
         Site::drain(self);
+    }
+    fn has_left(&self) -> bool {
+        self.engine.as_ref().and_then(|seat| seat.door.own_edge()).is_none_or(OwnEdge::has_left)
     }
 }
 
@@ -207,7 +216,12 @@ impl Owner for BalancerShell {
     fn has_messages(&self) -> bool {
         false
     }
-    fn drain(&mut self) {}
+    fn drain(&mut self) {
+        BalancerShell::drain(self);
+    }
+    fn has_left(&self) -> bool {
+        self.core.edge().has_left()
+    }
 }
 
 /// The loop of every role. Events (heartbeats and tier messages among them) come before datagrams.
@@ -241,6 +255,9 @@ async fn run(
             }
         }
         owner.turn(now);
+        if ends_at.is_some() && !owner.has_left() {
+            ends_at = Some(now + DRAIN_FOR);
+        }
         if ends_at.is_some_and(|ends_at| ends_at <= clock.now()) {
             tracing::info!("ended");
             return Ok(());
@@ -279,10 +296,13 @@ async fn serve_balancer(config: Config) -> Result<(), StartError> {
     let mut inner = bind_udp("balancer.inner", balancer.inner, buffer)?;
     inner.hear_refusals().named(|| "`balancer.inner`: refusals cannot be heard".into())?;
     start_admin(&config, &sender).await?;
-    let core = balancer::Balancer::new(clock.now(), setting::balancer(&config, balancer));
+    let (sockets, edge) =
+        Sockets::open(&config, balancer.listen.ip()).named(|| "[[listener]]".into())?;
+    let setting = balancer::Config { edge, ..setting::balancer(&config, balancer) };
+    let core = balancer::Balancer::new(clock.now(), setting);
     let orders = Orders::new(balancer, sender.clone());
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
-    run(&mut BalancerShell::new(core, clock, (outer, inner), orders), clock, events).await
+    run(&mut BalancerShell::new(core, clock, (outer, inner, sockets), orders), clock, events).await
 }
 
 async fn serve_witness(config: Config) -> Result<(), StartError> {
@@ -425,7 +445,8 @@ fn engine_seat(
         }
         (None, listen) => {
             let listen = listen.expect("a checked engine listens or has an edge");
-            SipDoor::direct(bind_udp("sip.listen", listen, sip.receive_buffer_bytes)?)
+            let udp = bind_udp("sip.listen", listen, sip.receive_buffer_bytes)?;
+            SipDoor::direct(udp, OwnEdge::open(config, listen).named(|| "[[listener]]".into())?)
         }
     };
     if setting::may_choose(config) {

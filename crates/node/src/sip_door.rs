@@ -1,4 +1,4 @@
-//! How an engine exchanges SIP messages with the outside: by plain datagrams, or by balancers'
+//! How an engine exchanges SIP messages with the outside: by its own sockets, or by balancers'
 //! frames.
 //!
 //! A balancer's ping is answered here, with what the gate has last reported about this site and
@@ -16,6 +16,7 @@ use call::Peer;
 use edge::{Outgoing, Remote};
 use vocab::{EngineId, Instant, Mark, SiteId, TokenSecret};
 
+use crate::own_edge::OwnEdge;
 use crate::udp::Udp;
 
 /// A balancer that pinged within this time is used before others.
@@ -31,7 +32,7 @@ pub(crate) struct SipDoor {
 }
 
 enum Mode {
-    Direct,
+    Direct(Box<OwnEdge>),
     Framed { secret: TokenSecret, engine: EngineId, balancers: Vec<BalancerSeen>, ours: Bytes },
 }
 
@@ -41,8 +42,8 @@ struct BalancerSeen {
 }
 
 impl SipDoor {
-    pub(crate) fn direct(udp: Udp) -> Self {
-        Self { udp, mode: Mode::Direct, bad_frames: 0, routed: BTreeSet::new() }
+    pub(crate) fn direct(udp: Udp, edge: OwnEdge) -> Self {
+        Self { udp, mode: Mode::Direct(Box::new(edge)), bad_frames: 0, routed: BTreeSet::new() }
     }
 
     pub(crate) fn framed(
@@ -65,16 +66,39 @@ impl SipDoor {
     /// Whether balancers are in front, who can be told where not to send.
     pub(crate) fn is_framed(&self) -> bool {
         match &self.mode {
-            Mode::Direct => false,
+            Mode::Direct(_) => false,
             Mode::Framed { .. } => true,
         }
     }
 
     pub(crate) async fn ready(&self) {
-        self.udp.ready().await;
+        let Mode::Direct(edge) = &self.mode else { return self.udp.ready().await };
+        tokio::select! {
+            biased;
+            () = self.udp.ready() => {}
+            () = edge.ready() => {}
+        }
     }
 
-    pub(crate) fn flush(&mut self) {
+    /// The edge in this process, if no balancers are in front.
+    pub(crate) fn own_edge(&self) -> Option<&OwnEdge> {
+        match &self.mode {
+            Mode::Direct(edge) => Some(edge),
+            Mode::Framed { .. } => None,
+        }
+    }
+
+    /// This process is about to end.
+    pub(crate) fn leave(&mut self, now: Instant) {
+        if let Mode::Direct(edge) = &mut self.mode {
+            edge.leave(now);
+        }
+    }
+
+    pub(crate) fn flush(&mut self, now: Instant) {
+        if let Mode::Direct(edge) = &mut self.mode {
+            edge.flush(now);
+        }
         self.udp.flush();
     }
 
@@ -90,7 +114,7 @@ impl SipDoor {
     /// is the balancer's socket that hears of it.
     pub(crate) fn hear_refusals(&mut self) -> std::io::Result<()> {
         match self.mode {
-            Mode::Direct => self.udp.hear_refusals(),
+            Mode::Direct(_) => self.udp.hear_refusals(),
             Mode::Framed { .. } => Ok(()),
         }
     }
@@ -108,10 +132,18 @@ impl SipDoor {
         peers: &[(SiteId, bool)],
         mut take: impl FnMut(engine::Input),
     ) -> usize {
-        let Mode::Framed { secret, engine, balancers, .. } = &mut self.mode else {
-            return self.udp.receive(|source, bytes| {
-                take(engine::Input::Datagram { source: source.into(), bytes, offered_by: None });
-            });
+        let (secret, engine, balancers) = match &mut self.mode {
+            Mode::Framed { secret, engine, balancers, .. } => (secret, engine, balancers),
+            Mode::Direct(edge) => {
+                let datagrams = self.udp.receive(|source, bytes| {
+                    take(engine::Input::Datagram {
+                        source: source.into(),
+                        bytes,
+                        offered_by: None,
+                    });
+                });
+                return datagrams + edge.receive(now, &mut self.udp, take);
+            }
         };
         let mut pongs = Vec::new();
         let mut bad = 0;
@@ -157,8 +189,8 @@ impl SipDoor {
 
     /// Sends a SIP message outside. `name` is the host name that its address was found by.
     pub(crate) fn transmit(&mut self, now: Instant, to: Peer, name: Option<Bytes>, bytes: Bytes) {
-        match &self.mode {
-            Mode::Direct => self.udp.send(to.addr, bytes),
+        match &mut self.mode {
+            Mode::Direct(edge) => edge.transmit(now, &mut self.udp, to, name, bytes),
             Mode::Framed { ours, .. } if to.transport.is_stream() => {
                 let outgoing = Outgoing { to: to.into(), name, ours: ours.clone(), bytes };
                 self.frame(now, to, EdgeFrame::Stream(StreamFrame::Outbound(outgoing)));
@@ -180,6 +212,9 @@ impl SipDoor {
 
     /// Tells the edge of a connection that a message need not be repeated.
     pub(crate) fn taken(&mut self, now: Instant, source: Peer, mark: Mark) {
+        if let (Mode::Direct(edge), Some(id)) = (&mut self.mode, source.connection()) {
+            return edge.hear(now, &mut self.udp, edge::Input::Taken(id, mark));
+        }
         self.frame(now, source, EdgeFrame::Stream(StreamFrame::Taken(source.into(), mark)));
     }
 

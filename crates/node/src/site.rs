@@ -193,7 +193,7 @@ impl Site {
         }
         let now = self.clock.now();
         self.run(now);
-        self.flush();
+        self.flush(now);
     }
 
     /// Completes when datagrams or outputs of the engine wait; never for a process without SIP.
@@ -229,11 +229,13 @@ impl Site {
     /// When a core wants to be woken.
     pub(crate) fn wake_at(&self) -> Instant {
         let engine = self.engine.as_ref();
+        let edge = engine.and_then(|seat| seat.door.own_edge());
+        let edge = edge.map_or(Instant::NEVER, |edge| edge.wake_at());
         let engine = engine.map_or(Instant::NEVER, |seat| seat.wake_at.min(seat.hops.wake_at()));
         let tier = self.tier.as_ref().map_or(Instant::NEVER, TierSeat::wake_at);
         let uplinks = self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at);
         let trunks = self.engine.as_ref().map_or(Instant::NEVER, |seat| seat.trunks.wake_at());
-        engine.min(tier).min(uplinks).min(trunks)
+        engine.min(edge).min(tier).min(uplinks).min(trunks)
     }
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
@@ -257,7 +259,7 @@ impl Site {
             seat.wake(now, &mut self.messages);
         }
         self.run(now);
-        self.flush();
+        self.flush(now);
         self.tell_serving();
     }
 
@@ -458,10 +460,10 @@ impl Site {
         self.messages.push_back(CoreInput::Engine(input));
     }
 
-    fn flush(&mut self) {
+    fn flush(&mut self, now: Instant) {
         self.keep_file.iter_mut().for_each(KeepFile::flush);
         if let Some(seat) = &mut self.engine {
-            seat.door.flush();
+            seat.door.flush(now);
             seat.core.flush();
         }
         let lost = self.uplinks.as_mut().map(Uplinks::flush).unwrap_or_default();
@@ -475,7 +477,8 @@ impl Site {
     /// they have heard is served like any other; without a balancer, calls that begin are refused.
     pub(crate) fn drain(&mut self) {
         self.is_draining = true;
-        if self.engine.as_ref().is_some_and(|seat| !seat.door.is_framed()) {
+        if let Some(seat) = self.engine.as_mut().filter(|seat| !seat.door.is_framed()) {
+            seat.door.leave(self.clock.now());
             self.messages.push_back(CoreInput::Engine(engine::Input::Drain(true)));
         }
     }

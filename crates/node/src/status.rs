@@ -66,6 +66,9 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
             media.report(&mut status);
         }
         status.counters.insert("ports_unknown".into(), seat.ports.unknown());
+        if let Some(edge) = seat.door.own_edge() {
+            edge.report(&mut status);
+        }
         engine_counters(seat, &mut status.counters);
         next_hops::counters(seat, &mut status.counters);
         status.refusals = by_method(&seat.core.refusals());

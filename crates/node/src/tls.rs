@@ -16,12 +16,12 @@
 mod doors;
 mod examine;
 mod named;
+pub(crate) mod sip;
 
 use std::fmt;
-use std::fs::Metadata;
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ type Mark = Option<(i64, i64, u64, u64)>;
 /// Which file cannot be used, and why.
 #[derive(Debug)]
 pub(crate) struct Unusable {
-    /// `cert_file`, `key_file` or `ca_file`.
+    /// The key of the configuration that names it.
     pub(crate) word: &'static str,
     pub(crate) what: String,
 }
@@ -58,6 +58,12 @@ pub(crate) struct Unusable {
 impl fmt::Display for Unusable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}`: {}", self.word, self.what)
+    }
+}
+
+impl From<Unusable> for io::Error {
+    fn from(unusable: Unusable) -> Self {
+        Self::other(unusable.to_string())
     }
 }
 
@@ -109,8 +115,7 @@ impl Tls {
         };
         let peers: Arc<[_]> = peers.map(named).collect::<io::Result<Vec<_>>>()?.into();
         let marks = marks(&files);
-        let current = Current::read(&files, marks, &peers);
-        let current = current.map_err(|unusable| io::Error::other(unusable.to_string()))?;
+        let current = Current::read(&files, marks, &peers)?;
         Ok(Self { files, peers, current: Mutex::new(current) })
     }
 
@@ -193,25 +198,28 @@ impl Current {
 impl Material {
     pub(crate) fn read(files: &TlsFiles) -> Result<Self, Unusable> {
         let chain = certificates("cert_file", &files.cert_file)?;
-        let text = read("key_file", &files.key_file)?;
-        let key = PrivateKeyDer::from_pem_slice(&text).map_err(|error| Unusable {
-            word: "key_file",
-            what: match error {
-                pem::Error::NoItemsFound => {
-                    format!("no private key is in {}", files.key_file.display())
-                }
-                other => format!("{}: {other}", files.key_file.display()),
-            },
-        })?;
-        let mut roots = RootCertStore::empty();
-        for certificate in certificates("ca_file", &files.ca_file)? {
-            roots.add(certificate).map_err(|error| Unusable {
-                word: "ca_file",
-                what: format!("{}: {error}", files.ca_file.display()),
-            })?;
-        }
-        Ok(Self { chain, key, roots: Arc::new(roots) })
+        let key = private_key("key_file", &files.key_file)?;
+        Ok(Self { chain, key, roots: roots("ca_file", &files.ca_file)? })
     }
+}
+
+fn private_key(word: &'static str, path: &Path) -> Result<PrivateKeyDer<'static>, Unusable> {
+    PrivateKeyDer::from_pem_slice(&read(word, path)?).map_err(|error| Unusable {
+        word,
+        what: match error {
+            pem::Error::NoItemsFound => format!("no private key is in {}", path.display()),
+            other => format!("{}: {other}", path.display()),
+        },
+    })
+}
+
+pub(crate) fn roots(word: &'static str, path: &Path) -> Result<Arc<RootCertStore>, Unusable> {
+    let mut roots = RootCertStore::empty();
+    for certificate in certificates(word, path)? {
+        let told = |error| Unusable { word, what: format!("{}: {error}", path.display()) };
+        roots.add(certificate).map_err(told)?;
+    }
+    Ok(Arc::new(roots))
 }
 
 fn certificates(word: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Unusable> {
@@ -231,18 +239,23 @@ fn read(word: &'static str, path: &Path) -> Result<Vec<u8>, Unusable> {
         if meta.len() > FILE_BYTES_MAX {
             return Err(io::Error::other(format!("it has {} bytes", meta.len())));
         }
-        std::fs::read(path)
+        // Some editors put a byte order mark before the first line, and pasted lines are indented.
+        let text = std::fs::read(path)?;
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+        let lines: Vec<_> = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).collect();
+        Ok(lines.join(&b'\n'))
     });
     let told = |error| format!("cannot read {}: {error}", path.display());
     read.map_err(|error| Unusable { word, what: told(error) })
 }
 
+/// It takes the moment of the last change of any kind, so that mended permissions count too.
+fn mark(path: &Path) -> Mark {
+    let meta = std::fs::metadata(path).ok()?;
+    Some((meta.ctime(), meta.ctime_nsec(), meta.size(), meta.ino()))
+}
+
 fn marks(files: &TlsFiles) -> [Mark; 3] {
-    let mark = |path: &PathBuf| {
-        std::fs::metadata(path)
-            .ok()
-            .map(|meta: Metadata| (meta.mtime(), meta.mtime_nsec(), meta.size(), meta.ino()))
-    };
     [mark(&files.cert_file), mark(&files.key_file), mark(&files.ca_file)]
 }
 

@@ -70,6 +70,9 @@ pub struct UserAgent {
     pub seed: String,
     /// Where it is reached.
     pub local: SocketAddr,
+    /// What its Via and Contact name, in small letters. Over any other transport than `udp` it
+    /// repeats no request (§17.1.1.2).
+    pub transport: &'static str,
     /// The methods that its INVITEs say it understands; empty: they do not say.
     pub allow: &'static str,
     /// The port that its session descriptions name.
@@ -98,6 +101,7 @@ impl UserAgent {
             name: name.to_owned(),
             seed: local.port().to_string(),
             local,
+            transport: "udp",
             allow: "",
             media_port: 30_000,
             t1: Duration::from_millis(500),
@@ -131,7 +135,10 @@ impl UserAgent {
 
     /// Where it is reached, as a Contact says it.
     pub(crate) fn contact(&self) -> String {
-        format!("<sip:{}@{}>", self.name, self.local)
+        match self.transport {
+            "udp" => format!("<sip:{}@{}>", self.name, self.local),
+            other => format!("<sip:{}@{};transport={other}>", self.name, self.local),
+        }
     }
 
     /// A session description, of the size that real ones have.
@@ -320,7 +327,9 @@ impl UserAgent {
                 return false;
             }
             if one.next_at.is_some_and(|at| at <= now) {
-                self.outputs.push((one.to, one.bytes.clone()));
+                if self.transport == "udp" || matches!(one.message, Message::Response(_)) {
+                    self.outputs.push((one.to, one.bytes.clone()));
+                }
                 let is_invite = matches!(&one.message, Message::Request(request)
                     if request.method == Method::Invite);
                 one.interval *= 2;

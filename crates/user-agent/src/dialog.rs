@@ -90,7 +90,8 @@ impl Dialog {
         let mut request = Request::new(method.clone(), self.target.clone());
         let headers = &mut request.headers;
         let (local, branch) = (agent.local, agent.unique());
-        headers.push(HeaderName::Via, format!("SIP/2.0/UDP {local};branch=z9hG4bK{branch}"));
+        let over = agent.transport.to_ascii_uppercase();
+        headers.push(HeaderName::Via, format!("SIP/2.0/{over} {local};branch=z9hG4bK{branch}"));
         headers.push(HeaderName::MaxForwards, "70");
         for route in &self.routes {
             headers.push(HeaderName::Route, route.clone());

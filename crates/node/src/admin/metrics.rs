@@ -2,6 +2,7 @@
 //! `rehome_`.
 
 mod applications;
+mod connections;
 mod directory;
 mod ports;
 mod relays;
@@ -60,6 +61,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     if let Some(statistics) = crossing {
         self::crossing(&mut page, statistics);
     }
+    connections::print(&mut page, status.connections.as_ref());
     ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);
     trunks::print(&mut page, &status.trunks);

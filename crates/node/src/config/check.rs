@@ -409,6 +409,8 @@ fn admin(config: &Config, findings: &mut Findings<'_>) {
 
 /// Two sockets of one process cannot share an address and a transport.
 fn addresses(config: &Config, findings: &mut Findings<'_>) {
+    let indexes: Vec<String> = (0..config.listener.len()).map(|at| at.to_string()).collect();
+    let listeners: Vec<_> = indexes.iter().map(|at| ["listener", at, "listen"]).collect();
     let mut udp: Vec<(&[&str], SocketAddr)> = Vec::new();
     let mut tcp: Vec<(&[&str], SocketAddr)> = Vec::new();
     if let Some(sip) = config.sip.as_ref().filter(|_| config.role.has_engine()) {
@@ -433,9 +435,10 @@ fn addresses(config: &Config, findings: &mut Findings<'_>) {
     tcp.extend(config.admin.as_ref().map(|admin| (["admin", "listen"].as_slice(), admin.listen)));
     let storage = config.storage.as_ref().and_then(|storage| storage.listen);
     tcp.extend(storage.map(|listen| (["storage", "listen"].as_slice(), listen)));
+    tcp.extend(listeners.iter().zip(&config.listener).map(|(path, it)| (&path[..], it.listen)));
     for list in [udp, tcp] {
         for (index, (path, address)) in list.iter().enumerate() {
-            let before = list[..index].iter().find(|(_, other)| other == address);
+            let before = list[..index].iter().find(|(_, other)| overlap(*other, *address));
             if let Some((other, _)) = before.filter(|_| address.port() != 0) {
                 findings.mistake(
                     path,
@@ -445,6 +448,11 @@ fn addresses(config: &Config, findings: &mut Findings<'_>) {
             }
         }
     }
+}
+
+fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
+    let has_any = one.ip().is_unspecified() || other.ip().is_unspecified();
+    one == other || has_any && one.port() == other.port() && one.is_ipv4() == other.is_ipv4()
 }
 
 /// Splits `host:port`; an IPv6 address stands in brackets.

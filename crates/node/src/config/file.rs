@@ -83,6 +83,12 @@ pub struct Config {
     pub site: Site,
     /// SIP towards the outside.
     pub sip: Option<Sip>,
+    /// Where connections are accepted.
+    #[serde(default)]
+    pub listener: Vec<super::listeners::Listener>,
+    /// The bounds of connections, and the TLS of those that Rehome opens.
+    #[serde(default)]
+    pub connections: super::listeners::Connections,
     /// RFC 3261 timers.
     #[serde(default)]
     pub timers: Timers,

@@ -29,6 +29,7 @@ pub(crate) mod rtp;
 pub(crate) mod servers;
 pub(crate) mod sipp;
 pub(crate) mod stage;
+pub(crate) mod stream;
 pub(crate) mod tap;
 pub(crate) mod two_edges;
 pub(crate) mod two_sites;

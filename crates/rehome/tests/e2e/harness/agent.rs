@@ -13,6 +13,13 @@ use std::time::Instant;
 use sip_message::{Bytes, Message, Method, Request, Response, StatusCode};
 use user_agent::{Dialog, Received, UserAgent};
 
+use super::stream::Stream;
+
+enum Way {
+    Udp(UdpSocket),
+    Stream(Stream),
+}
+
 /// A message that the script has not looked at yet. Repetitions are not told.
 #[derive(Clone, Debug)]
 pub(crate) struct Heard {
@@ -25,7 +32,7 @@ pub(crate) struct Heard {
 /// One user agent on its own port.
 pub(crate) struct Agent {
     user_agent: UserAgent,
-    socket: UdpSocket,
+    way: Way,
     began: Instant,
     /// What its peers are called by; the edge's address while it has no name.
     domain: String,
@@ -65,11 +72,29 @@ impl Agent {
         let socket = UdpSocket::bind(local).expect("the port is free");
         socket.set_nonblocking(true).expect("a socket can be made non-blocking");
         let local = socket.local_addr().expect("it is bound");
+        Self::on(Way::Udp(socket), name, local, edge)
+    }
+
+    /// An agent that sends and receives everything over one connection.
+    pub(crate) fn over(name: &str, stream: Stream) -> Self {
+        let Stream { transport, local, remote, .. } = stream;
+        let mut agent = Self::on(Way::Stream(stream), name, local, remote);
+        agent.transport = transport;
+        agent
+    }
+
+    /// Its connection. Another one may be put in its place.
+    pub(crate) fn stream(&mut self) -> &mut Stream {
+        let Way::Stream(stream) = &mut self.way else { panic!("this agent speaks UDP") };
+        stream
+    }
+
+    fn on(way: Way, name: &str, local: SocketAddr, edge: SocketAddr) -> Self {
         let mut user_agent = UserAgent::new(name, local, edge);
         user_agent.allow = "INVITE, ACK, CANCEL, BYE, OPTIONS, UPDATE";
         Self {
             user_agent,
-            socket,
+            way,
             began: Instant::now(),
             domain: edge.to_string(),
             doubled: false,
@@ -161,9 +186,8 @@ impl Agent {
     pub(crate) fn turn(&mut self) -> bool {
         let mut busy = false;
         let mut buffer = [0_u8; 65_536];
-        while let Ok((length, _source)) = self.socket.recv_from(&mut buffer) {
+        while let Some(bytes) = self.poll(&mut buffer) {
             busy = true;
-            let bytes = Bytes::copy_from_slice(&buffer[..length]);
             let message = match self.user_agent.receive(self.began.elapsed(), &bytes) {
                 Received::Request(request) => Message::Request(request),
                 Received::Response { response, .. } => Message::Response(response),
@@ -185,11 +209,23 @@ impl Agent {
         busy
     }
 
+    fn poll(&mut self, buffer: &mut [u8]) -> Option<Bytes> {
+        match &mut self.way {
+            Way::Udp(socket) => {
+                socket.recv(buffer).ok().map(|length| Bytes::copy_from_slice(&buffer[..length]))
+            }
+            Way::Stream(stream) => stream.poll(),
+        }
+    }
+
     fn send(&mut self) {
         for (to, bytes) in self.user_agent.take_outputs() {
             for _ in 0..=usize::from(self.doubled) {
                 // Loss is what repetitions are for.
-                let _lost = self.socket.send_to(&bytes, to);
+                let _is_sent = match &mut self.way {
+                    Way::Udp(socket) => socket.send_to(&bytes, to).is_ok(),
+                    Way::Stream(stream) => stream.send(&bytes),
+                };
             }
         }
     }

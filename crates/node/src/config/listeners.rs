@@ -1,0 +1,135 @@
+//! The keys of `[[listener]]` and `[connections]`: where an edge accepts connections, how many, and
+//! whom it trusts when it opens one.
+
+pub(super) mod check;
+
+use std::net::SocketAddr;
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+use vocab::Transport;
+
+use super::check::split_host_port;
+use crate::tls::sip::Files;
+pub use crate::tls::sip::Identity;
+
+/// `[[listener]]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Listener {
+    /// `tcp`, `tls`, `ws` or `wss`.
+    #[serde(deserialize_with = "transport")]
+    pub transport: Transport,
+    /// Where connections are accepted.
+    pub listen: SocketAddr,
+    /// `host:port` that Via, Contact and Record-Route name on its connections.
+    pub advertise: Option<String>,
+    /// The certificate that it shows, unless a client asks for the name of another one.
+    pub certificate: Option<PathBuf>,
+    /// The key of that certificate.
+    pub key: Option<PathBuf>,
+    /// Certificates for other names.
+    #[serde(default)]
+    pub more_certificates: Vec<Identity>,
+    /// Each client must show a certificate that one of these has signed.
+    pub client_ca: Option<PathBuf>,
+}
+
+fn transport<'de, D: Deserializer<'de>>(from: D) -> Result<Transport, D::Error> {
+    let name = String::deserialize(from)?;
+    let unknown = || D::Error::unknown_variant(&name, &["tcp", "tls", "ws", "wss"]);
+    Transport::parse(name.as_bytes()).ok_or_else(unknown)
+}
+
+fn identity(certificate: Option<&PathBuf>, key: Option<&PathBuf>) -> Option<Identity> {
+    Some(Identity { certificate: certificate?.clone(), key: key?.clone() })
+}
+
+impl Listener {
+    pub(crate) fn files(&self) -> Files {
+        let first = identity(self.certificate.as_ref(), self.key.as_ref());
+        let identities = first.into_iter().chain(self.more_certificates.clone()).collect();
+        Files { identities, ca: self.client_ca.clone() }
+    }
+
+    pub(crate) fn advertised(&self) -> edge::Listener {
+        let (host, port) = self.advertise.as_deref().and_then(split_host_port).unzip();
+        let in_uri =
+            |host: &str| if host.contains(':') { format!("[{host}]") } else { host.into() };
+        let port = port.unwrap_or(self.listen.port());
+        edge::Listener { transport: self.transport, host: host.map(in_uri), port }
+    }
+}
+
+/// `[connections]`. [`edge::Bounds`] has the defaults, and says what happens at each bound.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Connections {
+    /// Who signs the servers that Rehome connects to; without it, whom the system trusts.
+    pub ca: Option<PathBuf>,
+    /// What Rehome shows to a server that asks for a certificate.
+    pub certificate: Option<PathBuf>,
+    /// The key of that certificate.
+    pub key: Option<PathBuf>,
+    /// Accepted connections.
+    pub connections_max: Option<NonZeroU32>,
+    /// Accepted connections of one source.
+    pub per_source_max: Option<NonZeroU32>,
+    /// Connections before login.
+    pub strangers_max: Option<NonZeroU32>,
+    /// Connections of one source before login.
+    pub strangers_per_source_max: Option<NonZeroU32>,
+    /// Silence of a connection before login.
+    pub stranger_idle_s: Option<NonZeroU32>,
+    /// Connections that Rehome opens.
+    pub outward_max: Option<NonZeroU32>,
+    /// The time to open one.
+    pub connect_within_ms: Option<NonZeroU32>,
+    /// The time for the handshakes of a client, and for one message.
+    pub read_within_ms: Option<NonZeroU32>,
+    /// Bytes of a message.
+    pub message_bytes_max: Option<NonZeroU32>,
+    /// Bytes that wait for one slow reader.
+    pub unwritten_bytes_max: Option<NonZeroU32>,
+    /// Bytes of all messages that wait for an engine.
+    pub repeating_bytes_max: Option<NonZeroU32>,
+    /// Silence after which TCP asks whether the peer is still there.
+    pub keep_alive_s: Option<NonZeroU32>,
+}
+
+impl Connections {
+    pub(crate) fn files(&self) -> Files {
+        let own = identity(self.certificate.as_ref(), self.key.as_ref());
+        Files { identities: own.into_iter().collect(), ca: self.ca.clone() }
+    }
+
+    pub(crate) fn keep_alive_s(&self) -> u32 {
+        self.keep_alive_s.map_or(60, NonZeroU32::get)
+    }
+
+    pub(crate) fn bounds(&self) -> edge::Bounds {
+        let count = |set: Option<NonZeroU32>, usual| set.map_or(usual, |set| set.get() as usize);
+        let time = |set: Option<NonZeroU32>, unit: Duration| set.map(|set| unit * set.get());
+        let (s, ms) = (Duration::from_secs(1), Duration::from_millis(1));
+        let usual = edge::Bounds::default();
+        edge::Bounds {
+            connections_max: count(self.connections_max, usual.connections_max),
+            per_source_max: count(self.per_source_max, usual.per_source_max),
+            strangers_max: count(self.strangers_max, usual.strangers_max),
+            strangers_per_source_max: count(
+                self.strangers_per_source_max,
+                usual.strangers_per_source_max,
+            ),
+            stranger_idle: time(self.stranger_idle_s, s).unwrap_or(usual.stranger_idle),
+            outward_max: count(self.outward_max, usual.outward_max),
+            connect_within: time(self.connect_within_ms, ms).unwrap_or(usual.connect_within),
+            read_within: time(self.read_within_ms, ms).unwrap_or(usual.read_within),
+            message_bytes_max: count(self.message_bytes_max, usual.message_bytes_max),
+            unwritten_bytes_max: count(self.unwritten_bytes_max, usual.unwritten_bytes_max),
+            repeating_bytes_max: count(self.repeating_bytes_max, usual.repeating_bytes_max),
+        }
+    }
+}
