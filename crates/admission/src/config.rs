@@ -17,6 +17,8 @@ pub struct Config {
     pub edge: Option<Host>,
     /// The trusted addresses.
     pub peers: Peers,
+    /// Further hosts that mean the same as `edge`: those that listeners advertise.
+    pub own_hosts: Vec<Host>,
     /// Where nobody logs in, strangers are refused.
     pub is_for_peers_only: bool,
     /// What a challenge offers, in this order.
@@ -61,6 +63,7 @@ impl Default for Config {
         Self {
             domains: Vec::new(),
             edge: None,
+            own_hosts: Vec::new(),
             peers: Peers::default(),
             is_for_peers_only: false,
             algorithms: vec![Algorithm::Sha256, Algorithm::Md5],
@@ -105,8 +108,18 @@ impl Config {
     /// (RFC 3261 §19.1.1).
     pub(crate) fn is_ours(&self, uri: &Uri) -> bool {
         let Some(host) = uri.host() else { return uri.scheme().eq_ignore_ascii_case(b"tel") };
-        let is_edge = self.edge.as_ref().is_some_and(|edge| edge.equivalent(host));
+        let is_edge = self.edge.iter().chain(&self.own_hosts).any(|own| own.equivalent(host));
         (is_edge || self.domain_of(uri).is_some()) && !uri.has_param("maddr")
+    }
+
+    /// A URI at one of `own_hosts`, at the host that applications know as ours.
+    pub(crate) fn at_edge(&self, uri: &Uri) -> Option<Uri> {
+        let (host, edge) = (uri.host()?, self.edge.as_ref()?);
+        self.own_hosts.iter().find(|own| own.equivalent(host) && self.domain_of(uri).is_none())?;
+        let text = uri.to_string();
+        let (user, place) = text.split_once('@')?;
+        let rest = place.find([';', '?']).map_or("", |at| &place[at..]);
+        format!("{user}@{edge}{rest}").parse().ok()
     }
 
     /// Whether a user with this `dial` may call a URI outside the office.

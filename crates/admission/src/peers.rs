@@ -5,12 +5,17 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 use ipnet::IpNet;
+use sip_message::Headers;
+use vocab::Peer;
 
 use crate::trunk::TrunkPeer;
 use crate::user::Bounds;
 
 /// How the header lines begin that tell who somebody really is.
 const ASSERTING: [&[u8]; 2] = [b"P-Asserted-Identity:", b"Remote-Party-ID:"];
+
+/// The port of a sender that is no peer, whatever its host is.
+const NO_PEER: u16 = 0;
 
 /// An address, an address with its port, or a network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +72,9 @@ pub struct TrustedPeer {
 impl TrustedPeer {
     /// How narrowly it names an address, if it does. What is written counts before what is found.
     fn narrowness(&self, address: SocketAddr) -> Option<(u8, Option<u16>, bool)> {
+        if address.port() == NO_PEER {
+            return None;
+        }
         let ip = address.ip().to_canonical();
         let found = self.trunk.as_ref().filter(|trunk| trunk.found.has(ip));
         let found = found.map(|_| (IpNet::from(ip).prefix_len(), None, false));
@@ -91,6 +99,30 @@ impl Peers {
         let is_named = |it: &TrustedPeer| it.trunk.is_some() && line == Some(it.name.as_bytes());
         let found = self.0.iter().filter_map(|peer| Some((peer, peer.narrowness(address)?)));
         found.max_by_key(|(peer, narrowness)| (*narrowness, is_named(peer))).map(|(peer, _)| peer)
+    }
+
+    /// The sender of a message, with the port by which it is known as a peer, or as none.
+    ///
+    /// A connection comes from any port, so the port in the Via of a `request` counts. A phone
+    /// behind the peer's NAT names another host there. Any web page can open a WebSocket from the
+    /// network of its reader, so that is never a peer.
+    #[must_use]
+    pub fn recognise(&self, sender: Peer, request: Option<&Headers>) -> Peer {
+        if !sender.transport.is_stream() || self.0.is_empty() {
+            return sender;
+        }
+        let at = |port| SocketAddr::new(sender.addr.ip(), port);
+        let name_at = |address| self.at(address).map(|peer| &peer.name);
+        if sender.transport.is_websocket() {
+            return name_at(sender.addr).map_or(sender, |_| sender.at(at(NO_PEER)));
+        }
+        let is_its = |ip: IpAddr| ip.to_canonical() == sender.addr.ip().to_canonical();
+        let via = request.and_then(|headers| headers.via_top().ok()?);
+        let via = via.filter(|via| via.host.ip().is_none_or(is_its));
+        let listens = via.map(|via| at(via.port.unwrap_or(sender.transport.default_port())));
+        let is_news =
+            |it: &SocketAddr| name_at(*it).is_some() && name_at(*it) != name_at(sender.addr);
+        listens.filter(is_news).map_or(sender, |listens| sender.at(listens))
     }
 
     /// A message that we have printed, as this address may see it (RFC 3325 §5). That is decided as

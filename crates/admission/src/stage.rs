@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use interface::identity::Identity;
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, StatusCode, Uri};
-use vocab::{Instant, LabelKind, TokenSecret};
+use vocab::{Instant, LabelKind, Peer, TokenSecret};
 
 use crate::claims;
 use crate::config::{Config, WrongFrom};
@@ -62,6 +62,12 @@ impl Admission {
     /// The answer to [`Question::WhereIs`](crate::Question::WhereIs).
     pub fn is_at(&mut self, now: Instant, name: &Name, sources: &[SocketAddr]) {
         self.known.note_reading(now, name, sources);
+    }
+
+    /// As [`Peers::recognise`](crate::Peers::recognise).
+    #[must_use]
+    pub fn recognise(&self, sender: Peer, request: Option<&Headers>) -> Peer {
+        self.config.peers.recognise(sender, request)
     }
 
     /// Whether what this address begins passes without a password.
@@ -118,6 +124,9 @@ impl Admission {
         if let Some(number) = emergency.filter(|_| !is_open || !request.uri.is_sip())
             && let Some(uri) = emergency::uri(number, &request.uri, &config)
         {
+            request.uri = uri;
+        }
+        if let Some(uri) = config.at_edge(&request.uri) {
             request.uri = uri;
         }
         if !is_open {
@@ -208,11 +217,11 @@ impl Admission {
             }));
         }
         // Phones with a setting for the registrar write its address here, and the domain in To.
-        if request.uri.is_sip()
-            && !request.uri.is_sips()
-            && config.domain_of(&request.uri) != Some(name.domain.as_str())
-        {
-            request.uri = Uri::sip(None, name.domain.as_str(), None);
+        if request.uri.is_sip() && config.domain_of(&request.uri) != Some(name.domain.as_str()) {
+            let secure =
+                request.uri.is_sips().then(|| format!("sips:{}", name.domain).parse().ok());
+            request.uri =
+                secure.flatten().unwrap_or_else(|| Uri::sip(None, name.domain.as_str(), None));
         }
         // It ends here, so none of its credentials need be read again to see whose they are.
         request.headers.remove(&HeaderName::Authorization);

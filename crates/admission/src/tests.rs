@@ -167,3 +167,39 @@ fn only_peers_are_told_an_asserted_identity() {
     assert_eq!(shown("[::ffff:198.51.100.7]:1"), message);
     assert_eq!(shown(DESK), "SIP/2.0 200 OK\r\nPrivacy: id\r\n\r\nP-Asserted-Identity: text\r\n");
 }
+
+#[test]
+fn on_a_connection_a_peer_is_known_by_the_port_in_its_via_and_a_browser_is_none() {
+    use vocab::Transport::{Tcp, Tls, Udp, Wss};
+
+    let mut peers = config().peers;
+    peers.0[0].networks = vec!["192.0.2.9:5061".parse().unwrap()];
+    for (transport, from, via, expected) in [
+        (Tls, "192.0.2.9:40001", "192.0.2.9", Some("sbc")),
+        (Tcp, "192.0.2.9:40001", "sbc.test:5061", Some("sbc")),
+        (Tls, "192.0.2.9:40001", "192.0.2.9:5071", None),
+        (Tls, "192.0.2.9:40001", "10.0.0.5:5061", None),
+        (Tls, "192.0.2.8:40001", "192.0.2.9:5061", None),
+        (Udp, "192.0.2.9:40001", "192.0.2.9:5061", None),
+        (Tcp, "198.51.100.7:40001", "10.0.0.5", Some("trunk")),
+        (Wss, "198.51.100.7:40001", "198.51.100.7", None),
+    ] {
+        let mut headers = sip_message::Headers::default();
+        headers.push(sip_message::HeaderName::Via, format!("SIP/2.0/{transport} {via}"));
+        let sender = vocab::Peer { transport, addr: from.parse().unwrap(), flow: None };
+        let found = peers.at(peers.recognise(sender, Some(&headers)).addr);
+        assert_eq!(found.map(|peer| peer.name.as_str()), expected, "{sender} with {via}");
+    }
+}
+
+#[test]
+fn the_host_of_a_listener_is_ours_in_the_uri_and_any_host_in_the_first_route() {
+    let (edge, own_hosts) = (Some("sip.test".into()), vec!["tls.test".into()]);
+    let mut office = Office::new(Config { edge, own_hosts, ..config() });
+    for (host, status) in [("other.test", 403), ("tls.test:5061", PASSES)] {
+        let text = office.request(&format!("INVITE sip:bob@{host};user=ip"), "alice")
+            + "Route: <sip:edge1.test:5061;transport=tls;lr>\n";
+        assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), status);
+    }
+    assert!(office.shows("INVITE sip:bob@sip.test;user=ip "));
+}

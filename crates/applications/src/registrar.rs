@@ -11,7 +11,8 @@
 //! - authentication and authorisation (§10.3 steps 3 and 4), which come before any application;
 //! - proxying to other domains (step 1);
 //! - Date in the answer, because a core has no wall clock;
-//! - outbound (RFC 5626) beyond `+sip.instance` and `reg-id`, and GRUUs (RFC 5627).
+//! - outbound (RFC 5626) over UDP or behind a proxy, beyond `+sip.instance` and `reg-id`;
+//! - GRUUs (RFC 5627).
 
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use servlet::{Application, Cx, Decision, KeyView, Phone, Reply};
 use sip_message::{Bytes, HeaderName, Headers, Method, Request, StatusCode, Uri};
 
 mod binding;
+mod outbound;
 mod phone;
 
 use crate::b2bua::{self, B2bua};
@@ -94,8 +96,9 @@ impl Registrar {
     }
 
     fn register(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
-        let mut reply = match self.registered(cx, request) {
-            Ok(bindings) => with_bindings(Reply::new(StatusCode::OK), &bindings),
+        let granted = outbound::granted(&request.headers);
+        let mut reply = match granted.and_then(|ok| Ok((ok, self.registered(cx, request)?))) {
+            Ok((ok, bindings)) => with_bindings(ok, &bindings),
             Err(refusal) => return Decision::Respond(refusal),
         };
         // RFC 3327 §5.3: the answer has the Path of the request.
@@ -230,7 +233,10 @@ impl Registrar {
             // rules. … If the binding does exist, the registrar checks the Call-ID value. … if they
             // are the same and the value of CSeq is higher, the registrar MUST [update or remove].
             // If not, the update MUST be aborted and the request fails."
-            let is_named = |binding: &Binding| binding.uri.equivalent(&uri);
+            let is_named = |binding: &Binding| {
+                binding.uri.equivalent(&uri)
+                    && !outbound::are_two_flows(&binding.instance, &instance)
+            };
             // A removal goes by the address alone: phones take their old address back after they
             // have registered the new one, both with the same instance.
             let is_replaced = |binding: &Binding| {
@@ -243,7 +249,11 @@ impl Registrar {
             if known.any(|binding| !binding.yields_to(call_id, cseq)) {
                 return Err(Reply::new(StatusCode::SERVER_INTERNAL_ERROR));
             }
-            let slot = after.iter().find(|it| is_named(it)).map_or(NO_SLOT, |named| named.slot);
+            let earlier = after
+                .iter()
+                .find(|it| is_named(it))
+                .or_else(|| after.iter().find(|it| is_replaced(it)));
+            let slot = earlier.map_or(NO_SLOT, |earlier| earlier.slot);
             after.retain(|binding| !is_named(binding) && !is_replaced(binding));
             if expires > 0 {
                 let (left, call_id) = (Duration::from_secs(expires.into()), call_id.clone());
@@ -336,6 +346,9 @@ fn redirect(cx: &Cx<'_>, request: &Request) -> Decision {
 fn with_bindings(mut reply: Reply, bindings: &[Binding]) -> Reply {
     for binding in bindings {
         let mut contact = binding.contact();
+        if reply.headers.contains(&HeaderName::FlowTimer) {
+            outbound::name_flow(&mut contact, &binding.instance);
+        }
         contact.params.set("expires", Some(&binding.seconds_left().to_string()));
         reply = reply.with(HeaderName::Contact, contact.print());
     }

@@ -55,6 +55,8 @@ pub struct Account {
     pub referred_by: Bytes,
     /// Who the caller was found to be, for [`Identity::read`].
     pub identity: Bytes,
+    /// The transport on which the caller was last heard.
+    pub transport: vocab::Transport,
 }
 
 /// What a leg keeps for its accounting record, where its own addresses do not tell it. Most calls
@@ -103,6 +105,7 @@ impl Account {
                 ([b"<", &dialled[..], b">"].concat().into(), dialled)
             }
         };
+        let line = leg.dialogs.first().and_then(|dialog| dialog.line.as_ref());
         Self {
             key,
             salt: crossing.salt,
@@ -127,6 +130,7 @@ impl Account {
             },
             referred_by: bill.referred_by,
             identity: bill.identity,
+            transport: line.map(|line| line.peer.transport).unwrap_or_default(),
         }
     }
 }

@@ -17,7 +17,8 @@ use crate::next_hop::Fallback;
 use crate::reach::Way;
 use crate::step::{Known, Stepper};
 use crate::transaction::{Client, ClientKey, InviteClient, Packet, Reliability};
-use crate::{headers, session_description};
+use crate::way_back::{WayBack, is_unreached};
+use crate::{headers, session_description, sips};
 
 /// The largest CSeq: "MUST be less than 2**31" (RFC 3261 §8.1.1.5).
 pub(crate) const CSEQ_MAX: u32 = (1 << 31) - 1;
@@ -37,6 +38,24 @@ pub(crate) struct Launch {
 }
 
 impl Known<'_> {
+    /// Phones write their own transport into the URI that they call. A next hop would take that for
+    /// the way on from there.
+    fn without_callers_transport(
+        &self,
+        serving: u16,
+        request: &Request,
+        mut leg: OutboundLeg,
+    ) -> OutboundLeg {
+        let caller = self.call.local.serving(serving).and_then(|it| it.peer());
+        if caller.is_some_and(|it| it.transport.is_stream())
+            && leg.next_hop.is_some()
+            && leg.target.param("transport") == request.uri.param("transport")
+        {
+            leg.target = leg.target.without_param("transport");
+        }
+        leg
+    }
+
     /// Has our Contact say what the Contact of a relayed request says.
     fn describe(&self, request: &Request, made: &mut Headers) {
         if let Some(described) = Described::by(&request.headers)
@@ -77,6 +96,10 @@ impl Stepper<'_> {
                         None => destination(&outbound.target),
                     }
                 });
+                let outbound = match to_phone {
+                    Some(_) => outbound,
+                    None => self.known().without_callers_transport(serving, request, outbound),
+                };
                 (to, outbound, self.known().remaining_routes(serving, request))
             }
         };
@@ -229,6 +252,8 @@ impl Stepper<'_> {
             headers::apply(&leg.edits, &mut outgoing.request.headers);
         }
         let login = crate::trunk::prepare(self, leg, &mut outgoing, is_in_dialog);
+        let may_leave = is_in_dialog || sips::secure(self.call, purpose, &mut outgoing);
+        let way_back = WayBack::of(self, leg, &outgoing.to);
         let (now, timers) = (self.now, &self.setting.timers);
         let method = outgoing.request.method.clone();
         let begins_leg = method == Method::Invite && !is_in_dialog;
@@ -260,13 +285,20 @@ impl Stepper<'_> {
             login,
             fallback,
             cancelled_by: None,
+            way_back,
+            insecure_at: (!may_leave).then_some(now),
             newer: Bytes::new(),
         });
-        self.carry_out(&outcome);
+        if may_leave {
+            self.carry_out(&outcome);
+        }
     }
 
     /// What one leg answered, for the other leg.
     pub(crate) fn relayed_answer(&mut self, leg: Option<u16>, response: &Response) -> Answer {
+        if is_unreached(response) && sips::is_asked_for(self.call) {
+            return sips::refusal(self.setting);
+        }
         let mut answer = Answer::new(response.status);
         answer.reason = Some(response.reason.clone());
         let is_withheld = leg.is_some_and(|leg| is_withheld_from(&self.call.crossing, leg));

@@ -18,6 +18,7 @@ use crate::{Call, Effect};
 
 mod chain;
 mod crossing;
+mod lines;
 mod local;
 mod outbox;
 mod sound;
@@ -95,7 +96,10 @@ fn section(now: Instant, write: impl FnOnce(&mut Writer<'_>)) -> Bytes {
 
 impl Call {
     /// Schema 1 knows the two built-in applications, and calls that they alone steer.
-    fn schema(&self) -> u32 {
+    pub(crate) fn schema(&self) -> u32 {
+        if lines::has_any(self) {
+            return SCHEMA_FLOWS;
+        }
         let crossing = &self.crossing;
         if crossing.registration.is_some() {
             return SCHEMA_FLOWS;

@@ -280,6 +280,9 @@ impl Stepper<'_> {
                 None => self.known().contact(leg, serving.fork),
             };
             response.headers.push(HeaderName::Contact, contact);
+            if request.uri.is_sips() {
+                crate::sips::raise_contact(&mut response.headers);
+            }
         }
         let tag = self.known().tag(serving.site, answer.tag.unwrap_or(serving.tag));
         complete(&mut response, answer, &tag);
@@ -342,7 +345,7 @@ pub(crate) fn aside(ordinal: u16) -> u16 {
 }
 
 /// Adds to a bare response what the answer says, and the To tag if the request had none.
-fn complete(response: &mut Response, answer: Answer, tag: &str) {
+pub(crate) fn complete(response: &mut Response, answer: Answer, tag: &str) {
     if let Some(reason) = answer.reason {
         response.reason = reason;
     }
@@ -492,12 +495,16 @@ pub(crate) fn at(host: Host, port: u16) -> Destination {
     }
 }
 
-/// Where the response to a request goes over UDP (§18.2.2, RFC 3581 §4).
+/// Where the response to a request goes: back on its connection, or over UDP where its Via says
+/// (§18.2.2, RFC 3581 §4).
 ///
 /// **Deviation** from §18.2.2: `maddr` of the Via is not followed. Requests do not come by
 /// multicast here, and whoever may name a place for responses can aim them, and their repetitions,
 /// at anybody.
 pub(crate) fn reply_peer(request: &Request, source: Peer) -> Peer {
+    if source.transport.is_stream() {
+        return source;
+    }
     let Ok(Some(via)) = request.headers.via_top() else { return source };
     let port = via.port.unwrap_or(5060);
     let ip = via.received().or_else(|| via.host.ip()).unwrap_or_else(|| source.addr.ip());

@@ -6,6 +6,7 @@
 //! their tokens were minted with.
 
 use std::collections::BTreeMap;
+use std::iter::repeat;
 use std::net::SocketAddr;
 
 use bytes::Bytes;
@@ -16,6 +17,7 @@ use crate::Flow;
 use crate::account::Bill;
 use crate::chain::state::Applications;
 use crate::headers::Edit;
+use crate::line::Line;
 use crate::media::state::Sound;
 use crate::phones::Kept;
 use crate::proxy::Proxied;
@@ -146,8 +148,10 @@ pub(crate) struct Dialog {
     /// Where requests go in place of the target, when that cannot be reached: where the peer was
     /// last heard from, or the next hop of its INVITE. An older version forgets it.
     pub(crate) at: Option<SocketAddr>,
-    /// The way on which the peer was last heard.
+    /// The edge through which the peer was last heard.
     pub(crate) flow: Option<Flow>,
+    /// The connection on which it was, if on any.
+    pub(crate) line: Option<Box<Line>>,
     /// What the peer's Contact says of itself in parameters: [`crate::contact`].
     pub(crate) features: Bytes,
     pub(crate) newer: Bytes,
@@ -208,6 +212,20 @@ impl Crossing {
 
     pub(crate) fn dialog_mut(&mut self, leg: u16, fork: u16) -> Option<&mut Dialog> {
         self.leg_mut(leg)?.dialogs.iter_mut().find(|dialog| dialog.fork == fork)
+    }
+
+    /// All dialogs, each with its leg; 0 for those that have none.
+    pub(crate) fn dialogs(&self) -> impl Iterator<Item = (u16, &Dialog)> {
+        let of_legs = self.legs.iter().flat_map(|leg| repeat(leg.id).zip(&leg.dialogs));
+        let proxied = self.proxied.iter().flat_map(|it| it.caller.iter().chain(&it.callees));
+        of_legs.chain(repeat(0).zip(proxied))
+    }
+
+    pub(crate) fn dialogs_mut(&mut self) -> impl Iterator<Item = (u16, &mut Dialog)> {
+        let of_legs = self.legs.iter_mut().flat_map(|leg| repeat(leg.id).zip(&mut leg.dialogs));
+        let proxied =
+            self.proxied.iter_mut().flat_map(|it| it.caller.iter_mut().chain(&mut it.callees));
+        of_legs.chain(repeat(0).zip(proxied))
     }
 
     /// Forgets a leg; the one that was linked with it stands alone then.
@@ -374,6 +392,7 @@ impl Dialog {
             routes: Vec::new(),
             at: None,
             flow: None,
+            line: None,
             features: Bytes::new(),
             newer: Bytes::new(),
         }

@@ -27,10 +27,9 @@ impl Known<'_> {
     fn objection(&self, request: &Request) -> Option<Answer> {
         // §8.2.2.1: "If the Request-URI uses a scheme not supported by the UAS, it SHOULD reject
         // the request with a 416 (Unsupported URI Scheme) response." A number of RFC 3966 has no
-        // host: it is for the application to say who takes it. §26.2.2 wants each hop of a `sips`
-        // request secured, which UDP is not.
+        // host: it is for the application to say who takes it.
         let is_number = request.uri.scheme().eq_ignore_ascii_case(b"tel");
-        if request.uri.is_sips() || !(request.uri.is_sip() || is_number) {
+        if !(request.uri.is_sip() || is_number) {
             return Some(Answer::new(StatusCode::UNSUPPORTED_URI_SCHEME));
         }
         // §8.2.2.2: "If the request has no tag in the To header field, the UAS core MUST check the
@@ -44,10 +43,12 @@ impl Known<'_> {
         }
         // A proxy leaves Require to the callee (§16.3), so a chain is asked first.
         let is_chained = self.setting.takers(&request.method).next().is_some();
-        let has_path = self.setting.phones.has_path && request.method == Method::Register;
-        if let Some(answer) =
-            unsupported_beside(request, has_path.then_some("path")).filter(|_| !is_chained)
-        {
+        let of_registrar: &[&str] = match request.method == Method::Register {
+            true if self.setting.phones.has_path => &["outbound", "path"],
+            true => &["outbound"],
+            false => &[],
+        };
+        if let Some(answer) = unsupported_beside(request, of_registrar).filter(|_| !is_chained) {
             return Some(answer);
         }
         if request.method != Method::Invite {
@@ -86,10 +87,11 @@ impl Known<'_> {
 }
 
 impl Stepper<'_> {
-    pub(crate) fn on_request(&mut self, request: &Request, source: Peer) {
+    pub(crate) fn on_request(&mut self, request: &Request, came_from: Peer) {
+        let source = self.known().storable(came_from);
         match request.method {
             Method::Ack if proxy::within(self, request, source).is_some() => return,
-            Method::Ack => return self.on_ack(request),
+            Method::Ack => return self.on_ack(request, source),
             Method::Cancel => return self.on_cancel(request, source),
             Method::Invite
             | Method::Bye
@@ -108,7 +110,7 @@ impl Stepper<'_> {
         let Some(key) = ServerKey::of(request) else {
             return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));
         };
-        if self.absorb_repetition(&key) {
+        if self.absorb_repetition(&key, source) {
             return;
         }
         // Whoever hangs up regards the call as over, whatever the answer (§15.1.1): a BYE is served
@@ -118,7 +120,15 @@ impl Stepper<'_> {
             return self.refuse_for_now(request, source, StatusCode::SERVICE_UNAVAILABLE);
         }
         let is_in_dialog = request.headers.to_tag().is_ok_and(|tag| tag.is_some());
-        if !is_in_dialog {
+        if !is_in_dialog && source != came_from {
+            let text = "a request on a connection is refused, because an engine of this site or \
+                        another one is too old to read its record: upgrade all engines";
+            let kind = NoticeKind::OlderEngines;
+            self.effects.push(Notice::effect("b2bua", self.call.key, kind, text.into()));
+            self.refuse_for_now(request, came_from, StatusCode::SERVICE_UNAVAILABLE);
+        } else if !is_in_dialog && request.uri.is_sips() && !source.transport.is_secure() {
+            self.refuse(request, source, crate::sips::refusal(self.setting));
+        } else if !is_in_dialog {
             self.on_request_that_begins(request, key, source);
         } else if proxy::within(self, request, source).is_none() {
             self.on_request_within(request, key, source);
@@ -126,10 +136,11 @@ impl Stepper<'_> {
     }
 
     /// A request that is served already gets what was answered last, if anything.
-    fn absorb_repetition(&mut self, key: &ServerKey) -> bool {
+    fn absorb_repetition(&mut self, key: &ServerKey, source: Peer) -> bool {
         let (now, timers) = (self.now, &self.setting.timers);
         let mut servings = self.call.local.servings.iter_mut();
         let Some(serving) = servings.find(|serving| serving.key() == key) else { return false };
+        serving.repeated_by(source);
         let outcome = match &mut serving.machine {
             ServerMachine::Invite(machine) => {
                 machine.step(now, invite_server::Input::Request, timers)
@@ -291,7 +302,7 @@ impl Stepper<'_> {
             ..Dialog::begin(served.tag, caller_target(headers).unwrap_or_default())
         };
         if let Some(peer) = served.peer() {
-            dialog.hear(self.setting, peer, Some(headers));
+            dialog.hear_first(self.setting, peer, request);
         }
         let id = self.call.crossing.fresh_ordinal();
         let application = self.call.local.serving(serving)?.application;
@@ -363,13 +374,13 @@ fn refuses_sdp(headers: &Headers) -> bool {
 }
 
 pub(crate) fn unsupported(request: &Request) -> Option<Answer> {
-    unsupported_beside(request, None)
+    unsupported_beside(request, &[])
 }
 
-fn unsupported_beside(request: &Request, also: Option<&str>) -> Option<Answer> {
+fn unsupported_beside(request: &Request, also: &[&str]) -> Option<Answer> {
     let tags = request.headers.option_tags(&HeaderName::Require);
     let is_understood = |tag: &Bytes| {
-        let mut ours = also.into_iter().chain([SUPPORTED]);
+        let mut ours = also.iter().copied().chain([SUPPORTED]);
         ours.any(|ours| tag.eq_ignore_ascii_case(ours.as_bytes())) || goes_through(tag)
     };
     let unknown: Vec<Bytes> = tags.into_iter().filter(|tag| !is_understood(tag)).collect();

@@ -53,8 +53,13 @@ impl Known<'_> {
 
 impl Stepper<'_> {
     /// An ACK: of a 2xx if it belongs to a dialog, else of a failure. Never answered.
-    pub(crate) fn on_ack(&mut self, request: &Request) {
+    pub(crate) fn on_ack(&mut self, request: &Request, source: Peer) {
         if let Some(serving) = self.known().accepted_invite(request) {
+            if source.connection().is_some()
+                && let Some((leg, fork)) = self.known().find_dialog(request)
+            {
+                self.hear(leg, fork, source, None);
+            }
             return self.on_ack_of_2xx(serving, request);
         }
         let (now, timers) = (self.now, &self.setting.timers);
@@ -127,7 +132,13 @@ impl Stepper<'_> {
             .flat_map(|asking| &asking.acks)
             .find(|acked| acked.tag == tag && contains(&acked.packet.bytes, call_id))
             .map(|acked| acked.packet.clone());
-        let Some(packet) = packet else { return false };
+        let Some(mut packet) = packet else { return false };
+        // The first ACK may have been lost with its connection.
+        if let Some((before, heard)) = crate::line::connected(&packet.to).zip(self.heard)
+            && before.transport == heard.transport
+        {
+            packet.to = crate::Destination::Peer(heard);
+        }
         self.send(packet);
         true
     }
@@ -361,6 +372,8 @@ impl Stepper<'_> {
     }
 
     fn fire_asking(&mut self, index: usize) {
+        crate::sips::fire(self, index);
+        crate::way_back::fire(self, index);
         self.fire_fallback(index);
         let (now, timers) = (self.now, &self.setting.timers);
         let Some(asking) = self.call.local.askings.get_mut(index) else { return };

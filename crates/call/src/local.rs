@@ -14,6 +14,7 @@ use crate::transaction::{
     invite_client, invite_server, server,
 };
 use crate::trunk::state::Login;
+use crate::way_back::WayBack;
 use crate::{Destination, Peer};
 
 /// Everything about a call that does not cross.
@@ -108,6 +109,10 @@ pub(crate) struct Asking {
     pub(crate) fallback: Option<Fallback>,
     /// The CANCEL of the other leg that is to be passed on, while ours has to wait.
     pub(crate) cancelled_by: Option<Bytes>,
+    /// Of a request on a connection: how its peer is found if that is gone.
+    pub(crate) way_back: Option<Box<WayBack>>,
+    /// It has not left, for want of TLS, and fails at this moment: [`crate::sips`].
+    pub(crate) insecure_at: Option<Instant>,
     pub(crate) newer: Bytes,
 }
 
@@ -225,6 +230,7 @@ impl Local {
         self.askings.retain(|asking| !asking.machine.is_terminated());
         for asking in self.askings.iter_mut().filter(|asking| !asking.is_pending()) {
             asking.give_up_at = None;
+            asking.way_back = None;
             match &mut asking.machine {
                 ClientMachine::Invite(machine) => machine.request.bytes = Bytes::new(),
                 ClientMachine::Other(machine) => machine.request.bytes = Bytes::new(),
@@ -275,6 +281,18 @@ impl Serving {
         }
     }
 
+    /// The sender has repeated it. If that came on a new connection, the responses go there.
+    pub(crate) fn repeated_by(&mut self, source: Peer) {
+        let is_same =
+            |it: Peer| (it.transport, it.addr.ip()) == (source.transport, source.addr.ip());
+        if source.connection().is_some() && self.peer().is_some_and(is_same) {
+            let (ServerMachine::Invite(InviteServer { to, .. })
+            | ServerMachine::Other(Server { to, .. })) = &mut self.machine;
+            *to = Destination::Peer(source);
+            self.unacknowledged.iter_mut().for_each(|it| it.response.to = to.clone());
+        }
+    }
+
     pub(crate) fn is_invite(&self) -> bool {
         matches!(self.machine, ServerMachine::Invite(_))
     }
@@ -316,6 +334,13 @@ impl Asking {
         match &self.machine {
             ClientMachine::Invite(machine) => &machine.request,
             ClientMachine::Other(machine) => &machine.request,
+        }
+    }
+
+    pub(crate) fn request_mut(&mut self) -> &mut Packet {
+        match &mut self.machine {
+            ClientMachine::Invite(machine) => &mut machine.request,
+            ClientMachine::Other(machine) => &mut machine.request,
         }
     }
 
@@ -372,11 +397,14 @@ impl Asking {
     /// later: "the ACK MUST be sent to the same address, port, and transport to which the original
     /// request was sent" (§17.1.1.2).
     pub(crate) fn answered_by(&mut self, source: Peer) {
-        let to = match &mut self.machine {
-            ClientMachine::Invite(machine) => &mut machine.request.to,
-            ClientMachine::Other(machine) => &mut machine.request.to,
-        };
+        let to = &mut self.request_mut().to;
         match to {
+            // An edge has opened a connection for it.
+            Destination::Peer(peer)
+                if peer.connection().is_none() && source.connection().is_some() =>
+            {
+                *peer = source
+            }
             Destination::Peer(_) => {}
             Destination::Host { .. } => *to = Destination::Peer(source),
         }
@@ -388,7 +416,8 @@ impl Asking {
             ClientMachine::Other(machine) => machine.next_deadline(),
         };
         let fallback = self.fallback.as_ref().map(|fallback| fallback.at);
-        machine.into_iter().chain(self.give_up_at).chain(fallback).min()
+        let way_back = self.way_back.as_ref().and_then(|way| way.due_at).or(self.insecure_at);
+        machine.into_iter().chain(self.give_up_at).chain(fallback).chain(way_back).min()
     }
 
     /// Whether it is an INVITE that nobody was heard of, and that is to be cancelled if anybody is.

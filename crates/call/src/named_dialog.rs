@@ -123,7 +123,8 @@ impl Call {
         let (_, dialog) = self.end_of(&name, ours, &token, secret)?;
         // Where callers are checked, a route that a phone has recorded opens no way to a trunk.
         if let Some(addr) = dialog.at.filter(|_| aimed.headers.contains(&identity::HEADER)) {
-            return Some(Destination::Peer(Peer { flow: dialog.flow, ..Peer::from(addr) }));
+            let on_udp = Peer { flow: dialog.flow, ..Peer::from(addr) };
+            return Some(Destination::Peer(dialog.line.as_ref().map_or(on_udp, |it| it.peer)));
         }
         dialog.reach(&hop(&Uri::parse(&dialog.target).ok()?, &dialog.routes)?)
     }

@@ -140,6 +140,10 @@ pub enum NoticeKind {
     TrunkChallenged,
     /// A request has failed at a challenge of a trunk.
     TrunkRefused,
+    /// A request has reached its peer on another way, because a connection was gone.
+    FlowMoved,
+    /// A request has failed, because its peer did not come back in time.
+    FlowLost,
     /// A call was refused, because an engine of an older release could not read its record.
     OlderEngines,
 }

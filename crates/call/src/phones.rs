@@ -17,8 +17,12 @@ use sip_message::{HeaderName, NameAddr, Request, Uri, Via};
 use vocab::Instant;
 
 use crate::compose::destination;
+use crate::line::{self, Line};
 use crate::step::Stepper;
 use crate::{Destination, Flow, Nat, Notice, NoticeKind, Peer, Setting};
+
+/// Earlier connections of a phone that are remembered.
+const EARLIER_MAX: usize = 8;
 
 /// How registered phones are reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,6 +51,8 @@ pub(crate) struct Kept {
     /// Where its last request came from: the phone, its NAT, or the first proxy of its path.
     pub(crate) source: Option<SocketAddr>,
     pub(crate) flow: Option<Flow>,
+    /// `None` over UDP.
+    pub(crate) connected: Option<Box<Connected>>,
     /// If `source` is a trusted peer: where that one has heard the phone from.
     pub(crate) behind_peer: Option<SocketAddr>,
     /// Requests go to `source`, not to the address that the Contact or the path names.
@@ -62,7 +68,49 @@ pub(crate) struct Kept {
     pub(crate) newer: Bytes,
 }
 
+/// The connection of a phone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Connected {
+    pub(crate) peer: Peer,
+    /// Those that it had before, the newest first. A call that began on one finds the phone by it.
+    pub(crate) earlier: Vec<u64>,
+}
+
+impl Connected {
+    fn after(before: Option<&Kept>, peer: Peer) -> Option<Box<Self>> {
+        let now_on = line::number(peer)?;
+        let earlier = before.into_iter().flat_map(Kept::connections).filter(|it| *it != now_on);
+        Some(Box::new(Self { peer, earlier: earlier.take(EARLIER_MAX).collect() }))
+    }
+}
+
 impl Kept {
+    /// Where its last request came from, and on which way.
+    pub(crate) fn peer(&self) -> Option<Peer> {
+        let on_udp = self.source.map(|source| Peer { flow: self.flow, ..source.into() });
+        self.connected.as_ref().map(|it| it.peer).or(on_udp)
+    }
+
+    /// The same for a call. Behind a proxy the connection is not the phone's own.
+    pub(crate) fn line(&self) -> Option<Line> {
+        let mut line = Line::to(self.peer()?);
+        if self.phone.path.is_empty() {
+            line.user = String::from_utf8_lossy(&self.phone.user).into();
+            line.instance = line::instance(&self.phone.instance);
+        }
+        Some(line)
+    }
+
+    fn connections(&self) -> impl Iterator<Item = u64> {
+        let all = self.connected.iter();
+        all.flat_map(|it| line::number(it.peer).into_iter().chain(it.earlier.iter().copied()))
+    }
+
+    /// Whether this is its connection, or was.
+    pub(crate) fn had(&self, connection: u64) -> bool {
+        self.connections().any(|it| it == connection)
+    }
+
     /// Behind a proxy, the NAT is that proxy's matter.
     pub(crate) fn is_behind_nat(&self) -> bool {
         self.is_at_source && self.phone.path.is_empty()
@@ -89,12 +137,18 @@ pub(crate) fn change(
         }
         let source = Some(sender.addr);
         let before = state.phones.extract_if(.., |kept| kept.phone.timer == phone.timer).last();
+        let before = before.filter(|it| {
+            it.phone.contact == phone.contact
+                || !phone.instance.is_empty() && it.phone.instance == phone.instance
+        });
+        let connected = Connected::after(before.as_ref(), sender);
         let same = before.filter(|it| it.phone.contact == phone.contact && it.source == source);
         let mut kept = Kept {
             is_at_source: is_at_source(&phone, request, sender.addr, setting),
             phone: Phone { is_silent: false, ..phone },
             source,
-            flow: sender.flow,
+            flow: line::edge_of(sender),
+            connected,
             behind_peer: behind_peer(request),
             since_ms: same.map_or_else(|| setting.wall_ms(now), |same| same.since_ms),
             ping_at: None,

@@ -25,7 +25,8 @@ use crate::local::{Purpose, ServerMachine};
 use crate::reach::Way;
 use crate::step::Stepper;
 use crate::transaction::{ServerKey, invite_server};
-use crate::{Account, Destination, Peer};
+use crate::way_back::WayBack;
+use crate::{Account, Destination, Peer, Setting};
 
 /// In place of the number of a servlet: the request is proxied.
 pub(crate) const PROXY: u16 = u16::MAX - 1;
@@ -83,8 +84,7 @@ pub(crate) fn begin(step: &mut Stepper<'_>, serving: u16, request: &Request, ord
     if let Some(ordinal) = route {
         let setting = step.setting;
         let token = step.call.mint(TokenKind::Route, setting.here, ordinal, &setting.secret);
-        let uri = Uri::sip(Some(&token), setting.edge.host.clone(), Some(setting.edge.port));
-        copy.headers.push_front(HeaderName::RecordRoute, format!("<{uri};lr>"));
+        copy.headers.push_front(HeaderName::RecordRoute, record_route(&token, setting));
     }
     step.call.crossing.legs.retain(|other| leg.as_ref().is_none_or(|leg| leg.id != other.id));
     let account = leg.as_ref().map(|leg| Account::of(step, leg, EndReason::Lost));
@@ -109,7 +109,16 @@ pub(crate) fn begin(step: &mut Stepper<'_>, serving: u16, request: &Request, ord
         }
         let to = next_route.clone().filter(|_| !way.is_the_only()).unwrap_or(way.to);
         launch(step, serving, Some(fork), request, to);
+        if let Some(asking) = step.call.local.askings.last_mut() {
+            asking.way_back = way.line.map(|line| WayBack::on(*line, step.now, step.setting));
+        }
     }
+}
+
+/// Our Record-Route as it is for UDP. An edge writes it anew for a connection.
+fn record_route(token: &str, setting: &Setting) -> String {
+    let uri = Uri::sip(Some(token), setting.edge.host.clone(), Some(setting.edge.port));
+    format!("<{uri};lr>")
 }
 
 /// The copy that each of `branches` gets, or why the request goes nowhere (§16.3).

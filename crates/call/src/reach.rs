@@ -4,17 +4,21 @@
 //! that only its own network can reach; it hears what comes back the way on which it last sent
 //! something. A peer that names no usable Contact at all is reached at the next hop that its INVITE
 //! took. A dialog with a route set is another matter: its first entry says where requests go.
+//!
+//! A peer that speaks on a connection is reached on that (RFC 5626 §5.3, RFC 5923).
 
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use sip_message::{Headers, Uri};
+use sip_message::{Headers, Request, Uri};
 
 use crate::compose::{destination, hop};
 use crate::contact;
 use crate::crossing::Dialog;
-use crate::step::Stepper;
-use crate::{Destination, Peer, Setting};
+use crate::line::{Line, edge_of};
+use crate::setting::SCHEMA_FLOWS;
+use crate::step::{Known, Stepper};
+use crate::{Destination, Peer, Setting, Transport};
 
 /// How the first request to a callee gets there.
 #[derive(Clone, Debug)]
@@ -23,6 +27,8 @@ pub(crate) struct Way {
     /// Its Route headers.
     pub(crate) path: Vec<Bytes>,
     pub(crate) is_behind_nat: bool,
+    /// Of a phone that has registered on a connection.
+    pub(crate) line: Option<Box<Line>>,
 }
 
 impl Way {
@@ -36,7 +42,8 @@ impl Way {
     pub(crate) fn lead(&self, dialog: &mut Dialog) {
         dialog.routes.clone_from(&self.path);
         if let Destination::Peer(peer) = self.to {
-            (dialog.at, dialog.flow) = (self.is_behind_nat.then_some(peer.addr), peer.flow);
+            (dialog.at, dialog.flow) = (self.is_behind_nat.then_some(peer.addr), edge_of(peer));
+            dialog.line.clone_from(&self.line);
         }
     }
 }
@@ -61,6 +68,8 @@ impl Nat {
         let is_reachable = match named {
             // Nobody can be sent anything there: the `0.0.0.0` of old phones, port 0.
             None => false,
+            // RFC 7118 §B.1: a browser does not know its address.
+            Some(Destination::Host { name, .. }) if name.ends_with(b".invalid") => false,
             Some(Destination::Host { .. }) => self != Self::Always,
             Some(Destination::Peer(named)) => {
                 let (ip, from) = (named.addr.ip().to_canonical(), heard.ip().to_canonical());
@@ -91,6 +100,7 @@ pub(crate) fn is_private(ip: IpAddr) -> bool {
 impl Dialog {
     /// Notes where the peer was heard from, and its Contact if the message has one that counts.
     pub(crate) fn hear(&mut self, setting: &Setting, heard: Peer, contact: Option<&Headers>) {
+        let heard = self.hear_on(heard, contact);
         let named = contact.and_then(|headers| Some((headers, contact::uri_of(headers)?)));
         if let Some((headers, target)) = named {
             self.at = setting.nat.way_round(&target, heard.addr);
@@ -99,7 +109,7 @@ impl Dialog {
         } else if self.at.is_some() {
             self.at = Some(heard.addr);
         }
-        self.flow = heard.flow.or(self.flow);
+        self.flow = edge_of(heard).or(self.flow);
         // A phone could name an expensive number at the trunk as its own address, and have it
         // called by an INVITE that replaces this dialog.
         if let Some(is_trusted) = setting.is_trusted.as_ref().filter(|_| contact.is_some())
@@ -113,6 +123,55 @@ impl Dialog {
         }
     }
 
+    /// The same for the request that begins the dialog.
+    pub(crate) fn hear_first(&mut self, setting: &Setting, heard: Peer, request: &Request) {
+        self.hear(setting, heard, Some(&request.headers));
+        let Some(line) = &mut self.line else { return };
+        line.is_sips = request.uri.is_sips();
+        // Where nobody logs in, From is believed as the To of a REGISTER is.
+        if !request.headers.contains(&interface::identity::HEADER)
+            && let Ok(from) = request.headers.from()
+            && crate::registrations::record_of(from.uri.clone(), setting).is_some()
+        {
+            line.note_user(from.uri.to_string(), &request.headers);
+        }
+    }
+
+    /// Follows the peer to the connection that it speaks on. Returns where it is taken to be.
+    fn hear_on(&mut self, heard: Peer, headers: Option<&Headers>) -> Peer {
+        match (&mut self.line, heard.connection()) {
+            (Some(line), on) if on == line.peer.connection() || !line.allows(heard.transport) => {
+                return line.peer;
+            }
+            (Some(line), Some(_)) => line.peer = heard,
+            (None, Some(_)) => {
+                let line = headers.map_or_else(|| Line::to(heard), |it| Line::of_sender(heard, it));
+                self.line = Some(Box::new(line));
+            }
+            (_, None) => self.line = None,
+        }
+        heard
+    }
+
+    /// Whether a peer that is no phone has named another machine for the rest of the dialog.
+    fn leaves(&self, line: &Line, hop: &Uri) -> bool {
+        let Some(Destination::Peer(named)) = destination(hop) else { return false };
+        let ip = named.addr.ip().to_canonical();
+        line.user.is_empty()
+            && line.allows(named.transport)
+            && ip != line.peer.addr.ip().to_canonical()
+            && if self.routes.is_empty() { self.at.is_none() } else { !is_private(ip) }
+    }
+
+    /// Whether the first route, or else the target, asks for a connection.
+    fn names_a_stream(&self) -> bool {
+        let next = Uri::parse(&self.target).ok().and_then(|it| hop(&it, &self.routes));
+        next.as_ref().and_then(destination).is_some_and(|to| match to {
+            Destination::Peer(peer) => peer.transport.is_stream(),
+            Destination::Host { choice, .. } => choice.transport.is_some_and(Transport::is_stream),
+        })
+    }
+
     /// The address that the first route names, or else the target.
     fn next_address(&self) -> Option<SocketAddr> {
         match destination(&hop(&Uri::parse(&self.target).ok()?, &self.routes)?)? {
@@ -123,6 +182,9 @@ impl Dialog {
 
     /// Where a request of ours goes whose next hop has this URI.
     pub(crate) fn reach(&self, hop: &Uri) -> Option<Destination> {
+        if let Some(line) = self.line.as_ref().filter(|line| !self.leaves(line, hop)) {
+            return Some(Destination::Peer(line.peer));
+        }
         let to = match self.at.filter(|_| self.routes.is_empty()) {
             Some(at) => Destination::from(at),
             None => destination(hop)?,
@@ -134,11 +196,27 @@ impl Dialog {
     }
 }
 
+impl Known<'_> {
+    /// A peer without its connection, while some engine could not read a record that has one.
+    pub(crate) fn storable(&self, peer: Peer) -> Peer {
+        let is_too_new = peer.connection().is_some()
+            && self.setting.schema_max < SCHEMA_FLOWS
+            && self.call.schema() < SCHEMA_FLOWS;
+        if is_too_new { Peer { flow: edge_of(peer), ..peer } } else { peer }
+    }
+}
+
 impl Stepper<'_> {
     /// A message of a peer within its dialog: requests go where it came from, where that counts.
     pub(crate) fn hear(&mut self, leg: u16, fork: u16, heard: Peer, contact: Option<&Headers>) {
         if let Some(dialog) = self.call.crossing.dialog_mut(leg, fork) {
+            let (was_on_udp, at, flow) = (dialog.line.is_none(), dialog.at, dialog.flow);
             dialog.hear(self.setting, heard, contact);
+            // RFC 3261 §18.1.1: a peer on UDP uses TCP for one large message, and then closes it.
+            if was_on_udp && heard.transport == Transport::Tcp && !dialog.names_a_stream() {
+                let on_udp = dialog.at.map(|on_tcp| at.unwrap_or(on_tcp));
+                (dialog.line, dialog.at, dialog.flow) = (None, on_udp, flow);
+            }
         }
     }
 }

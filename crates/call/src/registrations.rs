@@ -3,6 +3,9 @@
 //! The registrar is shown a request for the user on a copy of the user's record, and the contacts
 //! of its redirect are the reply. So nothing here knows how the registrar keeps them.
 
+pub(crate) mod flows;
+
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -15,7 +18,7 @@ use vocab::{CallKey, Instant};
 use crate::crossing::ApplicationState;
 use crate::phones::Kept;
 use crate::setting::REGISTRAR;
-use crate::{Call, Question, REPLY_BYTES_MAX, Replied, Setting};
+use crate::{Call, Question, REPLY_BYTES_MAX, Replied, Setting, Transport};
 
 /// One contact of a user.
 #[derive(Clone, Debug)]
@@ -28,6 +31,8 @@ pub struct Registered {
     pub phone: Phone,
     /// Where its REGISTER came from.
     pub source: Option<SocketAddr>,
+    /// What that came over.
+    pub transport: Transport,
     /// Since when it is there, by the wall clock.
     pub since_ms: Option<u64>,
     /// Time until it expires.
@@ -46,21 +51,35 @@ fn request_for(question: &Question) -> Result<Request, String> {
 /// # Errors
 /// When the question names no user.
 pub fn record(question: &Question, setting: &Setting) -> Result<Option<CallKey>, String> {
-    let request = request_for(question)?;
-    let registrar = setting.servlet(REGISTRAR).filter(|_| request.uri.user().is_some());
-    Ok(registrar.and_then(|registrar| {
-        let key = registrar.session_key(&KeyView::new(&request))?;
-        Some(setting.named_record(registrar.name(), &key))
-    }))
+    Ok(record_of(request_for(question)?.uri, setting))
+}
+
+/// The record of a user, if the registrar serves that domain.
+pub(crate) fn record_of(user: Uri, setting: &Setting) -> Option<CallKey> {
+    let registrar = setting.servlet(REGISTRAR).filter(|_| user.user().is_some())?;
+    let key = registrar.session_key(&KeyView::new(&Request::new(Method::Invite, user)))?;
+    Some(setting.named_record(registrar.name(), &key))
 }
 
 /// The reply, from that record or from its absence.
 #[must_use]
 pub fn reply(question: &Question, call: Option<&Call>, now: Instant, setting: &Setting) -> Replied {
+    if let Some(sought) = flows::Sought::by(question) {
+        let user = call.and_then(|call| remaining(call, now));
+        let phones = user.as_ref().and_then(of_registrar).map_or(&[][..], |it| &it.phones);
+        return Replied { id: question.id, result: Ok(sought.among(phones)) };
+    }
     let result = request_for(question).map(|request| {
         let asked = call.zip(setting.servlet(REGISTRAR));
         let found = asked.and_then(|(call, registrar)| contacts(&request, call, now, registrar));
         let mut found = found.unwrap_or_default();
+        // RFC 5626 §7: of the flows of one phone, one is tried at a time.
+        let mut seen = BTreeSet::new();
+        found.retain(|it| {
+            let instance = crate::line::instance(&it.phone.instance);
+            let is_flow = it.transport.is_stream() && it.phone.path.is_empty();
+            !is_flow || instance.is_empty() || seen.insert(instance)
+        });
         loop {
             let contacts: Vec<_> = found.iter().map(|it| &it.target.uri).collect();
             let phones: Vec<_> = found.iter().map(Registered::told).collect();
@@ -115,8 +134,12 @@ fn contacts(
     let Decision::Respond(reply) = registrar.on_initial_request(&mut cx, request) else {
         return None;
     };
+    // Two flows of a phone may have the same Contact. The registrar names a silent one last.
+    let mut unnamed: Vec<&Kept> = phones.iter().collect();
+    unnamed.sort_by_key(|kept| kept.phone.is_silent);
     let registered = |contact: &NameAddr| {
-        Registered::of(contact, phones.iter().find(|it| it.phone.contact == contact.uri.as_bytes()))
+        let at = unnamed.iter().position(|it| it.phone.contact == contact.uri.as_bytes());
+        Registered::of(contact, at.map(|at| unnamed.remove(at)))
     };
     Some(reply.headers.contacts().ok()?.iter().map(registered).collect())
 }
@@ -130,7 +153,10 @@ impl Registered {
             let path = kept.phone.path.iter().filter_map(|proxy| NameAddr::parse(proxy).ok());
             target.path = path.map(|proxy| proxy.uri.to_string()).collect();
             target.via = kept.source.filter(|_| kept.is_at_source).map(|it| it.to_string());
-            target.edge = kept.flow.map(|flow| flow.edge.to_string());
+            target.edge = match kept.connected {
+                Some(_) => kept.line().map(|line| line.to_string()),
+                None => kept.flow.map(|flow| flow.edge.to_string()),
+            };
             target.behind_nat = kept.is_behind_nat();
         }
         Self {
@@ -138,14 +164,21 @@ impl Registered {
             q: q.unwrap_or(1000),
             phone: kept.map(|kept| kept.phone.clone()).unwrap_or_default(),
             source: kept.and_then(|kept| kept.behind_peer.or(kept.source)),
+            transport: kept.and_then(Kept::peer).map(|it| it.transport).unwrap_or_default(),
             since_ms: kept.map(|kept| kept.since_ms),
             left: Duration::from_secs(text("expires").and_then(|it| it.parse().ok()).unwrap_or(0)),
         }
     }
 
     fn told(&self) -> Value {
-        let Self { target, q, phone, source, since_ms, left: _ } = self;
+        let Self { target, q, phone, source, transport, since_ms, left: _ } = self;
         let agent = String::from_utf8_lossy(&phone.agent);
-        json!({ "target": target, "q": q, "agent": agent, "source": source, "since_ms": since_ms })
+        let mut told = json!({
+            "target": target, "q": q, "agent": agent, "source": source, "since_ms": since_ms,
+        });
+        if transport.is_stream() {
+            told["transport"] = transport.name().into();
+        }
+        told
     }
 }

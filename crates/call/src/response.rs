@@ -33,6 +33,7 @@ impl Known<'_> {
 
 impl Stepper<'_> {
     pub(crate) fn on_response(&mut self, response: &Response, source: Peer) {
+        let source = self.known().storable(source);
         self.heard = Some(source);
         // §8.1.3.3: "If more than one Via header field value is present in a response, the UAC
         // SHOULD discard the message."
@@ -55,7 +56,7 @@ impl Stepper<'_> {
         });
         let Some(index) = found else {
             if cseq.method == Method::Options {
-                keep_alive::hear(self, salt);
+                keep_alive::hear(self, salt, response);
                 registration::on_pong(self, response);
             }
             if response.status.is_success() && cseq.method == Method::Invite {
@@ -67,23 +68,9 @@ impl Stepper<'_> {
             }
             return;
         };
-        self.call.local.askings[index].answered_by(source);
-        let (now, timers) = (self.now, &self.setting.timers);
-        let outcome = match &mut self.call.local.askings[index].machine {
-            ClientMachine::Invite(machine) => {
-                machine.step(now, invite_client::Input::Response(response), timers)
-            }
-            ClientMachine::Other(machine) => {
-                machine.step(now, client::Input::Response(response), timers)
-            }
-        };
-        self.carry_out(&outcome);
-        if outcome.event == Some(Event::Response) {
-            match login::judge(self, index, response) {
-                Verdict::Passes => self.on_answer(index, response),
-                Verdict::Refused(refusal) => self.on_answer(index, &refusal),
-                Verdict::Answered => {}
-            }
+        if !crate::way_back::absorbs(self, index, response, source) {
+            self.call.local.askings[index].answered_by(source);
+            take(self, index, response);
         }
     }
 
@@ -469,6 +456,40 @@ impl Stepper<'_> {
             Purpose::Ending => {}
         }
     }
+}
+
+/// Gives a response to its transaction, and then to whoever waits for it.
+fn take(step: &mut Stepper<'_>, index: usize, response: &Response) {
+    let (now, timers) = (step.now, &step.setting.timers);
+    let outcome = match &mut step.call.local.askings[index].machine {
+        ClientMachine::Invite(machine) => {
+            machine.step(now, invite_client::Input::Response(response), timers)
+        }
+        ClientMachine::Other(machine) => {
+            machine.step(now, client::Input::Response(response), timers)
+        }
+    };
+    // A failure that nobody has sent gets no ACK.
+    if step.heard.is_some() {
+        step.carry_out(&outcome);
+    }
+    if outcome.event == Some(Event::Response) {
+        match login::judge(step, index, response) {
+            Verdict::Passes => step.on_answer(index, response),
+            Verdict::Refused(refusal) => step.on_answer(index, &refusal),
+            Verdict::Answered => {}
+        }
+    }
+}
+
+/// At a deadline: a request of ours fails as if its next hop had given this answer.
+pub(crate) fn fail_here(step: &mut Stepper<'_>, index: usize, answer: Answer) -> Option<()> {
+    let asking = &step.call.local.askings[index];
+    let mut response = Response::to_request(&kept_request(&asking.request().bytes)?, answer.status);
+    let tag = step.known().tag(step.setting.here, asking.branch());
+    crate::compose::complete(&mut response, answer, &tag);
+    take(step, index, &response);
+    Some(())
 }
 
 /// Forgets a first INVITE that has not left. The status is the one that a 503 of the next hop

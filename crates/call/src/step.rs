@@ -14,10 +14,10 @@ use vocab::Instant;
 
 use crate::chain::{self, News};
 use crate::phones::keep_alive;
-use crate::proxy;
 use crate::transaction::{Outcome, Packet};
 use crate::trunk::{self, registration};
 use crate::{Account, Call, Changed, Destination, Effect, Input, Peer, Setting, Step};
+use crate::{proxy, way_back};
 
 /// Rounds of due deadlines in one step: an application may set a timer that is due at once.
 const DUE_ROUNDS_MAX: usize = 64;
@@ -87,7 +87,11 @@ impl Call {
                 stepper.on_request(request, source);
             }
             Input::Response { response, source } => stepper.on_response(response, source),
-            Input::Replied(replied) => stepper.news.push_back(News::Replied(replied.clone())),
+            Input::Replied(replied) => {
+                if way_back::on_replied(stepper, replied).is_none() {
+                    stepper.news.push_back(News::Replied(replied.clone()));
+                }
+            }
             Input::Told(told) if told.application == trunk::APPLICATION => {
                 registration::on_told(stepper, told);
             }
@@ -124,6 +128,7 @@ impl Call {
             news: VecDeque::new(),
         };
         run(&mut stepper);
+        way_back::follow_dialogs(&mut stepper);
         chain::run(&mut stepper);
         let mut effects = stepper.effects;
         let accounts = stepper.accounts.into_iter();

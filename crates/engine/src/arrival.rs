@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use call::{Destination, Peer, Replied, Told};
 use sip_message::{Message, Method, Request};
-use vocab::{CallKey, Instant, SiteId, TokenSecret};
+use vocab::{CallKey, Instant, Mark, SiteId, TokenSecret};
 
 /// The way a message took to this engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +52,8 @@ pub(crate) struct Arrival {
     /// The datagram as it came, for another site or the edge; the body of a reply or an event.
     pub(crate) raw: Bytes,
     pub(crate) origin: Origin,
+    /// An edge repeats it until it gets this back.
+    pub(crate) mark: Option<Mark>,
     pub(crate) kind: Kind,
     /// A token of ours names the call, so that some site held it once. Of an event: it names the
     /// call by its id, or there was another sign that some site holds the record.
@@ -82,6 +84,7 @@ impl Arrival {
             content,
             raw,
             origin: Origin::Outside,
+            mark: None,
             kind,
             has_token: false,
             is_second: false,

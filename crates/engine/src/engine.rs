@@ -4,10 +4,10 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::{Destination, Flow, Heard, Peer};
+use call::{Destination, Heard, Peer};
 use sip_message::StatusCode;
-use tier_protocol::{Cause, Command, ForwardedMessage, GateMessage, Reply, SCHEMA_FIRST};
-use vocab::{CallKey, Instant, ReplicaId, SiteId, ViewNumber};
+use tier_protocol::{Cause, Command, GateMessage, Reply, SCHEMA_FIRST};
+use vocab::{CallKey, Instant, Mark, ReplicaId, SiteId, ViewNumber};
 
 use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::bounds::Bounds;
@@ -32,6 +32,7 @@ use crate::tellers::Tellers;
 use crate::tier::Tier;
 use crate::turn::{State, Turn};
 use crate::turns::Turns;
+use crate::{forward, receipt};
 
 /// Hears which call is about to be stepped and under which lock, and `None` when the step is over.
 pub type OnStep = Box<dyn Fn(Option<(CallKey, vocab::LockToken)>) + Send + Sync>;
@@ -93,7 +94,7 @@ impl Engine {
         match input {
             Input::Datagram { source, bytes, offered_by } => {
                 let origin = offered_by.map_or(Origin::Outside, Origin::Offered);
-                self.on_datagram(now, source, bytes, origin);
+                self.on_datagram(now, (source, receipt::wanted(source, &bytes)), bytes, origin);
             }
             Input::Reply { from, view, reply } => self.on_reply(now, from, view, reply),
             Input::TierUp { replica } => {
@@ -170,14 +171,12 @@ impl Engine {
             }
             GateMessage::Pulled { key, turn, answer } => self.on_pulled(now, key, turn, answer),
             GateMessage::Forwarded { from, message } => {
-                let ForwardedMessage { source, edge, bytes, key: _, telling } = message;
-                if let Some(telling) = telling {
+                let (source, mark) = forward::sender(&message);
+                if let Some(telling) = message.telling {
                     return self.on_telling(now, from, telling);
                 }
-                let flow = edge.map(|edge| Flow { edge, connection: None });
-                let source = Peer { flow, ..Peer::from(source) };
                 self.stats.forwarded_in += 1;
-                self.on_datagram(now, source, bytes, Origin::Forwarded(from));
+                self.on_datagram(now, (source, mark), message.bytes, Origin::Forwarded(from));
             }
             GateMessage::Batch { id, from: _, bytes, waited_ms } => {
                 self.with_inbox(|inbox, site| {
@@ -187,18 +186,33 @@ impl Engine {
         }
     }
 
-    fn on_datagram(&mut self, now: Instant, source: Peer, bytes: Bytes, origin: Origin) {
+    fn on_datagram(
+        &mut self,
+        now: Instant,
+        (source, mark): (Peer, Option<Mark>),
+        bytes: Bytes,
+        origin: Origin,
+    ) {
         self.stats.datagrams += 1;
         let limits = &self.config.limits.message;
         match ingress::take(source, bytes, origin, &self.config.setting, limits) {
-            Ingress::Request(incoming) => entering::enter(self, now, incoming, now),
+            Ingress::Request(mut incoming) => {
+                if let Some(entrance) = &self.entrance {
+                    incoming.source =
+                        entrance.admission.recognise(source, Some(&incoming.request.headers));
+                }
+                incoming.mark = mark;
+                return entering::enter(self, now, incoming, now);
+            }
             Ingress::For(key, mut arrival) => {
-                if let (Some(entrance), Content::Sip(message, _)) =
+                if let (Some(entrance), Content::Sip(message, source)) =
                     (&self.entrance, &mut arrival.content)
                 {
+                    *source = entrance.admission.recognise(*source, None);
                     entrance.admission.clean(message.headers_mut(), source.addr);
                 }
-                self.admit(now, key, arrival);
+                arrival.mark = mark;
+                return self.admit(now, key, arrival);
             }
             Ingress::Malformed(answer) => {
                 self.stats.malformed += 1;
@@ -213,6 +227,7 @@ impl Engine {
             Ingress::Stray => self.stats.strays += 1,
             Ingress::Nothing => {}
         }
+        receipt::give(&mut self.tier, source, mark);
     }
 
     /// Lets a message wait for its call, within the bounds.

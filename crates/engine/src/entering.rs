@@ -9,7 +9,7 @@ use crate::engine::Engine;
 use crate::entrance::{self, Entry};
 use crate::find_call::Nameless;
 use crate::ingress::Incoming;
-use crate::stateless;
+use crate::{receipt, stateless};
 
 /// `since` is when the request came.
 pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, since: Instant) {
@@ -18,7 +18,7 @@ pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, s
     let secret = &setting.secret;
     let answer = match entrance.judge((now, since), &mut incoming, setting, &mut stats.admission) {
         Entry::Passes => return pass(engine, now, incoming),
-        Entry::Ends => return,
+        Entry::Ends => return receipt::give(&mut engine.tier, incoming.source, incoming.mark),
         Entry::Pings => {
             let any_call = secret.call_key(&[&incoming.identity.to_be_bytes()]);
             entrance::pong(engine.is_open() && engine.tier.map.is_up(any_call, now))
@@ -57,9 +57,11 @@ pub(crate) fn go_on(engine: &mut Engine, now: Instant) -> bool {
 }
 
 fn pass(engine: &mut Engine, now: Instant, incoming: Incoming) {
+    let (source, mark) = (incoming.source, incoming.mark);
     match incoming.find_call(&engine.config.setting) {
-        Ok((key, arrival)) => engine.admit(now, key, arrival),
+        Ok((key, arrival)) => return engine.admit(now, key, arrival),
         Err(Nameless::NoIdentity) => engine.stats.malformed += 1,
         Err(Nameless::Panicked) => engine.stats.panics += 1,
     }
+    receipt::give(&mut engine.tier, source, mark);
 }

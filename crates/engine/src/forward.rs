@@ -7,10 +7,10 @@
 //! response that still carries a forwarding engine's Via can pass through any engine.
 
 use bytes::Bytes;
-use call::{Destination, Peer};
+use call::{Connection, Destination, Flow, Peer};
 use sip_message::{HeaderName, Host, Message, Method, Request, Response, StatusCode, Uri};
-use tier_protocol::ForwardedMessage;
-use vocab::{CallKey, Token, TokenKind, TokenSecret};
+use tier_protocol::{Connected, ForwardedMessage};
+use vocab::{CallKey, Mark, Token, TokenKind, TokenSecret};
 
 use crate::find_call::{is_within, read_branch};
 use crate::stateless::return_path;
@@ -48,9 +48,26 @@ pub(crate) fn outgoing(
             copy.print()
         }
     };
+    let connected = source.connection().map(|connection| Connected {
+        transport: source.transport,
+        connection: connection.0.get(),
+        mark: crate::receipt::wanted(source, raw).map(|mark| mark.0),
+    });
     let Peer { addr: source, flow, .. } = source;
     let edge = flow.map(|flow| flow.edge);
-    Ok(ForwardedMessage { key, source, edge, bytes, telling: None })
+    Ok(ForwardedMessage { key, source, edge, bytes, telling: None, connected })
+}
+
+/// Who sent a message that another site has forwarded, and the mark that its edge waits for.
+pub(crate) fn sender(message: &ForwardedMessage) -> (Peer, Option<Mark>) {
+    let connected = message.connected;
+    let connection = connected.and_then(|it| Connection::new(it.connection));
+    let sender = Peer {
+        transport: connected.map(|it| it.transport).unwrap_or_default(),
+        addr: message.source,
+        flow: message.edge.map(|edge| Flow { edge, connection }),
+    };
+    (sender, connected.and_then(|it| it.mark).map(Mark))
 }
 
 /// The answer that sends a phone to the edge of the site where its call lives (RFC 3261 §8.3);
@@ -68,7 +85,8 @@ pub(crate) fn redirect(
         Message::Response(_) => return None,
     };
     let is_hop_by_hop = matches!(request.method, Method::Ack | Method::Cancel);
-    if is_hop_by_hop || !is_within(request, secret) {
+    // The other site's address is one for UDP.
+    if is_hop_by_hop || source.transport.is_stream() || !is_within(request, secret) {
         return None;
     }
     // The tag names the call; the user part of our Contacts says nothing of it.

@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use bytes::{Bytes, BytesMut};
 use call::{Destination, Peer};
 use sip_message::{HeaderName, Headers, Host, Message, Request, Response, Via, parse_datagram};
-use vocab::{CallKey, TokenSecret};
+use vocab::{CallKey, Mark, TokenSecret};
 
 use crate::arrival::{Arrival, Content, Origin, kind_of};
 use crate::find_call::{Nameless, Returning, find_by_request, find_by_response};
@@ -39,6 +39,8 @@ pub(crate) struct Incoming {
     pub(crate) source: Peer,
     pub(crate) raw: Bytes,
     origin: Origin,
+    /// As [`Arrival::mark`].
+    pub(crate) mark: Option<Mark>,
     /// As [`Arrival::identity`].
     pub(crate) identity: u64,
     /// The site that forwarded it has admitted it.
@@ -49,13 +51,16 @@ pub(crate) struct Incoming {
 
 impl Incoming {
     pub(crate) fn find_call(self, setting: &call::Setting) -> Result<(CallKey, Arrival), Nameless> {
-        let Self { request, source, raw, origin, identity, is_admitted: _, quotas } = self;
+        let Self { request, source, raw, origin, mark, identity, is_admitted: _, quotas } = self;
         let named = find_by_request(&request, setting)?;
         let names = call::named_call(&request, &setting.secret);
         let message = Message::Request(request);
         let kind = kind_of(&message, named.by_token);
         let arrival = Arrival::new(Content::Sip(message, source), raw, kind, identity);
-        Ok((named.key, Arrival { origin, has_token: named.by_token, names, quotas, ..arrival }))
+        Ok((
+            named.key,
+            Arrival { origin, mark, has_token: named.by_token, names, quotas, ..arrival },
+        ))
     }
 }
 
@@ -106,6 +111,7 @@ fn take_request(
         source,
         raw,
         origin,
+        mark: None,
         identity,
         is_admitted,
         quotas: Vec::new(),

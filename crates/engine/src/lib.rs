@@ -39,6 +39,7 @@ mod planted;
 mod quarantine;
 mod reader;
 mod reading;
+mod receipt;
 mod registrations;
 mod seek;
 mod site_inbox;

@@ -123,6 +123,7 @@ impl Engine {
     pub(crate) fn on_quarantined(&mut self, key: CallKey, number: u64) {
         if let Some(turn) = self.turns.take_asking(key, number) {
             self.stats.refused_poison += turn.arrivals.len() as u64;
+            self.tier.out.extend(crate::receipt::all(&turn.arrivals));
             for arrival in &turn.arrivals {
                 self.refuse(arrival, StatusCode::SERVER_INTERNAL_ERROR);
             }

@@ -217,7 +217,10 @@ impl Engine {
                 self.stats.no_such_call += 1;
                 self.refuse(&arrival, StatusCode::CALL_DOES_NOT_EXIST);
             }
-            Kind::Ack | Kind::Answer | Kind::Response => self.stats.strays += 1,
+            Kind::Ack | Kind::Answer | Kind::Response => {
+                self.stats.strays += 1;
+                self.tier.out.extend(crate::receipt::all(&[arrival]));
+            }
         }
     }
 

@@ -58,6 +58,9 @@ pub(crate) fn answer(
 /// Where a response to a request with this top Via goes (RFC 3261 §18.2.2, RFC 3581 §4).
 /// `source` is where the request came from, when that is known here.
 pub(crate) fn return_path(via: &Via, source: Option<Peer>) -> Destination {
+    if let Some(source) = source.filter(|source| source.transport.is_stream()) {
+        return Destination::Peer(source);
+    }
     let port = match via.rport() {
         Some(Some(port)) => port,
         Some(None) => source.map_or(DEFAULT_PORT, |source| source.addr.port()),

@@ -78,6 +78,7 @@ impl Engine {
         };
         let Storing { held, token, what, call, became, number: _, repeat: _, stored_by: _ } =
             *storing;
+        self.tier.out.extend(crate::receipt::all(held.arrivals()));
         self.transmit(held.release(&proof), what.epoch());
         match what {
             What::Put { record, .. } => {

@@ -88,7 +88,13 @@ pub(crate) fn heard(hearing: Hearing, call: String) -> Heard {
 
 fn to_site(site: SiteId, key: CallKey, telling: Telling) -> Output {
     let source = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
-    let message =
-        ForwardedMessage { key, source, bytes: Bytes::new(), edge: None, telling: Some(telling) };
+    let message = ForwardedMessage {
+        key,
+        source,
+        bytes: Bytes::new(),
+        edge: None,
+        connected: None,
+        telling: Some(telling),
+    };
     Output::Gate(EngineMessage::ForwardTo { site, message })
 }

@@ -20,6 +20,7 @@ use crate::held::{Grant, Held, Stored};
 use crate::homing::{Homing, find_home, is_stub};
 use crate::order;
 use crate::reading::Purpose;
+use crate::receipt;
 use crate::step::{self, Failure, Form, Job, Next, Outcome, Start};
 use crate::turn::{Became, Believed, State, Storing, Turn, What};
 
@@ -262,6 +263,7 @@ impl Engine {
                         self.tell_strike(key, grant, StrikeKind::Panicked, what, &arrival.raw);
                     }
                     self.refuse(&arrival, StatusCode::SERVER_INTERNAL_ERROR);
+                    self.tier.out.extend(receipt::all(&[arrival]));
                     match start {
                         Start::Begin { .. } => return self.work_nothing(now, key, turn, grant),
                         Start::Ghost => return self.unlock(key, grant.token),
@@ -291,6 +293,7 @@ impl Engine {
                 }
                 Err(Failure::NoGhost) => {
                     self.stats.strays += 1;
+                    self.tier.out.extend(receipt::all(&turn.arrivals));
                     return self.unlock(key, grant.token);
                 }
             }
@@ -325,13 +328,12 @@ impl Engine {
     ) {
         let Outcome { mut effects, mut unreleased, changed, next, ahead: _ } = outcome;
         let Work { key, grant, start, due, resume } = *work;
-        let ends_here = match &next {
-            Next::Same(_) => true,
-            Next::Over => grant.base.is_none(),
-            Next::Lives(_) => false,
-        };
-        if ends_here && !effects.is_empty() && !self.may_believe(key, &turn) {
-            return self.confirm_work(now, turn, work);
+        if matches!((&next, grant.base), (Next::Same(_), _) | (Next::Over, None)) {
+            let says = !effects.is_empty() || receipt::all(&turn.arrivals).next().is_some();
+            if says && !self.may_believe(key, &turn) {
+                return self.confirm_work(now, turn, work);
+            }
+            self.tier.out.extend(receipt::all(&turn.arrivals));
         }
         self.stats.resumed += u64::from(resume);
         if restores {

@@ -231,6 +231,9 @@ fn line(account: &Account, epoch: Epoch, now: Instant, wall: u64) -> String {
         "ended_by": known(&account.ended_by),
         "referred_by": known(&account.referred_by),
     });
+    if account.transport.is_stream() {
+        record["transport"] = account.transport.name().into();
+    }
     if !account.identity.is_empty() {
         let identity = interface::identity::Identity::read(&account.identity);
         record["identity"] = serde_json::json!({

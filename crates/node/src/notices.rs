@@ -15,7 +15,12 @@ use crate::log_budget::LogBudget;
 const LINES_PER_S: u32 = 5;
 /// Characters of a text, which may quote what a peer or a server sent.
 const TEXT_MAX: usize = 512;
-const OF_PHONES: [NoticeKind; 2] = [NoticeKind::PhoneEvicted, NoticeKind::PhoneSilent];
+const OF_PHONES: [NoticeKind; 4] = [
+    NoticeKind::PhoneEvicted,
+    NoticeKind::PhoneSilent,
+    NoticeKind::FlowMoved,
+    NoticeKind::FlowLost,
+];
 
 /// By the name of the application. Names come from the configurations of the sites alone.
 #[derive(Debug, Default)]
@@ -63,7 +68,7 @@ impl Notices {
         noticed.last_error = Some(format!("call {call}: {text}"));
     }
 
-    pub(crate) fn counters_of_phones(&self) -> [(String, u64); 2] {
+    pub(crate) fn counters_of_phones(&self) -> [(String, u64); OF_PHONES.len()] {
         OF_PHONES.map(|kind| (word(kind).into(), self.phones.get(&kind).map_or(0, |it| it.count)))
     }
 
@@ -101,6 +106,8 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::PhoneSilent => "phone_silent",
         NoticeKind::TrunkChallenged => "trunk_challenged",
         NoticeKind::TrunkRefused => "trunk_refused",
+        NoticeKind::FlowMoved => "flow_moved",
+        NoticeKind::FlowLost => "flow_lost",
         NoticeKind::OlderEngines => "older_engines",
     }
 }

@@ -370,6 +370,7 @@ fn the_answer_to_an_event_reaches_the_engine_that_forwarded_it_or_none() {
         tier_protocol::Telling::Heard { engine: B, ticket: 1, hearing, call: String::new() };
     let source = "0.0.0.0:0".parse().expect("an address");
     let message = ForwardedMessage {
+        connected: None,
         key: key(1),
         source,
         edge: None,
@@ -393,6 +394,7 @@ fn messages_are_passed_on_in_turn_and_dropped_when_nobody_is_there() {
         key: key(1),
         source: "192.0.2.1:5060".parse().expect("an address"),
         edge: None,
+        connected: None,
         telling: None,
         bytes: Bytes::from_static(b"BYE"),
     };

@@ -33,8 +33,8 @@ pub use quarantine::{SetAside, Strike, StrikeKind};
 pub use record::{Hint, Newer, Record, RecordHeader, SCHEMA_ANY, SCHEMA_FIRST, Tombstone};
 pub use reply::{Cause, Count, DormantOutcome, Refusal, Reply};
 pub use site::{
-    Course, EngineMessage, ForwardedMessage, GateMessage, KeysetEntry, KeysetKind, PullAnswer,
-    SiteMessage, SiteState, Superseded,
+    Connected, Course, EngineMessage, ForwardedMessage, GateMessage, KeysetEntry, KeysetKind,
+    PullAnswer, SiteMessage, SiteState, Superseded,
 };
 pub use sweep::SweepMessage;
 pub use telling::{Hearing, Telling};

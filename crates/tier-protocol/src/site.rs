@@ -162,6 +162,21 @@ message! {
         pub edge: Option<SocketAddr> = 5,
         /// An event from a program, or its answer, in place of a SIP message.
         pub telling: Option<Telling> = 6,
+        /// The connection that it came on.
+        pub connected: Option<Connected> = 24,
+    }
+}
+
+message! {
+    /// How a forwarded message came to its edge.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub struct Connected {
+        /// The transport.
+        pub transport: vocab::Transport = 1,
+        /// The number of its [`vocab::Connection`].
+        pub connection: u64 = 2,
+        /// Its [`vocab::Mark`], if the edge repeats it until it is taken.
+        pub mark: Option<u64> = 3,
     }
 }
 

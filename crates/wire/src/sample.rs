@@ -60,6 +60,7 @@ samples! {
     EngineId: |from| Self(u64::sample(from));
     ReplicaId: |from| Self(u64::sample(from));
     ViewNumber: |from| Self(u64::sample(from));
+    vocab::Transport: |from| Self::ALL[from.below(Self::ALL.len())];
     Label: |from| Self(u64::sample(from));
     Box<[Label]>: |from| few::<Label, _>(from);
     Version: |from| Self(u64::sample(from));

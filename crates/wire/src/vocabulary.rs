@@ -3,7 +3,10 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 
 use bytes::Bytes;
-use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version, ViewNumber};
+use vocab::{
+    CallKey, Connection, Epoch, Flow, LockToken, Peer, SiteId, Stamp, Transport, Version,
+    ViewNumber,
+};
 
 use crate::{DecodeError, EightBytes, Message, Needed, Reader, Writer};
 
@@ -87,7 +90,36 @@ impl Message for SocketAddr {
     }
 }
 
-crate::within!(Stamp, CallKey, SocketAddr);
+crate::choice! { impl Transport { Udp = 0, Tcp = 1, Tls = 2, Ws = 3, Wss = 4 } }
+
+/// The parts of its flow stand beside its address.
+impl Message for Peer {
+    const NAME: &'static str = "peer";
+    const LAST: u32 = 4;
+
+    fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
+        let Self { transport, addr, flow } = self;
+        let edge = &flow.map(|flow| flow.edge);
+        let connection = &self.connection().map_or(0, |it| it.0.get());
+        crate::write_each!(
+            base, out,
+            transport: Transport = 1, addr: SocketAddr = 2, edge: Option<SocketAddr> = 3,
+            connection: u64 = 4
+        );
+    }
+
+    fn read_fields(from: &Reader<'_>) -> Result<Self, DecodeError> {
+        crate::read_each!(
+            from,
+            transport: Transport = 1, addr: SocketAddr = 2, edge: Option<SocketAddr> = 3,
+            connection: u64 = 4
+        );
+        let flow = edge.map(|edge| Flow { edge, connection: Connection::new(connection) });
+        Ok(Self { transport, addr, flow })
+    }
+}
+
+crate::within!(Stamp, CallKey, SocketAddr, Peer);
 
 /// A pair in a list of messages: fields 1 and 2.
 impl<A, B> Message for (A, B)

@@ -17,7 +17,7 @@ pub(super) fn described(headers: &Headers, user: &Uri, has_path: bool) -> Result
     agent.truncate(AGENT_BYTES_MAX);
     let path = headers.values(&HeaderName::Path).filter(|_| has_path).map(|value| {
         let uri = NameAddr::parse(&value).ok()?.uri;
-        (uri.is_sip() && !uri.is_sips()).then(|| NameAddr::new(uri).print())
+        uri.is_sip().then(|| NameAddr::new(uri).print())
     });
     let path = path.collect::<Option<Vec<Bytes>>>().filter(|path| {
         path.len() <= PATH_ENTRIES_MAX

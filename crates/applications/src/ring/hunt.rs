@@ -24,6 +24,8 @@ pub(super) struct Entry {
 #[serde(default)]
 pub struct Hunt {
     pub(super) is_message: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_sips: bool,
     /// The caller has logged in.
     pub(super) is_from_user: bool,
     /// The caller's address and Contact, by [`mark`].
@@ -63,6 +65,7 @@ impl Hunt {
         let contact = request.header("Contact").unwrap_or_default().to_owned();
         Self {
             is_message: request.method == "MESSAGE",
+            is_sips: request.uri.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("sips:")),
             is_from_user: request.caller.proven,
             caller: mark(&request.caller.uri),
             contact: NameAddr::parse(&contact.into()).ok().and_then(|it| mark(&it.uri.to_string())),
@@ -112,6 +115,7 @@ pub(super) enum Miss {
     NoSuchUser,
     NotRegistered,
     Unreachable,
+    WithoutTls,
     Barred,
     Itself,
     Loop,
@@ -140,6 +144,7 @@ impl Miss {
             Self::NoSuchUser => (404, "No Such User"),
             Self::NotRegistered => (480, "No Phone Registered"),
             Self::Unreachable | Self::Redirected => (480, "Not Reachable"),
+            Self::WithoutTls => (480, "SIPS Needs TLS On Every Hop"),
             Self::Barred => (403, "Forwarding Not Allowed"),
             Self::Itself => (482, "Phone Calls Itself"),
             Self::Loop => (482, "Forwarding Loop"),

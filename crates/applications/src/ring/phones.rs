@@ -23,9 +23,14 @@ impl Turn<'_, '_> {
 
     pub(super) fn on_phones(&mut self, found: &Value) -> Result<(), Refused> {
         let found = found["phones"].as_array().into_iter().flatten();
+        let is_registered = found.clone().next().is_some();
+        let is_secure = |phone: &&Value| matches!(phone["transport"].as_str(), Some("tls" | "wss"));
+        let found = found.filter(|phone| !self.hunt.is_sips || is_secure(phone));
         let mut phones: Vec<Target> =
             found.filter_map(|phone| Target::deserialize(&phone["target"]).ok()).collect();
-        if phones.is_empty() && self.hunt.is_unsure && self.hunt.rung.is_empty() {
+        if phones.is_empty() && is_registered && self.hunt.is_sips {
+            return self.missed(Miss::WithoutTls);
+        } else if phones.is_empty() && self.hunt.is_unsure && self.hunt.rung.is_empty() {
             return self.leave_office();
         } else if phones.is_empty() {
             return self.missed(Miss::NotRegistered);

@@ -63,7 +63,7 @@ impl Chain<'_, '_> {
             Some(NextHop::Host { host, port }) => at(host.clone(), *port),
             None => destination(&outbound.target)?,
         };
-        let way = crate::reach::Way { to, path: Vec::new(), is_behind_nat: false };
+        let way = crate::reach::Way { to, path: Vec::new(), is_behind_nat: false, line: None };
         let (from, forwards) =
             (untagged(request.headers.from().ok()?), first.forwards.checked_sub(1)?);
         let from = crate::identity::withheld_in(request).unwrap_or(from);

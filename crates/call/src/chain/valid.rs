@@ -9,8 +9,9 @@ use sip_message::{HeaderName, Headers, Host, NameAddr, StatusCode, Uri};
 
 use crate::compose::{Answer, at, destination, untagged};
 use crate::headers::{Fate, in_request};
+use crate::line::Line;
 use crate::reach::Way;
-use crate::{Destination, Flow, REPLY_BYTES_MAX};
+use crate::{Destination, Flow, REPLY_BYTES_MAX, Transport};
 
 /// Bytes of a name; a URI may serve as the name of a leg or a timer.
 const NAME_BYTES_MAX: usize = 256;
@@ -70,7 +71,7 @@ pub(super) fn line(text: &str) -> Result<Bytes, Refused> {
 pub(super) fn uri(text: &str) -> Result<Uri, Refused> {
     let uri = Uri::parse(&line(text)?)
         .ok()
-        .filter(|uri| uri.is_sip() && !uri.is_sips() || uri.scheme().eq_ignore_ascii_case(b"tel"));
+        .filter(|uri| uri.is_sip() || uri.scheme().eq_ignore_ascii_case(b"tel"));
     let wrong = || invalid(format!("{text:?} is no URI like sip:bob@example.com or tel:+15550100"));
     uri.map(|uri| uri.without_headers()).ok_or_else(wrong)
 }
@@ -80,11 +81,16 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
     at_most(target.path.len(), PATH_MAX, "proxies in a path")?;
     let path = target.path.iter().map(|proxy| self::uri(proxy)).collect::<Result<Vec<_>, _>>()?;
     let first = path.first().unwrap_or(&uri);
+    let on = target.edge.as_ref().and_then(|edge| edge.parse::<Line>().ok());
+    let on = on.filter(|line| line.peer.connection().is_some());
     let transport = first.param("transport").flatten().filter(|_| target.via.is_none());
-    if transport.is_some_and(|transport| !transport.eq_ignore_ascii_case(b"udp")) {
-        return Err(invalid(format!("{:?} cannot be reached: Rehome speaks only UDP", target.uri)));
+    let can_be_opened = |name: &Bytes| Transport::parse(name).is_some_and(|it| !it.is_websocket());
+    if on.is_none() && !transport.is_none_or(can_be_opened) {
+        let uri = &target.uri;
+        return Err(invalid(format!("{uri:?} cannot be reached: Rehome dials by UDP, TCP or TLS")));
     }
     let hop = match &target.via {
+        _ if on.is_some() => on.as_ref().map(|line| Destination::Peer(line.peer)),
         None => destination(first),
         // The name of a group of next hops need not be a valid host name.
         Some(group) if !group.is_empty() && !group.contains([':', '.', ' ']) => {
@@ -96,7 +102,7 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
         let named = target.via.as_ref().unwrap_or(&target.uri);
         invalid(format!("{named:?} names no host to send to: give `via` as host:port"))
     })?;
-    if let (Destination::Peer(peer), Some(edge)) = (&mut to, &target.edge) {
+    if let (Destination::Peer(peer), Some(edge), None) = (&mut to, &target.edge, &on) {
         let wrong = |_| invalid(format!("the edge {edge:?} is no address like 192.0.2.1:5070"));
         peer.flow = Some(Flow { edge: edge.parse().map_err(wrong)?, connection: None });
     }
@@ -107,7 +113,7 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
         }
     };
     let path = path.into_iter().map(|proxy| NameAddr::new(proxy).print()).collect();
-    let way = Way { to, path, is_behind_nat: target.behind_nat };
+    let way = Way { to, path, is_behind_nat: target.behind_nat, line: on.map(Box::new) };
     let from = target.caller_id.as_deref().map(|text| {
         let wrong = |_| invalid(format!("{text:?} is no address like \"Al\" <sip:al@example.com>"));
         NameAddr::parse(&line(text)?).map(untagged).map_err(wrong)

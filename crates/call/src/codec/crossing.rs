@@ -14,14 +14,16 @@ use wire::{
     read_each, write_each,
 };
 
+use super::lines::Boxed;
 use super::outbox::{Address, ByEdge};
 use crate::Flow;
 use crate::account::Bill;
 use crate::chain::state::Applications;
 use crate::crossing::{ApplicationState, Crossing, Dialog, Leg, LegState};
 use crate::headers::Edit;
+use crate::line::Line;
 use crate::media::state::Sound;
-use crate::phones::Kept;
+use crate::phones::{Connected, Kept};
 use crate::proxy::Proxied;
 use crate::refers::Refer;
 use crate::session_timer::{Refresher, SessionTimer};
@@ -55,7 +57,8 @@ message! {
         at: Option<SocketAddr> = 8 as Address,
         flow: Option<Flow> = 9 as ByEdge,
         features: Bytes = 10,
-        newer: Bytes = 11 as Rest,
+        line: Option<Box<Line>> = 24 as Boxed,
+        newer: Bytes = 72 as Rest,
     }
 }
 
@@ -95,7 +98,8 @@ message! {
         unanswered: u8 = 7,
         behind_peer: Option<SocketAddr> = 8 as Address,
         made_by: u64 = 9,
-        newer: Bytes = 10 as Rest,
+        connected: Option<Box<Connected>> = 24 as Boxed,
+        newer: Bytes = 72 as Rest,
     }
 }
 

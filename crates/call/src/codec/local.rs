@@ -10,6 +10,7 @@ use wire::{
     read_each, within, write_each,
 };
 
+use super::lines::Boxed;
 use super::outbox;
 use crate::local::{
     Acked, Asking, Cancel, ClientMachine, Local, Purpose, Recent, ServerMachine, Serving,
@@ -25,6 +26,7 @@ use crate::transaction::{
     Unacknowledged,
 };
 use crate::trunk::state::Login;
+use crate::way_back::WayBack;
 use crate::{Destination, Effect};
 
 /// The transactions, and effects that were decided and are not released.
@@ -93,6 +95,8 @@ message! {
         sdp_before: Option<Bytes> = 15,
         fallback: Option<Fallback> = 16,
         cancelled_by: Option<Bytes> = 17,
+        way_back: Option<Box<WayBack>> = 24 as Boxed,
+        insecure_at: Option<Instant> = 25,
         login: Option<Box<Login>> = 40,
         newer: Bytes = 72 as Rest,
     }

@@ -13,7 +13,7 @@ use wire::{
 };
 
 use crate::local::{Local, stored};
-use crate::{Account, Destination, Effect, Flow, Peer, Transport};
+use crate::{Account, Choice, Connection, Destination, Effect, Flow, Peer, Transport};
 
 /// A message as it is written.
 pub(super) struct Unreleased {
@@ -47,6 +47,7 @@ message! {
         ended_by: Bytes = 16,
         referred_by: Bytes = 17,
         identity: Bytes = 18,
+        transport: Transport = 24,
     }
 }
 
@@ -163,20 +164,28 @@ impl Form<EndReason> for End {
 /// A destination: an address of 4 or 16 bytes in field 1, or a name in field 2.
 impl Message for Destination {
     const NAME: &'static str = "destination";
-    const LAST: u32 = 5;
+    const LAST: u32 = 26;
 
     fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
         match self {
-            Self::Peer(Peer { addr, flow, .. }) => {
+            Self::Peer(peer @ Peer { transport, addr, flow }) => {
                 match addr.ip() {
                     IpAddr::V4(ip) => out.bytes(base + 1, &ip.octets()),
                     IpAddr::V6(ip) => out.bytes(base + 1, &ip.octets()),
                 }
-                let port = &addr.port();
-                write_each!(base, out, port: u16 = 3, flow: Option<Flow> = 4 as ByEdge);
+                let (port, connection) = (&addr.port(), &crate::line::number(*peer).unwrap_or(0));
+                write_each!(
+                    base, out,
+                    port: u16 = 3, flow: Option<Flow> = 4 as ByEdge, transport: Transport = 24,
+                    connection: u64 = 25
+                );
             }
-            Self::Host { name, port, attempt, .. } => {
-                write_each!(base, out, name: Bytes = 2, port: u16 = 3, attempt: u8 = 5);
+            Self::Host { name, port, attempt, choice: Choice { transport, by_srv } } => {
+                write_each!(
+                    base, out,
+                    name: Bytes = 2, port: u16 = 3, attempt: u8 = 5,
+                    transport: Option<Transport> = 24, by_srv: bool = 26
+                );
             }
         }
     }
@@ -185,13 +194,16 @@ impl Message for Destination {
         read_each!(
             from,
             ip: Bytes = 1, name: Bytes = 2, port: u16 = 3, flow: Option<Flow> = 4 as ByEdge,
-            attempt: u8 = 5
+            attempt: u8 = 5,
+            transport: Option<Transport> = 24, connection: u64 = 25, by_srv: bool = 26
         );
         if ip.is_empty() {
-            return Ok(Self::Host { name, port, attempt, choice: crate::Choice::default() });
+            return Ok(Self::Host { name, port, attempt, choice: Choice { transport, by_srv } });
         }
         let ip = read_ip(&ip).ok_or(DecodeError::Missing { what: "address" })?;
-        Ok(Self::Peer(Peer { transport: Transport::Udp, addr: (ip, port).into(), flow }))
+        let flow = flow.map(|flow| Flow { connection: Connection::new(connection), ..flow });
+        let transport = transport.unwrap_or_default();
+        Ok(Self::Peer(Peer { transport, addr: (ip, port).into(), flow }))
     }
 }
 

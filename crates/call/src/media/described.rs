@@ -22,7 +22,9 @@ pub(super) fn awaited_on(known: Known<'_>, input: Input<'_>) -> Option<u16> {
         let mut askings =
             local.askings.iter().filter(|it| it.is_pending() && it.purpose != Purpose::Ending);
         let asking = askings.find(|it| it.branch() == branch && *it.method() == method)?;
-        return matches!(method, Method::Invite | Method::Update).then_some(asking.leg);
+        let is_said = !crate::way_back::is_flow_gone(response);
+        return (is_said && matches!(method, Method::Invite | Method::Update))
+            .then_some(asking.leg);
     }
     let Input::Request { request, .. } = input else { return None };
     let ack = Some(request).filter(|it| it.method == Method::Ack)?;

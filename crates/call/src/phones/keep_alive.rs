@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sip_message::{HeaderName, Method, Request, Uri};
+use sip_message::{HeaderName, Method, Request, Response, Uri};
 use vocab::{CallKey, Instant, Token, TokenKind};
 
 use super::{KeepAlive, Kept, notice};
 use crate::compose::{MAGIC, MAX_FORWARDS};
 use crate::step::Stepper;
-use crate::{Destination, Effect, NoticeKind, Peer, Setting};
+use crate::{Destination, Effect, NoticeKind, Setting};
 
 /// A phone is silent after this many pings in a row without an answer.
 const UNANSWERED_MAX: u8 = 5;
@@ -21,7 +21,11 @@ const AGAIN_AFTER: Duration = Duration::from_secs(4);
 
 /// How this phone is pinged, if it is.
 pub(super) fn of(kept: &Kept, setting: &Setting) -> Option<KeepAlive> {
-    let is_for_it = |pings: &KeepAlive| pings.is_for_all || kept.is_at_source;
+    let is_for_it = |pings: &KeepAlive| match kept.connected {
+        // Only a request shows that a connection is gone.
+        Some(_) => pings.asks,
+        None => pings.is_for_all || kept.is_at_source,
+    };
     setting.phones.keep_alive.filter(|pings| kept.phone.path.is_empty() && is_for_it(pings))
 }
 
@@ -43,7 +47,7 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
         state.forget_phones_without_timer();
         for kept in state.phones.iter_mut().filter(|it| it.ping_at.is_some_and(|at| at <= now)) {
             kept.ping_at = None;
-            let (Some(pings), Some(source)) = (of(kept, setting), kept.source) else { continue };
+            let (Some(pings), Some(source)) = (of(kept, setting), kept.peer()) else { continue };
             let request = pings.asks.then(|| options(kept, key, now, setting)).flatten();
             kept.unanswered = if request.is_some() { kept.unanswered.saturating_add(1) } else { 0 };
             if kept.unanswered > UNANSWERED_MAX && !kept.phone.is_silent {
@@ -53,7 +57,7 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
             let is_awaited = request.is_some() && !kept.phone.is_silent;
             let pause = if is_awaited { pings.every.min(AGAIN_AFTER) } else { pings.every };
             kept.ping_at = Some(now + pause);
-            let to = Destination::Peer(Peer { flow: kept.flow, ..source.into() });
+            let to = Destination::Peer(source);
             let bytes = request.unwrap_or(Bytes::from_static(b"\r\n\r\n"));
             step.effects.push(Effect::Transmit { to, bytes });
         }
@@ -64,8 +68,12 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
     }
 }
 
-/// An answer to an OPTIONS whose branch has this salt. Any status shows that the way is open.
-pub(crate) fn hear(step: &mut Stepper<'_>, salt: u32) {
+/// An answer to an OPTIONS whose branch has this salt. Any that the phone gives shows that the way
+/// is open.
+pub(crate) fn hear(step: &mut Stepper<'_>, salt: u32, response: &Response) {
+    if crate::way_back::is_flow_gone(response) {
+        return;
+    }
     let (now, setting) = (step.now, step.setting);
     let all = step.call.crossing.applications.iter_mut().flat_map(|state| &mut state.phones);
     for kept in all.filter(|kept| kept.unanswered > 0 && salt_of(kept, setting) == salt) {
@@ -76,13 +84,17 @@ pub(crate) fn hear(step: &mut Stepper<'_>, salt: u32) {
 
 /// What tells the answers of one phone from those of the record's other phones; 24 bits.
 fn salt_of(kept: &Kept, setting: &Setting) -> u32 {
-    let [a, b, c, ..] = setting.secret.authenticate(&[b"ping", &kept.phone.contact]).to_be_bytes();
+    // Two flows of one phone may have the same Contact.
+    let flow = kept.peer().and_then(crate::line::number).unwrap_or(0).swap_bytes();
+    let hash = setting.secret.authenticate(&[b"ping", &kept.phone.contact]) ^ flow;
+    let [a, b, c, ..] = hash.to_be_bytes();
     u32::from_be_bytes([0, a, b, c])
 }
 
 fn options(kept: &Kept, key: CallKey, now: Instant, setting: &Setting) -> Option<Bytes> {
     let Setting { secret, edge, here, .. } = setting;
-    let unique = secret.authenticate(&[&key.0, &kept.phone.contact, &now.0.to_be_bytes()]);
+    let unique = secret.authenticate(&[&key.0, &kept.phone.contact, &now.0.to_be_bytes()])
+        ^ kept.peer().and_then(crate::line::number).unwrap_or(0);
     let [high, low, ..] = unique.to_be_bytes();
     let (salt, ordinal) = (salt_of(kept, setting), u16::from_be_bytes([high, low]));
     let branch = secret.mint(&Token { key, site: *here, kind: TokenKind::Branch, salt, ordinal });

@@ -5,7 +5,7 @@ use std::time::Duration;
 use servlet::EndReason;
 use sip_message::{HeaderName, Message, Method, NameAddr, Response, StatusCode};
 
-use super::{SILENCE_MAX, cancel, end, named_by, way_to};
+use super::{SILENCE_MAX, cancel, end, named_by, record_route, way_to};
 use crate::bye::is_challenge;
 use crate::call::to_tag;
 use crate::crossing::Dialog;
@@ -20,6 +20,7 @@ use crate::transaction::Packet;
 pub(crate) fn on_response(step: &mut Stepper<'_>, index: usize, serving: u16, response: &Response) {
     let mut response = response.clone();
     response.headers.pop_via();
+    restore_route(step, &mut response);
     let asking = &mut step.call.local.askings[index];
     if response.status.is_provisional() {
         // RFC 4320 §4.1 allows only an INVITE other provisional responses than 100.
@@ -40,12 +41,28 @@ pub(crate) fn on_response(step: &mut Stepper<'_>, index: usize, serving: u16, re
     take(step, index, serving, response);
 }
 
+/// §16.7 step 8: our Record-Route names the callee's listener, which need not be the caller's.
+fn restore_route(step: &Stepper<'_>, response: &mut Response) {
+    if step.heard.is_none_or(|heard| !heard.transport.is_stream()) {
+        return;
+    }
+    let routes: Vec<_> = response.headers.values(&HeaderName::RecordRoute).collect();
+    response.headers.remove(&HeaderName::RecordRoute);
+    for route in routes {
+        let ours = NameAddr::parse(&route).ok().filter(|it| named_by(step, &it.uri).is_some());
+        let token = ours.as_ref().and_then(|it| str::from_utf8(it.uri.user()?).ok());
+        let restored = token.map_or(route, |token| record_route(token, step.setting).into());
+        response.headers.push(HeaderName::RecordRoute, restored);
+    }
+}
+
 /// A 2xx of a proxied dialog whose transactions stayed at another site: its ACK is still missing.
 pub(crate) fn on_stray_2xx(step: &mut Stepper<'_>, response: &Response) -> Option<()> {
     let mut all = step.call.crossing.proxied.iter_mut();
     let (sender, ..) = all.find_map(|proxied| proxied.sides(&response.headers))?;
     let (to, mut response) = (way_to(sender)?, response.clone());
     response.headers.pop_via();
+    restore_route(step, &mut response);
     step.send(Packet { to, bytes: response.print() });
     Some(())
 }
@@ -111,7 +128,7 @@ fn take(step: &mut Stepper<'_>, index: usize, serving: u16, mut response: Respon
         }
     }
     let stays = (waiting.is_some() || response.status.is_success())
-        && note_callee(step, &response).is_some();
+        && note_callee(step, index, &response).is_some();
     forward(step, serving, &response);
     if is_new_answer {
         cancel(step, serving, Some(&answered_elsewhere()));
@@ -164,16 +181,19 @@ fn on_failure(step: &mut Stepper<'_>, at: usize, serving: u16, mut response: Res
 }
 
 /// Notes the way to a callee whose response has our Record-Route.
-fn note_callee(step: &mut Stepper<'_>, response: &Response) -> Option<()> {
+fn note_callee(step: &mut Stepper<'_>, asking: usize, response: &Response) -> Option<()> {
     let routes = response.headers.record_route().ok()?;
     let mut numbered = routes.iter().enumerate().take(step.setting.limits.routes_max);
     let (ours, at) =
         numbered.find_map(|(index, route)| Some((index, named_by(step, &route.uri)?)))?;
     let (heard, called) = (step.heard?, response.headers.to().ok()?.uri);
+    let way_back = step.call.local.askings[asking].way_back.as_ref();
+    let way_back = way_back.filter(|way| way.line.peer.connection().is_some());
     let mut callee = Dialog {
         remote_tag: to_tag(&response.headers),
         routes: routes[..ours].iter().rev().map(NameAddr::print).collect(),
         at: Some(heard.addr),
+        line: way_back.map(|way| Box::new(way.line.clone())),
         ..Dialog::begin(0, called.as_bytes().clone())
     };
     callee.hear(step.setting, heard, Some(&response.headers));

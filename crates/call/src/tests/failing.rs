@@ -99,7 +99,7 @@ fn what_cannot_be_served_is_refused_without_state() {
         assert!(world.call.is_over(), "{status}");
         assert_eq!(world.changed, Changed::Nothing);
     };
-    check(|i| i.uri = "sips:bob@example.com".parse().expect("a URI"), "416");
+    check(|i| i.uri = "sips:bob@example.com".parse().expect("a URI"), "480");
     check(|i| i.uri = "urn:service:sos".parse().expect("a URI"), "416");
     check(|i| i.headers.push(HeaderName::Require, "timer, 100rel, nothing"), "420");
     check(|i| assert_eq!(i.headers.remove(&HeaderName::Contact), 1), "400");

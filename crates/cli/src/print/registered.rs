@@ -47,6 +47,7 @@ pub(crate) fn table(all: &Registered) -> String {
 fn row(phone: &RegisteredPhone, now_ms: u64) -> [String; 7] {
     let way = match phone {
         RegisteredPhone { silent: true, .. } => "SILENT",
+        RegisteredPhone { transport: Some(transport), path, .. } if path.is_empty() => transport,
         RegisteredPhone { behind_nat: true, .. } => "NAT",
         RegisteredPhone { path, .. } if !path.is_empty() => "proxy",
         RegisteredPhone { .. } => "direct",

@@ -9,6 +9,7 @@ mod basic;
 mod bounds;
 mod cached;
 mod early;
+mod flows;
 mod forked;
 mod inbox;
 mod limits;

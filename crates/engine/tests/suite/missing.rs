@@ -149,6 +149,7 @@ fn a_forwarded_message_is_never_forwarded_again() {
         key: KEY,
         source: ALICE,
         edge: None,
+        connected: None,
         telling: None,
         bytes: within("BYE"),
     };

@@ -39,6 +39,9 @@ pub(crate) struct World {
     pub(crate) config: Config,
     /// Everything sent, in order.
     pub(crate) sent: Vec<(SocketAddr, Message)>,
+    /// The same for connections.
+    pub(crate) streamed: Vec<(call::Peer, Message)>,
+    pub(crate) taken: Vec<(call::Peer, vocab::Mark)>,
     pub(crate) messages: Vec<EngineMessage>,
     pub(crate) bounced: Vec<(SiteId, Bytes)>,
     /// What was written down of calls that ended.
@@ -102,6 +105,8 @@ impl World {
             here,
             site: Site::new(now, Replica::new(now, replica), None, BTreeMap::new()),
             sent: Vec::new(),
+            streamed: Vec::new(),
+            taken: Vec::new(),
             messages: Vec::new(),
             bounced: Vec::new(),
             accounts: Vec::new(),
@@ -256,7 +261,7 @@ impl World {
         match output {
             engine::Output::Transmit { to, bytes } => self.note_sent(to, &bytes),
             engine::Output::Gate(message) => self.messages.push(message),
-            engine::Output::Taken { .. } => {}
+            engine::Output::Taken { source, mark } => self.taken.push((source, mark)),
             engine::Output::Bounce { bytes, to, .. } => self.bounced.push((to, bytes)),
             engine::Output::Account { account, epoch } => self.accounts.push((*account, epoch)),
             engine::Output::Command { command, .. } => self.command(id, command),
@@ -356,11 +361,12 @@ impl World {
 
     fn note_sent(&mut self, to: Destination, bytes: &Bytes) {
         let to = match to {
-            Destination::Peer(peer) => peer.addr,
+            Destination::Peer(peer) => peer,
             Destination::Host { name, .. } => panic!("the scripts use no names: {name:?}"),
         };
         match parse_datagram(bytes, &sip_message::Limits::default()) {
-            Ok(message) => self.sent.push((to, message)),
+            Ok(message) if to.transport.is_stream() => self.streamed.push((to, message)),
+            Ok(message) => self.sent.push((to.addr, message)),
             // A refusal repeats the headers of what it refuses.
             Err(_) => assert!(bytes.starts_with(b"SIP/2.0 4") || bytes.starts_with(b"SIP/2.0 5")),
         }

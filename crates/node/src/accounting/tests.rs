@@ -19,6 +19,7 @@ const EPOCH: Epoch = Epoch { n: 65_538, site: SiteId(2) };
 
 fn account(leg: u16) -> Account {
     Account {
+        transport: vocab::Transport::Udp,
         key: CallKey([0xab; 16]),
         salt: 0x00_12_34,
         leg,

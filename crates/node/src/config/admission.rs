@@ -41,6 +41,8 @@ pub struct Admission {
     pub internal: Vec<String>,
     /// Without users, only peers may begin something.
     pub peers_only: bool,
+    /// Hosts that the listeners of balancers advertise, besides that of `sip.advertise`.
+    pub own_hosts: Vec<String>,
 }
 
 impl Default for Admission {
@@ -61,6 +63,7 @@ impl Default for Admission {
             extension_digits: default.extension_digits,
             internal: default.internal,
             peers_only: default.is_for_peers_only,
+            own_hosts: Vec::new(),
         }
     }
 }
@@ -134,6 +137,7 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
     Some(admission::Config {
         domains: registrar.flat_map(|it| &it.domains).map(|it| it.to_ascii_lowercase()).collect(),
         edge: edge.map(|(host, _)| host.into()),
+        own_hosts: section.own_hosts.iter().map(|host| host.as_str().into()).collect(),
         peers: Peers(peers.collect()),
         is_for_peers_only: section.peers_only,
         algorithms: section.algorithms.iter().filter_map(|name| Algorithm::named(name)).collect(),

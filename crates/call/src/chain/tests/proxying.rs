@@ -155,3 +155,18 @@ fn dial_and_proxy_follow_the_path_of_a_target() {
         assert!(invite.starts_with("INVITE sip:bob@10.0.0.9 ") && invite.contains(&routes));
     }
 }
+
+#[test]
+fn the_caller_is_not_given_the_record_route_that_an_edge_wrote_for_the_callee() {
+    let mut stage = ringing(true);
+    let mut ok = response_to(stage.last("desk", Invite), "desk", 200);
+    let ours = ok.headers.get(&HeaderName::RecordRoute).expect("the proxy stays");
+    let ours = String::from_utf8_lossy(ours).into_owned();
+    ok.headers.set(HeaderName::RecordRoute, ours.replace(":5060;", ":5061;transport=tls;"));
+    let flow = Some(crate::Flow { edge: address("bob"), connection: crate::Connection::new(7) });
+    let source = crate::Peer { transport: crate::Transport::Tls, addr: address("desk"), flow };
+    stage.input(Input::Response { response: &ok, source });
+    assert!(stage.text("alice").contains(&ours), "{}", stage.text("alice"));
+    let ack = stage.within("alice", Ack).expect("it has a dialog");
+    assert_eq!(stage.world.request(ack)[0].to, Destination::Peer(source));
+}

@@ -23,7 +23,7 @@ struct Level {
     inner: &'static [(u32, &'static Level)],
 }
 
-const DIALOG: Level = Level { name: "dialog", last: 10, inner: &[] };
+const DIALOG: Level = Level { name: "dialog", last: 71, inner: &[] };
 const LEG: Level = Level { name: "leg", last: 71, inner: &[(10, &DIALOG)] };
 const APPLICATION: Level = Level { name: "application", last: 6, inner: &[] };
 const SERVING: Level = Level { name: "serving", last: 18, inner: &[] };

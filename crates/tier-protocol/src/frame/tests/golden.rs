@@ -223,7 +223,7 @@ fn heard() -> SiteMessage {
 fn message(source: &str) -> ForwardedMessage {
     let source = source.parse().expect("an address");
     let bytes = Bytes::from_static(b"BYE sip:b@example.net SIP/2.0\r\n\r\n");
-    ForwardedMessage { key: KEY, source, edge: None, bytes, telling: None }
+    ForwardedMessage { key: KEY, source, edge: None, bytes, connected: None, telling: None }
 }
 
 fn links() -> Vec<(&'static str, TierFrame)> {

@@ -1,0 +1,69 @@
+//! Schema 4: connections, and the search for a phone that has lost its own.
+
+use vocab::Instant;
+use wire::{DecodeError, Form, Numbers, Plain, Reader, Value, Writer, message};
+
+use crate::line::{Line, connected, number};
+use crate::phones::Connected;
+use crate::way_back::WayBack;
+use crate::{Call, Peer};
+
+message! {
+    impl struct Line {
+        peer: Peer = 1,
+        user: String = 2,
+        instance: String = 3,
+        began_on: u64 = 4,
+        is_sips: bool = 5,
+    }
+}
+
+message! {
+    impl struct WayBack {
+        line: Line = 1,
+        is_believed: bool = 2,
+        has_tried_contact: bool = 3,
+        gone: Vec<u64> = 4 as Numbers,
+        sent_at: Instant = 5,
+        due_at: Option<Instant> = 6,
+    }
+}
+
+message! {
+    impl struct Connected { peer: Peer = 1, earlier: Vec<u64> = 2 as Numbers }
+}
+
+/// A part that most calls lack, and that takes no memory in them.
+pub(super) struct Boxed;
+
+impl<T> Form<Option<Box<T>>> for Boxed
+where
+    Plain: Form<T>,
+{
+    fn write(value: &Option<Box<T>>, number: u32, out: &mut Writer<'_>) {
+        if let Some(value) = value {
+            <Plain as Form<T>>::write(value, number, out);
+        }
+    }
+
+    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Option<Box<T>>, DecodeError> {
+        <Plain as Form<T>>::read(value, from).map(|value| Some(Box::new(value)))
+    }
+
+    fn absent() -> Result<Option<Box<T>>, DecodeError> {
+        Ok(None)
+    }
+}
+
+/// Whether an engine that knows only UDP would send something of this call the wrong way.
+pub(super) fn has_any(Call { crossing, local, .. }: &Call) -> bool {
+    let mut phones = crossing.applications.iter().flat_map(|state| &state.phones);
+    crossing.dialogs().any(|(_, dialog)| dialog.line.is_some())
+        || phones.any(|kept| kept.connected.is_some())
+        || local.servings.iter().any(|serving| serving.peer().and_then(number).is_some())
+        || local.askings.iter().any(|it| {
+            it.way_back.is_some()
+                || it.insecure_at.is_some()
+                || connected(&it.request().to).is_some()
+        })
+}

@@ -1,0 +1,27 @@
+//! Tells an edge that an ACK or a response from a connection is taken (decision 29).
+//!
+//! The edge repeats these in the phone's place until then. So a receipt is given when the state is
+//! stored, or when no repetition could help; not when a message is dropped for the moment.
+
+use call::Peer;
+use vocab::Mark;
+
+use crate::arrival::Arrival;
+use crate::door::Output;
+use crate::tier::Tier;
+
+/// The mark of a message that wants a receipt. Any other request has its response for one.
+pub(crate) fn wanted(source: Peer, bytes: &[u8]) -> Option<Mark> {
+    source.connection()?;
+    let start = bytes.trim_ascii_start().get(..4)?;
+    (start == b"ACK " || start.eq_ignore_ascii_case(b"SIP/")).then(|| Mark::of(bytes))
+}
+
+pub(crate) fn give(tier: &mut Tier, source: Peer, mark: Option<Mark>) {
+    tier.out.extend(mark.map(|mark| Output::Taken { source, mark }));
+}
+
+/// The receipts for these arrivals.
+pub(crate) fn all(arrivals: &[Arrival]) -> impl Iterator<Item = Output> {
+    arrivals.iter().filter_map(|it| Some(Output::Taken { mark: it.mark?, source: it.sip()?.1 }))
+}

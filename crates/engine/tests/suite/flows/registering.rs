@@ -1,0 +1,68 @@
+//! RFC 5626 §6, and bindings whose flow is gone.
+
+use call::Transport::{Tcp, Ws};
+use tier_protocol::{GateMessage, SiteState};
+
+use super::*;
+
+#[test]
+fn outbound_is_granted_on_a_connection_and_each_reg_id_is_a_binding() {
+    let mut office = Office::new();
+    let [mut one, mut two, mut again] = [1, 2, 3].map(|number| Phone::on("ann", Tcp, number));
+    two.agent.local = one.agent.local;
+    let ok = text(&office.register(&mut one, FIRST));
+    for said in ["Require: outbound", "Flow-Timer: 120", "reg-id=1;+sip.instance=\"<urn:uuid:1>\""]
+    {
+        assert!(ok.contains(said), "{said}: {ok}");
+    }
+    for (phone, params) in [(&mut two, SECOND), (&mut again, FIRST)] {
+        assert_eq!(text(&office.register(phone, params)).matches("Contact:").count(), 2);
+    }
+    office.deliver(one.peer, one.register(&format!("{FIRST}, <sip:more@10.0.0.5>")).print());
+    assert_eq!(office.heard(&one), "400");
+    let mut udp = Phone::on_udp("alice", ALICE);
+    assert!(!text(&office.register(&mut udp, FIRST)).contains("outbound"));
+    assert_eq!(office.world.last_put().header.schema, 1);
+    for (mut phone, status) in [(udp, "420"), (one, "200")] {
+        let mut request = phone.register(FIRST);
+        request.headers.push(HeaderName::Require, "outbound");
+        office.deliver(phone.peer, request.print());
+        assert_eq!(office.heard(&phone), status);
+    }
+}
+
+#[test]
+fn a_browser_is_rung_on_its_connection_until_pings_find_that_gone() {
+    let pings = KeepAlive { every: Duration::from_secs(20), asks: true, is_for_all: false };
+    let (mut office, mut alice) = (Office::with(Some(pings)), Phone::on_udp("alice", ALICE));
+    let mut browser = Phone::on("ann", Ws, 1);
+    let mut register = browser.register("");
+    register.headers.set(HeaderName::Contact, "<sip:k3@df7j.invalid;transport=ws>");
+    office.deliver(browser.peer, register.print());
+    office.call(&mut alice, "sip:ann@home.test", &browser);
+    office.after(20);
+    office.accept(&browser, Method::Options);
+    office.closed.push(browser.peer);
+    office.after(41);
+    office.dial(&mut alice, "sip:ann@home.test");
+    assert_eq!(office.response(&alice).reason, "No Phone Registered");
+}
+
+#[test]
+fn nothing_begins_on_a_connection_while_an_older_engine_is_about() {
+    let (mut office, mut ann) = (Office::new(), Phone::on("ann", Tcp, 1));
+    let mut sites = crate::world::sites(SiteState::Serving, &[], &[], 0);
+    if let GateMessage::Sites { schema, .. } = &mut sites {
+        *schema = 3;
+    }
+    office.world.gate(1, sites);
+    office.deliver(ann.peer, ann.register(FIRST).print());
+    assert_eq!(office.heard(&ann), "503");
+    // A callee may answer a large INVITE on a connection that an edge has opened.
+    let (mut alice, bob) = (Phone::on_udp("alice", ALICE), Phone::on_udp("bob", BOB));
+    office.dial(&mut alice, "sip:bob@example.com");
+    let invite = requests(office.take(bob.peer)).remove(0);
+    office.deliver(ann.peer.at(BOB), bob.agent.answer(&invite, StatusCode::OK).print());
+    assert_eq!(office.heard(&alice), "100 200");
+    assert!(office.world.puts.iter().all(|record| record.header.schema <= 3));
+}

@@ -1,0 +1,143 @@
+//! Requests whose connection is gone.
+
+use call::NoticeKind;
+use call::Transport::{Tcp, Tls, Wss};
+use sip_message::Method::{Bye, Info, Invite};
+
+use super::*;
+
+const ANN: &str = "sip:ann@home.test";
+/// The routes lead this to Bob.
+const OUTSIDE: &str = "sip:bob@example.com";
+
+#[test]
+fn of_two_flows_one_rings_and_the_other_takes_over() {
+    let (mut office, mut alice) = (Office::new(), Phone::on_udp("alice", ALICE));
+    let [mut one, mut two] = [1, 2].map(|number| Phone::on("ann", Tls, number));
+    office.register(&mut one, FIRST);
+    office.register(&mut two, SECOND);
+    let [mut dialog, _] = office.call(&mut alice, ANN, &two);
+    assert_eq!((office.heard(&one), office.world.last_put().header.schema), (String::new(), 4));
+    office.closed.push(two.peer);
+    for method in [Info, Bye] {
+        office.send(&mut alice, &mut dialog, method.clone());
+        office.accept(&one, method);
+        assert_eq!(office.heard(&alice), "200");
+    }
+    let moves = office.world.notices.iter().filter(|it| **it == NoticeKind::FlowMoved);
+    assert_eq!(moves.count(), 1, "the BYE has gone the new way at once");
+    for method in [Invite, Method::Message] {
+        let mut dialog = alice.dialog(ANN);
+        office.send(&mut alice, &mut dialog, method.clone());
+        assert_eq!(office.accept(&one, method).uri.port(), Some(one.agent.local.port()));
+        assert_eq!(office.response(&alice).status, StatusCode::OK);
+    }
+}
+
+#[test]
+fn a_bye_waits_for_the_phone_that_has_called_and_goes_to_no_other() {
+    for (params, is_back_first) in [(FIRST, false), (FIRST, true), ("", false), ("", true)] {
+        let (mut office, mut bob) = (Office::new(), Phone::on_udp("bob", BOB));
+        let [mut old, mut new, mut desk] = [1, 2, 3].map(|number| Phone::on("ann", Wss, number));
+        office.register(&mut desk, OTHER_PHONE);
+        office.register(&mut old, params);
+        let [_, mut dialog] = office.call(&mut old, OUTSIDE, &bob);
+        office.closed.push(old.peer);
+        if is_back_first {
+            office.register(&mut new, params);
+        }
+        office.send(&mut bob, &mut dialog, Bye);
+        if !is_back_first {
+            office.after(20);
+            office.register(&mut new, params);
+            office.after(2);
+        }
+        office.accept(&new, Bye);
+        assert_eq!([office.heard(&desk), office.heard(&bob)], ["", "200"]);
+        assert_eq!(office.world.accounts[0].0.transport, Wss);
+    }
+}
+
+#[test]
+fn a_phone_that_stays_away_or_returns_unencrypted_is_a_480() {
+    let (mut office, mut alice) = (Office::new(), Phone::on_udp("alice", ALICE));
+    let (mut ann, mut plain) = (Phone::on("ann", Tls, 1), Phone::on("ann", Tcp, 2));
+    office.register(&mut ann, FIRST);
+    let [mut dialog, _] = office.call(&mut alice, ANN, &ann);
+    office.closed.push(ann.peer);
+    let mut second = Phone::on_udp("bob", BOB);
+    office.dial(&mut second, ANN);
+    office.send(&mut alice, &mut dialog, Invite);
+    office.register(&mut plain, FIRST);
+    office.after(9);
+    assert_eq!(office.heard(&second), "100");
+    office.after(3);
+    assert!(office.heard(&second).starts_with("480"));
+    office.after(15);
+    assert_eq!(office.heard(&alice), "100");
+    office.after(3);
+    assert!(text(&office.response(&alice)).starts_with("SIP/2.0 480 Connection Is Gone"));
+    assert!(office.world.notices.contains(&NoticeKind::FlowLost));
+    assert_eq!(office.heard(&plain), "");
+}
+
+#[test]
+fn a_silent_connection_is_left_only_when_its_phone_has_replaced_it() {
+    let (mut office, mut alice) = (Office::new(), Phone::on_udp("alice", ALICE));
+    let [mut spare, mut old, mut new] = [1, 2, 3].map(|number| Phone::on("ann", Tls, number));
+    office.register(&mut spare, SECOND);
+    office.register(&mut old, FIRST);
+    let [mut dialog, _] = office.call(&mut alice, ANN, &old);
+    office.send(&mut alice, &mut dialog, Bye);
+    office.after(5);
+    office.register(&mut new, FIRST);
+    office.after(1);
+    office.accept(&new, Bye);
+    assert_eq!(office.heard(&spare), "");
+}
+
+#[test]
+fn a_dialog_follows_the_connection_on_which_its_peer_speaks() {
+    let (mut office, mut bob) = (Office::new(), Phone::on_udp("bob", BOB));
+    let [mut old, mut new] = [1, 2].map(|number| Phone::on("guest", Wss, number));
+    let [mut guests, mut bobs] = office.call(&mut old, OUTSIDE, &bob);
+    office.closed.push(old.peer);
+    office.send(&mut bob, &mut bobs, Info);
+    office.send(&mut new, &mut guests, Info);
+    office.accept(&new, Info);
+    office.accept(&bob, Info);
+    office.send(&mut bob, &mut bobs, Bye);
+    assert_eq!(office.heard(&new), "200 BYE");
+}
+
+#[test]
+fn one_request_over_tcp_moves_no_dialog_away_from_udp() {
+    let (mut office, mut bob) = (Office::new(), Phone::on_udp("bob", BOB));
+    let (mut alice, mut large) = (Phone::on_udp("alice", ALICE), Phone::on("alice", Tcp, 1));
+    let [mut hers, mut his] = office.call(&mut alice, OUTSIDE, &bob);
+    office.send(&mut large, &mut hers, Info);
+    office.accept(&bob, Info);
+    office.send(&mut bob, &mut his, Bye);
+    assert_eq!([office.heard(&large), office.heard(&alice)], ["200", "BYE"]);
+}
+
+#[test]
+fn a_peer_that_has_not_registered_is_reached_at_its_contact_and_still_over_tls() {
+    for from in ["sip:trunk@carrier.test", "sip:exchange@home.test"] {
+        let (mut office, mut bob) = (Office::new(), Phone::on_udp("bob", BOB));
+        let mut trunk = Phone::on("trunk", Tls, 1);
+        trunk.agent.local = SocketAddr::new(trunk.peer.addr.ip(), 5071);
+        let to = format!("{OUTSIDE};transport=tls");
+        let mut dialog = Dialog::outgoing(&mut trunk.agent, from, &to);
+        office.send(&mut trunk, &mut dialog, Invite);
+        let invite = office.accept(&bob, Invite);
+        assert_eq!(invite.uri.to_string(), OUTSIDE, "the transport was that of the first hop");
+        dialog.confirm(&office.response(&trunk));
+        office.send(&mut trunk, &mut dialog, Method::Ack);
+        office.closed.push(trunk.peer);
+        let mut bobs = Dialog::incoming(&invite, &bob.agent.tag());
+        office.send(&mut bob, &mut bobs, Bye);
+        let listens = Peer { transport: Tls, addr: trunk.agent.local, flow: None };
+        assert_eq!(names(&office.take(listens)), ["BYE"], "{from}");
+    }
+}
