@@ -115,7 +115,9 @@ impl Config {
     /// A URI at one of `own_hosts`, at the host that applications know as ours.
     pub(crate) fn at_edge(&self, uri: &Uri) -> Option<Uri> {
         let (host, edge) = (uri.host()?, self.edge.as_ref()?);
-        self.own_hosts.iter().find(|own| own.equivalent(host) && self.domain_of(uri).is_none())?;
+        self.own_hosts.iter().find(|own| {
+            own.equivalent(host) && !edge.equivalent(host) && self.domain_of(uri).is_none()
+        })?;
         let text = uri.to_string();
         let (user, place) = text.split_once('@')?;
         let rest = place.find([';', '?']).map_or("", |at| &place[at..]);

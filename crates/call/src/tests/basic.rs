@@ -153,7 +153,8 @@ fn routes_are_honoured_loose_and_strict() {
         let ack = world.within(Method::Ack, &answered);
         let sent = world.request(ack);
         let name = Bytes::from_static(b"p1.example.com");
-        assert_eq!(sent[0].to, Destination::host(name, 5060));
+        let choice = crate::Choice { transport: None, by_srv: true };
+        assert_eq!(sent[0].to, Destination::Host { name, port: 5060, attempt: 0, choice });
         let acked = requests(&sent).remove(0);
         assert_eq!(acked.uri.to_string(), uri);
         let printed: Vec<String> = acked

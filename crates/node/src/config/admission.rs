@@ -134,10 +134,14 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         trunk: None,
     });
     let peers = config.trunk.iter().rev().map(|trunk| trunk.peer()).chain(peers);
+    let of_listeners =
+        config.listener.iter().filter_map(|it| split_host_port(it.advertise.as_ref()?));
+    let own_hosts =
+        of_listeners.map(|(host, _)| host).chain(section.own_hosts.iter().map(String::as_str));
     Some(admission::Config {
         domains: registrar.flat_map(|it| &it.domains).map(|it| it.to_ascii_lowercase()).collect(),
         edge: edge.map(|(host, _)| host.into()),
-        own_hosts: section.own_hosts.iter().map(|host| host.as_str().into()).collect(),
+        own_hosts: own_hosts.map(Into::into).collect(),
         peers: Peers(peers.collect()),
         is_for_peers_only: section.peers_only,
         algorithms: section.algorithms.iter().filter_map(|name| Algorithm::named(name)).collect(),
@@ -250,6 +254,14 @@ fn check_section(section: &Admission, findings: &mut Findings<'_>) {
     within("extension_digits", section.extension_digits as u64, 0..=15);
     let strangers = section.emergency_strangers_per_minute as u64;
     within("emergency_strangers_per_minute", strangers, 0..=1_000);
+    for host in section
+        .own_hosts
+        .iter()
+        .filter(|it| sip_message::Host::parse(&(*it).clone().into()).is_none())
+    {
+        let remedy = "write the host alone, like \"sip.example.com\": no `sip:`, user or port";
+        findings.mistake(&["admission", "own_hosts"], format!("{host:?} is no host"), remedy);
+    }
     let named: Vec<_> = section.algorithms.iter().map(|name| Algorithm::named(name)).collect();
     if !matches!(named[..], [Some(_)]) && !matches!(named[..], [Some(a), Some(b)] if a != b) {
         findings.mistake(

@@ -18,6 +18,7 @@ mod cli;
 mod disaster;
 mod disk_faults;
 mod engine_killed;
+mod flows;
 mod harness;
 mod many_sites;
 mod nat;

@@ -41,6 +41,8 @@ pub(crate) struct Agent {
     heard: Vec<Heard>,
     /// Messages that came more than once.
     pub(crate) repetitions: u64,
+    /// Those of them that are neither a 2xx to an INVITE nor an ACK.
+    pub(crate) needless: u64,
 }
 
 impl Heard {
@@ -100,6 +102,7 @@ impl Agent {
             doubled: false,
             heard: Vec::new(),
             repetitions: 0,
+            needless: 0,
         }
     }
 
@@ -195,6 +198,12 @@ impl Agent {
                     let is_request = matches!(message, Message::Request(_));
                     assert!(is_same || !is_request, "{}: a repetition has other bytes", self.name);
                     self.repetitions += 1;
+                    self.needless += u64::from(match &message {
+                        Message::Request(request) => request.method != Method::Ack,
+                        Message::Response(it) => {
+                            !it.status.is_success() || !is_about(&message, &Method::Invite)
+                        }
+                    });
                     continue;
                 }
                 Received::Unreadable(error) => {
