@@ -40,6 +40,9 @@ impl Call {
         if let Some(sound) = &mut crossing.sound {
             sound.step_over(gap);
         }
+        for dialog in crossing.subscription_legs_mut().flat_map(|leg| &mut leg.dialogs) {
+            dialog.local_cseq = dialog.local_cseq.saturating_add(gap).min(CSEQ_MAX);
+        }
         for leg in &mut crossing.legs {
             leg.sdp_offset = leg.sdp_offset.saturating_add(gap.into());
             for dialog in &mut leg.dialogs {
@@ -61,6 +64,7 @@ impl Stepper<'_> {
         }
         proxy::end_all(self, EndReason::Lost, |proxied| proxied.serving.is_some());
         self.end_unanswered();
+        crate::subscription::take_over(self);
         let states = &self.call.crossing.applications;
         let applications: Vec<u16> = states.iter().map(|state| state.index).collect();
         for index in applications {

@@ -48,12 +48,14 @@ impl Call {
         self.crossing.is_empty() && self.local.is_quiet()
     }
 
-    /// Whether it has no dialog and waits only for the timers of a servlet, as a registration does.
+    /// Whether it has no dialog and waits only for the timers of a servlet, as a registration does;
+    /// or is a subscription or a resource at rest.
     #[must_use]
     pub fn is_only_timers(&self) -> bool {
         let crossing = &self.crossing;
         crossing.legs.is_empty()
-            && crossing.applications.iter().any(|state| !state.timers.is_empty())
+            && (crossing.applications.iter().any(|state| !state.timers.is_empty())
+                || crossing.is_of_events() && self.watching().is_none_or(|it| !it.wants))
             && self.local.is_quiet()
     }
 
@@ -88,7 +90,9 @@ impl Call {
         let names = names.chain(chain.questions.iter().map(|open| &open.application));
         let names = names.chain(self.crossing.proxied.iter().map(|proxied| &proxied.application));
         let remembered = chain.remembered.last().map(|last| last.application);
-        for number in names.map(|name| number_of(name)).chain(remembered) {
+        let subscribed = self.crossing.subscription_legs().map(|leg| leg.application);
+        let others = subscribed.chain(self.resource().map(|_| number_of("rehome.notifier")));
+        for number in names.map(|name| number_of(name)).chain(remembered).chain(others) {
             if hints.iter().all(|(known, _)| *known != number) {
                 hints.push((number, default));
             }

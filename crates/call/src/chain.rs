@@ -11,13 +11,15 @@ mod begin;
 mod dial;
 mod events;
 mod legs;
+mod publishing;
 mod questions;
 mod sound;
 pub(crate) mod state;
+mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod told;
-mod valid;
+pub(crate) mod valid;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -30,8 +32,12 @@ use sip_message::{Method, Request, StatusCode};
 use vocab::CallKey;
 
 use crate::compose::Answer;
+use crate::resource::Change;
 use crate::step::Stepper;
+use crate::subscription::Notable;
 use crate::{Effect, Notice, NoticeKind, Replied, Told, link};
+#[allow(unused_imports, reason = "the door for lamps")]
+pub(crate) use publishing::tell_resource;
 use state::{Applications, Member, To};
 
 /// In place of the number of a servlet: no servlet hears of this leg or request.
@@ -79,6 +85,16 @@ pub(crate) enum News {
     Sound {
         member: u64,
         event: Box<Happened>,
+    },
+    /// Something about a leg that is no call.
+    Subscription {
+        leg: u16,
+        what: Notable,
+    },
+    /// A resource is to be told this.
+    Change {
+        application: String,
+        change: Box<Change>,
     },
     Replied(Replied),
     Told(Box<Told>),
@@ -186,6 +202,8 @@ impl Chain<'_, '_> {
                 self.step.effects.push(Effect::Heard { ticket: told.ticket, heard });
             }
             News::Sound { member, event } => self.on_sound(member, *event),
+            News::Subscription { leg, what } => self.on_subscription(leg, what),
+            News::Change { application, change } => self.on_change(&application, *change),
             News::Due => self.on_due(),
             News::TakenOver => self.on_taken_over(),
         }

@@ -22,6 +22,7 @@ mod lines;
 mod local;
 mod outbox;
 mod sound;
+mod subscription;
 #[cfg(test)]
 mod tests;
 mod trunk;
@@ -101,7 +102,7 @@ impl Call {
             return SCHEMA_FLOWS;
         }
         let crossing = &self.crossing;
-        if crossing.registration.is_some() {
+        if crossing.registration.is_some() || self.knows_of_events() {
             return SCHEMA_FLOWS;
         }
         let is_of_sound = crossing.sound.as_ref().is_some_and(|sound| sound.is_relayed())

@@ -22,7 +22,9 @@ use crate::media::state::Sound;
 use crate::phones::Kept;
 use crate::proxy::Proxied;
 use crate::refers::Refer;
+use crate::resource::Resource;
 use crate::session_timer::SessionTimer;
+use crate::subscription::state::{Client, Subscription};
 use crate::trunk::state::Registration;
 
 /// Everything about a call that crosses to another site.
@@ -44,6 +46,11 @@ pub(crate) struct Crossing {
     pub(crate) registration: Option<Box<Registration>>,
     /// `None` without relays.
     pub(crate) sound: Option<Box<Sound>>,
+    /// The subscription that the first request has made.
+    pub(crate) subscription: Option<Box<Subscription>>,
+    /// Requests that applications have sent outside a dialog.
+    pub(crate) clients: Vec<Client>,
+    pub(crate) resource: Option<Box<Resource>>,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,
 }
@@ -194,6 +201,9 @@ impl Crossing {
             proxied: Vec::new(),
             registration: None,
             sound: None,
+            subscription: None,
+            clients: Vec::new(),
+            resource: None,
             newer: Bytes::new(),
         }
     }
@@ -216,13 +226,17 @@ impl Crossing {
 
     /// All dialogs, each with its leg; 0 for those that have none.
     pub(crate) fn dialogs(&self) -> impl Iterator<Item = (u16, &Dialog)> {
-        let of_legs = self.legs.iter().flat_map(|leg| repeat(leg.id).zip(&leg.dialogs));
+        let legs = self.legs.iter().chain(self.subscription_legs());
+        let of_legs = legs.flat_map(|leg| repeat(leg.id).zip(&leg.dialogs));
         let proxied = self.proxied.iter().flat_map(|it| it.caller.iter().chain(&it.callees));
         of_legs.chain(repeat(0).zip(proxied))
     }
 
     pub(crate) fn dialogs_mut(&mut self) -> impl Iterator<Item = (u16, &mut Dialog)> {
-        let of_legs = self.legs.iter_mut().flat_map(|leg| repeat(leg.id).zip(&mut leg.dialogs));
+        let served = self.subscription.iter_mut().map(|it| &mut it.leg);
+        let others = served.chain(self.clients.iter_mut().map(|it| &mut it.leg));
+        let legs = self.legs.iter_mut().chain(others);
+        let of_legs = legs.flat_map(|leg| repeat(leg.id).zip(&mut leg.dialogs));
         let proxied =
             self.proxied.iter_mut().flat_map(|it| it.caller.iter_mut().chain(&mut it.callees));
         of_legs.chain(repeat(0).zip(proxied))
@@ -251,7 +265,7 @@ impl Crossing {
         loop {
             let ordinal = self.next_ordinal;
             self.next_ordinal = self.next_ordinal.wrapping_add(1).max(1);
-            let is_used = self.legs.iter().any(|leg| {
+            let is_used = self.legs.iter().chain(self.subscription_legs()).any(|leg| {
                 leg.id == ordinal || leg.dialogs.iter().any(|dialog| dialog.local_tag == ordinal)
             });
             if !is_used {
@@ -339,6 +353,7 @@ impl Crossing {
             .filter(|leg| leg.state == LegState::Confirmed)
             .filter_map(|leg| leg.glare_until);
         let proxied = self.proxied.iter().map(|proxied| proxied.until);
+        let timers = timers.chain(self.next_deadline_of_events());
         sessions.chain(timers).chain(glares).chain(proxied).chain(self.chain.next_deadline()).min()
     }
 
@@ -350,6 +365,7 @@ impl Crossing {
             && self.chain.is_empty()
             && self.proxied.is_empty()
             && self.sound.is_none()
+            && !self.is_of_events()
     }
 
     pub(crate) fn session_views(&self) -> Vec<SessionView> {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sip_message::{Request, Response};
 
-use crate::{Account, Destination, Heard, Notice, Peer, Question, Replied, Told};
+use crate::{Account, Destination, Heard, News, Notice, Peer, Question, Replied, Told};
 
 /// Everything that can happen to a call. A message stays its owner's: what is kept of it shares its
 /// bytes.
@@ -43,6 +43,8 @@ pub enum Input<'a> {
     Activate,
     /// A relay or a mixer among [`Call::labels`](crate::Call::labels) may have died.
     Nudged,
+    /// The state of the resource that the record is [`watching`](crate::Call::watching).
+    News(&'a News),
 }
 
 /// Something that a step decided and that the world must not see before the state is stored.

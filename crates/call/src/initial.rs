@@ -119,6 +119,9 @@ impl Stepper<'_> {
         if request.method != Method::Bye && !self.call.local.make_room(max) {
             return self.refuse_for_now(request, source, StatusCode::SERVICE_UNAVAILABLE);
         }
+        if crate::subscription::takes(self, request, &key, source) {
+            return;
+        }
         let is_in_dialog = request.headers.to_tag().is_ok_and(|tag| tag.is_some());
         if !is_in_dialog && source != came_from {
             let text = "a request on a connection is refused, because an engine of this site or \

@@ -136,6 +136,8 @@ pub(crate) enum Purpose {
     Offer { of: u16 },
     /// The peer for whom it is proxied.
     Proxy { serving: u16 },
+    /// A subscription of either side, or a publication.
+    Subscription,
     /// Nobody: it ends something.
     Ending,
 }

@@ -173,7 +173,7 @@ impl Dialog {
     }
 
     /// The address that the first route names, or else the target.
-    fn next_address(&self) -> Option<SocketAddr> {
+    pub(crate) fn next_address(&self) -> Option<SocketAddr> {
         match destination(&hop(&Uri::parse(&self.target).ok()?, &self.routes)?)? {
             Destination::Peer(peer) => Some(peer.addr),
             Destination::Host { .. } => None,

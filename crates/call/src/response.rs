@@ -104,6 +104,7 @@ impl Stepper<'_> {
             }
             Purpose::Relay { serving } => self.on_answer_within(index, serving, response),
             Purpose::Refresh => self.on_refreshed(index, response),
+            Purpose::Subscription => crate::subscription::on_response(self, index, Some(response)),
             Purpose::Ending if is_2xx_to_invite && asking.leg == 0 => {
                 self.on_unwanted_2xx(Some(index), &proxy::responses::as_our_own(self, response));
             }
@@ -453,6 +454,7 @@ impl Stepper<'_> {
                 }
             }
             Purpose::Refresh => self.end_pair(id, EndReason::Lost),
+            Purpose::Subscription => crate::subscription::on_response(self, index, None),
             Purpose::Ending => {}
         }
     }

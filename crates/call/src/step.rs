@@ -95,6 +95,10 @@ impl Call {
             Input::Told(told) if told.application == trunk::APPLICATION => {
                 registration::on_told(stepper, told);
             }
+            Input::Told(told) if told.application == interface::RESOURCES => {
+                crate::resource::on_told(stepper, told);
+            }
+            Input::News(news) => crate::subscription::notifying::on_news(stepper, news),
             Input::Told(told) => stepper.news.push_back(News::Told(Box::new(told.clone()))),
             Input::Due => stepper.on_due(),
             Input::Activate => stepper.on_activate(),
@@ -179,6 +183,7 @@ impl Stepper<'_> {
             self.fire_sessions();
             self.fire_application_timers();
             keep_alive::fire(self);
+            crate::subscription::fire(self);
             let now = self.now;
             proxy::end_all(self, EndReason::Expired, |proxied| proxied.until <= now);
             if !self.call.crossing.chain.is_empty() {

@@ -60,7 +60,11 @@ impl Call {
             legs: self.crossing.legs.iter().map(|leg| of_leg(leg, age_s, now)).collect(),
             transactions: servings.chain(askings).collect(),
             deadlines: self.deadlines(now),
-            applications: states.map(of_application).chain(self.chained()).collect(),
+            applications: states
+                .map(of_application)
+                .chain(self.chained())
+                .chain(self.of_events(now))
+                .collect(),
             veto: self.veto(),
         }
     }
@@ -88,6 +92,27 @@ impl Call {
             )
         });
         members.chain(proxied)
+    }
+
+    fn of_events(&self, now: Instant) -> impl Iterator<Item = String> {
+        let served = self.crossing.subscription.iter().map(move |it| {
+            let what = if it.resource.is_empty() { it.package() } else { &it.resource };
+            format!(
+                "subscription of {} to {what:?}: version {} was sent, {} NOTIFYs in a row have \
+                 failed, ends in {} s",
+                text(&it.leg.remote),
+                it.sent,
+                it.failures,
+                it.left_s(now)
+            )
+        });
+        let clients = self.crossing.clients.iter().map(move |it| {
+            format!("{} to {}: ends in {}", it.method, text(&it.leg.remote), seconds(it.until, now))
+        });
+        let resource = self.crossing.resource.iter().map(|it| {
+            format!("resource {:?}: version {}, {} parts", it.name, it.version, it.bodies().count())
+        });
+        served.chain(clients).chain(resource)
     }
 
     fn deadlines(&self, now: Instant) -> Vec<String> {
@@ -178,6 +203,7 @@ fn of_asking(asking: &Asking) -> String {
         Purpose::Relay { .. } => "relayed",
         Purpose::Refresh => "refresh",
         Purpose::Ending => "ending",
+        Purpose::Subscription => "outside a call",
         Purpose::Own => "of an application",
         Purpose::Offer { .. } => "linking",
         Purpose::Proxy { .. } => "proxied",

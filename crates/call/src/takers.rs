@@ -21,6 +21,14 @@ impl Setting {
     /// the request has a record of its own.
     #[must_use]
     pub fn shared_key(&self, request: &Request) -> Option<(&str, Bytes)> {
+        self.key_of_application(request).or_else(|| {
+            let method = Some(&request.method).filter(|method| **method == Method::Subscribe)?;
+            self.takers(method).next()?;
+            Some(("rehome.subscription", crate::subscription::terms::record(request)?))
+        })
+    }
+
+    pub(crate) fn key_of_application(&self, request: &Request) -> Option<(&str, Bytes)> {
         let of_chain =
             self.takers(&request.method).filter(|_| !is_of_invite(request)).find_map(|it| {
                 let Runs::Here(hosted) = &it.runs else { return None };

@@ -40,6 +40,7 @@ impl Stepper<'_> {
             proxy::cancel(self, serving, None);
             self.respond(serving, Answer::new(StatusCode::SERVER_INTERNAL_ERROR));
         }
+        crate::subscription::tear_down(self);
         for asking in &mut self.call.local.askings {
             asking.purpose = Purpose::Ending;
         }

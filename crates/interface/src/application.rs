@@ -20,7 +20,7 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// Shown by `rehome applications`; usually `env!("CARGO_PKG_VERSION")`.
     const VERSION: &'static str = "";
     /// The services that it asks and tells. Each needs a `[service.NAME]`, except
-    /// [`REGISTRATIONS`](crate::REGISTRATIONS).
+    /// [`REGISTRATIONS`](crate::REGISTRATIONS) and [`RESOURCES`](crate::RESOURCES).
     const SERVICES: &'static [&'static str] = &[];
     /// The methods of the requests that [`Self::on_begin`] hears. Others pass it by.
     const METHODS: &'static [&'static str] = &["INVITE"];
@@ -92,6 +92,13 @@ pub enum Begin {
         /// Later requests of the dialog pass through Rehome, too (Record-Route).
         stay: bool,
     },
+    /// A SUBSCRIBE is accepted, and its sender is told each state of the resource of this name, in
+    /// the package that its Event header names. What that package cannot serve is refused. The
+    /// subscription is the leg [`CALLER`](crate::CALLER), unless the application hears no later
+    /// events and so leaves.
+    Watch(String),
+    /// A PUBLISH is accepted as a part of the resource of this name, and answered once it is stored.
+    Publish(String),
 }
 
 /// Which state a request meets.

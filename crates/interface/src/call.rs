@@ -63,6 +63,8 @@ impl<S> Call<'_, S> {
             Begin::Next => Action::Next {},
             Begin::Pass => Action::Pass {},
             Begin::Proxy { to, stay } => Action::Proxy { to, stay },
+            Begin::Watch(name) => Action::Watch { name },
+            Begin::Publish(name) => Action::TakePublication { name },
         })
     }
 
@@ -93,7 +95,7 @@ impl<S> Call<'_, S> {
         self.container.act(Action::Answer { leg: leg.into(), reply })
     }
 
-    /// Ends one leg, by CANCEL, refusal or BYE. The leg that was linked with it stays.
+    /// Ends one leg, by CANCEL, refusal, BYE or a last NOTIFY. A leg that was linked with it stays.
     pub fn drop_leg(&mut self, leg: &str) -> Result<(), Refused> {
         self.container.act(Action::DropLeg { leg: leg.into() })
     }

@@ -16,6 +16,7 @@ mod package;
 pub mod protocol;
 mod refused;
 mod sound;
+mod subscription;
 
 pub use application::{Application, Begin, Key, NoSettings};
 pub use call::{CALLER, Call, NEXT, REGISTRATIONS, STORAGE, USERS};
@@ -25,3 +26,4 @@ pub use package::{Intervals, Package};
 pub use refused::{Refused, RefusedKind};
 pub use serde_json::{Value, json};
 pub use sound::{Relay, Verb};
+pub use subscription::RESOURCES;

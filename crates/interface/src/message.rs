@@ -122,6 +122,12 @@ impl Body {
         Self { headers: Vec::new(), text: text.into() }.header("Content-Type", content_type)
     }
 
+    /// A value as `application/json`.
+    #[must_use]
+    pub fn json(value: &serde_json::Value) -> Self {
+        Self::new("application/json", value.to_string())
+    }
+
     /// Its `Content-Type`, without parameters.
     #[must_use]
     pub fn content_type(&self) -> Option<&str> {

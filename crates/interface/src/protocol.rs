@@ -222,7 +222,7 @@ pub enum Action {
     Send {
         /// The name of the leg.
         leg: String,
-        /// INFO, MESSAGE, NOTIFY, OPTIONS or REFER.
+        /// INFO, MESSAGE, NOTIFY, OPTIONS or REFER; PUBLISH on a leg that began with one.
         method: String,
         /// Its headers and text.
         body: Body,
@@ -333,6 +333,58 @@ pub enum Action {
         /// The verb.
         verb: Verb,
     },
+    /// Accepts the caller's SUBSCRIBE: it is told each state of a resource.
+    Watch {
+        /// The name of the resource, in the package of the Event header.
+        name: String,
+    },
+    /// Accepts the caller's PUBLISH as a part of a resource.
+    TakePublication {
+        /// The name of the resource, in the package of the Event header.
+        name: String,
+    },
+    /// Sets the state of the resource that is named by the KEY of `/v1/applications/NAME/KEY`.
+    Publish {
+        /// The state.
+        body: Body,
+    },
+    /// Ends the subscription of the caller.
+    Terminate {
+        /// deactivated, probation, rejected, timeout, giveup, noresource or invariant.
+        reason: String,
+    },
+    /// Tells a caller whose REFER was accepted how far its order has come.
+    Report {
+        /// Such as 180 or 200. A final one ends the leg of the caller.
+        status: u16,
+    },
+    /// Sends a request outside any dialog, as a new leg. Each NOTIFY for it is a `request`.
+    Request {
+        /// The name of the leg.
+        leg: String,
+        /// SUBSCRIBE, PUBLISH, REFER, NOTIFY, MESSAGE or OPTIONS.
+        method: String,
+        /// To whom.
+        to: Target,
+        /// Its headers and text.
+        body: Body,
+    },
+}
+
+impl Action {
+    /// Whether it is one of the actions for subscriptions and other requests outside a call.
+    #[must_use]
+    pub fn is_outside_calls(&self) -> bool {
+        matches!(
+            self,
+            Self::Watch { .. }
+                | Self::TakePublication { .. }
+                | Self::Publish { .. }
+                | Self::Terminate { .. }
+                | Self::Report { .. }
+                | Self::Request { .. }
+        )
+    }
 }
 
 impl Happened {

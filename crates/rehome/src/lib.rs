@@ -42,8 +42,8 @@ mod users;
 pub use bytes::{self, Bytes};
 pub use interface::{
     Application, Begin, Body, CALLER, Call, Caller, Event, EventKind, Key, LegState, NEXT,
-    NoSettings, REGISTRATIONS, Refused, RefusedKind, Relay, Reply, Request, STORAGE, Target, USERS,
-    Unanswered, Value, Verb, Why, json,
+    NoSettings, REGISTRATIONS, RESOURCES, Refused, RefusedKind, Relay, Reply, Request, STORAGE,
+    Target, USERS, Unanswered, Value, Verb, Why, json,
 };
 /// The allocator of the program `rehome`. A turn allocates many small things and frees them soon,
 /// which with the system's allocator is a tenth of a call's cost. A program chooses it with

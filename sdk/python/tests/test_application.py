@@ -103,6 +103,12 @@ class Handlers(unittest.TestCase):
             call.copy("caller", "wss://speech.example/")
             call.join("caller", "sales")
             call.stop("caller", "record")
+            call.watch("box-7")
+            call.take_publication("bob@x")
+            call.publish("text/plain", "new")
+            call.terminate("rejected")
+            call.report(180)
+            call.subscribe("s", "sip:a@x", "presence")
 
         self.assertEqual(outcome(app)["actions"], json.loads((SDK / "actions.json").read_bytes()))
 

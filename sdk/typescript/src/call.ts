@@ -186,6 +186,42 @@ export class Call<State = Record<string, unknown>> {
     this.actions.push({ type: "stop", leg, verb });
   }
 
+  /** Accepts the caller's SUBSCRIBE: it is told each state of the resource of this name. */
+  watch(name: string): void {
+    this.actions.push({ type: "watch", name });
+  }
+
+  /** Accepts the caller's PUBLISH as a part of the resource of this name. */
+  takePublication(name: string): void {
+    this.actions.push({ type: "take_publication", name });
+  }
+
+  /** Sets the state of the resource that is named by the key which a program has told. */
+  publish(contentType: string, text: string): void {
+    const body = bodyOf({ headers: { "Content-Type": contentType }, text });
+    this.actions.push({ type: "publish", body });
+  }
+
+  /** Ends the caller's subscription with a reason of RFC 6665, such as "rejected". */
+  terminate(reason: string): void {
+    this.actions.push({ type: "terminate", reason });
+  }
+
+  /** Tells a caller whose REFER was accepted how far its order has come, such as 180. */
+  report(status: number): void {
+    this.actions.push({ type: "report", status });
+  }
+
+  /** Subscribes as a new leg, until that ends. Each NOTIFY is an event "request". */
+  subscribe(leg: string, to: string | Target, event: string): void {
+    this.request(leg, "SUBSCRIBE", to, { headers: { Event: event } });
+  }
+
+  /** Sends SUBSCRIBE, PUBLISH, REFER, NOTIFY, MESSAGE or OPTIONS, as a new leg. */
+  request(leg: string, method: string, to: string | Target, content: Content = {}): void {
+    this.actions.push({ type: "request", leg, method, to: target(to), body: bodyOf(content) });
+  }
+
   /** Ends all legs of the application, and stops its timers. */
   end(): void {
     this.actions.push({ type: "end" });

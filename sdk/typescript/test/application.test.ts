@@ -67,6 +67,12 @@ test("every action is written as Rehome reads it", async () => {
     call.copy("caller", "wss://speech.example/");
     call.join("caller", "sales");
     call.stop("caller", "record");
+    call.watch("box-7");
+    call.takePublication("bob@x");
+    call.publish("text/plain", "new");
+    call.terminate("rejected");
+    call.report(180);
+    call.subscribe("s", "sip:a@x", "presence");
   });
   const all = JSON.parse(readFileSync("../actions.json", "utf8"));
   assert.deepEqual((await outcome(app)).actions, all);

@@ -6,7 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use interface::host::Container;
 use interface::protocol::{Action, Happened};
-use interface::{Body, CALLER, EventKind, NEXT, Refused, RefusedKind, Reply, Target, Why};
+use interface::{
+    Body, CALLER, EventKind, NEXT, RESOURCES, Refused, RefusedKind, Reply, Target, Why,
+};
 use sip_message::{HeaderName, Method, Request};
 
 use super::dial::Plan;
@@ -99,6 +101,9 @@ impl Hearing<'_, '_, '_> {
                 self.chain.ask_service(at, OpenKind::Ask, (name, service), &body, within)?;
                 self.holds |= !matches!(self.event.event, Happened::Ended { .. });
             }
+            Action::Tell { service, body, .. } if service == RESOURCES => {
+                self.tell_resources(body)?
+            }
             Action::Tell { name, service, body } => {
                 let within = questions::TELL_FOR;
                 self.chain.ask_service(at, OpenKind::Tell, (name, service), &body, within)?;
@@ -116,6 +121,12 @@ impl Hearing<'_, '_, '_> {
             Action::Copy { leg, to } => self.verb(Kind::Copy, leg, to, (0, 0))?,
             Action::Join { leg, room } => self.verb(Kind::Join, leg, room, (0, 0))?,
             Action::Stop { leg, verb } => self.stop(&leg, verb)?,
+            Action::Watch { name } => self.watch(&name)?,
+            Action::TakePublication { name } => self.take_publication(&name)?,
+            Action::Publish { body } => self.publish(body)?,
+            Action::Terminate { reason } => self.terminate(&reason)?,
+            Action::Report { status } => self.report(status)?,
+            Action::Request { leg, method, to, body } => self.request(&leg, method, &to, &body)?,
             Action::End {} => {
                 self.chain.blame(at);
                 self.chain.member(at).timers.clear();
@@ -173,7 +184,7 @@ impl Hearing<'_, '_, '_> {
         }
     }
 
-    fn waiting_request(&self) -> Result<(u16, Request), Refused> {
+    pub(super) fn waiting_request(&self) -> Result<(u16, Request), Refused> {
         let serving = self.waiting_caller()?;
         let first = self.chain.all.members[self.at].first.as_ref();
         let kept = first.and_then(|first| kept_request(&first.answered));
@@ -186,14 +197,14 @@ impl Hearing<'_, '_, '_> {
         kept.ok_or_else(|| too_late("the request was answered or given up"))
     }
 
-    fn hears(&self, kind: EventKind, word: &str) -> Result<(), Refused> {
+    pub(super) fn hears(&self, kind: EventKind, word: &str) -> Result<(), Refused> {
         match self.chain.wants(self.at, kind) {
             true => Ok(()),
             false => not_now(format!("the application does not hear `{word}`: add it to `events`")),
         }
     }
 
-    fn has_room_for(&mut self, legs: usize) -> Result<(), Refused> {
+    pub(super) fn has_room_for(&mut self, legs: usize) -> Result<(), Refused> {
         let step = &mut *self.chain.step;
         let legs = legs + self.plans.len();
         at_most(step.call.crossing.legs.len() + legs, LEGS_MAX, "legs in one call")?;
@@ -239,11 +250,7 @@ impl Hearing<'_, '_, '_> {
     }
 
     fn dial(&mut self, leg: String, to: &Target, ring_ms: u64) -> Result<(), Refused> {
-        valid::name(&leg)?;
-        if leg == CALLER || leg == NEXT || leg.starts_with("proxy-") {
-            let reason = format!("Rehome gives the name {leg:?} itself: choose another one");
-            return Err(Refused::new(RefusedKind::Invalid, reason));
-        }
+        valid::leg(&leg)?;
         let plan = Plan::Dial(Box::new(valid::callee(to)?));
         let until = self.chain.step.now + valid::time(ring_ms)?.max(TIMER_MIN);
         self.has_room_for(1)?;
@@ -266,7 +273,7 @@ impl Hearing<'_, '_, '_> {
             }
             let member = self.chain.member(at);
             let partners = member.partners(leg);
-            if to? == To::Request || leg == with {
+            if !to?.is_call() || leg == with {
                 return not_now("a link needs two different legs, each of an INVITE");
             } else if partners.contains(with) {
                 return Ok(());
@@ -311,8 +318,10 @@ impl Hearing<'_, '_, '_> {
         let is_call = request.method == Method::Invite;
         let answer = valid::reply(reply, is_call)?;
         let status = answer.status;
-        if status.is_success() && matches!(request.method, Method::Subscribe | Method::Refer) {
-            return not_now("a 2xx would begin a subscription, which Rehome cannot keep");
+        if status.is_success() && request.method == Method::Refer {
+            return self.accept_refer(answer);
+        } else if status.is_success() && request.method == Method::Subscribe {
+            return not_now("a 2xx would begin a subscription: accept it with `watch`");
         } else if status.is_provisional() && !is_call {
             return not_now("only an INVITE takes a provisional answer (RFC 4320)");
         } else if status.code() < 300 && self.chain.lacks_extension(serving, &request) {
@@ -332,8 +341,9 @@ impl Hearing<'_, '_, '_> {
     }
 
     fn send(&mut self, leg: String, method: &str, body: &Body) -> Result<(), Refused> {
-        self.end(&leg)?;
-        if !["INFO", "MESSAGE", "NOTIFY", "OPTIONS", "REFER"].contains(&method) {
+        if let To::Subscription { leg } = self.end(&leg)?.to {
+            return self.send_again(leg, method, body);
+        } else if !["INFO", "MESSAGE", "NOTIFY", "OPTIONS", "REFER"].contains(&method) {
             let reason = format!("{method:?} is none of INFO, MESSAGE, NOTIFY, OPTIONS and REFER");
             return Err(Refused::new(RefusedKind::Invalid, reason));
         }
@@ -369,6 +379,13 @@ impl Hearing<'_, '_, '_> {
         at_most(edits.len() + 1, EDITS_MAX, "headers set in one call")?;
         edits.push((leg.clone(), edit.clone()));
         self.edited.push(leg.clone());
+        let to = self.end(&leg).ok().map(|end| end.to);
+        let mut others = self.chain.step.call.crossing.subscription_legs_mut();
+        if let Some(other) = others.find(|it| to == Some(To::Subscription { leg: it.id })) {
+            other.edits.retain(is_other);
+            other.edits.push(edit.clone());
+        }
+        drop(others);
         for phone in self.chain.all.phones(self.at, &leg) {
             if let Some(phone) = self.chain.step.call.crossing.leg_mut(phone) {
                 phone.edits.retain(is_other);

@@ -79,6 +79,13 @@ impl Chain<'_, '_> {
             && !self.all.has_open(at, OpenKind::Ask)
     }
 
+    /// Whether the application hears nothing of a caller once it has decided about it.
+    pub(super) fn hears_nothing(&self, at: usize) -> bool {
+        let deployed = self.step.setting.deployed(&self.all.members[at].name);
+        let mut kinds = deployed.into_iter().flat_map(|deployed| &deployed.events);
+        kinds.all(|kind| matches!(kind, EventKind::Begin | EventKind::Replied | EventKind::Refused))
+    }
+
     /// Gives the caller to the next application.
     pub(super) fn pass_on(&mut self, at: usize, wants_to_leave: bool) -> Option<()> {
         let member = &self.all.members[at];
@@ -86,11 +93,7 @@ impl Chain<'_, '_> {
         let uri = if member.next_uri.is_empty() { before.uri } else { member.next_uri.clone() };
         let first = First { uri, edits: member.edits_of(NEXT), ..before };
         let request = self.first_request(&first)?;
-        let hears_nothing =
-            self.step.setting.deployed(&member.name)?.events.iter().all(|kind| {
-                matches!(kind, EventKind::Begin | EventKind::Replied | EventKind::Refused)
-            });
-        let leaves = (wants_to_leave || hears_nothing) && self.may_leave(at);
+        let leaves = (wants_to_leave || self.hears_nothing(at)) && self.may_leave(at);
         let member = self.member(at);
         member.counter = member.counter.wrapping_add(1);
         let (origin, seed) = (member.origin, member.id.wrapping_add(member.counter.into()));
@@ -111,7 +114,8 @@ impl Chain<'_, '_> {
         let setting = self.step.setting;
         let name = String::from_utf8_lossy(&offer.first.rest.remove(0)).into_owned();
         let id = setting.secret.authenticate(&[&offer.seed.to_be_bytes(), name.as_bytes()]);
-        let is_named = setting.shared_key(request).is_some_and(|(by, _)| by == name);
+        let key = setting.key_of_application(request).filter(|(by, _)| *by == name);
+        let is_named = key.is_some();
         let mut members = self.all.members.iter();
         let known = members.position(|it| it.id == id || is_named && it.is_named);
         let has_room = match known {
@@ -133,6 +137,7 @@ impl Chain<'_, '_> {
         let member = self.member(at);
         (member.origin, member.first) = (offer.origin, Some(offer.first));
         member.had_legs |= is_call;
+        member.key = key.map(|(_, key)| super::valid::key(&key)).unwrap_or_default();
         member.told.clear();
         member.next_uri.clear();
         member.ends.insert(0, end);

@@ -13,7 +13,7 @@ use crate::compose::{Answer, MAX_FORWARDS};
 use crate::{link, proxy};
 
 /// RFC 3323 §4.1.1.3.
-const ANONYMOUS: &[u8] = b"<sip:anonymous@anonymous.invalid>";
+pub(super) const ANONYMOUS: &[u8] = b"<sip:anonymous@anonymous.invalid>";
 
 /// What becomes of a leg that is [`To::Planned`].
 pub(super) enum Plan {

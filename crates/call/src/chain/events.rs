@@ -318,8 +318,11 @@ impl Hearing<'_, '_, '_> {
         for (index, action) in actions.into_iter().enumerate() {
             let Err(refused) = self.act(action.clone()) else { continue };
             let (kind, reason) = (refused.kind, format!("action {}: {refused}", index + 1));
+            // An older engine could not read a record in which such an action waits.
+            let is_readable = !action.is_outside_calls()
+                || self.chain.step.setting.schema_max >= crate::setting::SCHEMA_FLOWS;
             let event = Happened::Refused { action, refused };
-            let is_told = hears && self.chain.has_room(at, &event);
+            let is_told = hears && is_readable && self.chain.has_room(at, &event);
             if is_told {
                 self.chain.queue(at, event);
             }

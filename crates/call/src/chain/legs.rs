@@ -140,7 +140,7 @@ impl Chain<'_, '_> {
         let is_own = !is_refusal || end.to == To::Request || why == Why::Application;
         self.member(at).waiting.push(Waiting { is_own, ..ended });
         if !is_refusal {
-            return self.release(at, end.to, why);
+            return self.release(at, end.to, why, answer.as_ref());
         }
         let mut answer = answer.unwrap_or(Answer::new(StatusCode::TEMPORARILY_UNAVAILABLE));
         headers::apply(&self.member(at).edits_of(CALLER), &mut answer.headers);
@@ -153,7 +153,7 @@ impl Chain<'_, '_> {
         }
     }
 
-    fn release(&mut self, at: usize, to: To, why: Why) {
+    fn release(&mut self, at: usize, to: To, why: Why, answer: Option<&Answer>) {
         match to {
             To::Leg { leg } => {
                 link::refuse_relayed(self.step, leg);
@@ -169,6 +169,7 @@ impl Chain<'_, '_> {
                     (serving.is_deferred, serving.deferred_until) = (false, None);
                 }
             }
+            To::Subscription { leg } => self.release_subscription(leg, answer),
             To::Planned | To::Request => {}
         }
     }
@@ -232,7 +233,11 @@ impl Chain<'_, '_> {
             To::Request => self.gone(at, name, Why::Lost),
             // The legs that ring for it have limits of their own.
             To::Leg { .. } | To::Member { .. } if is_linked => end.until = Some(again),
-            To::Leg { .. } | To::Member { .. } | To::Servlet { .. } | To::Planned => {
+            To::Leg { .. }
+            | To::Member { .. }
+            | To::Subscription { .. }
+            | To::Servlet { .. }
+            | To::Planned => {
                 self.hang_up(at, name, Why::Failed, Some(timeout));
             }
         }

@@ -76,7 +76,7 @@ impl Chain<'_, '_> {
         self.open(at, OpenKind::Step, Default::default(), body.into(), within);
     }
 
-    fn open(
+    pub(super) fn open(
         &mut self,
         at: usize,
         kind: OpenKind,
@@ -126,7 +126,7 @@ impl Chain<'_, '_> {
         self.send(self.all.questions.len() - 1);
     }
 
-    fn send(&mut self, index: usize) {
+    pub(super) fn send(&mut self, index: usize) {
         let (now, key) = (self.step.now, self.step.call.key);
         let open = &mut self.all.questions[index];
         let within = open.until.since(now);
@@ -179,6 +179,9 @@ impl Chain<'_, '_> {
                 let call = CallId(self.step.call.key, origin);
                 let notice = Notice::effect(&application, call, NoticeKind::Undelivered, text);
                 self.step.effects.push(notice);
+            }
+            (OpenKind::Ask, Some(at)) if open.is_of_publication() => {
+                self.on_published(at, &open, result.as_ref().err());
             }
             (OpenKind::Ask, Some(at)) => {
                 let error = result.as_ref().err().cloned();

@@ -8,7 +8,6 @@ use interface::{CALLER, LegState, Refused, RefusedKind, Relay, Reply, Verb};
 
 use super::Chain;
 use super::actions::{Hearing, not_now};
-use super::state::To;
 use super::valid::{self, at_most};
 use crate::NoticeKind;
 use crate::media::KEYS;
@@ -41,7 +40,7 @@ impl Hearing<'_, '_, '_> {
         limits: (u8, u64),
     ) -> Result<(), Refused> {
         let (digits, time) = (limits.0, valid::time(limits.1)?.max(Duration::from_millis(1)));
-        if self.end(&name)?.to == To::Request {
+        if !self.end(&name)?.to.is_call() {
             return not_now("only the leg of an INVITE has sound");
         } else if self.chain.step.setting.media.is_none() {
             return not_now("there is no relay: add [[media.relays]] to the configuration");

@@ -19,6 +19,8 @@ pub(crate) struct Applications {
     /// What is told stays here after its member is gone.
     pub(crate) questions: Vec<Open>,
     pub(crate) remembered: Vec<Remembered>,
+    /// The order of the last change that a resource was told.
+    pub(crate) order: u64,
 }
 
 /// One application in one call.
@@ -35,6 +37,8 @@ pub(crate) struct Member {
     pub(crate) state: Bytes,
     /// The record is named by a key of this application.
     pub(crate) is_named: bool,
+    /// That key, if it can be the name of a resource.
+    pub(crate) key: String,
     pub(crate) is_busy: bool,
     /// Its timers stop when it hears that its last leg has ended.
     pub(crate) had_legs: bool,
@@ -112,6 +116,8 @@ pub(crate) enum To {
     Request,
     /// The servlet behind the chain, which has not dialled anybody.
     Servlet { serving: u16 },
+    /// A subscription of either side, or another request of the application outside a dialog.
+    Subscription { leg: u16 },
 }
 
 /// An event that waits for its application.
@@ -299,6 +305,13 @@ impl Member {
         let before = self.first.iter().filter(|_| name != CALLER).flat_map(|first| &first.edits);
         let own = self.edits.iter().filter(|(leg, _)| leg == name).map(|(_, edit)| edit);
         before.chain(own).cloned().collect()
+    }
+}
+
+impl To {
+    /// Whether it is the leg of an INVITE, or will be.
+    pub(super) fn is_call(self) -> bool {
+        !matches!(self, Self::Request | Self::Subscription { .. })
     }
 }
 

@@ -9,10 +9,14 @@ mod identities;
 mod linking;
 mod naming;
 mod proxying;
+mod publishing;
 mod random;
+mod referring;
 mod refusing;
 mod sound;
 mod sound_corners;
+mod subscribing;
+mod watching;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

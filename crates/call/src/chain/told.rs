@@ -59,6 +59,9 @@ impl Chain<'_, '_> {
             });
             self.notice(at, NoticeKind::Began, String::new());
         }
+        if told.may_begin() {
+            self.member(at).key = valid::key(told.key.as_bytes());
+        }
         let event = Happened::Told { body };
         if !self.has_room(at, &event) {
             return Heard::Full;

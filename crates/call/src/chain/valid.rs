@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use interface::{Body, Refused, RefusedKind, Reply, Target, Value};
+use interface::{Body, CALLER, NEXT, Refused, RefusedKind, Reply, Target, Value};
 use servlet::{NextHop, OutboundLeg};
 use sip_message::{HeaderName, Headers, Host, NameAddr, StatusCode, Uri};
 
@@ -25,12 +25,12 @@ const PATH_MAX: usize = 8;
 const TIME_MAX: Duration = Duration::from_secs(366 * 86_400);
 
 /// A [`Target`] that can be reached.
-pub(super) struct Callee {
-    pub(super) outbound: OutboundLeg,
-    pub(super) way: Way,
+pub(crate) struct Callee {
+    pub(crate) outbound: OutboundLeg,
+    pub(crate) way: Way,
     pub(super) from: Option<Bytes>,
     /// The URI of its To header.
-    pub(super) called: Uri,
+    pub(crate) called: Uri,
 }
 
 fn invalid(reason: String) -> Refused {
@@ -46,12 +46,25 @@ pub(super) fn at_most(count: usize, max: usize, what: &str) -> Result<(), Refuse
     }
 }
 
-pub(super) fn name(name: &str) -> Result<(), Refused> {
+pub(crate) fn name(name: &str) -> Result<(), Refused> {
     at_most(name.len(), NAME_BYTES_MAX, "bytes in a name")?;
     match name.is_empty() || name.contains(char::is_control) {
         true => Err(invalid(format!("the name {name:?} is empty or has a control character"))),
         false => Ok(()),
     }
+}
+
+/// The name of a new leg.
+pub(super) fn leg(leg: &str) -> Result<(), Refused> {
+    if leg == CALLER || leg == NEXT || leg.starts_with("proxy-") {
+        return Err(invalid(format!("Rehome gives the name {leg:?} itself: choose another one")));
+    }
+    name(leg)
+}
+
+/// The key of an application's state as the name of a resource; empty if it cannot be one.
+pub(super) fn key(key: &[u8]) -> String {
+    str::from_utf8(key).ok().filter(|key| name(key).is_ok()).unwrap_or_default().into()
 }
 
 pub(super) fn time(ms: u64) -> Result<Duration, Refused> {
@@ -60,7 +73,7 @@ pub(super) fn time(ms: u64) -> Result<Duration, Refused> {
 }
 
 /// A line break in it would let a caller's text add headers.
-pub(super) fn line(text: &str) -> Result<Bytes, Refused> {
+pub(crate) fn line(text: &str) -> Result<Bytes, Refused> {
     at_most(text.len(), LINE_BYTES_MAX, "bytes in a URI or header")?;
     match text.contains(|c: char| c.is_control() && c != '\t') {
         true => Err(invalid(format!("{text:?} has a line break or another control character"))),
@@ -128,7 +141,7 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
 }
 
 /// A header that Rehome does not write itself, or the one that `also` allows.
-pub(super) fn header(name: &str, also: Option<&HeaderName>) -> Result<HeaderName, Refused> {
+pub(crate) fn header(name: &str, also: Option<&HeaderName>) -> Result<HeaderName, Refused> {
     self::name(name)?;
     if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.!%*_+`'~".contains(&byte)) {
         return Err(invalid(format!("{name:?} is no name of a header")));
@@ -140,7 +153,7 @@ pub(super) fn header(name: &str, also: Option<&HeaderName>) -> Result<HeaderName
     }
 }
 
-pub(super) fn body(body: &Body, also: Option<&HeaderName>) -> Result<(Headers, Bytes), Refused> {
+pub(crate) fn body(body: &Body, also: Option<&HeaderName>) -> Result<(Headers, Bytes), Refused> {
     let lines: usize = body.headers.iter().map(|(name, value)| name.len() + value.len() + 4).sum();
     at_most(lines + body.text.len(), BYTES_MAX, "bytes of headers and text")?;
     let mut headers = Headers::default();

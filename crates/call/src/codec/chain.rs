@@ -23,6 +23,7 @@ message! {
         members: Vec<Member> = 1,
         questions: Vec<Open> = 2,
         remembered: Vec<Remembered> = 3,
+        order: u64 = 48,
     }
 }
 
@@ -52,7 +53,8 @@ message! {
         steps: u32 = 22,
         answered_as: u64 = 23,
         has_used_sound: bool = 24,
-        newer: Bytes = 25 as Rest,
+        key: String = 48,
+        newer: Bytes = 49 as Rest,
     }
 }
 
@@ -155,6 +157,7 @@ message! {
         Member = 2 { id: u64 = 2 },
         Request = 3,
         Servlet = 4 { serving: u16 = 2 },
+        Subscription = 48 { leg: u16 = 2 },
     }
 }
 

@@ -26,7 +26,9 @@ use crate::media::state::Sound;
 use crate::phones::{Connected, Kept};
 use crate::proxy::Proxied;
 use crate::refers::Refer;
+use crate::resource::Resource;
 use crate::session_timer::{Refresher, SessionTimer};
+use crate::subscription::state::{Client, Subscription};
 use crate::trunk::state::Registration;
 
 message! {
@@ -41,6 +43,9 @@ message! {
         proxied: Vec<Proxied> = 8,
         sound: Option<Box<Sound>> = 9,
         registration: Option<Box<Registration>> = 40,
+        subscription: Option<Box<Subscription>> = 48,
+        clients: Vec<Client> = 49,
+        resource: Option<Box<Resource>> = 50,
         newer: Bytes = 72 as Rest,
     }
 }
@@ -219,7 +224,7 @@ impl Form<Vec<Leg>> for Legs {
 }
 
 /// Writes a leg. Its addresses are left out if `peer`, which stands before it, has them.
-fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
+pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { id, site, side, state, peer: linked, application, call_id, local, remote, .. } = leg;
     let Leg { dialogs, sdp, sdp_offset, is_update_allowed, min_se_s, timer, is_early, .. } = leg;
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
@@ -243,7 +248,7 @@ fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     out.put(newer);
 }
 
-fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, DecodeError> {
+pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, DecodeError> {
     read_each!(
         from,
         id: u16 = 1, site: SiteId = 2, is_ours: bool = 3, state: LegState = 4,

@@ -110,6 +110,7 @@ message! {
         Own = 3,
         Offer = 4 { of: u16 = 2 },
         Proxy = 5 { serving: u16 = 2 },
+        Subscription = 48,
     }
 }
 

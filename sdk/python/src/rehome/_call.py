@@ -172,6 +172,40 @@ class Call(Generic[State]):
         """Stops a verb of a leg, if it runs. Only a recording has an event after that."""
         self.actions.append({"type": "stop", "leg": leg, "verb": verb})
 
+    def watch(self, name: str) -> None:
+        """Accepts the caller's SUBSCRIBE: it is told each state of the resource of this name."""
+        self.actions.append({"type": "watch", "name": name})
+
+    def take_publication(self, name: str) -> None:
+        """Accepts the caller's PUBLISH as a part of the resource of this name."""
+        self.actions.append({"type": "take_publication", "name": name})
+
+    def publish(self, content_type: str, text: str) -> None:
+        """Sets the state of the resource that is named by the key which a program has told."""
+        body = _body({"Content-Type": content_type}, text)
+        self.actions.append({"type": "publish", "body": body})
+
+    def terminate(self, reason: str) -> None:
+        """Ends the caller's subscription with a reason of RFC 6665, such as `rejected`."""
+        self.actions.append({"type": "terminate", "reason": reason})
+
+    def report(self, status: int) -> None:
+        """Tells a caller whose REFER was accepted how far its order has come, such as 180."""
+        self.actions.append({"type": "report", "status": status})
+
+    def subscribe(self, leg: str, to: str | Target, event: str) -> None:
+        """Subscribes as a new leg, until that ends. Each NOTIFY is an event `request`."""
+        self.request(leg, "SUBSCRIBE", to, headers={"Event": event})
+
+    def request(
+        self, leg: str, method: str, to: str | Target, *, headers: Headers = (), text: str = ""
+    ) -> None:
+        """Sends SUBSCRIBE, PUBLISH, REFER, NOTIFY, MESSAGE or OPTIONS, as a new leg."""
+        body = _body(headers, text)
+        self.actions.append(
+            {"type": "request", "leg": leg, "method": method, "to": _target(to), "body": body}
+        )
+
     def end(self) -> None:
         """Ends all legs of the application, and stops its timers."""
         self.actions.append({"type": "end"})

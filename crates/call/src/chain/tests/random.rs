@@ -101,7 +101,9 @@ fn assert_sound(stage: &Stage) {
             match end.to {
                 To::Leg { leg } => assert!(crossing.leg(leg).is_some()),
                 To::Member { .. } => assert!(crossing.chain.across(at, end.to).is_some()),
-                To::Planned | To::Request | To::Servlet { .. } => panic!("{end:?}"),
+                To::Planned | To::Request | To::Servlet { .. } | To::Subscription { .. } => {
+                    panic!("{end:?}")
+                }
             }
         }
     }

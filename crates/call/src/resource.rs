@@ -1,0 +1,266 @@
+//! A resource: a record without legs, whose state is watched (RFC 6665) and published (RFC 3903).
+//!
+//! The state is merged from parts, one for each phone, call or program that says something about
+//! it. Every change comes as a [`Told`], so that it finds the record at whichever site has it.
+//! Deliberately absent: a list of the watchers. Each watcher names its resource.
+
+mod change;
+pub(crate) mod publication;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use interface::{Body, Package};
+use vocab::{CallKey, Instant, TokenSecret};
+
+use crate::setting::SCHEMA_FLOWS;
+use crate::step::Stepper;
+use crate::{Call, Effect, Heard, Setting, Told};
+pub(crate) use change::Change;
+pub use change::check_part;
+
+/// Parts of one resource, and as many again that were removed a moment ago.
+const PARTS_MAX: usize = 64;
+/// Bytes of all parts together, and of the state that is merged from them: it must fit a datagram.
+const BYTES_MAX: usize = 48 * 1024;
+/// A part that was removed is remembered for this long, so that a late change cannot bring it back.
+const REMOVED_FOR: Duration = Duration::from_secs(64);
+/// A resource without parts is kept for this long, so that all watchers hear of it.
+const EMPTY_FOR: Duration = Duration::from_secs(86_400);
+/// The low bits of a version name the site, and the others are the time in milliseconds.
+const SITE_BITS: u32 = 16;
+
+/// One version of the state of a resource. The default says that the resource has no record.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct News {
+    /// `PACKAGE:NAME`.
+    pub name: String,
+    /// Higher for each change: by the wall clock, and then by the number of the site.
+    pub version: u64,
+    /// The full state.
+    pub body: Body,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Resource {
+    pub(crate) name: String,
+    pub(crate) version: u64,
+    /// The one that was changed last is the last one.
+    pub(crate) parts: Vec<Part>,
+    /// The full state, unless that is the last part.
+    pub(crate) merged: Option<Content>,
+    pub(crate) empty_until: Option<Instant>,
+    pub(crate) newer: Bytes,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Part {
+    pub(crate) name: String,
+    /// `None` once it is removed.
+    pub(crate) content: Option<Content>,
+    pub(crate) until: Option<Instant>,
+    /// The highest [`Change::order`] so far.
+    pub(crate) order: u64,
+    pub(crate) newer: Bytes,
+}
+
+/// A body as it is stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Content(pub(crate) Body);
+
+/// The package `update` where no other one has that name: any body, and the last one counts.
+struct Update;
+
+impl Package for Update {
+    fn name(&self) -> &str {
+        "update"
+    }
+}
+
+/// The key of the record of the resource `PACKAGE:NAME`.
+#[must_use]
+pub fn resource_key(secret: &TokenSecret, name: &str) -> CallKey {
+    secret.call_key(&[b"session", interface::RESOURCES.as_bytes(), name.as_bytes()])
+}
+
+impl Setting {
+    /// The full name of a resource: it is of the package `update` unless it names another one.
+    #[must_use]
+    pub fn resource_name(&self, name: &str) -> String {
+        match self.package_of(name) {
+            Some(_) => name.to_owned(),
+            None => format!("{}:{name}", Update.name()),
+        }
+    }
+
+    pub(crate) fn all_packages(&self) -> impl Iterator<Item = &dyn Package> {
+        let lacks_update = self.packages.iter().all(|package| package.name() != Update.name());
+        let update = lacks_update.then_some::<&dyn Package>(&Update);
+        self.packages.iter().map(AsRef::as_ref).chain(update)
+    }
+
+    /// The package of a resource, and the name without it.
+    pub(crate) fn package_of<'n>(&self, resource: &'n str) -> Option<(&dyn Package, &'n str)> {
+        let (package, name) = resource.split_once(':')?;
+        Some((self.all_packages().find(|known| known.name() == package)?, name))
+    }
+}
+
+impl Call {
+    /// Name and version, if this is the record of a resource.
+    #[must_use]
+    pub fn resource(&self) -> Option<(&str, u64)> {
+        self.crossing.resource.as_ref().map(|resource| (resource.name.as_str(), resource.version))
+    }
+
+    /// What watchers are to be told, if this is the record of a resource.
+    #[must_use]
+    pub fn published(&self) -> Option<News> {
+        let resource = self.crossing.resource.as_ref()?;
+        let body = resource.state().cloned().unwrap_or_default();
+        Some(News { name: resource.name.clone(), version: resource.version, body })
+    }
+}
+
+fn bytes_of(body: &Body) -> usize {
+    let headers = body.headers.iter().map(|(name, value)| name.len() + value.len());
+    headers.sum::<usize>() + body.text.len()
+}
+
+impl Resource {
+    pub(crate) fn bodies(&self) -> impl Iterator<Item = &Body> {
+        self.parts.iter().filter_map(|part| Some(&part.content.as_ref()?.0))
+    }
+
+    fn state(&self) -> Option<&Body> {
+        self.merged.as_ref().map(|merged| &merged.0).or_else(|| self.bodies().last())
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        // Removed parts are forgotten with the next change, and need no turn of their own.
+        let parts = self.parts.iter().filter(|part| part.content.is_some());
+        parts.filter_map(|part| part.until).chain(self.empty_until).min()
+    }
+
+    fn expire(&mut self, now: Instant) {
+        self.parts.retain(|part| part.until.is_none_or(|until| until > now));
+    }
+
+    /// `None`: the part that the change replaces is not there.
+    fn apply(&mut self, change: Change, now: Instant) -> Option<()> {
+        let Change { part: name, body, expires_s, order, replaces, .. } = change;
+        let same = self.parts.iter().position(|part| part.name == name);
+        let known = same.map_or(0, |at| self.parts[at].order);
+        if order != 0 && order <= known {
+            return Some(());
+        }
+        let (mut content, mut place) = (body.map(Content), self.parts.len());
+        let replaced = match &replaces {
+            Some(old) => {
+                Some(self.parts.iter().position(|it| it.name == *old && it.content.is_some())?)
+            }
+            None => same,
+        };
+        if let Some(at) = replaced {
+            let before = self.parts[at].content.take();
+            self.parts[at].until = Some(now + REMOVED_FOR);
+            // A refresh changes nothing, so it does not make its part the last one.
+            if replaces.is_some() && content.is_none() {
+                (content, place) = (before, at);
+            }
+        }
+        let content = content.filter(|_| expires_s != Some(0));
+        let lasts = expires_s.map(|seconds| Duration::from_secs(seconds.into()));
+        let until = if content.is_some() { lasts } else { Some(REMOVED_FOR) }.map(|it| now + it);
+        let order = order.max(known);
+        self.parts.insert(place, Part { name, content, until, order, newer: Bytes::new() });
+        if let Some(at) = same {
+            self.parts.remove(at + usize::from(place <= at));
+        }
+        Some(())
+    }
+
+    /// Whether it is within its bounds. A phone that restarts leaves its publication behind, so
+    /// the oldest publications give way to a new part.
+    fn make_room(&mut self, new: &str) -> bool {
+        let mut surplus = (self.parts.len() - self.bodies().count()).saturating_sub(PARTS_MAX);
+        self.parts.retain(|part| {
+            let goes = part.content.is_none() && surplus > 0;
+            surplus -= usize::from(goes);
+            !goes
+        });
+        while self.bodies().count() > PARTS_MAX
+            || self.bodies().map(bytes_of).sum::<usize>() > BYTES_MAX
+        {
+            let gives_way = |part: &Part| {
+                part.content.is_some() && part.name != new && publication::is_one(&part.name)
+            };
+            let Some(oldest) = self.parts.iter().position(gives_way) else { return false };
+            self.parts.remove(oldest);
+        }
+        true
+    }
+
+    /// Merges the parts. A state that is not the one `before` gets a new version.
+    fn merge(&mut self, before: Option<&Body>, now: Instant, setting: &Setting) {
+        let bodies: Vec<&Body> = self.bodies().collect();
+        let state = match setting.package_of(&self.name) {
+            Some((package, name)) => package.merge(name, &bodies),
+            None => before.cloned().unwrap_or_default(),
+        };
+        let (is_empty, is_last) = (bodies.is_empty(), bodies.last() == Some(&&state));
+        if before != Some(&state) {
+            let ms = setting.wall_ms(now).max((self.version >> SITE_BITS) + 1);
+            self.version = ms << SITE_BITS | u64::from(setting.here.0);
+        }
+        self.merged = (!is_last).then_some(Content(state));
+        self.empty_until = is_empty.then(|| self.empty_until.unwrap_or(now + EMPTY_FOR));
+    }
+}
+
+pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
+    let heard = take(step, told);
+    step.effects.push(Effect::Heard { ticket: told.ticket, heard });
+}
+
+fn take(step: &mut Stepper<'_>, told: &Told) -> Heard {
+    let (now, setting, stored) = (step.now, step.setting, &mut step.call.crossing.resource);
+    if setting.package_of(&told.key).is_none() {
+        return Heard::Nobody;
+    } else if stored.is_none() && setting.schema_max < SCHEMA_FLOWS {
+        return Heard::NotNow;
+    }
+    let change = serde_json::from_slice::<Change>(&told.body).ok();
+    let change = change.map(|change| Change { resource: told.key.clone(), ..change });
+    let Some(change) = change.filter(|change| change.check(setting).is_ok()) else {
+        return Heard::Invalid;
+    };
+    let new = || Box::new(Resource { name: told.key.clone(), ..Resource::default() });
+    let (mut resource, part) = (stored.clone().unwrap_or_else(new), change.part.clone());
+    let version = resource.version;
+    resource.expire(now);
+    if resource.apply(change, now).is_none() {
+        return Heard::Nobody;
+    } else if !resource.make_room(&part) {
+        return Heard::Full;
+    }
+    resource.merge(stored.as_ref().and_then(|before| before.state()), now, setting);
+    if resource.state().map_or(0, bytes_of) > BYTES_MAX {
+        return Heard::Full;
+    }
+    let (call, is_repeated) = (resource.version.to_string(), resource.version == version);
+    *stored = Some(resource);
+    Heard::Taken { call, is_repeated }
+}
+
+/// Removes the parts whose time is over, and in the end the resource.
+pub(crate) fn fire(step: &mut Stepper<'_>) -> Option<()> {
+    let (now, stored) = (step.now, &mut step.call.crossing.resource);
+    stored.take_if(|resource| resource.empty_until.is_some_and(|until| until <= now));
+    let resource = stored.as_mut()?;
+    resource.next_deadline().filter(|due| *due <= now)?;
+    let before = resource.state().cloned();
+    resource.expire(now);
+    resource.merge(before.as_ref(), now, step.setting);
+    Some(())
+}
