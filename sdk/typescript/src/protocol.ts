@@ -124,7 +124,7 @@ export interface SendAction {
   type: "send";
   /** The name of the leg. */
   leg: string;
-  /** INFO, MESSAGE, NOTIFY, OPTIONS or REFER. */
+  /** INFO, MESSAGE, NOTIFY, OPTIONS or REFER; PUBLISH on a leg that began with one. */
   method: string;
   /** Its headers and text. */
   body: Body;
@@ -267,6 +267,54 @@ export interface StopAction {
   verb: Verb;
 }
 
+/** Accepts the caller's SUBSCRIBE: it is told each state of a resource. */
+export interface WatchAction {
+  type: "watch";
+  /** The name of the resource, in the package of the Event header. */
+  name: string;
+}
+
+/** Accepts the caller's PUBLISH as a part of a resource. */
+export interface TakePublicationAction {
+  type: "take_publication";
+  /** The name of the resource, in the package of the Event header. */
+  name: string;
+}
+
+/** Sets the state of the resource that is named by the KEY of `/v1/applications/NAME/KEY`. */
+export interface PublishAction {
+  type: "publish";
+  /** The state. */
+  body: Body;
+}
+
+/** Ends the subscription of the caller. */
+export interface TerminateAction {
+  type: "terminate";
+  /** deactivated, probation, rejected, timeout, giveup, noresource or invariant. */
+  reason: string;
+}
+
+/** Tells a caller whose REFER was accepted how far its order has come. */
+export interface ReportAction {
+  type: "report";
+  /** Such as 180 or 200. A final one ends the leg of the caller. */
+  status: number;
+}
+
+/** Sends a request outside any dialog, as a new leg. Each NOTIFY for it is a `request`. */
+export interface RequestAction {
+  type: "request";
+  /** The name of the leg. */
+  leg: string;
+  /** SUBSCRIBE, PUBLISH, REFER, NOTIFY, MESSAGE or OPTIONS. */
+  method: string;
+  /** To whom. */
+  to: Target;
+  /** Its headers and text. */
+  body: Body;
+}
+
 /** Something that an application wants done. */
 export type Action =
   | NextAction
@@ -293,7 +341,13 @@ export type Action =
   | RecordAction
   | CopyAction
   | JoinAction
-  | StopAction;
+  | StopAction
+  | WatchAction
+  | TakePublicationAction
+  | PublishAction
+  | TerminateAction
+  | ReportAction
+  | RequestAction;
 
 /** What an application made of a step. */
 export interface Outcome {

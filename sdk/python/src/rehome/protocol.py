@@ -157,7 +157,7 @@ class SendAction(TypedDict):
     leg: str
     """The name of the leg."""
     method: str
-    """INFO, MESSAGE, NOTIFY, OPTIONS or REFER."""
+    """INFO, MESSAGE, NOTIFY, OPTIONS or REFER; PUBLISH on a leg that began with one."""
     body: Body
     """Its headers and text."""
 
@@ -314,6 +314,60 @@ class StopAction(TypedDict):
     """The verb."""
 
 
+class WatchAction(TypedDict):
+    """Accepts the caller's SUBSCRIBE: it is told each state of a resource."""
+
+    type: Literal["watch"]
+    name: str
+    """The name of the resource, in the package of the Event header."""
+
+
+class TakePublicationAction(TypedDict):
+    """Accepts the caller's PUBLISH as a part of a resource."""
+
+    type: Literal["take_publication"]
+    name: str
+    """The name of the resource, in the package of the Event header."""
+
+
+class PublishAction(TypedDict):
+    """Sets the state of the resource that is named by the KEY of `/v1/applications/NAME/KEY`."""
+
+    type: Literal["publish"]
+    body: Body
+    """The state."""
+
+
+class TerminateAction(TypedDict):
+    """Ends the subscription of the caller."""
+
+    type: Literal["terminate"]
+    reason: str
+    """deactivated, probation, rejected, timeout, giveup, noresource or invariant."""
+
+
+class ReportAction(TypedDict):
+    """Tells a caller whose REFER was accepted how far its order has come."""
+
+    type: Literal["report"]
+    status: int
+    """Such as 180 or 200. A final one ends the leg of the caller."""
+
+
+class RequestAction(TypedDict):
+    """Sends a request outside any dialog, as a new leg. Each NOTIFY for it is a `request`."""
+
+    type: Literal["request"]
+    leg: str
+    """The name of the leg."""
+    method: str
+    """SUBSCRIBE, PUBLISH, REFER, NOTIFY, MESSAGE or OPTIONS."""
+    to: Target
+    """To whom."""
+    body: Body
+    """Its headers and text."""
+
+
 Action = (
     NextAction
     | PassAction
@@ -340,6 +394,12 @@ Action = (
     | CopyAction
     | JoinAction
     | StopAction
+    | WatchAction
+    | TakePublicationAction
+    | PublishAction
+    | TerminateAction
+    | ReportAction
+    | RequestAction
 )
 """Something that an application wants done."""
 
