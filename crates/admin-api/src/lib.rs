@@ -18,6 +18,7 @@ pub mod port;
 pub mod quarantine;
 pub mod registration;
 mod relay;
+mod resource;
 pub mod route;
 pub mod statistics;
 pub mod status;
@@ -42,6 +43,7 @@ pub use port::{PortAddress, PortStatus};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
 pub use registration::{RegisteredPhone, RegistrationsReply};
 pub use relay::RelayStatus;
+pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus};
 pub use route::{Health, RouteOrder, RouteReply};
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{
@@ -67,6 +69,10 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
     ("get", "/v1/registrations"),
+    ("get", "/v1/resources"),
+    ("get", "/v1/resources/{name}/state"),
+    ("put", "/v1/resources/{name}/state"),
+    ("delete", "/v1/resources/{name}/state"),
     ("get", "/v1/applications"),
     ("post", "/v1/applications/{name}/{key}"),
     ("get", "/v1/quarantine"),

@@ -37,6 +37,9 @@ pub struct StatusReply {
     pub calls_active: u64,
     /// Calls kept here for other sites, by their home.
     pub calls_dormant: BTreeMap<u16, u64>,
+    /// Subscriptions and resources, which are not among those calls.
+    #[serde(default)]
+    pub subscriptions: crate::SubscriptionStatus,
     /// Calls that began here and live at another site.
     pub calls_moved_away: u64,
     /// Calls held in any state, and the bytes of their records.

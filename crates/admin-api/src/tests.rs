@@ -109,6 +109,10 @@ fn the_schemas_of_orders_have_the_fields_of_the_types() {
     check("BackupOrder", &BackupOrder { site: 1, force: true });
     check("StopOrder", &StopOrder { site: 1 });
     check("ReplicationOrder", &ReplicationOrder { site: 1, on: true });
+    check("SubscriptionStatus", &SubscriptionStatus::default());
+    check("ResourcesReply", &ResourcesReply::default());
+    check("ResourceLine", &ResourceLine::default());
+    check("StateReply", &StateReply::default());
     check("OrderReply", &OrderReply::default());
     check("PartitionsReply", &PartitionsReply::default());
     check("Partition", &Partition::default());

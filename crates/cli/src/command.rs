@@ -4,6 +4,7 @@ mod applications;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
 mod registered;
+mod resources;
 mod statistics;
 pub(crate) mod steer;
 mod tell;
@@ -25,6 +26,7 @@ use applications::ApplicationsArguments;
 use partitions::PartitionsArguments;
 use quarantine::QuarantineCommand;
 pub use registered::RegisteredArguments;
+use resources::ResourcesArguments;
 use statistics::StatisticsArguments;
 use steer::{EvacuateArguments, ReplicationCommand, ReturnCommand};
 use tell::TellArguments;
@@ -64,6 +66,10 @@ pub enum Command {
     /// The program declares it, together with the subcommands that change users.
     #[command(skip)]
     Users(RegisteredArguments),
+    /// What is watched, by how many subscriptions, and how far a push is.
+    #[command(after_help = "Examples:\n  rehome resources\n  rehome resources firmware --wait\n  \
+        rehome resources presence:bob@example.com --json")]
+    Resources(ResourcesArguments),
     /// The calls that a node holds, or one call's whole story.
     #[command(after_help = "Examples:\n  rehome calls --limit 20\n  \
         rehome calls --marked\n  rehome calls 2f1c0a9b8d7e6f504132a3b4c5d6e7f8")]
@@ -271,6 +277,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Partitions(arguments) => partitions::run(arguments),
         Command::Sites(target) => target.get::<SitesReply>("/v1/sites", print::sites),
         Command::Statistics(arguments) => statistics::run(arguments),
+        Command::Resources(arguments) => resources::run(arguments),
         Command::Users(arguments) => registered::run(arguments),
         Command::Calls { key: Some(key), target, .. } => {
             target.get::<CallStory>(&format!("/v1/calls/{key}"), print::call)

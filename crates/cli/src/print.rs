@@ -7,6 +7,7 @@ mod next_hops;
 pub(crate) mod partitions;
 pub(crate) mod registered;
 mod relays;
+pub(crate) mod resources;
 pub(crate) mod statistics;
 mod trunks;
 
@@ -134,6 +135,7 @@ fn tier(lines: &mut Lines, status: &StatusReply) {
     let dormant = status.calls_dormant.iter().map(|(site, n)| format!("{n} of site {site}"));
     lines.add("calls dormant", joined(dormant));
     lines.add("calls moved away", status.calls_moved_away);
+    resources::add(lines, &status.subscriptions);
     lines.add("at risk", at_risk(&status.at_risk));
     lines.add("peers", joined(status.peers.iter().map(peer)));
     // The view of a process that is alone by its nature says nothing.

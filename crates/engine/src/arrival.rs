@@ -188,6 +188,13 @@ impl Arrival {
         self.request().is_some_and(|request| request.method == Method::Register) && self.begins()
     }
 
+    /// Whether it is a SUBSCRIBE or a PUBLISH that no other site has let in already.
+    pub(crate) fn subscribes(&self) -> bool {
+        let is_one =
+            |request: &Request| matches!(request.method, Method::Subscribe | Method::Publish);
+        self.request().is_some_and(is_one) && !self.was_forwarded()
+    }
+
     /// Bytes that it counts for against the engine's bound.
     pub(crate) fn bytes(&self) -> usize {
         let names =

@@ -40,7 +40,9 @@ pub struct Limits {
     /// REGISTERs that begin something, in one second; more are refused, and told to come back later
     /// the more of them there were. No other message is counted.
     pub registrations_per_s: u32,
-    /// The same, in work at once.
+    /// The same for SUBSCRIBEs, also those that refresh, and PUBLISHes.
+    pub subscriptions_per_s: u32,
+    /// Requests of both kinds in work at once.
     pub registrations_max: usize,
     /// Messages that wait in turns, all calls together; refused like `turns_max`.
     pub inputs_max: usize,
@@ -85,6 +87,7 @@ impl Default for Limits {
             message: sip_message::Limits::default(),
             turns_max: 20_000,
             registrations_per_s: 1_000,
+            subscriptions_per_s: 1_000,
             registrations_max: 1_000,
             inputs_max: 40_000,
             inputs_bytes_max: 64 << 20,

@@ -56,6 +56,9 @@ pub enum Input {
         replied: Replied,
     },
     /// An event from a program. If no [`Output::Heard`] follows, the program has to tell it again.
+    ///
+    /// One for a resource that has no body only reads it: the `call` of [`Heard::Taken`] is then
+    /// the JSON that the service replies.
     Told(Box<Told>),
     /// A relay or a mixer has died: each call of the site that has this label gets a step with
     /// [`call::Input::Nudged`], at most once a second however many engines say so.

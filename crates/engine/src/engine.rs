@@ -21,6 +21,7 @@ use crate::find_call::second_key;
 use crate::held::Grant;
 use crate::ingress::{self, Ingress};
 use crate::lookups::Lookups;
+use crate::news::{self, Newsstand};
 use crate::planted::Planted;
 use crate::reader::Answer;
 use crate::registrations::Registrations;
@@ -53,6 +54,9 @@ pub struct Engine {
     pub(crate) tellers: Tellers,
     pub(crate) lookups: Lookups,
     pub(crate) registrations: Registrations,
+    /// A pace of their own, so that a storm of boxes keeps no phone from registering.
+    pub(crate) subscriptions: Registrations,
+    pub(crate) newsstand: Newsstand,
     pub(crate) draining: bool,
     pub(crate) on_step: Option<OnStep>,
     pub(crate) planted: Option<Planted>,
@@ -75,6 +79,8 @@ impl Engine {
             tellers: Tellers::default(),
             lookups: Lookups::default(),
             registrations: Registrations::new(config.limits.registrations_per_s),
+            subscriptions: Registrations::new(config.limits.subscriptions_per_s),
+            newsstand: Newsstand::default(),
             draining: false,
             on_step: None,
             planted: None,
@@ -238,10 +244,11 @@ impl Engine {
         if !self.turns.has_room(&self.config.limits, key, &arrival) {
             return self.refuse_overload(&arrival);
         }
-        if arrival.registers()
+        if (arrival.registers() || arrival.subscribes())
             && let Some(away) = self.sends_away(now, key, &arrival)
         {
-            self.stats.refused_registrations += 1;
+            self.stats.refused_registrations += u64::from(arrival.registers());
+            self.stats.refused_subscriptions += u64::from(arrival.subscribes());
             return self.refuse_until(&arrival, StatusCode::SERVICE_UNAVAILABLE, away);
         }
         let Some(mut turn) = self.turns.take(key) else {
@@ -251,7 +258,10 @@ impl Engine {
         if turn.has(arrival.identity) {
             self.stats.repeated += 1;
         } else if turn.all().count() >= self.config.limits.inputs_per_call_max {
-            self.turn_away([&arrival], &Heard::Full);
+            // To a resource "full" would mean that it has too many parts, which is final.
+            if arrival.told().is_some_and(|told| told.application != interface::RESOURCES) {
+                self.turn_away([&arrival], &Heard::Full);
+            }
             self.refuse_overload(&arrival);
         } else {
             self.bounds.ask(now, key, &mut arrival, &mut self.tier);
@@ -274,7 +284,7 @@ impl Engine {
         }
     }
 
-    /// For how long a REGISTER that is not taken is sent away, before anything is asked of the
+    /// For how long a request of a storm is sent away, before anything is asked of the
     /// state tier: calls go first. One that waits here already is no other.
     fn sends_away(
         &mut self,
@@ -292,7 +302,9 @@ impl Engine {
         {
             return Some(least..=least * 2);
         }
-        self.registrations.come(now, least).err().map(|most| least..=most)
+        let pace =
+            if arrival.registers() { &mut self.registrations } else { &mut self.subscriptions };
+        pace.come(now, least).err().map(|most| least..=most)
     }
 
     /// Whether calls may begin here.
@@ -383,6 +395,9 @@ impl Engine {
             Reply::Quarantined { key, turn } => self.on_quarantined(key, turn),
             Reply::NotHere { key, turn } => self.on_not_here(now, key, turn),
             Reply::StaleView { key, current } => self.on_stale_view(now, from, key, current),
+            Reply::Announce { key, editions, sites } => {
+                news::pass_on(&mut self.tier, Some(key), &editions, &sites);
+            }
             Reply::Counted { key, turn, counts } => counting::hear(self, now, key, turn, &counts),
             Reply::Confirmed { key, turn } if self.bounds.awaits(turn) => {
                 counting::hear(self, now, key, turn, &[]);

@@ -37,9 +37,11 @@ pub(crate) fn find_home(record: &Record, dormant: bool, cause: Cause, sites: &Si
     }
     match cause {
         Cause::Activate => Homing::Wake,
+        Cause::News { .. } if !sites.is_alive(home) => Homing::Wake,
         Cause::Asked { .. }
         | Cause::Due
         | Cause::Nudged
+        | Cause::News { .. }
         | Cause::Resume
         | Cause::HandBack { .. }
         | Cause::Quarantined => {

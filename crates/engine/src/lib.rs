@@ -32,6 +32,7 @@ mod held;
 mod homing;
 mod ingress;
 mod lookups;
+mod news;
 mod order;
 mod outside;
 mod partition_map;

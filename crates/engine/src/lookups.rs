@@ -1,4 +1,5 @@
-//! The service `registrations`: answers the question of a call from the record of a user.
+//! The service `registrations`: answers the question of a call from the record of a user. The
+//! state of a resource is read in the same way, for a call or for a program.
 //!
 //! No lock is held meanwhile, neither the user's nor that of the call. The reply reaches the call
 //! like that of any other service.
@@ -9,15 +10,20 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use call::{Question, QuestionId, Replied, Whom};
+use call::{Heard, Question, QuestionId, Replied, Told, Whom};
+use interface::{RESOURCES, Value, json};
 use vocab::{CallKey, Instant};
 
 use crate::config::Config;
+use crate::door::Output;
 use crate::reader::{Answer, Asking, Found, Reader, Scope};
 use crate::step;
 
 /// A replica that has not answered is asked again after this time: the view may be another.
 const REPEAT_AFTER: Duration = Duration::from_millis(250);
+
+/// Stands for the call in the question of a program, whose id is its ticket.
+const PROGRAM: CallKey = CallKey([0xfe; 16]);
 
 /// The record that is read, and the engine's number for the reading.
 type Place = (CallKey, u64);
@@ -43,12 +49,38 @@ struct Lookup {
 /// Whether the engine answers this question itself.
 pub(crate) fn is_lookup(question: &Question) -> bool {
     matches!(&question.whom, Whom::Service { service, .. } if service == interface::REGISTRATIONS)
+        || resource_read(question).is_some()
+}
+
+/// Whether it reads or changes a resource.
+pub(crate) fn is_for_resource(question: &Question) -> bool {
+    matches!(&question.whom, Whom::Service { service, .. } if service == RESOURCES)
+}
+
+/// The resource that the question reads: it names one, and says nothing else.
+fn resource_read(question: &Question) -> Option<String> {
+    let body = is_for_resource(question).then_some(&question.body)?;
+    let body: Value = std::str::from_utf8(body).ok()?.parse().ok()?;
+    Some(body.as_object().filter(|all| all.len() == 1)?.get("resource")?.as_str()?.into())
 }
 
 impl Lookups {
     /// Notes a question for the next [`Self::go_on`], when the turn that asked it is over.
     pub(crate) fn ask(&mut self, question: Question) {
         self.asked.push_back(question);
+    }
+
+    /// The same for a program that reads a resource.
+    pub(crate) fn ask_for_program(&mut self, told: &Told) {
+        self.ask(Question {
+            key: PROGRAM,
+            id: QuestionId(CallKey(u128::from(told.ticket).to_le_bytes())),
+            call: String::new(),
+            application: String::new(),
+            whom: Whom::Service { service: RESOURCES.into(), name: String::new(), is_tell: false },
+            body: json!({ "resource": told.key }).to_string().into(),
+            within: Duration::ZERO,
+        });
     }
 
     pub(crate) fn reads(&self, of: CallKey, number: u64) -> bool {
@@ -71,7 +103,7 @@ impl Lookups {
             && let Some(mut lookup) = self.take(place)
         {
             if now >= lookup.until {
-                to.stats.lookups_unread += 1;
+                self.reply(now, to, config, &lookup.question, Found::Unknown);
             } else {
                 lookup.reader.ask_again(to);
                 self.keep(now + REPEAT_AFTER, lookup);
@@ -86,7 +118,14 @@ impl Lookups {
 
     fn begin(&mut self, now: Instant, to: &mut Asking<'_>, config: &Config, question: Question) {
         to.stats.lookups += 1;
-        match call::registrations::record(&question, &config.setting) {
+        let setting = &config.setting;
+        let record = match resource_read(&question) {
+            Some(name) => {
+                Ok(Some(call::resource_key(&setting.secret, &setting.resource_name(&name))))
+            }
+            None => call::registrations::record(&question, setting),
+        };
+        match record {
             Ok(Some(_)) if self.open.len() >= config.limits.turns_max => {
                 to.stats.lookups_unread += 1;
             }
@@ -128,12 +167,31 @@ impl Lookups {
         question: &Question,
         found: Found,
     ) {
+        if is_for_resource(question) {
+            return self.reply_state(to, question, found.news(now));
+        }
         let replied = match found {
             Found::Record(record) => step::look_up(question, Some(&record), now, &config.setting),
             Found::Nothing => step::look_up(question, None, now, &config.setting),
             Found::Unknown => None,
         };
         to.stats.lookups_unread += u64::from(replied.is_none());
+        self.replies.extend(replied.map(|replied| (question.key, replied)));
+    }
+
+    fn reply_state(&mut self, to: &mut Asking<'_>, question: &Question, news: Option<call::News>) {
+        to.stats.lookups_unread += u64::from(news.is_none());
+        let state = news.map(|news| {
+            let body = (news.version > 0).then_some(news.body);
+            json!({ "body": body, "version": news.version.to_string() }).to_string()
+        });
+        if question.key == PROGRAM {
+            let ticket = u64::from_le_bytes(std::array::from_fn(|at| question.id.0.0[at]));
+            let heard =
+                state.map_or(Heard::NotNow, |call| Heard::Taken { call, is_repeated: false });
+            return to.tier.push(Output::Heard { ticket, heard });
+        }
+        let replied = state.map(|state| Replied { id: question.id, result: Ok(state.into()) });
         self.replies.extend(replied.map(|replied| (question.key, replied)));
     }
 

@@ -9,9 +9,9 @@ use tier_protocol::Telling;
 use vocab::{EngineId, Instant, SiteId};
 
 use crate::arrival::{Arrival, Origin};
-use crate::door::Output;
 use crate::engine::Engine;
 use crate::entrance::NO_CALL;
+use crate::news;
 use crate::reader::Asking;
 use crate::tellers::{self, Teller};
 
@@ -23,6 +23,9 @@ impl Engine {
         mut told: Told,
         forwarder: Option<(SiteId, EngineId)>,
     ) {
+        if told.application == interface::RESOURCES && told.body.is_empty() {
+            return self.lookups.ask_for_program(&told);
+        }
         self.stats.told += 1;
         let secret = &self.config.setting.secret;
         let key = told.record(secret);
@@ -46,8 +49,11 @@ impl Engine {
                 self.on_told(now, told, Some((from, engine)));
             }
             Telling::Heard { engine, ticket, hearing, call } if engine == self.config.engine => {
-                self.tier.push(Output::Heard { ticket, heard: tellers::heard(hearing, call) });
+                self.tier
+                    .out
+                    .extend(self.tellers.answer_here(ticket, tellers::heard(hearing, call)));
             }
+            Telling::Announce { editions } => news::pass_on(&mut self.tier, None, &editions, &[]),
             Telling::Heard { .. } => self.stats.strays += 1,
         }
     }
@@ -67,11 +73,18 @@ impl Engine {
         }
     }
 
-    /// Lets the service `registrations` work, and takes its replies to their calls.
+    /// Lets the services that the engine is itself work, and takes their replies to their calls.
     pub(crate) fn serve_lookups(&mut self, now: Instant) {
+        while let Some(told) =
+            self.tellers.take_asked(&mut self.tier, self.config.limits.inputs_max)
+        {
+            self.on_told(now, told, None);
+        }
         let Self { tier, sites, stats, lookups, config, .. } = self;
         lookups.go_on(now, &mut Asking { tier, sites, stats }, config);
-        while let Some((key, replied)) = self.lookups.take_reply() {
+        while let Some((key, replied)) =
+            self.lookups.take_reply().or_else(|| self.tellers.take_reply())
+        {
             if let Some(entrance) = self.entrance.as_mut().filter(|_| key == NO_CALL) {
                 entrance.hear_registrations(now, &replied);
                 continue;

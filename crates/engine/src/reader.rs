@@ -8,12 +8,13 @@
 use std::collections::BTreeSet;
 
 use tier_protocol::{Command, EngineMessage, PullAnswer, Record};
-use vocab::{CallKey, ReplicaId, ViewNumber};
+use vocab::{CallKey, Instant, ReplicaId, ViewNumber};
 
 use crate::door::Output;
 use crate::homing::is_stub;
 use crate::sites::Sites;
 use crate::stats::Stats;
+use crate::step;
 use crate::tier::Tier;
 
 /// What a reader needs of its engine.
@@ -75,6 +76,17 @@ pub(crate) enum Found {
     Nothing,
     /// It was not to be found out.
     Unknown,
+}
+
+impl Found {
+    /// The state of the resource that was read, which has version 0 if no site has it.
+    pub(crate) fn news(&self, now: Instant) -> Option<call::News> {
+        match self {
+            Self::Record(record) => step::published(record, now),
+            Self::Nothing => Some(call::News::default()),
+            Self::Unknown => None,
+        }
+    }
 }
 
 impl Reader {

@@ -1,4 +1,6 @@
-//! Turns that read a record while they hold the lock of their own call. There are two reasons.
+//! Turns that read a record while they hold the lock of their own call. There are three reasons.
+//!
+//! A watcher is to be told the state of its resource: see `news`.
 //!
 //! A request names a dialog of another call (`Replaces`, `Join`, `Target-Dialog`), whose record
 //! tells for which phone the request is meant (`call::Call::aim`). A dormant copy is good enough:
@@ -16,6 +18,7 @@
 
 use call::Heard;
 use sip_message::Message;
+use tier_protocol::Command;
 use vocab::{CallKey, Instant, PartitionId};
 
 use crate::arrival::{Arrival, Content};
@@ -44,11 +47,16 @@ pub(crate) enum Purpose {
     Aim(CallKey),
     /// The turn's own record is to begin, unless another site has it.
     Claim,
+    /// The call watches this resource.
+    News(CallKey, Scope),
 }
 
 impl Purpose {
     /// What the turn has yet to read before its call is stepped.
     pub(crate) fn of(turn: &Turn, work: &Work<'_>, sites: &Sites) -> Option<Self> {
+        if let Some((of, scope)) = turn.inquiry.as_ref().and_then(|inquiry| inquiry.open()) {
+            return Some(Self::News(of, scope));
+        }
         let claims = matches!(work.start, Start::Begin { .. })
             && turn.arrivals.first().is_some_and(Arrival::is_named_event)
             && turn.seek.claimed != Some(work.grant.token)
@@ -60,13 +68,24 @@ impl Purpose {
     }
 }
 
+/// The resource that the call of `key` watches has been read.
+fn hear_news(engine: &mut Engine, now: Instant, key: CallKey, turn: &mut Turn, found: Found) {
+    let Some(inquiry) = &mut turn.inquiry else { return };
+    let read = found.news(now);
+    engine.stats.resources_unread += u64::from(read.is_none());
+    if let Some(lost) = engine.newsstand.hear(now, inquiry, read, engine.sites.has_gate()) {
+        engine.tier.tell_primary(key, |view| Command::Retract { view, key, editions: vec![lost] });
+    }
+}
+
 impl Engine {
     /// Puts the turn's work aside until a record is read.
     pub(crate) fn read(&mut self, now: Instant, mut turn: Turn, work: &Work<'_>, purpose: Purpose) {
-        self.stats.read += u64::from(purpose != Purpose::Claim);
+        self.stats.read += u64::from(matches!(purpose, Purpose::Aim(_)));
         let believed = self.put_aside(now, &mut turn, work);
         let (of, scope) = match purpose {
             Purpose::Aim(of) => (of, Scope::Anywhere),
+            Purpose::News(of, scope) => (of, scope),
             Purpose::Claim => (work.key, Scope::Elsewhere),
         };
         let reader = Reader::start(&mut self.asking(), of, scope);
@@ -155,6 +174,7 @@ impl Engine {
         let Reading { reader: _, purpose, mut believed, since } = reading;
         match (purpose, found) {
             (Purpose::Aim(of), found) => self.aim(now, &mut turn, of, found),
+            (Purpose::News(..), found) => hear_news(self, now, key, &mut turn, found),
             (Purpose::Claim, Found::Nothing) => turn.seek.claimed = believed.token(),
             (Purpose::Claim, Found::Record(_) | Found::Unknown) => {
                 self.turn_away(&turn.arrivals, &Heard::NotNow);

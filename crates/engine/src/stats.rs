@@ -34,6 +34,10 @@ pub struct Stats {
     pub refused_overload: u64,
     /// REGISTERs refused with 503, as more came than the engine takes.
     pub refused_registrations: u64,
+    /// SUBSCRIBEs and PUBLISHes that were sent away in the same manner.
+    pub refused_subscriptions: u64,
+    /// Turns of watchers whose resource could not be read. They are handed again.
+    pub resources_unread: u64,
     /// INVITEs refused beyond a bound of their user.
     pub bound_user: u64,
     /// The same, of their peer.

@@ -48,6 +48,8 @@ pub(crate) struct Job<'a> {
     pub(crate) due: bool,
     /// A relay or a mixer of the call has died.
     pub(crate) nudged: bool,
+    /// The state of the resource that the call watches.
+    pub(crate) news: Option<&'a call::News>,
     /// The record is to be put again, whatever changes.
     pub(crate) restores: bool,
     pub(crate) arrivals: &'a [Arrival],
@@ -189,6 +191,15 @@ pub(crate) fn look_up(
     replied.ok().flatten()
 }
 
+/// The state that the record of a resource holds; `None` when it cannot be decoded.
+pub(crate) fn published(record: &Record, now: Instant) -> Option<call::News> {
+    let news = catch_unwind(AssertUnwindSafe(|| {
+        let (call, _) = decode(record.header.key, record, now).ok()?;
+        Some(call.published().unwrap_or_default())
+    }));
+    news.ok().flatten()
+}
+
 /// Whether the record is of a call that rings. One that cannot be read does not.
 pub(crate) fn rings(key: CallKey, record: &Record, now: Instant) -> bool {
     let rings = catch_unwind(AssertUnwindSafe(|| {
@@ -271,6 +282,9 @@ impl Job<'_> {
             take(self.arrive(&mut call, before, index, &mut gained)?);
         }
         at.set(None);
+        if let Some(news) = self.news {
+            take(call.step_since(before, self.now, call::Input::News(news), self.setting));
+        }
         // Effects of a state that is already stored need no put, unless others have to leave with
         // them: then both are kept until all have left.
         let same = changed == Changed::Nothing

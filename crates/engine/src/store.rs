@@ -11,7 +11,7 @@ use crate::cache::Cached;
 use crate::door::Output;
 use crate::engine::Engine;
 use crate::held::Stored;
-use crate::lookups::is_lookup;
+use crate::lookups::{is_for_resource, is_lookup};
 use crate::planted::Planted;
 use crate::turn::{Became, State, Storing, Turn, What};
 
@@ -262,6 +262,7 @@ impl Engine {
             match effect {
                 Effect::Transmit { to, bytes } => self.send(to, bytes),
                 Effect::Ask(question) if is_lookup(&question) => self.lookups.ask(*question),
+                Effect::Ask(question) if is_for_resource(&question) => self.tellers.ask(*question),
                 Effect::Ask(question) => self.tier.push(Output::Ask(question)),
                 Effect::Heard { ticket, heard } => {
                     self.tier.out.extend(self.tellers.answer(ticket, heard));

@@ -1,20 +1,24 @@
-//! Who waits to hear what became of an event: a program at this engine, or an engine of another
-//! site that forwarded it.
+//! Who waits to hear what became of an event: a program at this engine, a call that changes a
+//! resource, or an engine of another site that forwarded it.
 //!
 //! Tickets of different engines may be equal, so each event gets a new one while it is worked here.
 //!
 //! Deliberately absent: any memory of events that were forwarded. If the event or its answer is
 //! lost between the sites, the program hears nothing and tells it again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddr};
 
 use bytes::Bytes;
-use call::{Heard, Told};
+use call::{Heard, Question, QuestionId, Replied, Told};
 use tier_protocol::{EngineMessage, ForwardedMessage, Hearing, Telling};
 use vocab::{CallKey, EngineId, SiteId};
 
 use crate::door::Output;
+use crate::tier::Tier;
+
+/// Marks the tickets under which calls wait, apart from those of programs.
+const OF_CALL: u64 = 1 << 63;
 
 /// One who waits.
 pub(crate) struct Teller {
@@ -31,6 +35,11 @@ pub(crate) struct Teller {
 pub(crate) struct Tellers {
     waiting: BTreeMap<u64, Teller>,
     last_ticket: u64,
+    /// Changes of resources that were released while the present input is handled.
+    asked: VecDeque<Question>,
+    /// The calls that wait for such changes, by ticket.
+    askers: BTreeMap<u64, (CallKey, QuestionId)>,
+    replies: VecDeque<(CallKey, Replied)>,
 }
 
 impl Tellers {
@@ -48,7 +57,7 @@ impl Tellers {
     /// The answer to whoever waits under this ticket, once.
     pub(crate) fn answer(&mut self, ticket: u64, heard: Heard) -> Option<Output> {
         let Teller { key, ticket, forwarder } = self.waiting.remove(&ticket)?;
-        let Some((site, engine)) = forwarder else { return Some(Output::Heard { ticket, heard }) };
+        let Some((site, engine)) = forwarder else { return self.answer_here(ticket, heard) };
         let (hearing, call) = match heard {
             Heard::Taken { call, is_repeated: false } => (Hearing::Taken, call),
             Heard::Taken { call, is_repeated: true } => (Hearing::Repeated, call),
@@ -58,6 +67,45 @@ impl Tellers {
             Heard::NotNow => (Hearing::NotNow, String::new()),
         };
         Some(to_site(site, key, Telling::Heard { engine, ticket, hearing, call }))
+    }
+
+    /// The answer to a program at this engine. One for a call waits for [`Self::take_reply`].
+    pub(crate) fn answer_here(&mut self, ticket: u64, heard: Heard) -> Option<Output> {
+        if ticket & OF_CALL == 0 {
+            return Some(Output::Heard { ticket, heard });
+        }
+        let (key, id) = self.askers.remove(&ticket)?;
+        self.replies.extend(Replied::of_resource(id, &heard).map(|replied| (key, replied)));
+        None
+    }
+
+    /// Notes that a call changes a resource, until the turn of that call is over.
+    pub(crate) fn ask(&mut self, question: Question) {
+        self.asked.push_back(question);
+    }
+
+    /// The next such change as an event. Beyond `inputs_max` the oldest call is forgotten, and
+    /// asks again.
+    pub(crate) fn take_asked(&mut self, tier: &mut Tier, inputs_max: usize) -> Option<Told> {
+        loop {
+            let question = self.asked.pop_front()?;
+            let Some(told) = Told::for_resource(&question) else {
+                let result = Err("it needs `resource`, and a `body` or null".into());
+                self.replies.push_back((question.key, Replied { id: question.id, result }));
+                continue;
+            };
+            if self.askers.len() > inputs_max {
+                self.askers.pop_first();
+            }
+            let ticket = tier.next_number() | OF_CALL;
+            self.askers.insert(ticket, (question.key, question.id));
+            return Some(Told { ticket, ..told });
+        }
+    }
+
+    /// The next reply to such a change, with the call that it is for.
+    pub(crate) fn take_reply(&mut self) -> Option<(CallKey, Replied)> {
+        self.replies.pop_front()
     }
 
     /// The event as `engine` forwards it to `site`, which answers it from then on.
@@ -86,7 +134,7 @@ pub(crate) fn heard(hearing: Hearing, call: String) -> Heard {
     }
 }
 
-fn to_site(site: SiteId, key: CallKey, telling: Telling) -> Output {
+pub(crate) fn to_site(site: SiteId, key: CallKey, telling: Telling) -> Output {
     let source = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
     let message = ForwardedMessage {
         key,

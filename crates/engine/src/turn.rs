@@ -30,6 +30,7 @@ use vocab::{CallKey, Epoch, Instant, LockToken, ReplicaId, Stamp, ViewNumber};
 use crate::arrival::Arrival;
 use crate::door::Reason;
 use crate::held::{Grant, Held};
+use crate::news::Inquiry;
 use crate::reading::Reading;
 
 /// One engine's work on one call.
@@ -51,6 +52,8 @@ pub(crate) struct Turn {
     pub(crate) refusals: u32,
     /// The other members confirmed the view in which the primary's last message was said.
     pub(crate) is_confirmed: bool,
+    /// Its lock was handed so that a watcher is told the state of its resource.
+    pub(crate) inquiry: Option<Box<Inquiry>>,
 }
 
 /// What the turn waits for.
@@ -187,6 +190,7 @@ impl Turn {
             until: Instant::NEVER,
             refusals: 0,
             is_confirmed: false,
+            inquiry: None,
         }
     }
 

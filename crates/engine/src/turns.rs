@@ -120,7 +120,7 @@ impl Turns {
         }
         for arrival in turn.all() {
             self.room.inputs -= 1;
-            self.room.registrations -= usize::from(arrival.registers());
+            self.room.registrations -= usize::from(arrival.registers() || arrival.subscribes());
             self.room.bytes -= arrival.bytes();
         }
         Some(turn)
@@ -129,7 +129,7 @@ impl Turns {
     pub(crate) fn keep(&mut self, key: CallKey, turn: Turn) {
         for arrival in turn.all() {
             self.room.inputs += 1;
-            self.room.registrations += usize::from(arrival.registers());
+            self.room.registrations += usize::from(arrival.registers() || arrival.subscribes());
             self.room.bytes += arrival.bytes();
         }
         self.wakes.insert((turn.wake_at, key));

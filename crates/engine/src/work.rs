@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use call::{Call, Changed, Effect};
 use sip_message::StatusCode;
+use tier_protocol::resource;
 use tier_protocol::{Cause, PutFlags, Record, RecordHeader, StrikeKind, Tombstone};
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, Version};
 
@@ -18,6 +19,7 @@ use crate::counting;
 use crate::engine::Engine;
 use crate::held::{Grant, Held, Stored};
 use crate::homing::{Homing, find_home, is_stub};
+use crate::news;
 use crate::order;
 use crate::reading::Purpose;
 use crate::receipt;
@@ -33,10 +35,16 @@ impl Engine {
         grant: Grant,
         record: Option<Record>,
     ) {
-        let Some(turn) = self.take_for_grant(key, &grant) else { return };
+        let Some(mut turn) = self.take_for_grant(key, &grant) else { return };
         let Some(record) = record else {
             return self.work_nothing(now, key, turn, grant);
         };
+        if let Cause::News { version } = grant.cause
+            && let Some(topic) = record.header.topic()
+        {
+            let of = call::resource_key(&self.config.setting.secret, &topic.name);
+            turn.inquiry = Some(Box::new(self.newsstand.inquire(now, of, version, topic.version)));
+        }
         self.work_record(now, key, turn, grant, &record);
     }
 
@@ -59,6 +67,7 @@ impl Engine {
             return None;
         }
         turn.is_confirmed = false;
+        turn.inquiry = None;
         // A newer lock: the one that the turn worked under has ended, and its put is refused or,
         // if it was stored before, comes back with this grant to be resumed.
         if let State::Store(storing) = std::mem::replace(&mut turn.state, State::Lock) {
@@ -133,6 +142,7 @@ impl Engine {
                 | Cause::Asked { .. }
                 | Cause::Due
                 | Cause::Nudged
+                | Cause::News { .. }
                 | Cause::Resume
                 | Cause::Quarantined => self.work_active(now, key, turn, grant, record),
             },
@@ -140,7 +150,7 @@ impl Engine {
                 self.unlock(key, grant.token);
                 self.await_answered(now, key, turn);
             }
-            Homing::Wake if idle && grant.cause != Cause::Activate => {
+            Homing::Wake if idle && grant.cause != Cause::Activate && turn.inquiry.is_none() => {
                 self.unlock(key, grant.token);
             }
             Homing::Wake => self.step(now, key, turn, grant, Start::Wake(record)),
@@ -239,13 +249,15 @@ impl Engine {
             return self.read(now, turn, &work, purpose);
         }
         loop {
-            if active && turn.arrivals.is_empty() && !due && !nudged && !resume {
+            let news = turn.inquiry.as_ref().and_then(|inquiry| inquiry.news());
+            if active && turn.arrivals.is_empty() && !due && !nudged && !resume && news.is_none() {
                 return self.unlock(key, grant.token);
             }
             let setting = &self.config.setting;
             let restores = resume && !self.tier.map.is_alone(key);
             let (arrivals, bounds) = (&turn.arrivals, &self.bounds);
-            let job = Job { key, now, setting, bounds, start, due, nudged, restores, arrivals };
+            let job =
+                Job { key, now, setting, bounds, start, due, nudged, news, restores, arrivals };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
             let worked = step::work(&job, resume);
             self.on_step.iter().for_each(|tell| tell(None));
@@ -345,7 +357,7 @@ impl Engine {
         }
         self.stats.due += u64::from(due);
         self.stats.nudged += u64::from(grant.cause == Cause::Nudged);
-        let stamp = self.next_stamp(work);
+        let stamp = raised(self.next_stamp(work), &next);
         let unsent = !effects.is_empty();
         let (what, call, became) = match (next, grant.base) {
             (Next::Over, None) => return self.release_unchanged(key, grant, effects),
@@ -477,7 +489,7 @@ impl Engine {
         form: Form,
     ) -> (Record, Box<Call>) {
         let Form { call, encoded, boundary: _, veto: _, ended: _, hints, gained } = form;
-        let header = RecordHeader {
+        let mut header = RecordHeader {
             key,
             stamp,
             origin: before.map_or(self.config.here, |before| before.origin),
@@ -491,6 +503,7 @@ impl Engine {
             labels: bounds::labels(&call, before.map_or(&[], |it| &it.labels), &gained),
             newer: before.map(|before| before.newer.clone()).unwrap_or_default(),
         };
+        header.set_topic(news::topic(&call));
         (Record { header, crossing: encoded.crossing, local: encoded.local }, call)
     }
 }
@@ -530,6 +543,13 @@ fn go_on_without(
     if let Some((arrivals, until)) = waiting {
         counting::put_off(engine, key, arrivals, until);
     }
+}
+
+/// The stamp of a put. The epoch of a resource rises with its version.
+fn raised(stamp: Stamp, next: &Next) -> Stamp {
+    let Next::Lives(form) = next else { return stamp };
+    let Some((_, version)) = form.call.resource() else { return stamp };
+    Stamp { epoch: stamp.epoch.max(resource::epoch_of(version, stamp.epoch.site)), ..stamp }
 }
 
 /// The epoch of the record that came with the grant; the lowest of all when none did.

@@ -6,6 +6,7 @@
 
 mod bounded;
 pub(crate) mod metrics;
+pub(crate) mod resources;
 mod tell;
 mod tokens;
 mod voicemail;
@@ -52,6 +53,8 @@ pub(crate) enum Ask {
     Calls { cursor: Option<CallKey>, limit: usize, marked: bool },
     Call(CallKey),
     Registrations { cursor: Option<CallKey>, limit: usize },
+    Resources(resources::Listing),
+    Resource(Box<resources::Access>),
     Applications,
     Tell(Box<Tell>),
     Quarantine,
@@ -164,6 +167,7 @@ fn router(
         .route("/v1/applications", get(applications))
         .route("/v1/quarantine", get(quarantine).delete(drop_all_quarantined))
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
+        .merge(resources::routes())
         .merge(conferences)
         .merge(voicemail::routes(boxes))
         .route("/v1/statistics", get(statistics))
@@ -195,23 +199,25 @@ fn router(
         .with_state(owner)
 }
 
-async fn ask(owner: &Owner, ask: Ask) -> Response {
+async fn answer_to(owner: &Owner, ask: Ask) -> Answer {
     let (answer, said) = oneshot::channel();
     let asked = async {
         owner.send(Event::Admin(ask, answer)).await.ok()?;
         said.await.ok()
     };
-    match tokio::time::timeout(ANSWER_WITHIN, asked).await {
-        Ok(Some(Ok(body))) => Response::builder()
+    let said = tokio::time::timeout(ANSWER_WITHIN, asked).await.ok().flatten();
+    said.ok_or_else(|| Refusal { status: 503, error: "the node does not answer".into() })?
+}
+
+async fn ask(owner: &Owner, ask: Ask) -> Response {
+    match answer_to(owner, ask).await {
+        Ok(body) => Response::builder()
             .header(header::CONTENT_TYPE, body.content_type)
             .body(HttpBody::from(body.text))
             .unwrap_or_else(|error| {
                 Refusal { status: 500, error: error.to_string() }.into_response()
             }),
-        Ok(Some(Err(refusal))) => refusal.into_response(),
-        Ok(None) | Err(_) => {
-            Refusal { status: 503, error: "the node does not answer".into() }.into_response()
-        }
+        Err(refusal) => refusal.into_response(),
     }
 }
 

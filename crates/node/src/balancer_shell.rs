@@ -189,6 +189,8 @@ impl BalancerShell {
             | Ask::Calls { .. }
             | Ask::Call(_)
             | Ask::Registrations { .. }
+            | Ask::Resources(_)
+            | Ask::Resource(_)
             | Ask::Quarantine
             | Ask::Quarantined(_)
             | Ask::DropQuarantined(_)

@@ -110,6 +110,7 @@ pub(crate) fn replica(config: &Config, start: u64, among: Option<ReplicaId>) -> 
     set(&mut pace.disregarded_max, disregarded_max_ms.map(Duration::from_millis));
     let Crossing { activate_per_s, refill_per_s, hand_back_per_s, .. } = config.crossing;
     set(&mut pace.activate_per_s, activate_per_s);
+    set(&mut pace.notify_per_s, config.limits.notify_per_s.map(u32::from));
     set(&mut pace.refill_per_s, refill_per_s);
     set(&mut pace.hand_back_per_s, hand_back_per_s);
     let Crossing { sweep_every_s, sweep_per_s, .. } = config.crossing;
@@ -225,6 +226,7 @@ pub(crate) fn engine(
     // With users, only REGISTERs with the right password get as far as this limit.
     set(&mut limits.registrations_per_s, config.users.as_ref().map(|_| 10_000));
     set(&mut limits.registrations_per_s, config.limits.registrations_per_s);
+    set(&mut limits.subscriptions_per_s, config.limits.subscriptions_per_s.map(u32::from));
     set(&mut limits.registrations_max, config.limits.registrations_max);
     set(&mut limits.message.message_bytes_max, config.limits.message_bytes_max);
     set(&mut limits.message.headers_max, config.limits.headers_max);

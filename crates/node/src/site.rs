@@ -11,6 +11,7 @@ pub(crate) mod partitions;
 mod peers;
 mod quarantine;
 mod registrations;
+mod resources;
 mod routed;
 mod sending;
 mod shared;
@@ -399,6 +400,11 @@ impl Site {
                     }
                     input => self.messages.extend(input.map(CoreInput::Engine)),
                 }
+            }
+            Event::Admin(Ask::Resource(access), answer) if self.engine.is_some() => {
+                let is_serving = self.engine.as_ref().is_some_and(|seat| seat.is_serving);
+                let input = self.way_in.access(&self.config, *access, answer, is_serving);
+                self.messages.extend(input.map(CoreInput::Engine));
             }
             Event::Admin(ask, answer) => {
                 let said = self.answer(now, ask);

@@ -6,6 +6,7 @@ mod hint;
 mod next_hops;
 pub(crate) mod quarantine;
 mod statistics;
+mod subscriptions;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -115,6 +116,7 @@ fn tier(config: &Config, seat: &TierSeat, now: Instant, status: &mut StatusReply
     status.state = state_word(gate.is_serving);
     status.calls_active = stats.active;
     status.calls_dormant = stats.dormant.iter().map(|(site, calls)| (site.0, *calls)).collect();
+    subscriptions::set_apart(&stats, status);
     status.calls_moved_away = stats.stubs;
     status.calls_held = stats.active + stats.dormant.values().sum::<u64>() + stats.stubs;
     status.held_bytes = stats.bytes;
@@ -262,6 +264,8 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
         bound_uncounted,
         refused_overload,
         refused_registrations,
+        refused_subscriptions,
+        resources_unread,
         refused_closed,
         dropped_overload,
         dropped_tier,
@@ -351,6 +355,8 @@ fn tier_counters(
         due,
         resumed,
         activate_handed,
+        watchers_handed,
+        versions_uncrossed,
         activated,
         hand_back_handed,
         handed_back,

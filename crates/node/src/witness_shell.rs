@@ -87,6 +87,8 @@ impl WitnessShell {
             | Ask::Calls { .. }
             | Ask::Call(_)
             | Ask::Registrations { .. }
+            | Ask::Resources(_)
+            | Ask::Resource(_)
             | Ask::Applications
             | Ask::Tell(_)
             | Ask::Quarantine

@@ -14,6 +14,7 @@ mod put;
 mod removals;
 mod table;
 mod tombs;
+pub(crate) mod watchers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -28,6 +29,7 @@ use crate::calls::call::{Call, Place};
 use crate::calls::labels::Labels;
 use crate::calls::lock::Handed;
 use crate::calls::table::Table;
+use crate::calls::watchers::Watchers;
 use crate::config::Config;
 use crate::values::Brief;
 
@@ -53,6 +55,7 @@ pub(crate) struct Calls {
     agenda: Agenda,
     alarms: Alarms,
     labels: Labels,
+    watchers: Watchers,
     /// Every lock, once, by when its lease is to be looked at.
     leases: BTreeSet<(Instant, CallKey)>,
     engines: BTreeSet<EngineId>,
@@ -80,6 +83,7 @@ impl Calls {
             agenda: Agenda::default(),
             alarms: Alarms::default(),
             labels: Labels::new(),
+            watchers: Watchers::default(),
             leases: BTreeSet::new(),
             engines: BTreeSet::new(),
             last_engine: None,
@@ -194,12 +198,18 @@ impl Calls {
         self.bytes = self.bytes - call.counted_bytes + bytes;
         call.counted_bytes = bytes;
         match call.header() {
-            // The index keeps the labels of a record that is in the database.
+            // The indexes keep what they know of a record that is in the database.
             None if self.spilled.get(key).is_some() => {}
             Some(_) if call.is_hollow() => {}
             // An older engine carries the labels along beyond the call's end.
-            Some(header) if !call.has_ended() => self.labels.set(key, &header.labels),
-            Some(_) | None => self.labels.set(key, &[]),
+            Some(header) if !call.has_ended() => {
+                self.labels.set(key, &header.labels);
+                self.watchers.set(key, header.topic(), call.is_dormant().then(|| header.home()));
+            }
+            Some(_) | None => {
+                self.labels.set(key, &[]);
+                self.watchers.set(key, None, None);
+            }
         }
         let (before, after) = (call.place, call.place_now(self.here));
         if before != after {

@@ -133,6 +133,8 @@ pub struct Limits {
     pub handed_max: usize,
     /// Of those, calls that are to wake.
     pub waking_max: usize,
+    /// Of those, watchers that are to be told the state of their resource.
+    pub telling_max: usize,
     /// Bytes of a batch before compression. A single larger record goes alone.
     pub batch_bytes_max: usize,
     /// Batches that one site has not acknowledged yet.
@@ -167,6 +169,7 @@ impl Default for Limits {
             waiters_per_call_max: 16,
             handed_max: 1_024,
             waking_max: 128,
+            telling_max: 128,
             batch_bytes_max: 256 << 10,
             batches_in_flight_max: 4,
             keyset_page_max: 500,
@@ -208,6 +211,8 @@ pub struct Pace {
     pub refill_per_s: u32,
     /// Calls given back each second.
     pub hand_back_per_s: u32,
+    /// Watchers told each second, at most: see [`Limits::telling_max`].
+    pub notify_per_s: u32,
     /// Calls copied to a joiner each second.
     pub copy_per_s: u32,
     /// Calls compared with other members each second.
@@ -241,6 +246,7 @@ impl Default for Pace {
             activate_per_s: 20_000,
             refill_per_s: 2_000,
             hand_back_per_s: 1_000,
+            notify_per_s: 4_000,
             copy_per_s: 20_000,
             compare_per_s: 10_000,
             compare_every: Duration::from_secs(30),

@@ -98,7 +98,9 @@ impl Context {
             Command::Unlock { .. }
             | Command::Renew { .. }
             | Command::Poisoned { .. }
-            | Command::Nudge { .. } => true,
+            | Command::Nudge { .. }
+            | Command::Announce { .. }
+            | Command::Retract { .. } => true,
             Command::LockAndGet { .. } => is_current && is_owned && self.leads(),
             Command::Get { .. } | Command::Count { .. } => {
                 is_current && is_owned && !self.is_joining()

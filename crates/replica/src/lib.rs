@@ -17,6 +17,7 @@ mod copies;
 pub mod database;
 mod digest;
 pub mod door;
+mod editions;
 pub mod hint;
 mod homes;
 pub mod lag;
@@ -25,6 +26,7 @@ mod outbound;
 mod pace;
 mod partition;
 mod planted;
+mod pushes;
 mod quarantine;
 mod spill;
 pub mod stats;
@@ -42,7 +44,7 @@ pub use door::{
 };
 #[doc(hidden)]
 pub use planted::Planted;
-pub use stats::{CallStory, CallSummary, CopyStats, Stats};
+pub use stats::{CallStory, CallSummary, CopyStats, ResourceSummary, Stats};
 pub use tier_protocol::Steering;
 pub use view::{Conflict, outside};
 
@@ -391,6 +393,22 @@ impl Replica {
     #[must_use]
     pub fn marked(&self, cursor: Option<CallKey>, limit: usize) -> Vec<CallKey> {
         self.partition.told().marked(cursor, limit)
+    }
+
+    /// A page of the resources that are held or watched here, and the cursor of the next one.
+    #[must_use]
+    pub fn resources(
+        &self,
+        cursor: Option<u64>,
+        limit: usize,
+    ) -> (Vec<ResourceSummary>, Option<u64>) {
+        self.partition.told().watchers().page(cursor, limit)
+    }
+
+    /// The resource of this key, if it is held or watched here.
+    #[must_use]
+    pub fn resource(&self, key: CallKey) -> Option<ResourceSummary> {
+        self.partition.told().watchers().summary(tier_protocol::resource::resource_id(key))
     }
 
     /// All that is known of one call.

@@ -10,6 +10,7 @@ mod bulk;
 mod copied;
 mod judge;
 mod lock;
+mod news;
 mod nudges;
 mod peers;
 mod put;
@@ -24,8 +25,10 @@ use crate::calls::Calls;
 use crate::config::Config;
 use crate::context::Context;
 use crate::door::Reason;
+use crate::editions::Editions;
 use crate::homes::Homes;
 use crate::outbound::Outbound;
+use crate::pushes::Pushes;
 use crate::quarantine::Quarantine;
 use crate::spill::{Spilling, Why};
 use crate::values::{Ending, Waiter};
@@ -41,6 +44,8 @@ pub(crate) struct Partition {
     homes: Homes,
     spilling: Spilling,
     quarantine: Quarantine,
+    editions: Editions,
+    pushes: Pushes,
 }
 
 impl Partition {
@@ -51,6 +56,8 @@ impl Partition {
             homes: Homes::new(&config),
             spilling: Spilling::new(&config),
             quarantine: Quarantine::new(&config.limits),
+            editions: Editions::default(),
+            pushes: Pushes::new(config.pace.notify_per_s),
             cx: Context::new(now, config),
         }
     }
@@ -107,11 +114,10 @@ impl Partition {
                 self.spilling.read(cx, key, engine, turn);
                 self.ask_rows();
             }
-            Command::Get { view: _, key, turn } => {
-                let call = self.calls.get(key);
-                let record = call.and_then(|call| call.aged(cx.now));
-                let dormant = call.is_some_and(|call| call.is_dormant());
-                cx.reply(engine, Reply::Got { key, turn, record, dormant });
+            Command::Get { view: _, key, turn } => news::read(self, engine, key, turn),
+            Command::Announce { view: _, key: _, editions } => news::hear(self, &editions),
+            Command::Retract { view: _, key: _, editions } => {
+                editions.into_iter().for_each(|it| self.calls.watchers_mut().retract(it));
             }
             Command::Count { view: _, key, turn, labels } => {
                 let counts = self.calls.labels_mut().count(cx.now, &labels);
@@ -156,6 +162,7 @@ impl Partition {
                 self.run_primary(youngest);
             }
             self.run_spill();
+            news::run(self);
         }
         self.quarantine.tell_strikes(&mut self.cx);
     }
@@ -181,12 +188,13 @@ impl Partition {
 
     /// When a primary has something to do by time alone, and what.
     pub(crate) fn wakes_primary(&self) -> impl Iterator<Item = (Option<Instant>, Reason)> {
-        let Self { cx, calls, outbound, homes, spilling, quarantine: _ } = self;
+        let Self { cx, calls, outbound, homes, spilling, .. } = self;
         let may_fetch = spilling.may_want(cx.now);
         let nudge_at = calls.labels().nudge_at(cx.now, may_fetch);
         let own = [
             (calls.first_lease(), Reason::Lease),
             (self.hand_at(), Reason::Hand),
+            (news::wake_at(self), Reason::Hand),
             (nudge_at.filter(|_| calls.may_hand(cx)), Reason::Hand),
             (homes.next_alarm(cx, calls, may_fetch).map(|(at, _, _)| at), Reason::Hand),
             (homes.bulk_at(cx, calls, outbound, may_fetch), Reason::Pace),
@@ -223,6 +231,9 @@ impl Partition {
         }
         if leads && (!led || gains_slots) {
             self.homes.take_up_orders(&self.cx, &self.calls);
+            if !self.calls.watchers().is_empty() {
+                self.pushes.begin(None);
+            }
         }
     }
 

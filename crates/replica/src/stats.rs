@@ -53,8 +53,40 @@ pub struct Stats {
     pub view: ViewStats,
     /// Records that are in the database.
     pub spill: SpillStats,
+    /// Which of the calls are resources and subscriptions.
+    pub resources: ResourceStats,
+    /// Pushes that are under way.
+    pub pushes: u64,
     /// Everything that only grows.
     pub counts: Counts,
+}
+
+/// Records by the home for which they are dormant; under `None` those that live here.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResourceStats {
+    /// Those that hold the state of a resource.
+    pub resources: BTreeMap<Option<SiteId>, u64>,
+    /// Those that watch one.
+    pub subscriptions: BTreeMap<Option<SiteId>, u64>,
+}
+
+/// A resource, and its watchers in one partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResourceSummary {
+    /// What pages are ordered by.
+    pub id: u64,
+    /// `PACKAGE:NAME`.
+    pub name: String,
+    /// The newest version that is known here; 0 for none.
+    pub version: u64,
+    /// Watchers that live here.
+    pub watchers: u64,
+    /// Those of them that have that version, or are being sent it.
+    pub told: u64,
+    /// Watchers that are dormant here.
+    pub dormant: u64,
+    /// Those of them that have that version.
+    pub dormant_told: u64,
 }
 
 /// Records that are in the database, and how they come and go.
@@ -252,6 +284,10 @@ pub struct Counts {
     pub resumed: u64,
     /// Dormant calls handed to be woken.
     pub activate_handed: u64,
+    /// Watchers handed to engines to be told.
+    pub watchers_handed: u64,
+    /// Versions that were told before the backup site had them, although it answered.
+    pub versions_uncrossed: u64,
     /// Dormant calls that became active here.
     pub activated: u64,
     /// Calls handed to go home.

@@ -26,6 +26,7 @@ mod steering;
 mod sweep;
 mod three_sites;
 mod timers;
+mod watchers;
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -58,6 +58,8 @@ impl Homes {
             | Command::Confirm { .. }
             | Command::Count { .. }
             | Command::Nudge { .. }
+            | Command::Announce { .. }
+            | Command::Retract { .. }
             | Command::Poisoned { .. } => {}
         }
     }
@@ -71,7 +73,7 @@ impl Homes {
     ) {
         match reply {
             Reply::Granted { key, cause, record, dormant, .. } => match cause {
-                Cause::Due | Cause::Nudged => {
+                Cause::Due | Cause::Nudged | Cause::News { .. } => {
                     let elsewhere =
                         record.as_ref().is_some_and(|record| record.header.home() != site);
                     if *dormant || elsewhere {
@@ -94,6 +96,7 @@ impl Homes {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
+            | Reply::Announce { .. }
             | Reply::Dormant { .. } => {}
         }
     }

@@ -21,6 +21,8 @@ pub(crate) fn command(command: &Command) -> String {
         Command::LockAndGet { begins, .. } => format!("LockAndGet {key} begins={begins}"),
         Command::Get { .. } => format!("Get {key}"),
         Command::Count { labels, .. } => format!("Count {labels:?}"),
+        Command::Announce { editions, .. } => format!("Announce {editions:?}"),
+        Command::Retract { editions, .. } => format!("Retract {editions:?}"),
         Command::Nudge { labels, .. } => format!("Nudge {labels:?}"),
         Command::Confirm { .. } => format!("Confirm {key}"),
         Command::Put { record, flags, .. } => format!(
@@ -62,6 +64,7 @@ pub(crate) fn reply(reply: &Reply) -> String {
         Reply::Quarantined { key, .. } => format!("Quarantined {}", short(*key)),
         Reply::StaleView { key, .. } => format!("StaleView {}", short(*key)),
         Reply::Got { key, .. } => format!("Got {}", short(*key)),
+        Reply::Announce { editions, .. } => format!("Announce {editions:?}"),
         Reply::Counted { counts, .. } => format!("Counted {counts:?}"),
         Reply::Confirmed { key, .. } => format!("Confirmed {}", short(*key)),
         Reply::Stored { key, stamp: of } => format!("Stored {} {}", short(*key), stamp(of)),

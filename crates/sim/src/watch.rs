@@ -139,6 +139,8 @@ impl Watch {
             | Command::Confirm { .. }
             | Command::Count { .. }
             | Command::Nudge { .. }
+            | Command::Announce { .. }
+            | Command::Retract { .. }
             | Command::Unlock { .. }
             | Command::Renew { .. }
             | Command::StoreDormant { .. }
@@ -189,6 +191,8 @@ impl Watch {
             | Command::Confirm { .. }
             | Command::Count { .. }
             | Command::Nudge { .. }
+            | Command::Announce { .. }
+            | Command::Retract { .. }
             | Command::Poisoned { .. } => {}
         }
     }
@@ -231,6 +235,7 @@ impl Watch {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
+            | Reply::Announce { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
         }
@@ -358,6 +363,7 @@ impl Watch {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
+            | Reply::Announce { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
         }
@@ -413,7 +419,7 @@ impl Watch {
 fn place_of(cause: &Cause) -> usize {
     match cause {
         Cause::Asked { .. } => 0,
-        Cause::Due | Cause::Nudged => 1,
+        Cause::Due | Cause::Nudged | Cause::News { .. } => 1,
         Cause::Resume => 2,
         Cause::Activate => 3,
         Cause::HandBack { .. } => 4,

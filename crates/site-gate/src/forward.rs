@@ -23,7 +23,9 @@ impl Gate {
         let engine = match &message.telling {
             // The program waits at the engine that forwarded its event.
             Some(Telling::Heard { engine, .. }) => self.engines.next(0, |linked| linked == *engine),
-            Some(Telling::Told { .. }) | None => self.engines.next(0, |_| true),
+            Some(Telling::Told { .. } | Telling::Announce { .. }) | None => {
+                self.engines.next(0, |_| true)
+            }
         };
         match engine {
             Some(engine) => {

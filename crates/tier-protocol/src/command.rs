@@ -8,6 +8,7 @@ use wire::{Known, List, Parts, choice, message};
 
 use crate::quarantine::Strike;
 use crate::record::{Record, Tombstone};
+use crate::resource::Edition;
 
 choice! {
     /// Why a call should not cross now: what the engine read in its state. A closed list, in the
@@ -107,6 +108,26 @@ message! {
             /// What has died.
             labels: Vec<Label> = 20 as List,
         },
+        /// Watchers may be told these versions. No reply. It holds in any view. An older release
+        /// takes it for a [`Self::Confirm`] that no turn waits for.
+        Announce = 9 with 57 {
+            /// View the engine believes in.
+            view: ViewNumber = 2,
+            /// Any key of the partition.
+            key: CallKey = 3,
+            /// The versions.
+            editions: Vec<Edition> = 56 as List,
+        },
+        /// No site that answers has these versions, so no more watchers are to be handed for them.
+        /// No reply. It holds in any view.
+        Retract = 9 with 58 {
+            /// View the engine believes in.
+            view: ViewNumber = 2,
+            /// Any key of the partition.
+            key: CallKey = 3,
+            /// The versions.
+            editions: Vec<Edition> = 56 as List,
+        },
         /// Asks a member that is not the primary whether it serves this view: then what the primary
         /// said before is true.
         Confirm = 9 {
@@ -199,6 +220,8 @@ impl Command {
             | Self::Get { key, .. }
             | Self::Count { key, .. }
             | Self::Nudge { key, .. }
+            | Self::Announce { key, .. }
+            | Self::Retract { key, .. }
             | Self::Confirm { key, .. }
             | Self::Unlock { key, .. }
             | Self::Renew { key, .. }
@@ -218,6 +241,8 @@ impl Command {
             | Self::Get { view, .. }
             | Self::Count { view, .. }
             | Self::Nudge { view, .. }
+            | Self::Announce { view, .. }
+            | Self::Retract { view, .. }
             | Self::Confirm { view, .. }
             | Self::Put { view, .. }
             | Self::Unlock { view, .. }

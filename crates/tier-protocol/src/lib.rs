@@ -13,6 +13,7 @@ pub mod peer;
 pub mod quarantine;
 pub mod record;
 pub mod reply;
+pub mod resource;
 pub mod site;
 mod standing;
 pub mod sweep;

@@ -137,6 +137,8 @@ message! {
         pub wakes_in: Option<Duration> = 9,
         /// The labels of its record.
         pub labels: Vec<Label> = 10 as List,
+        /// The resource that it holds or watches.
+        pub topic: Option<crate::resource::Topic> = 56,
     }
 }
 

@@ -57,7 +57,8 @@ message! {
         /// What the call is counted and found by. A counted label is there once for each caller.
         pub labels: Box<[Label]> = 13 as Labels,
         /// Fields that this build does not know, as a newer one wrote them: they go with the
-        /// record, and with what replaces it. Empty, or valid protocol buffers.
+        /// record, and with what replaces it. Empty, or valid protocol buffers. The first of them
+        /// is [`Self::topic`].
         pub newer: Newer = 14 as Rest,
     }
 }
@@ -68,6 +69,10 @@ message! {
 pub struct Newer(Option<Box<Bytes>>);
 
 impl Newer {
+    pub(crate) fn shared(&self) -> Option<Bytes> {
+        self.0.as_deref().cloned()
+    }
+
     /// The fields as they were written.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {

@@ -4,6 +4,7 @@ use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, ViewNumber};
 use wire::{List, Parts, element, message};
 
 use crate::record::Record;
+use crate::resource::Edition;
 
 message! {
     /// Why an engine was given a lock.
@@ -17,6 +18,12 @@ message! {
         /// What one of the call's labels names has died. An older release takes it for
         /// [`Self::Due`].
         Nudged = 2 with 4,
+        /// The call is a subscription that is to be told the state of its resource. A dormant one
+        /// wakes for it. An older release takes it for [`Self::Due`].
+        News = 2 with 57 {
+            /// The newest version that the primary knows of; 0 for none.
+            version: u64 = 56,
+        },
         /// A deadline in the record has passed.
         Due = 2,
         /// The record was put and not unlocked: its effects go out again, byte for byte.
@@ -94,6 +101,7 @@ impl Reply {
             | Self::StaleView { key, .. }
             | Self::Got { key, .. }
             | Self::Counted { key, .. }
+            | Self::Announce { key, .. }
             | Self::Confirmed { key, .. }
             | Self::Stored { key, .. }
             | Self::Refused { key, .. }
@@ -183,6 +191,16 @@ message! {
             turn: u64 = 8,
             /// One for each label, in their order.
             counts: Vec<Count> = 17 as List,
+        },
+        /// Versions of the partition's resources, to be passed on to the other partitions. An older
+        /// release takes it for a [`Self::Confirmed`] that no turn waits for.
+        Announce = 11 with 58 {
+            /// The first key of the partition.
+            key: CallKey = 2,
+            /// The versions.
+            editions: Vec<Edition> = 56 as List,
+            /// Sites that are to hear of them too, because they get no copies from this one.
+            sites: Vec<SiteId> = 57 as List,
         },
         /// Answer to `Confirm`.
         Confirmed = 11 {

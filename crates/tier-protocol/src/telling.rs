@@ -6,7 +6,9 @@
 
 use bytes::Bytes;
 use vocab::EngineId;
-use wire::{choice, message};
+use wire::{List, choice, message};
+
+use crate::resource::Edition;
 
 choice! {
     /// What became of an event.
@@ -31,6 +33,12 @@ message! {
     /// What engines of two sites say to each other about an event.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub enum Telling {
+        /// Versions of resources, for all partitions of the site. An older release takes it for an
+        /// event that no application hears.
+        Announce = 1 with 57 {
+            /// The versions.
+            editions: Vec<Edition> = 56 as List,
+        },
         /// The event, for any engine of the site.
         Told = 1 {
             /// The engine at which the program waits.

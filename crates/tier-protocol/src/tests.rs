@@ -71,6 +71,21 @@ proptest! {
     }
 
     #[test]
+    fn a_topic_comes_and_goes_beside_newer_fields(
+        mut record in any_of::<Record>(),
+        topic in any_of::<crate::resource::Topic>(),
+    ) {
+        let newer = Newer::from(Bytes::from_static(&[15 << 3, 1]));
+        record.header.newer = newer.clone();
+        record.header.set_topic(Some(topic.clone()));
+        let mut out = BytesMut::new();
+        record.encode(&mut out);
+        prop_assert_eq!(Record::decode(out.freeze()).unwrap().header.topic(), Some(topic));
+        record.header.set_topic(None);
+        prop_assert_eq!(record.header.newer, newer);
+    }
+
+    #[test]
     fn any_bytes_are_a_record_or_an_error(
         bytes in proptest::collection::vec(any::<u8>(), 0..300),
     ) {

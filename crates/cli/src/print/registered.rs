@@ -18,15 +18,9 @@ pub(crate) fn table(all: &Registered) -> String {
     let head = ["user", "where", "way", "since", "expires in", "site", "phone"].map(String::from);
     let phones = all.phones.iter().map(|phone| row(phone, all.now_ms));
     let rows: Vec<_> = [head].into_iter().chain(phones).collect();
-    let widths: [usize; 7] =
-        std::array::from_fn(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0));
-    let line = |row: &[String; 7]| {
-        let cells = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}"));
-        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
-    };
     let mut text = match all.phones.is_empty() {
         true => "no phone is registered\n".to_owned(),
-        false => rows.iter().map(line).collect(),
+        false => columns(&rows),
     };
     if all.partitions_missing > 0 {
         text += &format!(
@@ -42,6 +36,17 @@ pub(crate) fn table(all: &Registered) -> String {
         );
     }
     text
+}
+
+/// Rows whose cells stand below each other.
+pub(super) fn columns<const N: usize>(rows: &[[String; N]]) -> String {
+    let widths: [usize; N] =
+        std::array::from_fn(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0));
+    let line = |row: &[String; N]| {
+        let cells = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}"));
+        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
+    };
+    rows.iter().map(line).collect()
 }
 
 fn row(phone: &RegisteredPhone, now_ms: u64) -> [String; 7] {

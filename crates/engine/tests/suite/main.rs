@@ -20,6 +20,7 @@ mod poison;
 mod quarantine;
 mod refused;
 mod registrations;
+mod resources;
 mod resume;
 mod shared;
 mod storm;

@@ -77,7 +77,7 @@ fn sites() -> [World; 2] {
 
 /// Plays both gates for a quarter of a second. Each question takes 10 ms, and both sites answer
 /// before either hears its answer. Engine 1 is the one that asks.
-fn exchange(worlds: &mut [World; 2]) {
+pub(crate) fn exchange(worlds: &mut [World; 2]) {
     for _ in 0..25 {
         let mut deliveries = Vec::new();
         for (from, to) in [(0, 1), (1, 0)] {

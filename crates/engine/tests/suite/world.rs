@@ -345,6 +345,8 @@ impl World {
             | Command::Confirm { .. }
             | Command::Count { .. }
             | Command::Nudge { .. }
+            | Command::Announce { .. }
+            | Command::Retract { .. }
             | Command::Get { .. }
             | Command::Unlock { .. }
             | Command::Renew { .. }

@@ -7,6 +7,7 @@ mod directory;
 mod ports;
 mod relays;
 mod storage;
+mod subscriptions;
 mod trunks;
 
 use std::collections::BTreeMap;
@@ -322,6 +323,7 @@ fn at_risk(page: &mut Page, status: &StatusReply) {
 
 fn tier(page: &mut Page, status: &StatusReply) {
     page.gauge("start_count", "Starts of this site.", status.start);
+    subscriptions::print(page, &status.subscriptions);
     page.gauge("calls_active", "Calls whose home is here.", status.calls_active);
     page.family("calls_dormant", "gauge", "Calls kept here for another site, by home.");
     for (site, calls) in &status.calls_dormant {

@@ -579,6 +579,10 @@ pub struct Limits {
     pub registrations_per_s: Option<u32>,
     /// REGISTERs that an engine has in work.
     pub registrations_max: Option<usize>,
+    /// SUBSCRIBEs and PUBLISHes that an engine takes in one second.
+    pub subscriptions_per_s: Option<std::num::NonZeroU32>,
+    /// Watchers that a partition has told in one second.
+    pub notify_per_s: Option<std::num::NonZeroU32>,
     /// Bytes of one SIP message.
     pub message_bytes_max: Option<usize>,
     /// Header lines of one SIP message.

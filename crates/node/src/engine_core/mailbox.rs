@@ -63,6 +63,7 @@ fn outside_bytes(input: &Input) -> Option<usize> {
         }
         Input::Gate(GateMessage::Forwarded { message, .. }) => match &message.telling {
             Some(Telling::Told { body, .. }) => Some(body.len()),
+            Some(Telling::Announce { editions }) => Some(size_of_val(&editions[..])),
             Some(Telling::Heard { .. }) | None => Some(message.bytes.len()),
         },
         _ => None,

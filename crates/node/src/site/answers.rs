@@ -9,7 +9,7 @@ use tier_protocol::{Command, RecordHeader, Tombstone};
 use vocab::{CallKey, Instant, SiteId, ViewNumber};
 
 use super::steer::of_site;
-use super::{CoreInput, Site, TierSeat, partitions};
+use super::{CoreInput, Site, TierSeat, partitions, resources};
 use crate::admin::{Answer, Ask, Body, Refusal};
 use crate::config::file::{Activation, Peer};
 use crate::status;
@@ -40,12 +40,15 @@ impl Site {
             Ask::Calls { cursor, limit, marked } => self.calls(now, cursor, limit, marked),
             Ask::Call(key) => self.call(now, key),
             Ask::Registrations { cursor, limit } => self.registrations(now, cursor, limit),
+            Ask::Resources(listing) => {
+                resources::list(&self.config, &self.tier()?.replica, listing)
+            }
             Ask::Applications if self.engine.is_some() => Body::json(&ApplicationsReply {
                 site: self.config.site.id,
                 applications: status::of_site(self, now).applications,
             }),
             // With an engine, `Tell` is answered later, by `way_in`.
-            Ask::Applications | Ask::Tell(_) => {
+            Ask::Applications | Ask::Tell(_) | Ask::Resource(_) => {
                 Err(Refusal::wrong_role("a state process runs no applications; ask an engine"))
             }
             Ask::Quarantine => self.quarantine(now),

@@ -10,8 +10,11 @@ use call::{Heard, Told};
 use tokio::sync::oneshot;
 use vocab::Instant;
 
+use super::resources;
+use crate::admin::resources::Access;
 use crate::admin::{Answer, Body, Posted, Refusal, Tell};
 use crate::config::Config;
+use crate::setting;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -23,6 +26,8 @@ pub(crate) struct WayIn {
     last_ticket: u64,
     /// Keeps the idempotency keys that are made up here apart from those of other processes.
     life: String,
+    /// Says what the packages take. It is made when a resource is first asked for.
+    setting: Option<Box<call::Setting>>,
 }
 
 struct Entrance {
@@ -67,7 +72,13 @@ impl WayIn {
             (entry.name.clone(), Entrance { rate, answers: BTreeMap::new() })
         });
         let life = format!("{:016x}", RandomState::new().hash_one(config.site.id));
-        Self { entrances: entrances.collect(), waiting: BTreeMap::new(), last_ticket: 0, life }
+        Self {
+            entrances: entrances.collect(),
+            waiting: BTreeMap::new(),
+            last_ticket: 0,
+            life,
+            setting: None,
+        }
     }
 
     /// Answers the client at once, or returns what the engine is to hear.
@@ -106,9 +117,40 @@ impl WayIn {
         })))
     }
 
+    /// The same for a client that reads or changes a resource.
+    pub(crate) fn access(
+        &mut self,
+        config: &Config,
+        access: Access,
+        answer: oneshot::Sender<Answer>,
+        is_serving: bool,
+    ) -> Option<engine::Input> {
+        self.forget_those_gone();
+        let client = Client { application: interface::RESOURCES.into(), answer };
+        let setting = self.setting.get_or_insert_with(|| {
+            let view = setting::view(config, 0);
+            Box::new(setting::engine(config, vocab::EngineId(0), 0, view).setting)
+        });
+        match resources::told(setting, access) {
+            Ok(told) if is_serving => {
+                self.last_ticket += 1;
+                self.waiting.insert(self.last_ticket, client);
+                return Some(engine::Input::Told(Box::new(Told {
+                    ticket: self.last_ticket,
+                    ..told
+                })));
+            }
+            Ok(_) => self.answer(client, answer_of_resource(Heard::NotNow)),
+            Err(refusal) => self.answer(client, Err(refusal)),
+        }
+        None
+    }
+
     pub(crate) fn heard(&mut self, ticket: u64, heard: Heard) {
         if let Some(client) = self.waiting.remove(&ticket) {
-            self.answer(client, answer_of(heard));
+            let is_resource = client.application == interface::RESOURCES;
+            let answer = if is_resource { answer_of_resource(heard) } else { answer_of(heard) };
+            self.answer(client, answer);
         }
     }
 
@@ -148,6 +190,17 @@ fn answer_of(heard: Heard) -> Answer {
         Heard::NotNow => {
             (503, "it cannot be stored now: repeat it with the same `Idempotency-Key`")
         }
+    };
+    Err(Refusal { status, error: error.into() })
+}
+
+fn answer_of_resource(heard: Heard) -> Answer {
+    let (status, error) = match heard {
+        Heard::Taken { .. } => return answer_of(heard),
+        Heard::Nobody => (404, "the engine at the resource's home has no such event package"),
+        Heard::Invalid => (400, "a name or the body is empty, too long or has control characters"),
+        Heard::Full => (409, "the resource has no room for this part: remove another one"),
+        Heard::NotNow => (503, "not now: a site is starting, silent or not upgraded; try again"),
     };
     Err(Refusal { status, error: error.into() })
 }

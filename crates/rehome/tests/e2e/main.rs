@@ -29,6 +29,7 @@ mod quarantine;
 mod queue;
 mod registrar;
 mod registrations;
+mod resources;
 mod rust_guide;
 mod sdk;
 mod servers;

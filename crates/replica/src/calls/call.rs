@@ -174,6 +174,10 @@ impl Call {
         self.put_at
     }
 
+    pub(crate) fn not_before(&self) -> Instant {
+        self.not_before
+    }
+
     pub(crate) fn touched_at(&self) -> Instant {
         self.touched_at
     }

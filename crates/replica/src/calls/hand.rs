@@ -121,6 +121,11 @@ impl Calls {
         self.may_hand(cx) && (!is_woken || self.handed.waking < cx.config.limits.waking_max)
     }
 
+    /// Watchers are told as fast as engines tell them, so a call never stands behind many.
+    pub(crate) fn has_room_for_news(&self, cx: &Context) -> bool {
+        self.may_hand(cx) && self.handed.news < cx.config.limits.telling_max
+    }
+
     /// Whether a call in memory is being woken, or is to be.
     pub(crate) fn is_waking(&self) -> bool {
         self.agenda.len(Kind::Activate) > 0 || self.handed.waking > 0

@@ -41,17 +41,21 @@ pub(super) struct Handed {
     pub(super) all: usize,
     /// Of those, locks of calls that are to wake.
     pub(super) waking: usize,
+    /// Of those, locks of watchers that are to be told.
+    pub(super) news: usize,
 }
 
 impl Handed {
     fn note(&mut self, cause: Cause) {
         self.all += usize::from(is_handed(cause));
+        self.news += usize::from(matches!(cause, Cause::News { .. }));
         self.waking += usize::from(cause == Cause::Activate);
     }
 
     /// A lock for `cause` has ended.
     pub(super) fn back(&mut self, cause: Cause) {
         self.all -= usize::from(is_handed(cause));
+        self.news -= usize::from(matches!(cause, Cause::News { .. }));
         self.waking -= usize::from(cause == Cause::Activate);
     }
 }
@@ -159,6 +163,7 @@ impl Calls {
                 | Cause::Resume
                 | Cause::Activate
                 | Cause::Nudged
+                | Cause::News { .. }
                 | Cause::HandBack { .. }
                 | Cause::Quarantined,
                 _,
@@ -395,6 +400,7 @@ fn is_handed(cause: Cause) -> bool {
         | Cause::Resume
         | Cause::Activate
         | Cause::Nudged
+        | Cause::News { .. }
         | Cause::HandBack { .. }
         | Cause::Quarantined => true,
     }

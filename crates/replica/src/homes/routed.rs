@@ -23,11 +23,16 @@ const RINGS_EVERY: Duration = Duration::from_millis(500);
 impl Homes {
     /// Whether the alarms of the home's calls count: it is routed here and silent, and none of its
     /// batches is still on the queue, with a newer state or the end of a call.
-    fn stands_in_for(&self, cx: &Context, home: SiteId) -> bool {
+    pub(crate) fn stands_in_for(&self, cx: &Context, home: SiteId) -> bool {
         cx.routed_at.get(&home).is_some_and(|at| cx.now < *at + ROUTED_FOR)
             && self.is_site_serving()
             && !cx.sites.contains_key(&home)
             && !self.waiting.contains(&home)
+    }
+
+    /// Whether the home is silent, and what it sent last is still on the queue.
+    pub(crate) fn has_left_batches(&self, cx: &Context, home: SiteId) -> bool {
+        self.waiting.contains(&home) && !cx.sites.contains_key(&home)
     }
 
     /// The earliest alarm that counts, and for whose call there is room. `may_fetch`: a spilled

@@ -102,6 +102,10 @@ fn verdict(cx: &Context, call: &Call, mark: &Mark) -> Verdict {
 fn judge(cx: &mut Context, calls: &mut Calls, to: &mut ToSite, key: CallKey) {
     let (call, mark) = (calls.get(key), to.mark(key));
     let verdict = match (call, mark) {
+        // Watchers wait until a resource has crossed, so it does not settle first.
+        (Some(call), Some(_)) if call.is_released() && calls.watchers().is_resource(key) => {
+            Verdict::Settled
+        }
         (Some(call), Some(mark)) => verdict(cx, call, mark),
         (None, _) | (_, None) => Verdict::Vetoed(None),
     };

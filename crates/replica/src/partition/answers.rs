@@ -120,8 +120,8 @@ impl Partition {
             None if self.calls.is_spilled(key) => self.fetch_for_later(key),
             Some(call) if is_beginning(call) => PullAnswer::AskLater,
             Some(call) if !call.is_set_aside() && !call.is_stub() => {
-                let record = call.aged(self.cx.now);
-                record.map_or(PullAnswer::NoSuch, |aged| PullAnswer::Copy(aged.trimmed()))
+                let record = self.editions.shown(self.cx.now, key, call);
+                record.map_or(PullAnswer::AskLater, |aged| PullAnswer::Copy(aged.trimmed()))
             }
             Some(_) | None => PullAnswer::NoSuch,
         };

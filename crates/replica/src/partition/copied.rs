@@ -50,6 +50,7 @@ impl Told<'_> {
             activated_from: spilled.activated_from(),
             marks: self.0.outbound.record_marks(key),
             labels: self.0.calls.labels().of(key).to_vec(),
+            topic: self.0.calls.watchers().topic(key),
             wakes_in: self.0.calls.alarms().of(key).map(|at| at.since(self.0.cx.now)),
         })
     }
@@ -251,11 +252,13 @@ impl Partition {
             marks,
             wakes_in,
             labels,
+            topic,
         } = copied;
         self.forget(key);
         let due_at = due_in.map(|after| self.cx.now + after);
         self.calls.pack(key, &Parts { stamp, digest, due_at, origin, activated_from, state });
         self.calls.labels_mut().set(key, &labels);
+        self.calls.watchers_mut().set(key, topic, state.is_dormant.then_some(stamp.epoch.site));
         if let Some(after) = wakes_in {
             let line = Line { home: stamp.epoch.site, is_spilled: true };
             self.calls.alarms_mut().set(key, line, self.cx.now + after);

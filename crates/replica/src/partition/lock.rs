@@ -136,11 +136,14 @@ impl Partition {
 
     /// Puts a free call into the queues that it belongs into.
     pub(super) fn rearm(&mut self, key: CallKey) {
-        let Self { cx, calls, homes, spilling, .. } = self;
+        let Self { cx, calls, homes, spilling, pushes, .. } = self;
         let Some(call) = calls.get(key) else { return };
         let goes_away = homes.destination(cx, call).is_some();
         calls.rearm(cx, key, goes_away);
         spilling.list_rest(cx, calls, key);
+        if cx.leads() {
+            pushes.look_at(calls, key);
+        }
     }
 
     /// An engine's link broke: its locks end, its turns are forgotten.
@@ -218,7 +221,11 @@ impl Partition {
             Cause::Due => cx.counts.due += 1,
             Cause::Activate => cx.counts.activate_handed += 1,
             Cause::HandBack { .. } => cx.counts.hand_back_handed += 1,
-            Cause::Resume | Cause::Asked { .. } | Cause::Quarantined | Cause::Nudged => {}
+            Cause::Resume
+            | Cause::Asked { .. }
+            | Cause::Quarantined
+            | Cause::Nudged
+            | Cause::News { .. } => {}
         }
         calls.grant(cx, key, engine, cause, None);
     }

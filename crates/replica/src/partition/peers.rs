@@ -10,7 +10,7 @@ use crate::spill::Spilling;
 
 impl Partition {
     pub(crate) fn hear_peer(&mut self, from: ReplicaId, message: PeerMessage) {
-        let Self { cx, calls, outbound, homes: _, spilling, quarantine } = self;
+        let Self { cx, calls, outbound, spilling, quarantine, .. } = self;
         match message {
             PeerMessage::Ping { number } => cx.tell_peer(from, PeerMessage::Pong { number }),
             PeerMessage::ViewAsk { view, ask } => {

@@ -60,6 +60,7 @@ impl Partition {
     fn apply_put(&mut self, record: Record, base: Option<Stamp>, flags: PutFlags) {
         let (key, stamp) = (record.header.key, record.header.stamp);
         self.quarantine.note_put(key, stamp.token);
+        self.editions.note_put(self.cx.now, &self.calls, &record);
         let Self { cx, calls, outbound, homes, .. } = self;
         let known = (outbound.is_removal(key), homes.may_be_known(cx, flags));
         let Some(applied) = calls.apply_put(cx, record, base, flags, known) else { return };

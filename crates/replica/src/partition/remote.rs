@@ -116,7 +116,8 @@ impl Partition {
         if held.epoch == epoch {
             return DormantOutcome::Stale;
         }
-        if is_active && activated_from == Some(epoch) {
+        // A resource may have been given a new state here, which its old home knew nothing of.
+        if is_active && activated_from == Some(epoch) && !self.calls.watchers().is_resource(key) {
             // The call had ended at its old home when it was taken over here: nobody is left to
             // talk to, so it goes without a message to its parties.
             self.calls.end_when_free(key);

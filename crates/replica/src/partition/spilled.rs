@@ -1,13 +1,12 @@
 //! Calls that leave memory for the database, and come back.
 
-use tier_protocol::Reply;
 use vocab::{CallKey, EngineId};
 
 use crate::calls::Spilled;
 use crate::calls::agenda::Kind;
 use crate::calls::call::Call;
 use crate::database::DatabaseMessage;
-use crate::partition::Partition;
+use crate::partition::{Partition, news};
 use crate::spill::{Fetched, Why};
 use crate::values::{Awaited, Parts};
 
@@ -107,12 +106,8 @@ impl Partition {
     }
 
     fn answer_readers(&mut self, key: CallKey, readers: Vec<(EngineId, u64)>) {
-        let call = self.calls.get(key);
-        let record = call.and_then(|call| call.aged(self.cx.now));
-        let dormant = call.is_some_and(Call::is_dormant);
         for (engine, turn) in readers {
-            let record = record.clone();
-            self.cx.reply(engine, Reply::Got { key, turn, record, dormant });
+            news::read(self, engine, key, turn);
         }
     }
 

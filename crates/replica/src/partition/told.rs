@@ -5,6 +5,7 @@ use vocab::{CallKey, Instant};
 
 use crate::calls::agenda::Kind;
 use crate::calls::call::Call;
+use crate::calls::watchers::Watchers;
 use crate::partition::Partition;
 use crate::stats::{CallStory, CallSummary, LockStory, Stats, ViewStats};
 
@@ -12,14 +13,18 @@ use crate::stats::{CallStory, CallSummary, LockStory, Stats, ViewStats};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Told<'a>(pub(super) &'a Partition);
 
-impl Told<'_> {
+impl<'a> Told<'a> {
+    pub(crate) fn watchers(&self) -> &'a Watchers {
+        self.0.calls.watchers()
+    }
+
     /// Whether the site takes traffic, as its gatekeeper says.
     pub(crate) fn is_site_serving(&self) -> bool {
         self.0.homes.is_site_serving()
     }
 
     pub(crate) fn stats(&self, now: Instant, view: ViewStats) -> Stats {
-        let Partition { cx, calls, outbound, homes, spilling, quarantine } = self.0;
+        let Partition { cx, calls, outbound, homes, spilling, quarantine, pushes, .. } = self.0;
         Stats {
             up_for: now.since(cx.began_at),
             active: calls.active_len() as u64,
@@ -40,6 +45,8 @@ impl Told<'_> {
             bulk: homes.bulk_stats(),
             view,
             spill: spilling.stats(cx, calls, now),
+            resources: calls.watchers().stats(),
+            pushes: pushes.len() as u64,
             counts: cx.counts,
         }
     }

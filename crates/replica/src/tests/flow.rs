@@ -393,6 +393,7 @@ fn print_reply(reply: &Reply) -> String {
         Reply::Granted { key, cause, record, dormant, resume, .. } => {
             let cause = match cause {
                 Cause::Asked { .. } => "asked".into(),
+                Cause::News { version } => format!("news {version}"),
                 Cause::Nudged => "nudged".into(),
                 Cause::Due => "due".into(),
                 Cause::Resume => "resume".into(),
@@ -407,6 +408,7 @@ fn print_reply(reply: &Reply) -> String {
         }
         Reply::Busy { key, .. } => format!("{} busy", call_of(key)),
         Reply::NotHere { key, .. } => format!("{} not here", call_of(key)),
+        Reply::Announce { editions, .. } => format!("announce {editions:?}"),
         Reply::Counted { counts, .. } => format!("counted {counts:?}"),
         Reply::Confirmed { key, .. } => format!("{} confirmed", call_of(key)),
         Reply::Stored { key, stamp } => format!("{} stored {}", call_of(key), shown(*stamp)),

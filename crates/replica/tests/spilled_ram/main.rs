@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use replica::{Config, Input, Limits, Output, Pace, PeerNews, Replica, Spill};
+use tier_protocol::resource::{Role, Topic};
 use tier_protocol::{CopiedState, PartitionView, PeerMessage, SpilledCall};
 use vocab::{
     CallKey, Epoch, Instant, LockToken, PartitionId, ReplicaId, SiteId, Stamp, Version, ViewNumber,
@@ -68,11 +69,20 @@ fn call(key: u64) -> SpilledCall {
         marks: Vec::new(),
         wakes_in: None,
         labels: Vec::new(),
+        topic: None,
+    }
+}
+
+fn watcher(key: u64, resource: u64) -> SpilledCall {
+    let name = format!("update:{resource:016x}");
+    SpilledCall {
+        topic: Some(Topic { role: Role::Watches, resource, version: 1, name }),
+        ..call(key)
     }
 }
 
 /// Bytes a call, when these are told.
-fn bytes_each(keys: &[u64]) -> (Replica, usize) {
+fn bytes_each(keys: &[u64], call: impl Fn(u64) -> SpilledCall) -> (Replica, usize) {
     let mut member = member();
     let before = resident();
     for page in keys.chunks(PAGE) {
@@ -91,9 +101,13 @@ fn bytes_each(keys: &[u64]) -> (Replica, usize) {
 #[test]
 fn a_spilled_call_takes_little_memory() {
     let mut keys: Vec<u64> = (0..CALLS as u64).map(mixed).collect();
-    let (mixed, each_mixed) = bytes_each(&keys);
+    let (mixed, each_mixed) = bytes_each(&keys, call);
+    let (_shared, of_one) = bytes_each(&keys, |key| watcher(key, 1));
+    let (_own, of_own) = bytes_each(&keys, |key| watcher(key, !key));
+    println!("bytes of a spilled watcher: {of_one} of one resource, {of_own} each of its own");
+    assert!(of_one <= 300 && of_own <= 420, "{of_one}, {of_own}");
     keys.sort_unstable();
-    let (sorted, each_sorted) = bytes_each(&keys);
+    let (sorted, each_sorted) = bytes_each(&keys, call);
     println!("bytes of a spilled call: {each_mixed} in no order, {each_sorted} in order of keys");
     for member in [&mixed, &sorted] {
         let stats = member.stats(Instant(2));

@@ -146,7 +146,7 @@ impl Scripted {
                 let (intent, _) = self.intents.remove(&turn).expect("asked");
                 return self.asked(key, token, intent, record, dormant);
             }
-            Cause::Due | Cause::Nudged => {
+            Cause::Due | Cause::Nudged | Cause::News { .. } => {
                 if let Some(old) = record.filter(|old| old.local == LINGERS) {
                     return self.delete(key, token, old.header.stamp);
                 }

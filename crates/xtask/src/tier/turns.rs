@@ -143,6 +143,7 @@ impl Turns<'_> {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
+            | Reply::Announce { .. }
             | Reply::Quarantined { .. }
             | Reply::Dormant { .. } => {}
         }

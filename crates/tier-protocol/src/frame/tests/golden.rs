@@ -57,6 +57,10 @@ fn record() -> Record {
     Record { header, crossing, local }
 }
 
+fn editions() -> Vec<crate::resource::Edition> {
+    vec![crate::resource::Edition { resource: 7, version: 9 }]
+}
+
 fn labels() -> Vec<Label> {
     vec![Label::new(LabelKind::User, "sip:alice@example.com"), Label::new(LabelKind::Relay, "one")]
 }
@@ -130,6 +134,8 @@ fn commands() -> Vec<(&'static str, TierFrame)> {
         ("get", Command::Get { view, key, turn }),
         ("confirm", Command::Confirm { view, key, turn }),
         ("count", Command::Count { view, key, turn, labels: labels() }),
+        ("announce", Command::Announce { view, key, editions: editions() }),
+        ("retract", Command::Retract { view, key, editions: editions() }),
         ("nudge", Command::Nudge { view, key, labels: labels() }),
         ("store_labelled", Command::StoreDormant { view, batch, record: labelled() }),
         ("unlock", Command::Unlock { view, key, token }),
@@ -168,6 +174,8 @@ fn replies() -> Vec<(&'static str, TierFrame)> {
         ("granted_resume", grant(Cause::Resume)),
         ("granted_activate", grant(Cause::Activate)),
         ("granted_hand_back", grant(Cause::HandBack { to: SiteId(2) })),
+        ("granted_news", grant(Cause::News { version: 9 })),
+        ("announced", Reply::Announce { key, editions: editions(), sites: vec![SiteId(3)] }),
         ("granted_nudged", grant(Cause::Nudged)),
         (
             "counted",
@@ -335,6 +343,7 @@ fn spilled() -> SpilledCall {
         marks: vec![SiteId(1)],
         wakes_in: None,
         labels: Vec::new(),
+        topic: None,
     }
 }
 

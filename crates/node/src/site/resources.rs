@@ -1,0 +1,51 @@
+//! What the admin API asks about resources: the list comes from the replica, a state from the
+//! engine.
+
+use admin_api::{ResourceLine, ResourcesReply};
+use call::{Setting, Told};
+use replica::{Replica, ResourceSummary};
+use tier_protocol::resource::changed_ms;
+
+use crate::admin::resources::{Access, Listing};
+use crate::admin::{Answer, Body, Refusal};
+use crate::config::Config;
+use crate::{clock, setting};
+
+pub(super) fn list(config: &Config, replica: &Replica, listing: Listing) -> Answer {
+    let (page, next) = match listing {
+        Listing::Page { cursor, limit } => replica.resources(cursor, limit),
+        Listing::Named(name) => {
+            // A state process does not know which packages the engines have.
+            let secret = setting::secret(config);
+            let find = |name: &str| replica.resource(call::resource_key(&secret, name));
+            (find(&name).or_else(|| find(&format!("update:{name}"))).into_iter().collect(), None)
+        }
+    };
+    Body::json(&ResourcesReply {
+        resources: page.into_iter().map(line).collect(),
+        next: next.map(|id| format!("{id:016x}")),
+        now_ms: clock::wall_time().0,
+        site: config.site.id,
+        partition: replica.view().partition.0,
+        partitions: replica.map().partitions.len().max(1) as u64,
+    })
+}
+
+fn line(summary: ResourceSummary) -> ResourceLine {
+    let ResourceSummary { id, name, version, watchers, told, dormant, dormant_told } = summary;
+    let (version, changed_ms) =
+        (version > 0).then(|| (version.to_string(), changed_ms(version))).unzip();
+    let id = format!("{id:016x}");
+    ResourceLine { id, name, version, changed_ms, watchers, told, dormant, dormant_told }
+}
+
+/// What the engine is to hear, still without a ticket.
+pub(super) fn told(setting: &Setting, Access { name, change }: Access) -> Result<Told, Refusal> {
+    let key = setting.resource_name(&name);
+    if let Some(body) = change.as_ref().and_then(|change| change.body.as_ref()) {
+        call::check_part(setting, &key, body).map_err(Refusal::bad)?;
+    }
+    let body = change.map(|it| serde_json::to_vec(&it).expect("a change has only text as keys"));
+    let (application, body) = (interface::RESOURCES.into(), body.unwrap_or_default().into());
+    Ok(Told { ticket: 0, application, key, idempotency_key: String::new(), body })
+}
