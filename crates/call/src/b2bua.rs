@@ -11,6 +11,7 @@ use crate::compose::{Answer, MAX_FORWARDS, Outgoing, at, destination, hop, untag
 use crate::contact::Described;
 use crate::crossing::{Dialog, Leg};
 use crate::identity::{is_withheld_from, withheld};
+use crate::line::Line;
 use crate::local::{Asking, Cancel, ClientMachine, Purpose};
 use crate::named_dialog::way_to_a_dialog;
 use crate::next_hop::Fallback;
@@ -111,6 +112,7 @@ impl Stepper<'_> {
         let launch = legs.and_then(|(callee, fork)| {
             let branch = self.fresh_branch();
             let dialog = self.call.crossing.dialog_mut(callee, fork)?;
+            dialog.line = Line::handed_on(&request.headers, &to);
             match to_phone {
                 Some(way) => way.lead(dialog),
                 None => dialog.routes = routes,

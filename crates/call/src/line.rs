@@ -6,7 +6,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use interface::identity::Identity;
+use interface::identity::{self, Identity};
 use sip_message::{HeaderName, Headers};
 use vocab::Connection;
 
@@ -14,6 +14,9 @@ use crate::{Destination, Flow, Peer, Transport};
 
 /// A longer user or instance is not remembered.
 const NAME_BYTES_MAX: usize = 256;
+
+/// Begins the word of an identity that names the phone for which a request was aimed.
+const AIMED: &str = " aimed=";
 
 /// The way to a peer, with what is needed to find that peer again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +57,26 @@ impl Line {
             let named = named.filter(|it| it.len() <= NAME_BYTES_MAX);
             (self.user, self.instance) = (user, named.map(|it| instance(it)).unwrap_or_default());
         }
+    }
+
+    /// Writes whose phone this is into a request that replaces or joins its dialog. The identity is
+    /// the one header that goes wherever the request is stored, and never leaves.
+    pub(crate) fn hand_on(&self, aimed: &mut Headers) -> Option<()> {
+        let known = str::from_utf8(aimed.get(&identity::HEADER)?).ok()?.split(AIMED).next()?;
+        let Self { user, instance, began_on, .. } = self;
+        let word = format!("{began_on}>{user}>{instance}").replace(char::is_whitespace, "");
+        aimed.set(identity::HEADER.clone(), [known, AIMED, &word].concat());
+        Some(())
+    }
+
+    /// The line of the leg that such a request begins.
+    pub(crate) fn handed_on(aimed: &Headers, to: &Destination) -> Option<Box<Self>> {
+        let line = Self::to(connected(to)?);
+        let (_, word) = str::from_utf8(aimed.get(&identity::HEADER)?).ok()?.split_once(AIMED)?;
+        let mut parts = word.split('>');
+        let began_on = parts.next()?.parse().ok()?;
+        let (user, instance) = (parts.next()?.into(), parts.next()?.into());
+        Some(Box::new(Self { user, instance, began_on, ..line }))
     }
 
     /// Whether the dialog may go on this way: what was encrypted stays so.

@@ -103,6 +103,9 @@ impl Call {
             let theirs = dialog.remote_tag.as_deref()?;
             if *header != HeaderName::TargetDialog && !is_within {
                 aimed.uri = Uri::parse(&dialog.target).ok()?.without_headers();
+                if let Some(line) = &dialog.line {
+                    line.hand_on(&mut aimed.headers);
+                }
                 aimed.headers.remove(&HeaderName::Route);
                 for route in &dialog.routes {
                     aimed.headers.push(HeaderName::Route, route.clone());

@@ -2,6 +2,7 @@
 //! can answer any event with any actions, at any later moment.
 
 mod asking;
+mod connected;
 mod corners;
 mod golden;
 mod hunting;

@@ -70,13 +70,13 @@ struct Office {
 
 impl Office {
     fn new() -> Self {
-        Self::with(None)
+        Self::with(1, None)
     }
 
-    fn with(keep_alive: Option<KeepAlive>) -> Self {
+    fn with(site: u16, keep_alive: Option<KeepAlive>) -> Self {
         let domains = vec!["home.test".to_owned()];
         let config = registrar::Config { domains: domains.clone(), ..registrar::Config::default() };
-        let mut setting = setting(SiteId(1), vec![b2bua(), Arc::new(Registrar::new(config))]);
+        let mut setting = setting(SiteId(site), vec![b2bua(), Arc::new(Registrar::new(config))]);
         setting.chain.push(Deployed::of(Ring { domains, ring_s: 30, ..Ring::default() }));
         setting.phones.keep_alive = keep_alive;
         let limits = Limits { cache_calls_max: 0, ..Limits::default() };

@@ -83,8 +83,7 @@ fn d05_d06_an_engine_dies_or_stands_still_at_each_step_of_an_invite_over_tcp() {
 }
 
 #[test]
-fn the_only_engine_of_a_site_stands_still_without_a_second_call_or_a_take_over()
--> Result<(), String> {
+fn a_standstill_causes_no_second_call_and_no_take_over() -> Result<(), String> {
     let mut stage = Stage::new("flows-still");
     let [tcp, callee] = [(); 2].map(|()| stage.address());
     stage.configure("balancer", listener(tcp));

@@ -34,7 +34,7 @@ fn outbound_is_granted_on_a_connection_and_each_reg_id_is_a_binding() {
 #[test]
 fn a_browser_is_rung_on_its_connection_until_pings_find_that_gone() {
     let pings = KeepAlive { every: Duration::from_secs(20), asks: true, is_for_all: false };
-    let (mut office, mut alice) = (Office::with(Some(pings)), Phone::on_udp("alice", ALICE));
+    let (mut office, mut alice) = (Office::with(1, Some(pings)), Phone::on_udp("alice", ALICE));
     let mut browser = Phone::on("ann", Ws, 1);
     let mut register = browser.register("");
     register.headers.set(HeaderName::Contact, "<sip:k3@df7j.invalid;transport=ws>");

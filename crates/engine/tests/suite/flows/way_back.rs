@@ -141,3 +141,24 @@ fn a_peer_that_has_not_registered_is_reached_at_its_contact_and_still_over_tls()
         assert_eq!(names(&office.take(listens)), ["BYE"], "{from}");
     }
 }
+
+#[test]
+fn a_phone_is_found_at_the_site_that_has_taken_over_its_call_and_its_registration() {
+    let (mut home, mut bob) = (Office::new(), Phone::on_udp("bob", BOB));
+    let [mut old, mut new] = [1, 2].map(|number| Phone::on("ann", Tls, number));
+    new.peer.addr.set_ip([203, 0, 113, 99].into());
+    home.register(&mut old, FIRST);
+    let user = home.world.last_put().trimmed();
+    let [_, mut dialog] = home.call(&mut old, OUTSIDE, &bob);
+    let crossed = [user, home.world.last_put().trimmed()].map(tier_protocol::Entry::Record);
+    let mut backup = Office::with(2, None);
+    crate::inbox::apply(&mut backup.world, 1, &crossed);
+    backup.world.sites(&[], &[1], 0);
+    backup.closed.push(old.peer);
+    backup.send(&mut bob, &mut dialog, Invite);
+    backup.register(&mut new, FIRST);
+    backup.after(1);
+    backup.accept(&new, Invite);
+    backup.send(&mut bob, &mut dialog, Method::Ack);
+    assert_eq!([backup.heard(&bob), backup.heard(&new)], ["100 200", "ACK"]);
+}
