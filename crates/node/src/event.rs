@@ -1,8 +1,5 @@
 //! The events that reach the owner of the cores, except datagrams: one channel of limited length.
 
-use std::net::IpAddr;
-
-use bytes::Bytes;
 use tier_protocol::frame::{SiteFrame, TierFrame};
 use tokio::sync::{mpsc, oneshot};
 use vocab::SiteId;
@@ -11,6 +8,7 @@ use crate::admin::Ask;
 use crate::coordination::Told;
 use crate::database;
 use crate::link::{Carried, LinkId, LinkMessage};
+use crate::place::{Query, Server};
 use crate::queue;
 
 /// Events that may wait for the owner. Links stop reading, and so their peers stop sending, when
@@ -33,7 +31,7 @@ pub(crate) enum Event {
     /// Something has happened to what the calls with this label depend on.
     Nudge(vocab::Label),
     /// A host name was looked up; nothing was found when the list is empty.
-    Resolved { name: Bytes, found: Vec<IpAddr> },
+    Resolved { name: Query, found: Vec<Server> },
     /// What a site said to a balancer's order to wake the calls of `home`.
     Ordered { home: SiteId, answer: Result<u64, String> },
     /// The admin API asks.

@@ -7,20 +7,22 @@
 //!
 //! This is a plain value: it gets the time as an argument, and returns what is to be sent. Its
 //! owner looks host names up. The members of groups are watched with OPTIONS ([`watch`]); about
-//! other addresses, only the experience of calls is known. NAPTR and SRV (RFC 3263 §4.1, §4.2) are
-//! deliberately absent.
+//! other addresses, only the experience of calls is known. An address counts once for each
+//! transport.
 
+mod order;
 mod tried;
 pub(crate) mod watch;
 
-use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sip_message::{Host, Limits, Message, Method, Request, parse_datagram};
-use vocab::{EngineId, Instant, SiteId, TokenSecret};
+use sip_message::{Limits, Message, Method, Request, parse_datagram};
+use vocab::{EngineId, Instant, Peer, SiteId, TokenSecret, Transport};
 
+use crate::place::{Place, Query, Server};
 use tried::{Tried, Try};
 pub(crate) use watch::Standing;
 use watch::Watch;
@@ -29,8 +31,8 @@ use watch::Watch;
 const DOUBTED_FOR: Duration = Duration::from_secs(30);
 /// Names of next hops are looked up anew after this; what was found is kept for longer than that.
 const LOOK_UP_EVERY: Duration = Duration::from_secs(1);
-/// Addresses of one name that are used.
-const ADDRESSES_MAX: usize = 8;
+/// A request other than INVITE goes to the next address when it is repeated after so much silence.
+const SILENT_FOR: Duration = Duration::from_secs(3);
 /// Addresses of which is known what calls found out.
 const MARKS_MAX: usize = 1_024;
 /// Requests to one address that can be answered when it refuses them.
@@ -48,16 +50,15 @@ pub(crate) struct Group {
 /// One next hop of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Hop {
-    pub(crate) host: Host,
-    pub(crate) port: u16,
+    pub(crate) at: Query,
     /// Its share of the calls; the hops of a group stand in order where none has a weight.
     pub(crate) weight: Option<u32>,
 }
 
 impl Hop {
-    /// `host:port`, as it stands in a URI.
+    /// The hop as it stands in a URI.
     pub(crate) fn label(&self) -> String {
-        format!("{}:{}", self.host, self.port)
+        self.at.to_string()
     }
 }
 
@@ -74,8 +75,7 @@ pub(crate) struct Asker {
 /// A request for a name: which one, and how often its call has begun anew with another address.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wanted<'a> {
-    pub(crate) name: &'a Bytes,
-    pub(crate) port: u16,
+    pub(crate) query: &'a Query,
     pub(crate) attempt: u8,
 }
 
@@ -97,6 +97,7 @@ pub(crate) struct Seen {
     pub(crate) hop: String,
     /// `None` while its name has no address.
     pub(crate) address: Option<SocketAddr>,
+    pub(crate) transport: Transport,
     /// `None` where it is not watched.
     pub(crate) standing: Option<Standing>,
     /// For how long.
@@ -107,7 +108,7 @@ pub(crate) struct Seen {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct News {
     pub(crate) hop: String,
-    pub(crate) address: SocketAddr,
+    pub(crate) address: Place,
     pub(crate) standing: Standing,
 }
 
@@ -120,6 +121,10 @@ struct Mark {
     doubted_until: Instant,
     /// INVITEs since then that could go elsewhere.
     unheard: Vec<Bytes>,
+    /// When it last took no connection, or no datagram.
+    refused_at: Option<Instant>,
+    /// The branches of the last other requests that could go elsewhere.
+    movable: VecDeque<Bytes>,
 }
 
 /// See the module.
@@ -127,10 +132,10 @@ struct Mark {
 pub(crate) struct Hops {
     asker: Asker,
     groups: BTreeMap<Bytes, Known>,
-    watches: BTreeMap<SocketAddr, Watch>,
+    watches: BTreeMap<Place, Watch>,
     /// OPTIONS sent, repetitions aside.
     number: u64,
-    marks: BTreeMap<SocketAddr, Mark>,
+    marks: BTreeMap<Place, Mark>,
     tried: Tried,
     look_up_at: Instant,
     wake_at: Instant,
@@ -142,7 +147,7 @@ pub(crate) struct Hops {
 #[derive(Debug)]
 struct Known {
     group: Group,
-    addresses: Vec<Vec<SocketAddr>>,
+    addresses: Vec<Vec<Server>>,
     /// A name of it is being looked up for the first time.
     is_looked_up: bool,
 }
@@ -151,7 +156,7 @@ struct Known {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Way {
     /// To these addresses: one, as a rule.
-    To(Vec<SocketAddr>),
+    To(Vec<Place>),
     /// That is not known yet: what is dropped comes again.
     Later,
     /// There is no address, or none that its call has not tried.
@@ -187,16 +192,30 @@ impl Hops {
 
     /// The addresses of the group `name` for a request, best first; `None` when it is no group.
     /// `of_call` decides between hops with weights, so that all requests of a call agree.
-    fn in_group(&self, name: &Bytes, of_call: &[u8]) -> Option<Vec<SocketAddr>> {
+    fn in_group(&self, name: &Bytes, of_call: &[u8]) -> Option<Vec<Place>> {
         let Known { group, addresses, is_looked_up: _ } = self.groups.get(name)?;
-        let order = draw(&group.hops, &self.asker.secret, of_call);
-        let mut all: Vec<SocketAddr> = Vec::new();
-        for address in order.into_iter().flat_map(|index| &addresses[index]) {
-            if !all.contains(address) {
-                all.push(*address);
+        let secret = &self.asker.secret;
+        let weights: Vec<_> = group.hops.iter().map(|hop| hop.weight).collect();
+        let order = order::draw(&weights, secret, of_call);
+        let mut all: Vec<Place> = Vec::new();
+        for address in order
+            .into_iter()
+            .flat_map(|index| order::of_servers(&addresses[index], secret, of_call))
+        {
+            if !all.contains(&address) {
+                all.push(address);
             }
         }
         Some(all)
+    }
+
+    /// The host name by which `place` was found, in `group` or in any group.
+    pub(crate) fn name_of(&self, group: Option<&Bytes>, place: Place) -> Option<Bytes> {
+        let groups =
+            self.groups.values().filter(|known| group.is_none_or(|name| known.group.name == name));
+        let mut hops = groups.flat_map(|known| known.group.hops.iter().zip(&known.addresses));
+        let (hop, _) = hops.find(|(_, servers)| servers.iter().any(|one| one.place == place))?;
+        hop.at.ip().is_none().then(|| hop.at.name.clone())
     }
 
     /// Whether `name` is a group of the configuration, and no host.
@@ -213,11 +232,11 @@ impl Hops {
         now: Instant,
         wanted: Wanted<'_>,
         bytes: &Bytes,
-        found: Vec<SocketAddr>,
+        found: &[Server],
     ) -> Way {
-        let Wanted { name, port, attempt } = wanted;
+        let Wanted { query: Query { name, port, choice }, mut attempt } = wanted;
         if found.len() == 1 && attempt == 0 {
-            return Way::To(found);
+            return Way::To(vec![found[0].place]);
         }
         let request = match parse_datagram(bytes, &Limits::default()) {
             Ok(Message::Request(request)) => Some(request),
@@ -225,7 +244,12 @@ impl Hops {
         };
         let of_call = request.as_ref().and_then(|request| request.headers.call_id().ok().cloned());
         let of_call = of_call.unwrap_or_default();
-        let mut order = self.in_group(name, &of_call).unwrap_or(found);
+        let mut order = self
+            .in_group(name, &of_call)
+            .unwrap_or_else(|| order::of_servers(found, &self.asker.secret, &of_call));
+        if choice.transport.is_some_and(Transport::is_secure) {
+            order.retain(|place| place.transport.is_secure());
+        }
         order.sort_by_key(|address| self.doubts(now, *address));
         let Some(first) = order.first().copied() else {
             let is_looked_up = self.groups.get(name).is_some_and(|known| known.is_looked_up);
@@ -236,6 +260,12 @@ impl Hops {
         let parts: [&[u8]; 5] = [b"next hop", name, &port.to_be_bytes(), &of_call, &number];
         let key = self.asker.secret.authenticate(&parts);
         let tries = self.tried.of(now, key);
+        // A call begins anew only with an INVITE. Other requests move on with their repetitions.
+        let moves_here = !matches!(request.method, Method::Invite | Method::Cancel | Method::Ack);
+        if let Some(last) = tries.last().filter(|_| moves_here) {
+            attempt =
+                last.attempt + u8::from(order.len() > tries.len() && self.has_failed(now, last));
+        }
         if let Some(made) = tries.iter().find(|made| made.attempt == attempt) {
             return match (made.to, &request.method) {
                 // The ACK to our own refusal: it was sent to nobody.
@@ -253,17 +283,25 @@ impl Hops {
         self.counts.forgotten += self.tried.note(now, key, made);
         let Some(to) = chosen else { return Way::Nowhere };
         self.counts.went_on += u64::from(attempt > 0);
-        if order.len() > tries.len() + 1 && begins(&request) {
-            self.keep_unheard(now, to, bytes);
+        if order.len() > tries.len() + 1
+            && let Some(mark) = self.mark(now, to)
+        {
+            if begins(&request) && mark.unheard.len() < UNHEARD_MAX {
+                mark.unheard.push(bytes.clone());
+            } else if let Ok(Some(branch)) = request.headers.top_branch()
+                && moves_here
+            {
+                mark.movable.push_front(Bytes::copy_from_slice(&branch));
+                mark.movable.truncate(UNHEARD_MAX);
+            }
         }
         Way::To(vec![to])
     }
 
     /// How late an address is tried: 0 for those that live.
-    fn doubts(&self, now: Instant, address: SocketAddr) -> u8 {
-        let standing = self.watches.get(&plain(address)).map(Watch::standing);
-        let is_doubted =
-            self.marks.get(&plain(address)).is_some_and(|mark| now < mark.doubted_until);
+    fn doubts(&self, now: Instant, address: Place) -> u8 {
+        let standing = self.watches.get(&address).map(Watch::standing);
+        let is_doubted = self.marks.get(&address).is_some_and(|mark| now < mark.doubted_until);
         match standing {
             Some(Standing::Silent) => 2,
             Some(Standing::Unwilling) => 1,
@@ -282,16 +320,16 @@ impl Hops {
         }
     }
 
-    fn keep_unheard(&mut self, now: Instant, to: SocketAddr, bytes: &Bytes) {
-        let Some(mark) = self.mark(now, to) else { return };
-        if mark.unheard.len() < UNHEARD_MAX {
-            mark.unheard.push(bytes.clone());
-        }
+    /// Whether the address of an attempt has refused since, or has been silent for long.
+    fn has_failed(&self, now: Instant, made: &Try) -> bool {
+        made.to.and_then(|to| self.marks.get(&to)).is_some_and(|mark| {
+            mark.refused_at >= Some(made.at)
+                || mark.heard_at < made.at && now.since(made.at) >= SILENT_FOR
+        })
     }
 
     /// What is known of an address that is one of several; `None` when there is no room.
-    fn mark(&mut self, now: Instant, address: SocketAddr) -> Option<&mut Mark> {
-        let address = plain(address);
+    fn mark(&mut self, now: Instant, address: Place) -> Option<&mut Mark> {
         if self.marks.len() >= MARKS_MAX && !self.marks.contains_key(&address) {
             self.marks.retain(|_, mark| now < mark.doubted_until);
             if self.marks.len() >= MARKS_MAX {
@@ -301,9 +339,22 @@ impl Hops {
         Some(self.marks.entry(address).or_default())
     }
 
-    /// Hears what came from outside. True when it answers an OPTIONS of ours: nobody else wants it.
-    pub(crate) fn hear(&mut self, now: Instant, source: SocketAddr, bytes: &[u8]) -> bool {
-        if let Some(mark) = self.marks.get_mut(&plain(source)) {
+    /// Hears what came from outside. True when no call is to hear it: it answers an OPTIONS of
+    /// ours, or it refuses a request whose repetition will go elsewhere.
+    pub(crate) fn hear(&mut self, now: Instant, source: Peer, bytes: &[u8]) -> bool {
+        let place = Place::from(source);
+        // Only the answer of an edge that could open no connection comes without one.
+        if source.transport.is_stream() && source.connection().is_none() {
+            self.refuse(now, place);
+            return watch::answer(bytes).is_some_and(|(branch, _)| {
+                self.watches.get(&place).is_some_and(|watch| watch.has_asked(branch))
+                    || self
+                        .marks
+                        .get(&place)
+                        .is_some_and(|mark| mark.movable.iter().any(|one| one == branch))
+            });
+        }
+        if let Some(mark) = self.marks.get_mut(&place) {
             mark.heard_at = now;
             mark.unheard.clear();
         }
@@ -322,10 +373,9 @@ impl Hops {
         true
     }
 
-    /// Nobody listens at `address` (ICMP). Returns the INVITEs that can go elsewhere: their calls
+    /// Nobody listens at `address`. Returns the INVITEs that can go elsewhere: their calls
     /// need not wait for an answer.
-    pub(crate) fn refuse(&mut self, now: Instant, address: SocketAddr) -> Vec<Bytes> {
-        let address = plain(address);
+    pub(crate) fn refuse(&mut self, now: Instant, address: Place) -> Vec<Bytes> {
         if let Some(watch) = self.watches.get_mut(&address) {
             let was = watch.standing();
             watch.refused(now);
@@ -333,6 +383,7 @@ impl Hops {
         }
         let Some(mark) = self.marks.get_mut(&address) else { return Vec::new() };
         mark.doubted_until = now + DOUBTED_FOR;
+        mark.refused_at = Some(now);
         self.counts.refused += mark.unheard.len() as u64;
         std::mem::take(&mut mark.unheard)
     }
@@ -342,8 +393,8 @@ impl Hops {
     pub(crate) fn wake(
         &mut self,
         now: Instant,
-        look_up: impl FnMut(&Bytes) -> Option<Vec<IpAddr>>,
-    ) -> Vec<(SocketAddr, Bytes)> {
+        look_up: impl FnMut(&Query) -> Option<Vec<Server>>,
+    ) -> Vec<(Place, Bytes)> {
         if now < self.wake_at {
             return Vec::new();
         }
@@ -369,25 +420,20 @@ impl Hops {
         }
     }
 
-    fn look_up(&mut self, now: Instant, mut look_up: impl FnMut(&Bytes) -> Option<Vec<IpAddr>>) {
+    fn look_up(&mut self, now: Instant, mut look_up: impl FnMut(&Query) -> Option<Vec<Server>>) {
         let mut has_names = false;
-        let mut watched: BTreeMap<SocketAddr, (String, Duration)> = BTreeMap::new();
+        let mut watched: BTreeMap<Place, (String, Duration)> = BTreeMap::new();
         for Known { group, addresses, is_looked_up } in self.groups.values_mut() {
             *is_looked_up = false;
             for (hop, addresses) in group.hops.iter().zip(addresses) {
-                let ips = match &hop.host {
-                    Host::Ip(ip) => Some(vec![*ip]),
-                    Host::Name(name) => {
-                        has_names = true;
-                        look_up(name)
-                    }
-                };
-                *is_looked_up |= ips.is_none();
-                let ips = ips.into_iter().flatten().take(ADDRESSES_MAX);
-                *addresses = ips.map(|ip| SocketAddr::new(ip, hop.port)).collect();
+                has_names |= hop.at.ip().is_none();
+                let found = hop.at.ip().map(|ip| vec![hop.at.at(ip)]).or_else(|| look_up(&hop.at));
+                *is_looked_up |= found.is_none();
+                *addresses = found.unwrap_or_default();
                 for address in addresses.iter().filter(|_| group.watch_every.is_some()) {
                     let every = group.watch_every.unwrap_or_default();
-                    let asked = watched.entry(*address).or_insert_with(|| (hop.label(), every));
+                    let asked =
+                        watched.entry(address.place).or_insert_with(|| (hop.label(), every));
                     asked.1 = asked.1.min(every);
                 }
             }
@@ -409,12 +455,13 @@ impl Hops {
         let mut all = Vec::new();
         for Known { group, addresses, is_looked_up: _ } in self.groups.values() {
             for (hop, addresses) in group.hops.iter().zip(addresses) {
-                let seen = |address: Option<SocketAddr>| {
+                let seen = |address: Option<Place>| {
                     let watch = address.and_then(|address| self.watches.get(&address));
                     Seen {
                         group: String::from_utf8_lossy(&group.name).into_owned(),
                         hop: hop.label(),
-                        address,
+                        address: address.map(|place| place.addr),
+                        transport: address.map(|place| place.transport).unwrap_or_default(),
                         standing: watch.map(Watch::standing),
                         since: watch.map_or(Duration::ZERO, |watch| watch.since(now)),
                     }
@@ -422,7 +469,7 @@ impl Hops {
                 if addresses.is_empty() {
                     all.push(seen(None));
                 }
-                all.extend(addresses.iter().map(|address| seen(Some(*address))));
+                all.extend(addresses.iter().map(|address| seen(Some(address.place))));
             }
         }
         all
@@ -432,17 +479,17 @@ impl Hops {
 /// The first address that the call has not tried. Where another engine made some of its tries, as
 /// many of those that live are left out.
 fn untried(
-    order: &[SocketAddr],
+    order: &[Place],
     tries: &[Try],
     attempt: u8,
-    doubts: impl Fn(SocketAddr) -> u8,
-) -> Option<SocketAddr> {
+    doubts: impl Fn(Place) -> u8,
+) -> Option<Place> {
     let attempt = usize::from(attempt);
     if attempt >= order.len() {
         return None;
     }
-    let is_left = |address: &&SocketAddr| tries.iter().all(|made| made.to != Some(**address));
-    let left: Vec<SocketAddr> = order.iter().filter(is_left).copied().collect();
+    let is_left = |address: &&Place| tries.iter().all(|made| made.to != Some(**address));
+    let left: Vec<Place> = order.iter().filter(is_left).copied().collect();
     let best = doubts(*left.first()?);
     let alike = left.iter().filter(|address| doubts(**address) == best).count();
     left.get(attempt.saturating_sub(tries.len()) % alike).copied()
@@ -451,34 +498,6 @@ fn untried(
 /// Whether the request begins a call.
 fn begins(request: &Request) -> bool {
     request.method == Method::Invite && matches!(request.headers.to_tag(), Ok(None))
-}
-
-/// The positions of `hops` in the order in which one call tries them: as they stand, or drawn by
-/// weight. Those with weight 0 come last.
-fn draw(hops: &[Hop], secret: &TokenSecret, of_call: &[u8]) -> Vec<usize> {
-    let mut left: Vec<(usize, u64)> =
-        hops.iter().enumerate().map(|(at, hop)| (at, hop.weight.unwrap_or(1).into())).collect();
-    let mut order = Vec::with_capacity(hops.len());
-    if hops.iter().any(|hop| hop.weight.is_some()) {
-        while let total @ 1.. = left.iter().map(|(_, weight)| weight).sum::<u64>() {
-            let round = left.len().to_be_bytes();
-            let mut drawn = secret.authenticate(&[b"draw", of_call, &round]) % total;
-            let is_it = |(_, weight): &(usize, u64)| {
-                let is_below = drawn < *weight;
-                drawn = drawn.saturating_sub(*weight);
-                is_below
-            };
-            let at = left.iter().position(is_it).unwrap_or_default();
-            order.push(left.remove(at).0);
-        }
-    }
-    order.extend(left.into_iter().map(|(at, _)| at));
-    order
-}
-
-/// An IPv4 address that a dual-stack socket wrote as an IPv6 one is an IPv4 address.
-fn plain(address: SocketAddr) -> SocketAddr {
-    SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
 #[cfg(test)]

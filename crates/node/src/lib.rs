@@ -46,6 +46,7 @@ mod notices;
 mod order;
 mod own_edge;
 mod own_secret;
+mod place;
 pub mod ports;
 mod queue;
 mod refusals;

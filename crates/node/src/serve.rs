@@ -462,7 +462,7 @@ fn engine_seat(
         let opened = Ledger::open(&accounting.file, accounting.rotate_bytes);
         opened.named(|| format!("accounting.file {}", accounting.file.display()))
     });
-    let names = Names::new(sender.clone(), setting::family(sip));
+    let names = Names::new(sender.clone(), setting::family(sip), &sip.dns_servers);
     let asker = Asker {
         secret: setting::secret(config),
         site: setting::here(config),

@@ -26,6 +26,7 @@ use crate::config::witness::{Target, Witness};
 use crate::config::{self, Config};
 use crate::hops::{Group, Hop};
 use crate::names::Family;
+use crate::place::Query;
 
 /// The one partition of a site.
 pub(crate) const PARTITION: PartitionId = PartitionId(0);
@@ -361,8 +362,12 @@ fn next_hop(hop: &config::next_hops::NextHop) -> NextHop {
 /// Every group of next hops: those that have a name, and the lists of the routes.
 pub(crate) fn hops(config: &Config) -> Vec<Group> {
     let to_hop = |text: &str, weight| {
-        let (name, port) = split_host_port(text)?;
-        Some(Hop { host: host(name), port, weight })
+        let plain = |(name, port)| Query {
+            name: host(name).to_string().into(),
+            port,
+            choice: call::Choice::default(),
+        };
+        Some(Hop { at: split_host_port(text).map(plain).or_else(|| Query::read(text))?, weight })
     };
     let named = config.next_hops.iter().map(|group| Group {
         name: group.name.clone().into(),
@@ -372,7 +377,12 @@ pub(crate) fn hops(config: &Config) -> Vec<Group> {
     let routes = config.b2bua.iter().flat_map(|b2bua| &b2bua.routes).map(|route| &route.next_hop);
     let default = config.b2bua.iter().filter_map(|b2bua| b2bua.next_hop.as_ref());
     let texts = default.chain(routes).map(config::next_hops::NextHop::texts);
-    let lists = texts.filter(|texts| texts.len() > 1).map(|texts| Group {
+    // A next hop with a transport, or without a port, is a list of one.
+    let is_list = |texts: &&[String]| match texts {
+        [alone] => split_host_port(alone).is_none() && Query::read(alone).is_some(),
+        _ => true,
+    };
+    let lists = texts.filter(is_list).map(|texts| Group {
         name: texts.join(",").into(),
         hops: texts.iter().filter_map(|text| to_hop(text, None)).collect(),
         watch_every: Some(Duration::from_secs(config::next_hops::watch_s())),

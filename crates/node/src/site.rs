@@ -218,7 +218,7 @@ impl Site {
         let EngineSeat { door, peers, hops, .. } = seat;
         door.receive(now, serving, peers, |input| {
             let is_of_hops = match &input {
-                engine::Input::Datagram { source, bytes, .. } => hops.hear(now, source.addr, bytes),
+                engine::Input::Datagram { source, bytes, .. } => hops.hear(now, *source, bytes),
                 _ => false,
             };
             if !is_of_hops {

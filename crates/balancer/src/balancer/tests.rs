@@ -1,5 +1,7 @@
 //! Where datagrams go: by token, by policy, by health.
 
+mod connections;
+
 use vocab::{CallKey, EngineId, Token, TokenKind};
 
 use super::*;
@@ -15,6 +17,8 @@ struct World {
     now: Instant,
     dead: Vec<SocketAddr>,
     not_serving: Vec<SocketAddr>,
+    /// A site whose engines know no connections.
+    older: Option<SiteId>,
     /// What every engine says of other sites.
     hears: Vec<(SiteId, bool)>,
     /// Orders to wake calls of the first at the second.
@@ -65,11 +69,14 @@ impl World {
         let sites = [SITE1, SITE2].map(|site| (site, vec![engine(site, 0), engine(site, 1)]));
         let mut config = Config::new(sites.into(), secret(), own(1));
         config.health = health;
+        config.edge.listeners =
+            vec![edge::Listener { transport: vocab::Transport::Tcp, host: None, port: 5060 }];
         let mut world = Self {
             balancer: Balancer::new(now, config),
             now,
             dead: Vec::new(),
             not_serving: Vec::new(),
+            older: None,
             hears: Vec::new(),
             ordered: Vec::new(),
             routed: BTreeMap::new(),
@@ -89,7 +96,12 @@ impl World {
                             self.routed.insert(site_of(addr), routed);
                             self.answer_ping(addr, nonce);
                         }
-                        EdgeFrame::Inbound { offered_by, source, .. } => {
+                        EdgeFrame::Inbound { offered_by, source, .. }
+                        | EdgeFrame::Stream(StreamFrame::Inbound(
+                            Remote { addr: source, .. },
+                            offered_by,
+                            _,
+                        )) => {
                             assert_eq!(source, caller());
                             sent.push((Sent::In(site_of(addr), offered_by), addr));
                         }
@@ -116,7 +128,7 @@ impl World {
         }
         let serving = !self.not_serving.contains(&addr);
         let pong = EdgeFrame::Pong {
-            knows_flows: true,
+            knows_flows: self.older != Some(site_of(addr)),
             nonce,
             engine: EngineId(addr.port().into()),
             serving,

@@ -14,7 +14,21 @@ fn addr(text: &str) -> SocketAddr {
 
 fn frames() -> Vec<EdgeFrame> {
     let bytes = Bytes::from_static(b"INVITE sip:a@b SIP/2.0\r\n\r\n\0\xff");
+    let connection = vocab::Connection::new(u64::MAX);
+    let to =
+        edge::Remote { transport: vocab::Transport::Wss, addr: addr("192.0.2.1:9"), connection };
+    let (name, ours) = (Some("a.example".into()), "us.example:5060".into());
     vec![
+        EdgeFrame::Stream(StreamFrame::Inbound(to, None, bytes.clone())),
+        EdgeFrame::Stream(StreamFrame::Inbound(to, Some(SiteId(2)), bytes.clone())),
+        EdgeFrame::Stream(StreamFrame::Outbound(edge::Outgoing {
+            to,
+            name,
+            ours,
+            bytes: bytes.clone(),
+        })),
+        EdgeFrame::Stream(StreamFrame::Bounce(to, SiteId(2), bytes.clone())),
+        EdgeFrame::Stream(StreamFrame::Taken(to, vocab::Mark(7))),
         EdgeFrame::Inbound {
             source: addr("192.0.2.1:5060"),
             offered_by: None,
@@ -162,5 +176,15 @@ proptest! {
         prop_assert!(EdgeFrame::decode(&Bytes::from(bytes.clone()), &secret()).is_err());
         bytes.splice(0..0, *b"RHE1\x01");
         prop_assert!(EdgeFrame::decode(&Bytes::from(bytes), &secret()).is_err());
+    }
+}
+
+#[test]
+fn nobody_else_can_name_a_connection() {
+    let frame = frames()[0].encode(&secret());
+    for at in HEADER_BYTES..HEADER_BYTES + 18 {
+        let mut forged = frame.to_vec();
+        forged[at] ^= 1;
+        assert_eq!(EdgeFrame::decode(&forged.into(), &secret()), Err(FrameError::NotOurs), "{at}");
     }
 }

@@ -210,6 +210,9 @@ impl fmt::Debug for Secret {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sip {
+    /// The DNS servers that the names of SIP peers are looked up at; none: those of the system.
+    #[serde(default)]
+    pub dns_servers: Vec<SocketAddr>,
     /// `host:port` that Via and Contact name. It outlives the site: the edge's, where there is one.
     pub advertise: String,
     /// Direct mode: plain SIP over UDP here.

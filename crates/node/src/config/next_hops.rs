@@ -10,6 +10,7 @@ use serde::Deserialize;
 
 use super::check::{Findings, split_host_port};
 use super::file::{B2bua, Config};
+use crate::place::Query;
 
 /// Next hops of one group, or of one list.
 const HOPS_MAX: usize = 16;
@@ -205,6 +206,10 @@ pub(super) fn check_group(
     }
 }
 
+fn is_hop(text: &str) -> bool {
+    split_host_port(text).is_some() || Query::read(text).is_some()
+}
+
 fn check_list(path: &[&str], hops: &[&str], findings: &mut Findings<'_>) {
     if hops.is_empty() || hops.len() > HOPS_MAX {
         findings.mistake(
@@ -214,11 +219,11 @@ fn check_list(path: &[&str], hops: &[&str], findings: &mut Findings<'_>) {
         );
     }
     for (index, hop) in hops.iter().enumerate() {
-        if split_host_port(hop).is_none() {
+        if !is_hop(hop) {
             findings.mistake(
                 path,
                 format!("`{hop}` is not a host and a port"),
-                "write for example \"10.0.0.7:5060\"",
+                "write for example \"10.0.0.7:5060\" or \"carrier.example;transport=tls\"",
             );
         } else if hops[..index].contains(hop) {
             findings.mistake(path, format!("`{hop}` is listed twice"), "remove one of the two");
@@ -231,7 +236,7 @@ fn check_hop(config: &Config, path: &[&str], hop: &NextHop, findings: &mut Findi
         NextHop::InOrder(hops) => {
             check_list(path, &hops.iter().map(String::as_str).collect::<Vec<_>>(), findings);
         }
-        NextHop::One(hop) if split_host_port(hop).is_some() => {}
+        NextHop::One(hop) if is_hop(hop) => {}
         NextHop::One(hop) if config.next_hops.iter().any(|group| group.name == *hop) => {}
         NextHop::One(hop) if config.trunk.iter().any(|trunk| trunk.name == *hop) => {}
         NextHop::One(hop) => findings.mistake(

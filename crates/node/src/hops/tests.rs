@@ -14,17 +14,24 @@ fn asker() -> Asker {
     }
 }
 
-fn at(last: u8) -> SocketAddr {
-    SocketAddr::from(([192, 0, 2, last], 5060))
+fn query(host: &str) -> Query {
+    Query::read(&format!("{host}:5060")).unwrap()
+}
+
+fn server(ip: [u8; 4]) -> Server {
+    query("any").at(ip.into())
+}
+
+fn at(last: u8) -> Place {
+    server([192, 0, 2, last]).place
 }
 
 /// A group of hops 1, 2, ... with these weights.
 fn group(weights: &[Option<u32>], watch_s: u64) -> Group {
-    let hops = weights.iter().zip(1..).map(|(weight, last)| Hop {
-        host: Host::Ip(at(last).ip()),
-        port: 5060,
-        weight: *weight,
-    });
+    let hops = weights
+        .iter()
+        .zip(1..)
+        .map(|(weight, last)| Hop { at: query(&at(last).addr.ip().to_string()), weight: *weight });
     let watch_every = (watch_s > 0).then(|| Duration::from_secs(watch_s));
     Group { name: GROUP.into(), hops: hops.collect(), watch_every }
 }
@@ -43,9 +50,9 @@ struct World {
     hops: Hops,
     now: Instant,
     /// Those that answer OPTIONS, and how.
-    answers: BTreeMap<SocketAddr, u16>,
+    answers: BTreeMap<Place, u16>,
     /// OPTIONS that were sent.
-    asked: Vec<SocketAddr>,
+    asked: Vec<Place>,
 }
 
 impl World {
@@ -64,7 +71,7 @@ impl World {
                 self.asked.push(to);
                 if let Some(status) = self.answers.get(&to) {
                     let answer = answer_to(&bytes, *status);
-                    assert!(self.hops.hear(self.now, to, &answer), "it is ours");
+                    assert!(self.hops.hear(self.now, to.into(), &answer), "it is ours");
                 }
             }
             assert!(self.hops.wake_at() > self.now, "a wake in the past is a busy loop");
@@ -73,12 +80,12 @@ impl World {
     }
 
     fn send(&mut self, bytes: &Bytes, attempt: u8) -> Way {
-        let wanted = Wanted { name: &GROUP.into(), port: 5060, attempt };
-        self.hops.choose(self.now, wanted, bytes, Vec::new())
+        let wanted = Wanted { query: &query(GROUP), attempt };
+        self.hops.choose(self.now, wanted, bytes, &[])
     }
 
     /// The address of one attempt of an INVITE.
-    fn invite(&mut self, call: u32, attempt: u8) -> Option<SocketAddr> {
+    fn invite(&mut self, call: u32, attempt: u8) -> Option<Place> {
         match self.send(&message("INVITE", call, ""), attempt) {
             Way::To(to) if to.len() == 1 => Some(to[0]),
             Way::Nowhere => None,
@@ -179,13 +186,16 @@ fn a_refusal_frees_the_calls_that_can_go_elsewhere() {
     world.pass(SECOND);
     let (first, second) = (message("INVITE", 1, ""), message("INVITE", 2, ""));
     assert_eq!(world.send(&first, 0), Way::To(vec![at(1)]));
-    assert!(!world.hops.hear(world.now, at(1), b"SIP/2.0 100 Trying\r\n\r\n"), "it is a call's");
+    assert!(
+        !world.hops.hear(world.now, at(1).into(), b"SIP/2.0 100 Trying\r\n\r\n"),
+        "it is a call's"
+    );
     assert_eq!(world.send(&second, 0), Way::To(vec![at(1)]));
     assert_eq!(world.send(&second, 0), Way::To(vec![at(1)]));
     // A dual-stack socket names an IPv4 host like this.
     let mapped = SocketAddr::new("::ffff:192.0.2.1".parse().unwrap(), 5060);
     assert_eq!(
-        world.hops.refuse(world.now, mapped),
+        world.hops.refuse(world.now, Peer::from(mapped).into()),
         std::slice::from_ref(&second),
         "the first was heard"
     );
@@ -198,15 +208,15 @@ fn a_refusal_frees_the_calls_that_can_go_elsewhere() {
 #[test]
 fn one_that_said_nothing_to_a_call_is_tried_last_by_others_and_one_that_said_503_is_not() {
     let mut hops = Hops::new(Instant(1), asker(), Vec::new());
-    let name = Bytes::from_static(b"two.example");
-    let found = vec![at(1), at(2)];
+    let name = query("two.example");
+    let found = [1, 2].map(|last| server([192, 0, 2, last]));
     let mut now = Instant(1) + SECOND;
     let invite = |hops: &mut Hops, now, call, attempt| {
-        let wanted = Wanted { name: &name, port: 5060, attempt };
-        hops.choose(now, wanted, &message("INVITE", call, ""), found.clone())
+        let wanted = Wanted { query: &name, attempt };
+        hops.choose(now, wanted, &message("INVITE", call, ""), &found)
     };
     assert_eq!(invite(&mut hops, now, 1, 0), Way::To(vec![at(1)]));
-    assert!(!hops.hear(now + SECOND / 2, at(1), b"SIP/2.0 503 Full\r\n\r\n"));
+    assert!(!hops.hear(now + SECOND / 2, at(1).into(), b"SIP/2.0 503 Full\r\n\r\n"));
     now = now + SECOND;
     assert_eq!(invite(&mut hops, now, 1, 1), Way::To(vec![at(2)]));
     assert_eq!(invite(&mut hops, now, 2, 0), Way::To(vec![at(1)]));
@@ -224,7 +234,7 @@ fn weights_deal_the_calls_out_and_those_of_the_dead_among_the_living() {
         let mut share = [0; 5];
         for call in calls {
             let to = world.invite(call, 0).expect("there is one");
-            share[usize::from(to.to_string().as_bytes()[8] - b'0')] += 1;
+            share[usize::from(to.addr.to_string().as_bytes()[8] - b'0')] += 1;
         }
         share
     };
@@ -247,19 +257,15 @@ fn weights_deal_the_calls_out_and_those_of_the_dead_among_the_living() {
 
 #[test]
 fn hosts_of_a_group_are_looked_up_and_every_address_is_one_more_to_try() {
-    let hop = |name: &'static str| Hop {
-        host: Host::Name(Bytes::from_static(name.as_bytes())),
-        port: 5060,
-        weight: None,
-    };
+    let hop = |name: &'static str| Hop { at: query(name), weight: None };
     let hops = vec![hop("a.example"), hop("b.example")];
     let group = Group { name: GROUP.into(), hops, watch_every: Some(SECOND * 2) };
     let mut world = World::new(vec![group]);
     assert_eq!(world.hops.wake(world.now, |_| None), []);
     assert_eq!(world.send(&message("INVITE", 1, ""), 0), Way::Later);
     world.hops.note_found(world.now);
-    let found = |name: &Bytes| match &name[..] {
-        b"a.example" => Some(vec![at(1).ip(), at(2).ip()]),
+    let found = |query: &Query| match &query.name[..] {
+        b"a.example" => Some(vec![server([192, 0, 2, 1]), server([192, 0, 2, 2])]),
         _ => Some(Vec::new()),
     };
     let asked = world.hops.wake(world.now, found);
@@ -270,7 +276,7 @@ fn hosts_of_a_group_are_looked_up_and_every_address_is_one_more_to_try() {
     let picture = world.hops.picture(world.now);
     let seen: Vec<_> = picture.iter().map(|seen| (seen.hop.as_str(), seen.address)).collect();
     let (a, b) = ("a.example:5060", "b.example:5060");
-    assert_eq!(seen, [(a, Some(at(1))), (a, Some(at(2))), (b, None)]);
+    assert_eq!(seen, [(a, Some(at(1).addr)), (a, Some(at(2).addr)), (b, None)]);
     // Its host is gone from the DNS.
     world.hops.note_found(world.now);
     world.hops.wake(world.now, |_| Some(Vec::new()));
@@ -288,8 +294,8 @@ fn an_options_is_one_that_its_receiver_can_read() {
     assert_eq!(request.method, Method::Options);
     assert_eq!(request.uri.to_string(), "sip:192.0.2.1:5060");
     let foreign = answer_to(&message("OPTIONS", 1, ""), 200);
-    assert!(!world.hops.hear(world.now, at(1), &foreign));
-    assert!(world.hops.hear(world.now, at(9), &answer_to(&bytes, 200)), "whoever sends it");
+    assert!(!world.hops.hear(world.now, at(1).into(), &foreign));
+    assert!(world.hops.hear(world.now, at(9).into(), &answer_to(&bytes, 200)), "whoever sends it");
 }
 
 #[test]
@@ -300,12 +306,71 @@ fn memory_of_requests_and_addresses_is_bounded() {
         assert_eq!(world.invite(call, 0), Some(at(1)));
     }
     assert_eq!(world.hops.refuse(world.now, at(1)).len(), UNHEARD_MAX);
-    let found = |n: u32| vec![SocketAddr::from((n.to_be_bytes(), 5060)), at(1)];
+    let found = |n: u32| vec![server(n.to_be_bytes()), server([192, 0, 2, 1])];
     let many = u32::try_from(2 * MARKS_MAX).unwrap();
     for n in 1..many {
-        let wanted = Wanted { name: &Bytes::from_static(b"x.example"), port: 5060, attempt: 0 };
-        let way = world.hops.choose(world.now, wanted, &message("INVITE", 1_000 + n, ""), found(n));
-        assert_eq!(way, Way::To(vec![found(n)[0]]));
+        let wanted = Wanted { query: &query("x.example"), attempt: 0 };
+        let way =
+            world.hops.choose(world.now, wanted, &message("INVITE", 1_000 + n, ""), &found(n));
+        assert_eq!(way, Way::To(vec![found(n)[0].place]));
     }
     assert!(world.hops.marks.len() <= MARKS_MAX);
+}
+
+fn over(transport: Transport, last: u8) -> Place {
+    Place { transport, ..at(last) }
+}
+
+fn of(texts: [&str; 2]) -> World {
+    let hops = texts.map(|text| Hop { at: Query::read(text).unwrap(), weight: None }).to_vec();
+    let mut world = World::new(vec![Group { name: GROUP.into(), hops, watch_every: None }]);
+    world.pass(SECOND);
+    world
+}
+
+#[test]
+fn a_secure_call_takes_only_members_with_tls() {
+    let mut world = of(["192.0.2.1", "192.0.2.2:5060;transport=tls"]);
+    let query = &Query::read("carrier;transport=tls").unwrap();
+    let ways = [0, 1].map(|attempt| {
+        world.hops.choose(world.now, Wanted { query, attempt }, &message("INVITE", 1, ""), &[])
+    });
+    assert_eq!(ways, [Way::To(vec![over(Transport::Tls, 2)]), Way::Nowhere]);
+}
+
+#[test]
+fn a_register_moves_on_when_its_address_takes_no_connection_or_is_silent() {
+    let branch = format!("z9hG4bK{}", "x".repeat(vocab::token::TOKEN_CHARS));
+    let register: Bytes =
+        String::from_utf8_lossy(&message("REGISTER", 1, "")).replace("z9hG4bK1", &branch).into();
+    let [first, second] = [1, 2].map(|last| over(Transport::Tcp, last));
+    for is_refused in [true, false] {
+        let mut world = of(["192.0.2.1;transport=tcp", "192.0.2.2;transport=tcp"]);
+        for _ in 0..2 {
+            assert_eq!(world.send(&register, 0), Way::To(vec![first]));
+            world.pass(SECOND);
+        }
+        match is_refused {
+            true => assert!(world.hops.hear(world.now, first.into(), &answer_to(&register, 503))),
+            false => world.pass(SECOND),
+        }
+        assert_eq!(world.send(&register, 0), Way::To(vec![second]));
+        let is_hidden = world.hops.hear(world.now, second.into(), &answer_to(&register, 503));
+        assert!(!is_hidden, "the refusal of the last address reaches the call");
+    }
+}
+
+#[test]
+fn srv_weights_share_the_calls_of_one_priority() {
+    let servers = [(1, 10, 3), (2, 10, 1), (3, 20, 9)].map(|(last, priority, weight)| Server {
+        place: at(last),
+        rank: (1, priority),
+        weight: Some(weight),
+    });
+    let orders: Vec<_> = (0..1_000_u32)
+        .map(|call| order::of_servers(&servers, &asker().secret, &call.to_be_bytes()))
+        .collect();
+    assert!(orders.iter().all(|order| order[2] == at(3)));
+    let firsts = orders.iter().filter(|order| order[0] == at(1)).count();
+    assert!((700..800).contains(&firsts), "{firsts}");
 }

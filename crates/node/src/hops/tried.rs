@@ -2,10 +2,11 @@
 //! that its repetitions go there too.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use vocab::Instant;
+
+use crate::place::Place;
 
 /// A request is remembered for this long at least, and twice as long at most: 64*T1, after which no
 /// repetition of it comes. The CANCEL of one that rings for longer goes to all addresses.
@@ -18,7 +19,7 @@ const REQUESTS_MAX: usize = 65_536;
 pub(super) struct Try {
     pub(super) attempt: u8,
     /// `None`: there was no address left for it.
-    pub(super) to: Option<SocketAddr>,
+    pub(super) to: Option<Place>,
     pub(super) at: Instant,
 }
 

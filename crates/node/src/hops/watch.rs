@@ -7,7 +7,6 @@
 //! The branch is a token that names the engine, so that a balancer in front of it hands the answer
 //! to that engine. The first OPTIONS without an answer is repeated once, because UDP may lose it.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,6 +14,7 @@ use vocab::token::TOKEN_CHARS;
 use vocab::{CallKey, Instant, Token, TokenKind};
 
 use super::{Asker, News};
+use crate::place::Place;
 
 /// An OPTIONS is sent again after this: T1 of RFC 3261.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
@@ -92,7 +92,7 @@ impl Watch {
         self.wake_at
     }
 
-    pub(super) fn news(&self, address: SocketAddr) -> News {
+    pub(super) fn news(&self, address: Place) -> News {
         News { hop: self.label.clone(), address, standing: self.standing }
     }
 
@@ -160,12 +160,13 @@ fn options(asker: &Asker, number: u64, label: &str) -> Asked {
     let branch = format!("{COOKIE}{}", secret.mint(&token));
     let derived = |what: &[u8]| format!("{:016x}", secret.authenticate(&[b"watch", what, &key]));
     let (tag, call_id) = (derived(b"tag"), derived(b"call"));
+    let host = label.split(';').next().unwrap_or(label);
     let text = format!(
         "OPTIONS sip:{label} SIP/2.0\r\n\
          Via: SIP/2.0/UDP {edge};rport;branch={branch}\r\n\
          Max-Forwards: 70\r\n\
          From: <sip:{edge}>;tag={tag}\r\n\
-         To: <sip:{label}>\r\n\
+         To: <sip:{host}>\r\n\
          Call-ID: {call_id}\r\n\
          CSeq: 1 OPTIONS\r\n\
          Accept: application/sdp\r\n\

@@ -13,6 +13,7 @@ use vocab::Instant;
 use super::EngineSeat;
 use crate::hops::{Standing, Wanted, Way};
 use crate::names::{Found, Waiting};
+use crate::place::{Query, Server};
 
 /// What an engine hears that could not send. It came from nobody.
 fn heard(answer: Bytes) -> engine::Input {
@@ -30,48 +31,52 @@ impl EngineSeat {
     ) -> Option<engine::Input> {
         match to {
             Destination::Peer(to) => {
-                self.transmit(now, to, bytes);
+                self.transmit(now, to, None, bytes);
                 None
             }
-            Destination::Host { name, port, attempt, .. } => {
-                self.send_to_name(now, &name, Waiting { port, attempt, bytes })
+            Destination::Host { name, port, attempt, choice } => {
+                self.send_to_name(now, &Query { name, port, choice }, Waiting { attempt, bytes })
             }
         }
     }
 
-    fn transmit(&mut self, now: Instant, to: Peer, bytes: Bytes) {
+    fn transmit(&mut self, now: Instant, to: Peer, name: Option<Bytes>, bytes: Bytes) {
         let bytes = match &self.trusted {
             Some(peers) => peers.shown_to(to.addr, bytes),
             None => bytes,
         };
         self.refusals.note(now, to.addr, &bytes);
         self.transmitted += 1;
-        self.door.transmit(now, to, None, bytes);
+        self.door.transmit(now, to, name, bytes);
     }
 
     fn send_to_name(
         &mut self,
         now: Instant,
-        name: &Bytes,
+        name: &Query,
         datagram: Waiting,
     ) -> Option<engine::Input> {
-        let Waiting { port, attempt, bytes } = datagram.clone();
-        let found = match self.hops.is_group(name) {
+        let Waiting { attempt, bytes } = datagram.clone();
+        let is_group = self.hops.is_group(&name.name);
+        let found = match is_group {
             true => Found::At(Vec::new()),
             false => self.names.find(now, name, Some(datagram)),
         };
         let way = match found {
             Found::Later => return None,
             Found::Nowhere => Way::Nowhere,
-            Found::At(ips) => {
-                let found = ips.into_iter().map(|ip| SocketAddr::new(ip, port)).collect();
-                self.hops.choose(now, Wanted { name, port, attempt }, &bytes, found)
+            Found::At(found) => {
+                self.hops.choose(now, Wanted { query: name, attempt }, &bytes, &found)
             }
         };
         match way {
             Way::To(addresses) => {
                 for to in addresses {
-                    self.transmit(now, to.into(), bytes.clone());
+                    let host = match is_group {
+                        true => self.hops.name_of(Some(&name.name), to),
+                        false => name.ip().is_none().then(|| name.name.clone()),
+                    };
+                    self.transmit(now, to.into(), host, bytes.clone());
                 }
                 None
             }
@@ -88,8 +93,8 @@ impl EngineSeat {
     pub(super) fn found(
         &mut self,
         now: Instant,
-        name: &Bytes,
-        found: Vec<std::net::IpAddr>,
+        name: &Query,
+        found: Vec<Server>,
     ) -> Vec<engine::Input> {
         let waited = self.names.note(now, name, found);
         self.hops.note_found(now);
@@ -100,12 +105,12 @@ impl EngineSeat {
     pub(super) fn watch_hops(&mut self, now: Instant) {
         let Self { names, hops, .. } = self;
         let asked = hops.wake(now, |name| match names.find(now, name, None) {
-            Found::At(ips) => Some(ips),
+            Found::At(servers) => Some(servers),
             Found::Nowhere => Some(Vec::new()),
             Found::Later => None,
         });
         for (to, bytes) in asked {
-            self.transmit(now, to.into(), bytes);
+            self.transmit(now, to.into(), self.hops.name_of(None, to), bytes);
         }
         self.tell_hops();
     }
@@ -115,14 +120,14 @@ impl EngineSeat {
     pub(super) fn take_refusals(&mut self, now: Instant) -> Vec<engine::Input> {
         let Self { door, hops, .. } = self;
         let mut refused = Vec::new();
-        door.refusals(|address| refused.extend(hops.refuse(now, address)));
+        door.refusals(|address| refused.extend(hops.refuse(now, Peer::from(address).into())));
         refused.iter().filter_map(engine::refused).map(heard).collect()
     }
 
     /// Says in the log which next hops are judged anew.
     fn tell_hops(&mut self) {
         for news in self.hops.take_news() {
-            let (next_hop, address) = (news.hop, news.address);
+            let (next_hop, address) = (news.hop, Peer::from(news.address));
             match news.standing {
                 Standing::Alive => tracing::info!(next_hop, %address, "the next hop answers"),
                 Standing::Unwilling => {

@@ -23,7 +23,10 @@ fn one(seen: Seen) -> NextHop {
         (Some(_), Some(Standing::Unwilling)) => HopState::Unwilling,
         (Some(_), Some(Standing::Silent)) => HopState::Silent,
     };
-    let address = seen.address.map(|address| address.to_string());
+    let address = seen.address.map(|address| match seen.transport.is_stream() {
+        true => format!("{address};transport={}", seen.transport),
+        false => address.to_string(),
+    });
     NextHop { group: seen.group, hop: seen.hop, address, state, for_ms: ms(seen.since) }
 }
 

@@ -59,7 +59,7 @@ fn a_next_hop_is_an_address_a_list_or_a_group() {
 #[test]
 fn next_hops_that_cannot_be_are_told() {
     let wrong = with(
-        "next_hop = [\"10.0.0.7:5060\", \"10.0.0.7:5060\", \"b.example\"]\nhost = \"sip:x\"\n\
+        "next_hop = [\"10.0.0.7:5060\", \"10.0.0.7:5060\", \"b.example:\"]\nhost = \"sip:x\"\n\
          routes = [{ user_prefix = \"+49\", next_hop = \"carier\", host = \"a@b\" },\n\
          { user_prefix = \"+48\", next_hop = [] }]",
         CARRIER,

@@ -1,0 +1,51 @@
+//! Where the messages of a connection go, and their repetitions.
+
+use edge::SocketEvent;
+
+use super::*;
+
+const INVITE: &str = "INVITE sip:b@x SIP/2.0\r\nVia: SIP/2.0/TCP a;branch=z9hG4bK1\r\n\
+    From: <sip:a@x>;tag=1\r\nTo: <sip:b@x>\r\nCall-ID: c\r\nCSeq: 1 INVITE\r\nl: 0\r\n\r\n";
+
+fn invite_over_tcp(world: &mut World) -> Vec<Sent> {
+    let id = world.balancer.number();
+    let events = [
+        SocketEvent::Accepted { listener: 0, addr: caller() },
+        SocketEvent::Opened { names: Vec::new() },
+        SocketEvent::Read(INVITE.into()),
+    ];
+    let tell = |event| world.input(Input::Edge(edge::Input::Socket(id, event)));
+    events.into_iter().flat_map(tell).collect()
+}
+
+fn repeated_within(world: &mut World, ms: u64) -> Vec<Sent> {
+    let tick = |_| {
+        world.now = Instant(world.now.0 + 10 * MS);
+        world.input(Input::Wake)
+    };
+    (0..ms / 10).flat_map(tick).collect()
+}
+
+#[test]
+fn an_invite_stays_with_a_silent_site_for_seconds_or_until_the_route_changes() {
+    for is_rerouted in [false, true] {
+        let mut world = World::new();
+        assert_eq!(invite_over_tcp(&mut world), [Sent::In(SITE1, None)]);
+        world.dead.extend([engine(SITE1, 0), engine(SITE1, 1)]);
+        assert_eq!(repeated_within(&mut world, 4_000), []);
+        if is_rerouted {
+            world.balancer.handle_input(world.now, Input::SetPolicy(all_to(2, SITE2)));
+        }
+        let within = if is_rerouted { 10 } else { 4_000 };
+        assert_eq!(repeated_within(&mut world, within), [Sent::In(SITE2, None)]);
+    }
+}
+
+#[test]
+fn engines_of_an_older_release_get_datagrams_only() {
+    let mut world = World::new();
+    world.older = Some(SITE1);
+    world.pass(200);
+    assert_eq!(invite_over_tcp(&mut world), [Sent::In(SITE2, None)]);
+    assert_eq!(world.outside(INVITE), [Sent::In(SITE1, None)]);
+}

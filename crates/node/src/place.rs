@@ -1,0 +1,111 @@
+//! A next hop as it is written, and the places that it stands for (RFC 3263).
+
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+
+use bytes::Bytes;
+use call::{Choice, Peer, Transport};
+use sip_message::{Host, Uri};
+
+/// A transport and an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Place {
+    pub(crate) transport: Transport,
+    pub(crate) addr: SocketAddr,
+}
+
+impl From<Peer> for Place {
+    /// An IPv4 address that a dual-stack socket wrote as an IPv6 one is an IPv4 address.
+    fn from(Peer { transport, addr, .. }: Peer) -> Self {
+        Self { transport, addr: SocketAddr::new(addr.ip().to_canonical(), addr.port()) }
+    }
+}
+
+impl From<Place> for Peer {
+    fn from(Place { transport, addr }: Place) -> Self {
+        Self { transport, addr, flow: None }
+    }
+}
+
+/// One of the places behind a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Server {
+    pub(crate) place: Place,
+    /// The position of its transport and its SRV priority: lower ones are tried first.
+    pub(crate) rank: (u16, u16),
+    /// Its share among those of its rank; `None` without an SRV record.
+    pub(crate) weight: Option<u32>,
+}
+
+/// A host, with what its URI says of port and transport.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Query {
+    pub(crate) name: Bytes,
+    pub(crate) port: u16,
+    pub(crate) choice: Choice,
+}
+
+impl Query {
+    /// Reads `host`, `host:port`, or either with `;transport=udp`, `tcp` or `tls`. A single word is
+    /// not read, because it is the name of a group.
+    pub(crate) fn read(text: &str) -> Option<Self> {
+        let (place, transport) = match text.split_once(";transport=") {
+            Some((place, name)) => (place, Some(Transport::parse(name.as_bytes())?)),
+            None => (text, None),
+        };
+        if place.contains(['@', ';', '?'])
+            || !text.contains(['.', ':', ';'])
+            || transport.is_some_and(Transport::is_websocket)
+        {
+            return None;
+        }
+        let uri: Uri = format!("sip:{place}").parse().ok()?;
+        let port = uri.port().unwrap_or(transport.unwrap_or_default().default_port());
+        let by_srv = uri.port().is_none() && matches!(uri.host()?, Host::Name(_));
+        let name = uri.host()?.to_string().into();
+        (port != 0).then_some(Self { name, port, choice: Choice { transport, by_srv } })
+    }
+
+    /// The host, if it is an address.
+    pub(crate) fn ip(&self) -> Option<IpAddr> {
+        str::from_utf8(&self.name).ok()?.trim_matches(['[', ']']).parse().ok()
+    }
+
+    /// The server at an address of the host.
+    pub(crate) fn at(&self, ip: IpAddr) -> Server {
+        let transport = self.choice.transport.unwrap_or_default();
+        let place = Place { transport, addr: SocketAddr::new(ip.to_canonical(), self.port) };
+        Server { place, rank: (0, 0), weight: None }
+    }
+}
+
+impl fmt::Display for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&String::from_utf8_lossy(&self.name))?;
+        if !self.choice.by_srv {
+            write!(f, ":{}", self.port)?;
+        }
+        self.choice.transport.map_or(Ok(()), |transport| write!(f, ";transport={transport}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_next_hop_is_read_with_the_port_of_its_transport() {
+        let read = |text| Query::read(text).map(|query| (query.to_string(), query.port));
+        for (text, printed, port) in [
+            ("a.example", "a.example", 5060),
+            ("a.example;transport=TLS", "a.example;transport=tls", 5061),
+            ("[::1];transport=tls", "[::1]:5061;transport=tls", 5061),
+            ("pbx:5070;transport=tcp", "pbx:5070;transport=tcp", 5070),
+        ] {
+            assert_eq!(read(text), Some((printed.to_owned(), port)));
+        }
+        for text in ["carrier", "a.example:0", "b@a.example", "a.example;lr", "a;transport=ws"] {
+            assert_eq!(read(text), None, "{text}");
+        }
+    }
+}
