@@ -39,6 +39,10 @@ pub struct Config {
     pub extension_digits: usize,
     /// Longer numbers that are, too.
     pub internal: Vec<String>,
+    /// So is whatever begins with this code, by which a call is picked up.
+    pub pickup: Option<String>,
+    /// Subscriptions that one user has at once.
+    pub subscriptions_max: Option<u32>,
     /// The emergency numbers.
     pub emergency: Vec<String>,
     /// Calls to them that one engine takes from all strangers in a minute.
@@ -75,6 +79,8 @@ impl Default for Config {
             home_prefixes: Vec::new(),
             extension_digits: 4,
             internal: Vec::new(),
+            pickup: None,
+            subscriptions_max: None,
             emergency: vec!["112".into(), "911".into()],
             emergency_strangers_per_minute: 2,
             emergency_strangers_calls_max: 4,

@@ -22,7 +22,10 @@ impl Quota {
     #[must_use]
     pub fn refusal(&self, calls: u32, begun: u32) -> Option<Refusal> {
         let reason = if self.bounds.calls_max.is_some_and(|max| calls >= max) {
-            "Too Many Calls At Once"
+            match self.label.is(LabelKind::Subscriber) {
+                true => "Too Many Subscriptions",
+                false => "Too Many Calls At Once",
+            }
         } else if self.bounds.calls_per_minute.is_some_and(|max| begun >= max) {
             "Too Many Calls A Minute"
         } else {
@@ -38,9 +41,14 @@ impl Quota {
     }
 }
 
-/// Adds the quotas of the user, the peer and the source of a call that is no emergency.
+/// Adds the quotas of the user, the peer and the source of a call that is no emergency, or that of
+/// a subscriber.
 pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived, config: &Config) {
     let Admitted { identity, bounds, quotas, .. } = admitted;
+    if request.method == Method::Subscribe && config.subscriptions_max.is_some() {
+        let bounds = Bounds { calls_max: config.subscriptions_max, ..Bounds::default() };
+        quotas.extend(identity.user.iter().map(|it| Quota::new(LabelKind::Subscriber, it, bounds)));
+    }
     if request.method != Method::Invite || identity.is_emergency {
         return;
     }

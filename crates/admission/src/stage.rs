@@ -279,7 +279,8 @@ impl Admission {
                     target,
                     true,
                 );
-            let is_inside = self.is_inside(target, &name.domain, may_be_short, arrived, stats);
+            let kind = (may_be_short, request.method == Method::Refer);
+            let is_inside = self.is_inside(target, &name.domain, kind, arrived, stats);
             if let Err(Stop::Waits(..)) = is_inside {
                 // The login is counted when the request is judged again.
                 *stats = before;
@@ -298,13 +299,17 @@ impl Admission {
         &self,
         target: &Uri,
         domain: &str,
-        may_be_short: bool,
+        (may_be_short, is_referred): (bool, bool),
         arrived: &Arrived,
         stats: &mut Stats,
     ) -> Result<bool, Stop> {
         let config = &*self.config;
         if !config.is_ours(target) {
             return Ok(false);
+        }
+        let dialled = config.pickup.as_ref().filter(|_| !is_referred).zip(target.decoded_user());
+        if dialled.is_some_and(|(code, user)| user.starts_with(code.as_bytes())) {
+            return Ok(true);
         }
         match Dialled::by(target) {
             Dialled::Name => return Ok(true),

@@ -4,7 +4,11 @@
 pub mod b2bua;
 pub mod conference;
 pub mod faulty;
+pub mod lamp;
+pub mod lines;
 pub mod menu;
+pub mod notifier;
+pub mod packages;
 pub mod redirect;
 pub mod registrar;
 pub mod ring;

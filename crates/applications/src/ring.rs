@@ -8,6 +8,7 @@ mod address;
 mod forward;
 mod hunt;
 mod phones;
+mod showing;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use interface::{
 };
 use serde::Deserialize;
 
+use crate::lamp::{Lamp, Shown};
 pub(crate) use address::is_voicemail;
 pub use address::{Address, VOICEMAIL};
 use hunt::{Entry, Hunt, Miss, Stop};
@@ -50,6 +52,8 @@ pub struct Ring {
     pub has_voicemail: bool,
     /// There are relays, so that `relay` of the users counts.
     pub has_relays: bool,
+    /// What calls show of the users who get them; see [`Ring::deployed`].
+    pub shown: Option<Shown>,
     /// Without it, users forward their calls anywhere.
     #[serde(skip)]
     pub may_dial: Option<MayDial>,
@@ -62,7 +66,7 @@ impl Application for Ring {
     const EVENTS: &'static [EventKind] =
         &[EventKind::Replied, EventKind::Answered, EventKind::Failed, EventKind::Timer];
     type Settings = Self;
-    /// Nothing is remembered of a call that is answered.
+    /// Nothing is remembered of a call that is answered, unless it has a lamp.
     type State = Option<Hunt>;
 
     fn new(settings: Self) -> Result<Self, String> {
@@ -85,6 +89,10 @@ impl Application for Ring {
             return Ok(Begin::Pass);
         }
         let mut hunt = Hunt::of(request);
+        if self.shown.is_some() && !hunt.is_message {
+            let user = self.local(&request.caller.uri).filter(|_| request.caller.proven);
+            hunt.lamp = Some(Lamp::of_callee(request, user.map(|user| user.resource())));
+        }
         hunt.ahead.extend(called.map(|dialled| {
             let named = self.owner_of(&dialled.name);
             let to = named.and_then(|target| self.target(target, &dialled));
@@ -100,12 +108,16 @@ impl Application for Ring {
     }
 
     fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
+        self.show(call, event);
         let Some(hunt) = call.state().take().filter(|_| call.leg(CALLER).is_some()) else {
             return Ok(());
         };
         let mut turn = Turn { ring: self, call, hunt };
         if let Event::Answered(leg) = event {
-            return turn.on_answered(leg);
+            let result = turn.on_answered(leg);
+            let Hunt { at, rung, lamp, .. } = turn.hunt;
+            *call.state() = lamp.is_some().then(|| Hunt { at, rung, lamp, ..Hunt::default() });
+            return result;
         }
         let result = turn.on_event(event);
         *call.state() = Some(turn.hunt);

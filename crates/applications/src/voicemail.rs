@@ -1,8 +1,9 @@
 //! Callers leave messages for a user, and the user listens to them by phone.
 //!
-//! A box is nothing but its objects in the storage (see [`mailbox`]). Deliberately absent: a lamp,
-//! which needs subscriptions, and a PIN: only who has logged in as a user hears that user's box.
+//! A box is nothing but its objects in the storage (see [`mailbox`]). Deliberately absent: a PIN.
+//! Only who has logged in as a user hears that user's box.
 
+mod lamp;
 mod leaving;
 mod listening;
 pub mod mailbox;
@@ -46,6 +47,9 @@ pub struct Voicemail {
     /// The domains of the users, in lower case.
     #[serde(skip)]
     pub domains: Vec<String>,
+    /// Boxes are shown in `message-summary`.
+    #[serde(skip)]
+    pub has_lamps: bool,
 }
 
 impl Default for Voicemail {
@@ -58,6 +62,7 @@ impl Default for Voicemail {
             wait_s: 4,
             sounds: Sounds::default(),
             domains: Vec::new(),
+            has_lamps: false,
         }
     }
 }
@@ -78,6 +83,12 @@ pub struct Visit {
     greeting: Option<String>,
     /// Makes the name of each tell another one.
     tells: u32,
+    /// The URI of the owner, if the box has a lamp.
+    owner: Option<String>,
+    /// How often the box was counted for its lamp.
+    counts: u32,
+    /// The message that was last marked as heard.
+    last_heard: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,13 +147,21 @@ impl Application for Voicemail {
             return Ok(Begin::Answer(Reply::new(404)));
         };
         call.state().prefix = prefix;
+        call.state().owner = self.has_lamps.then(|| owner.uri());
         call.ask("user", USERS, json!({ "user": owner.uri() }), ASK_WITHIN)?;
         Ok(Begin::Hold)
     }
 
     fn on_event(&self, call: &mut Call, event: Event) -> Result<(), Refused> {
         let is_owner = call.state().from.is_none();
+        match event {
+            Event::Recorded(_, _, ms) if ms >= self.message_min_ms.into() => lamp::count(call),
+            Event::Replied("delete", _) => lamp::count(call),
+            Event::Replied(name, Ok(list)) if name != "user" => self.show(call, name, list),
+            _ => {}
+        }
         match (call.state().stage, event) {
+            (_, Event::Replied(name, _)) if name.starts_with(lamp::QUESTION) => Ok(()),
             (_, Event::Recorded(_, key, ms)) if ms < self.message_min_ms.into() => {
                 tell(call, json!({ "delete": key }))?;
                 self.conclude(call, &self.sounds.failed)

@@ -83,7 +83,8 @@ impl Stepper<'_> {
         };
         // A request for the phone that has a dialog goes there, whoever the routes would call.
         let way = way_to_a_dialog(request, &self.setting.secret);
-        let to_phone = to_phone.filter(|it| it.is_the_only() && way.is_none());
+        let fits = |it: &Way| way.is_none() || self.aimed_at.as_ref() == Some(&it.to);
+        let to_phone = to_phone.filter(|it| it.is_the_only() && fits(it));
         let (to, outbound, routes) = match way {
             Some((target, routes)) => {
                 let to = self.aimed_at.clone().or_else(|| destination(&hop(&target, &routes)?));

@@ -36,7 +36,6 @@ use crate::resource::Change;
 use crate::step::Stepper;
 use crate::subscription::Notable;
 use crate::{Effect, Notice, NoticeKind, Replied, Told, link};
-#[allow(unused_imports, reason = "the door for lamps")]
 pub(crate) use publishing::tell_resource;
 use state::{Applications, Member, To};
 

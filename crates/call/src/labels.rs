@@ -26,7 +26,7 @@ impl Call {
     }
 
     /// The callers that wait or talk. Several INVITEs can share a Call-ID and a From tag, and so a
-    /// record.
+    /// record. A subscriber counts as a caller.
     #[must_use]
     pub fn callers(&self) -> usize {
         let legs = self.crossing.legs.iter().filter(|leg| leg.state != LegState::Leaving);
@@ -36,7 +36,16 @@ impl Call {
                 && serving.leg.is_none()
         });
         let proxied = self.crossing.proxied.iter().filter(|proxied| proxied.caller.is_some());
-        legs.filter(|leg| leg.side == Side::Uas).count() + undecided.count() + proxied.count()
+        let subscribes = self.watching().is_some()
+            || self.local.servings.iter().any(|serving| {
+                let is_it =
+                    serving.request.as_ref().is_some_and(|it| it.starts_with(b"SUBSCRIBE "));
+                is_it && serving.is_initial && serving.is_pending()
+            });
+        usize::from(subscribes)
+            + legs.filter(|leg| leg.side == Side::Uas).count()
+            + undecided.count()
+            + proxied.count()
     }
 
     /// How many calls the record counts as for bounds: one for each caller, and one while a callee
@@ -52,6 +61,7 @@ impl Call {
     pub fn has_seen(&self, request: &Request) -> bool {
         let is_served = |key| self.local.servings.iter().any(|serving| *serving.key() == key);
         ServerKey::of(request).is_some_and(is_served)
+            || request.method == sip_message::Method::Subscribe && self.watching().is_some()
             || self.crossing.legs.iter().any(|leg| was_begun_by(leg, request))
     }
 }

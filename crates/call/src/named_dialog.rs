@@ -8,8 +8,9 @@
 //! through here; they are passed on as they are.
 
 use bytes::{Bytes, BytesMut};
-use interface::identity;
-use sip_message::{HeaderName, Headers, Method, Request, Uri};
+use interface::Target;
+use interface::identity::{self, Identity};
+use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
 use vocab::{CallKey, Token, TokenKind, TokenSecret};
 
 use crate::compose::hop;
@@ -106,6 +107,10 @@ impl Call {
                 if let Some(line) = &dialog.line {
                     line.hand_on(&mut aimed.headers);
                 }
+                if let Some(sender) = Identity::of(&aimed.headers) {
+                    Identity { replaces_at: self.party_at(leg), ..sender }
+                        .write(&mut aimed.headers);
+                }
                 aimed.headers.remove(&HeaderName::Route);
                 for route in &dialog.routes {
                     aimed.headers.push(HeaderName::Route, route.clone());
@@ -130,6 +135,45 @@ impl Call {
             return Some(Destination::Peer(dialog.line.as_ref().map_or(on_udp, |it| it.peer)));
         }
         dialog.reach(&hop(&Uri::parse(&dialog.target).ok()?, &dialog.routes)?)
+    }
+
+    /// The target of an INVITE that replaces the newest dialog of a leg.
+    pub(crate) fn replacing(&self, leg: u16, secret: &TokenSecret) -> Option<Target> {
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let uri_of = |address: &Bytes| Some(NameAddr::parse(address).ok()?.uri.to_string());
+        let leg = self.crossing.leg(leg)?;
+        let dialog = leg.dialogs.last()?;
+        let uri = Uri::parse(&dialog.target).ok()?;
+        let mut target = Target::new(uri.to_string());
+        target.to = uri_of(&leg.remote);
+        target.path = dialog.routes.iter().filter_map(uri_of).collect();
+        if let Some(Destination::Peer(peer)) =
+            dialog.at.map(Destination::from).or(dialog.reach(&hop(&uri, &dialog.routes)?))
+        {
+            target.via = Some(peer.addr.to_string());
+            target.edge = dialog.flow.map(|flow| flow.edge.to_string());
+        }
+        if let Some(line) = &dialog.line {
+            target.edge = Some(line.to_string());
+        }
+        target.replaces = Some(format!(
+            "{};to-tag={};from-tag={}{}",
+            text(&self.call_id_of(leg, secret)),
+            text(shown(dialog.remote_tag.as_deref()?)),
+            self.mint(TokenKind::Tag, leg.site, dialog.local_tag, secret),
+            if leg.state == LegState::Opening { ";early-only" } else { "" },
+        ));
+        Some(target)
+    }
+
+    /// Who is at a leg: the user who has called, or whoever was called.
+    fn party_at(&self, leg: &Leg) -> Option<String> {
+        let identity = |leg: &Leg| Some(Identity::read(&leg.bill.as_ref()?.identity));
+        if leg.side == servlet::Side::Uas {
+            return identity(leg)?.user;
+        }
+        let aimed_at = leg.peer.and_then(|peer| identity(self.crossing.leg(peer)?)?.replaces_at);
+        aimed_at.or_else(|| Some(NameAddr::parse(&leg.remote).ok()?.uri.to_string()))
     }
 
     /// The leg and the dialog of the phone that is meant.

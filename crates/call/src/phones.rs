@@ -5,6 +5,7 @@
 
 pub(crate) mod keep_alive;
 pub(crate) mod registering;
+pub(crate) mod reported;
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -115,7 +115,7 @@ pub fn remaining(call: &Call, now: Instant) -> Option<Call> {
     (!rest.is_over()).then_some(rest)
 }
 
-fn of_registrar(call: &Call) -> Option<&ApplicationState> {
+pub(crate) fn of_registrar(call: &Call) -> Option<&ApplicationState> {
     call.crossing.applications.iter().find(|state| state.index == REGISTRAR)
 }
 

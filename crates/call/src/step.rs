@@ -133,6 +133,7 @@ impl Call {
         };
         run(&mut stepper);
         way_back::follow_dialogs(&mut stepper);
+        crate::phones::reported::after(&mut stepper, before);
         chain::run(&mut stepper);
         let mut effects = stepper.effects;
         let accounts = stepper.accounts.into_iter();

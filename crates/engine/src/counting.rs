@@ -32,7 +32,7 @@ pub(crate) fn put_off(engine: &mut Engine, key: CallKey, waiting: Vec<Arrival>, 
 /// Answers an INVITE for which the quota of this label has no room.
 pub(crate) fn refuse(engine: &mut Engine, invite: &Arrival, label: Label, refusal: Refusal) {
     let stats = &mut engine.stats;
-    stats.bound_user += u64::from(label.is(LabelKind::User));
+    stats.bound_user += u64::from(label.is(LabelKind::User) || label.is(LabelKind::Subscriber));
     stats.bound_peer += u64::from(label.is(LabelKind::Peer));
     stats.bound_source += u64::from(label.is(LabelKind::Source));
     stats.bound_emergency += u64::from(label.is(LabelKind::Emergency));

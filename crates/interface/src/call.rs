@@ -55,6 +55,14 @@ impl<S> Call<'_, S> {
         self.step.legs.get(leg).copied()
     }
 
+    /// What another call can dial to take the place of this one at the phone of a leg (RFC 3891).
+    /// `None` until that phone has a dialog; a caller has one once it has heard that it rings.
+    /// Whoever learns the target can end this call.
+    #[must_use]
+    pub fn replacing(&self, leg: &str) -> Option<Target> {
+        self.container.replacing(leg)
+    }
+
     /// Decides about a caller that still waits, also after a leg has failed.
     pub fn decide(&mut self, begin: Begin) -> Result<(), Refused> {
         self.container.act(match begin {

@@ -89,6 +89,11 @@ pub trait Container {
     /// # Errors
     /// When it cannot be done; nothing has changed then.
     fn act(&mut self, action: Action) -> Result<(), Refused>;
+
+    /// See [`Call::replacing`].
+    fn replacing(&self, _leg: &str) -> Option<crate::Target> {
+        None
+    }
 }
 
 /// What came of a callback.

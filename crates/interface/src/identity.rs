@@ -21,6 +21,8 @@ pub struct Identity {
     pub peer: Option<String>,
     /// The URI of that peer's P-Asserted-Identity.
     pub asserted: Option<String>,
+    /// The URI of the party whose dialog the request replaces or joins.
+    pub replaces_at: Option<String>,
     /// The address that it came from.
     pub source: Option<IpAddr>,
     /// The user gave a password. In an emergency, the address of the user's phone is enough.
@@ -49,6 +51,7 @@ impl Identity {
                 ("user", uri) => identity.user = Some(uri.into()),
                 ("peer", name) => identity.peer = Some(name.into()),
                 ("asserted", uri) => identity.asserted = Some(uri.into()),
+                ("replaces-at", uri) => identity.replaces_at = Some(uri.into()),
                 ("source", address) => identity.source = address.parse().ok(),
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
@@ -67,6 +70,7 @@ impl Identity {
             ("user=", self.user.as_deref()),
             ("peer=", self.peer.as_deref()),
             ("asserted=", self.asserted.as_deref()),
+            ("replaces-at=", self.replaces_at.as_deref()),
             ("source=", source.as_deref()),
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),

@@ -22,7 +22,7 @@ pub use application::{Application, Begin, Key, NoSettings};
 pub use call::{CALLER, Call, NEXT, REGISTRATIONS, STORAGE, USERS};
 pub use event::{Event, EventKind, LegState, Unanswered, Why};
 pub use message::{Body, Caller, Reply, Request, Target};
-pub use package::{Intervals, Package};
+pub use package::{Intervals, Package, user_resource};
 pub use refused::{Refused, RefusedKind};
 pub use serde_json::{Value, json};
 pub use sound::{Relay, Verb};

@@ -22,6 +22,9 @@ pub struct Request {
     /// Whether it calls an emergency number. Let such a call pass, whoever makes it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub emergency: bool,
+    /// Whose phone it goes to, if it replaces or joins a call of Rehome and users log in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces_at: Option<String>,
     /// Name and value of each header line, in their order.
     pub headers: Vec<(String, String)>,
     /// The body.
@@ -80,6 +83,7 @@ impl From<&sip_message::Request> for Request {
             callee: user_of(&request.uri),
             caller: caller.unwrap_or_default(),
             emergency: identity.is_emergency,
+            replaces_at: identity.replaces_at,
             headers: headers.map(|(name, value)| (text(name.as_bytes()), text(value))).collect(),
             body: text(&request.body),
         }
@@ -213,6 +217,9 @@ pub struct Target {
     /// The URI in the To header of a dialled leg. Without it, the Request-URI.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
+    /// The Replaces header of a dialled leg: the dialog of the callee that it takes the place of.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<String>,
 }
 
 impl Target {
@@ -226,6 +233,7 @@ impl Target {
             behind_nat: false,
             caller_id: None,
             to: None,
+            replaces: None,
         }
     }
 

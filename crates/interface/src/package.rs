@@ -65,3 +65,16 @@ impl Default for Intervals {
         Self { min: Duration::from_secs(60), default: hour, max: hour }
     }
 }
+
+/// `NAME@DOMAIN` in the one spelling by which each built-in package names the resource of a user.
+/// `name` is given without escapes.
+#[must_use]
+pub fn user_resource(name: &str, domain: &str) -> String {
+    let escaped = name.bytes().map(|byte| {
+        match byte.is_ascii_alphanumeric() || b"-_.!~*'()&=+$,".contains(&byte) {
+            true => char::from(byte).to_string(),
+            false => format!("%{byte:02X}"),
+        }
+    });
+    format!("{}@{}", escaped.collect::<String>(), domain.to_ascii_lowercase())
+}

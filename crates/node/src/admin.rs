@@ -169,7 +169,7 @@ fn router(
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
         .merge(resources::routes())
         .merge(conferences)
-        .merge(voicemail::routes(boxes))
+        .merge(voicemail::routes(boxes, &owner))
         .route("/v1/statistics", get(statistics))
         .route("/v1/backup", get(backup))
         .route("/v1/backup/activate", post(activate))

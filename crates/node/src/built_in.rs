@@ -13,13 +13,16 @@ use crate::config::Config;
 /// Those that the configuration asks for, in the order in which a request passes them.
 fn chain(config: &Config) -> Vec<Deployed> {
     let all: [Option<Deployed>; _] = [
+        crate::config::notifier::application(config).map(Deployed::of),
+        // A user's lamp is on whichever of the others takes the call.
+        crate::config::notifier::lines(config).map(Deployed::of),
         // A menu sends its callers on to any of the others.
         config.menus.clone().map(Deployed::of),
         // The number of a conference is no user's.
         (!config.conference.is_empty())
             .then(|| Deployed::of(Conference { rooms: config.conference.clone() })),
         // The phones of a user ring.
-        crate::config::ring::application(config).map(Deployed::of),
+        crate::config::ring::application(config).map(applications::ring::Ring::deployed),
         // Voicemail takes whom nobody has answered.
         crate::config::voicemail::application(config).map(Deployed::of),
     ];
@@ -33,6 +36,7 @@ pub(crate) fn install(config: &Config, setting: &mut Setting) {
         setting.early.extend(built_in.iter().map(|deployed| call::number_of(&deployed.name)));
     }
     setting.chain.extend(built_in);
+    setting.packages.clone_from(&config.packages.0);
     // Behind a chain a call has a record of its own, from which the registrations are asked for.
     if let Some(registrar) = &config.registrar
         && config.users.is_none()

@@ -16,6 +16,7 @@ pub mod media;
 pub mod menu;
 pub mod mistake;
 pub mod next_hops;
+pub mod notifier;
 mod prompts;
 pub mod queue;
 pub mod registrar;
@@ -148,6 +149,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     config.application_names = applications::names(&config, compiled);
     config.installed = applications::install(&config, compiled, &mut findings);
     registrar::complete(&mut config);
+    config.packages = notifier::install(&config, compiled, &mut findings);
     config.menus = menu::install(&config, &mut findings);
     check::check(&config, &mut findings);
     tap::check(&config, &mut findings);

@@ -290,7 +290,8 @@ fn applications(config: &Config) -> Vec<Arc<dyn Application>> {
     let registrar = config.registrar.as_ref();
     let b2bua = config.b2bua.as_ref().map(b2bua_config);
     // Without routes, calls that no other application takes are refused.
-    let has_others = registrar.is_some() || !config.installed.0.is_empty();
+    let has_others =
+        registrar.is_some() || config.notifier.is_some() || !config.installed.0.is_empty();
     let closed = || applications::b2bua::Config { is_closed: true, ..Default::default() };
     let Some(b2bua) = b2bua.or(has_others.then(closed)) else { return Vec::new() };
     let mut all: Vec<Arc<dyn Application>> = vec![Arc::new(B2bua::new(b2bua))];

@@ -45,6 +45,7 @@ pub use interface::{
     NoSettings, REGISTRATIONS, RESOURCES, Refused, RefusedKind, Relay, Reply, Request, STORAGE,
     Target, USERS, Unanswered, Value, Verb, Why, json,
 };
+pub use interface::{Intervals, Package, user_resource};
 /// The allocator of the program `rehome`. A turn allocates many small things and frees them soon,
 /// which with the system's allocator is a tenth of a call's cost. A program chooses it with
 /// `#[global_allocator] static ALLOCATOR: rehome::Allocator = rehome::Allocator;`.

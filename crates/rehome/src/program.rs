@@ -39,6 +39,13 @@ impl Program {
         self
     }
 
+    /// Adds an event package, in place of any other one with its name. `[notifier]` serves it, and
+    /// so can an application that takes SUBSCRIBE.
+    pub fn with_package(mut self, package: impl interface::Package) -> Self {
+        self.compiled.add_package(Arc::new(package));
+        self
+    }
+
     /// Reads the command line and does what it says. Call it from a plain `main`, not within an
     /// async runtime: it makes its own.
     ///

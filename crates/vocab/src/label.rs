@@ -17,6 +17,8 @@ pub enum LabelKind {
     Source = 3,
     /// The emergency calls of strangers.
     Emergency = 4,
+    /// The user who has subscribed.
+    Subscriber = 7,
     /// A relay that carries its sound.
     Relay = 8,
     /// A mixer that has its conference.

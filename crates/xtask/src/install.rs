@@ -27,6 +27,7 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "etcd", package: "etcd-server", what_for: "where state processes agree" },
     Program { name: "postgres", package: "postgresql", what_for: "the database behind a store" },
     Program { name: "linphonec", package: "linphone-cli", what_for: "one of the real phones" },
+    Program { name: "baresip", package: "baresip-core", what_for: "a phone with lamps" },
     Program { name: "kamailio", package: "kamailio", what_for: "the carrier of the phones" },
     Program { name: "tls.so", package: "kamailio-tls-modules", what_for: "a carrier over TLS" },
     Program { name: "rtpengine", package: "rtpengine-daemon", what_for: "the relay of sound" },

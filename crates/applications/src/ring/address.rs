@@ -31,13 +31,13 @@ impl Address {
     /// The URI of the address.
     #[must_use]
     pub fn uri(&self) -> String {
-        let escaped = self.name.bytes().map(|byte| {
-            match byte.is_ascii_alphanumeric() || b"-_.!~*'()&=+$,".contains(&byte) {
-                true => char::from(byte).to_string(),
-                false => format!("%{byte:02X}"),
-            }
-        });
-        format!("sip:{}@{}", escaped.collect::<String>(), self.domain)
+        format!("sip:{}", self.resource())
+    }
+
+    /// `NAME@DOMAIN`, as the resources of a user are named within their packages.
+    #[must_use]
+    pub fn resource(&self) -> String {
+        interface::user_resource(&self.name, &self.domain)
     }
 
     /// Whether it could be dialled on a keypad, apart from its parameters.

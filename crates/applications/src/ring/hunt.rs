@@ -4,6 +4,8 @@ use interface::{Relay, Reply, Request};
 use serde::{Deserialize, Serialize};
 use sip_message::{NameAddr, Uri};
 
+use crate::lamp::Lamp;
+
 /// Targets of one call: the user who was called, and those of all who forward it. `last` follows.
 pub(super) const TARGETS_MAX: usize = 16;
 
@@ -44,6 +46,8 @@ pub struct Hunt {
     /// How many of them have not failed.
     pub(super) ringing: usize,
     pub(super) miss: Miss,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) lamp: Option<Lamp>,
 }
 
 /// One target of a call.

@@ -12,7 +12,7 @@ use crate::registrar::CONTACTS_MAX;
 /// Longer than an engine looks for a record at other sites.
 const WITHIN: Duration = Duration::from_secs(4);
 
-fn leg(number: usize) -> String {
+pub(super) fn leg(number: usize) -> String {
     format!("phone-{number}")
 }
 

@@ -46,7 +46,9 @@ impl Voicemail {
         visit.stage = Stage::Choosing;
         if let Some(id) = visit.ahead.first().filter(|_| visit.new > 0) {
             let mark = visit.key(&mailbox::mark_of(id));
+            visit.last_heard = Some(id.clone());
             tell(call, json!({ "put": mark, "text": "" }))?;
+            super::lamp::count(call);
         }
         play(call, &self.sounds.keys)
     }

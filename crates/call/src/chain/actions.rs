@@ -63,6 +63,11 @@ impl Container for Hearing<'_, '_, '_> {
         self.is_acting = false;
         result
     }
+
+    fn replacing(&self, leg: &str) -> Option<Target> {
+        let step = &*self.chain.step;
+        step.call.replacing(*self.chain.all.phones(self.at, leg).first()?, &step.setting.secret)
+    }
 }
 
 impl Hearing<'_, '_, '_> {

@@ -10,6 +10,7 @@ use super::state::{End, First, To};
 use super::valid::Callee;
 use super::{Chain, NO_SERVLET};
 use crate::compose::{Answer, MAX_FORWARDS};
+use crate::headers::Edit;
 use crate::{link, proxy};
 
 /// RFC 3323 §4.1.1.3.
@@ -20,6 +21,24 @@ pub(super) enum Plan {
     Dial(Box<Callee>),
     Next { leaves: bool },
     Proxy { to: Vec<Callee>, stay: bool },
+}
+
+/// The headers of an INVITE that replaces a dialog. A callee that cannot do that is to refuse it,
+/// and not to ring.
+fn replacing(callee: &Callee) -> Vec<Edit> {
+    let Some(dialog) = callee.replaces.clone() else { return Vec::new() };
+    let headers = [("Replaces", dialog), ("Require", "replaces".into())];
+    headers.map(|(name, value)| Edit { name: name.into(), value: Some(value) }).into()
+}
+
+/// Writes the caller's request as if it had named the callee's dialog itself.
+fn aim(request: &mut sip_message::Request, callee: &Callee) {
+    crate::headers::apply(&replacing(callee), &mut request.headers);
+    request.uri = callee.outbound.target.clone();
+    request.headers.remove(&HeaderName::Route);
+    for route in &callee.way.path {
+        request.headers.push(HeaderName::Route, route.clone());
+    }
 }
 
 impl Chain<'_, '_> {
@@ -53,6 +72,10 @@ impl Chain<'_, '_> {
                 request.headers.set(HeaderName::From, from.clone());
             }
             self.step.aimed_at = first.aimed_at;
+            if callee.replaces.is_some() {
+                aim(&mut request, callee);
+                self.step.aimed_at = Some(callee.way.to.clone());
+            }
             self.step.open_callee(
                 first.serving,
                 &request,
@@ -72,7 +95,8 @@ impl Chain<'_, '_> {
                 .map_or(Some(MAX_FORWARDS), |it| it.forwards.checked_sub(1))?;
             let first = member.first.as_ref().filter(|_| shown == CALLER);
             let first = first.and_then(|first| self.first_request(first));
-            let edits = crate::identity::asserted(first.as_ref(), &edits);
+            let mut edits = crate::identity::asserted(first.as_ref(), &edits);
+            edits.extend(replacing(callee));
             link::call_without_offer(
                 self.step,
                 [uri, &callee.called],

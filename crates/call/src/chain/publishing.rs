@@ -23,7 +23,6 @@ use crate::{Notice, NoticeKind, REPLY_BYTES_MAX};
 const CHANGES_MAX: usize = 64;
 
 /// Has a resource told of a change, in the name of an application that need not be in the record.
-#[allow(dead_code, reason = "the door for lamps")]
 pub(crate) fn tell_resource(step: &mut Stepper<'_>, application: &str, change: Change) {
     step.news.push_back(News::Change { application: application.into(), change: change.into() });
 }

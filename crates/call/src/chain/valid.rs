@@ -31,6 +31,7 @@ pub(crate) struct Callee {
     pub(super) from: Option<Bytes>,
     /// The URI of its To header.
     pub(crate) called: Uri,
+    pub(super) replaces: Option<Bytes>,
 }
 
 fn invalid(reason: String) -> Refused {
@@ -134,6 +135,7 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
     let called = target.to.as_deref().map_or_else(|| Ok(uri.clone()), self::uri)?;
     Ok(Callee {
         called,
+        replaces: target.replaces.as_deref().map(line).transpose()?,
         outbound: OutboundLeg::new(uri).via(next_hop),
         way,
         from: from.transpose()?,

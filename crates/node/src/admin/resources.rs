@@ -150,7 +150,6 @@ async fn change(
 }
 
 /// Sets one part of a resource, or removes it.
-#[allow(dead_code)]
 pub(super) async fn set_part(
     owner: &Owner,
     name: &str,

@@ -1,6 +1,6 @@
 //! `/v1/voicemail/USER`: lists, fetches, marks and deletes the messages of a box.
 //!
-//! These routes go to the storage, and not to the owner. They do not ask who is a user, so that the
+//! These routes go to the storage, and move the lamp. They do not ask who is a user, so that the
 //! box of somebody who has left can still be emptied.
 
 use std::collections::BTreeMap;
@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use admin_api::{VoicemailMessage, VoicemailReply};
 use applications::ring::Address;
+use applications::voicemail::Voicemail;
 use applications::voicemail::mailbox::{self, Contents};
 use axum::Router;
 use axum::extract::{Json, Path, State};
@@ -16,7 +17,7 @@ use axum::response::IntoResponse;
 use axum::routing::{get, put};
 use bytes::Bytes;
 
-use super::Refusal;
+use super::{Owner, Refusal, resources};
 use crate::config::{self, Config};
 use crate::failure::Failure;
 use crate::storage::{Object, Storage};
@@ -24,27 +25,27 @@ use crate::storage::{Object, Storage};
 /// The boxes of all users.
 pub(crate) struct Boxes {
     storage: Storage,
-    domains: Vec<String>,
+    voicemail: Voicemail,
 }
 
 impl Boxes {
     /// `None` without `[voicemail]`.
     pub(crate) fn of(config: &Config) -> Result<Option<Self>, String> {
         let Some(voicemail) = config::voicemail::application(config) else { return Ok(None) };
-        Ok(config.opened_storage()?.map(|storage| Self { storage, domains: voicemail.domains }))
+        Ok(config.opened_storage()?.map(|storage| Self { storage, voicemail }))
     }
 }
 
-type Shared = State<Option<Arc<Boxes>>>;
+type Shared = State<Option<Arc<(Boxes, Owner)>>>;
 /// A user, and the id of a message.
 type Named = Path<(String, String)>;
 
-pub(super) fn routes<S>(boxes: Option<Boxes>) -> Router<S> {
+pub(super) fn routes<S>(boxes: Option<Boxes>, owner: &Owner) -> Router<S> {
     Router::new()
         .route("/v1/voicemail/{user}", get(list).delete(empty))
         .route("/v1/voicemail/{user}/{id}", get(fetch).delete(delete))
         .route("/v1/voicemail/{user}/{id}/heard", put(mark).delete(mark))
-        .with_state(boxes.map(Arc::new))
+        .with_state(boxes.map(|boxes| Arc::new((boxes, owner.clone()))))
 }
 
 impl From<Failure> for Refusal {
@@ -58,6 +59,8 @@ impl From<Failure> for Refusal {
 
 /// One box, with its objects by their names.
 struct Opened {
+    shared: Arc<(Boxes, Owner)>,
+    user: Address,
     storage: Storage,
     prefix: String,
     objects: BTreeMap<String, Object>,
@@ -66,12 +69,13 @@ struct Opened {
 impl Opened {
     /// `user` is `NAME@DOMAIN`, or a name of the first domain.
     async fn of(State(boxes): Shared, user: &str) -> Result<Self, Refusal> {
-        let boxes = boxes.ok_or_else(|| Refusal::wrong_role("this process has no [voicemail]"))?;
-        let first = boxes.domains.first().map_or("", String::as_str);
+        let shared = boxes.ok_or_else(|| Refusal::wrong_role("this process has no [voicemail]"))?;
+        let boxes = &shared.0;
+        let first = boxes.voicemail.domains.first().map_or("", String::as_str);
         let (name, domain) = user.rsplit_once('@').unwrap_or((user, first));
         let owner = Address { name: name.into(), domain: domain.to_ascii_lowercase() };
         let Some(prefix) =
-            mailbox::prefix(&owner).filter(|_| boxes.domains.contains(&owner.domain))
+            mailbox::prefix(&owner).filter(|_| boxes.voicemail.domains.contains(&owner.domain))
         else {
             let error = format!("`{user}` has no box: write NAME, or NAME@{first}");
             return Err(Refusal { status: 404, error });
@@ -79,7 +83,26 @@ impl Opened {
         let page = boxes.storage.list(&prefix, "").await?;
         let named = |object: Object| Some((object.key.strip_prefix(&prefix)?.to_owned(), object));
         let objects = page.objects.into_iter().filter_map(named).collect();
-        Ok(Self { storage: boxes.storage.clone(), prefix, objects })
+        Ok(Self { storage: boxes.storage.clone(), prefix, objects, shared, user: owner })
+    }
+
+    /// Moves the lamp. The change holds even if that fails, and the next one mends the lamp.
+    async fn changed(&self) -> Result<StatusCode, Refusal> {
+        if self.shared.0.voicemail.has_lamps
+            && let Err(Refusal { error, .. }) = self.show().await
+        {
+            tracing::warn!(user = self.user.resource(), error, "a voicemail lamp was not set");
+        }
+        Ok(StatusCode::NO_CONTENT)
+    }
+
+    async fn show(&self) -> Result<(), Refusal> {
+        let (boxes, owner) = &*self.shared;
+        let objects = self.storage.list(&self.prefix, "").await?.objects;
+        let contents =
+            Contents::of(objects.iter().filter_map(|it| it.key.strip_prefix(&self.prefix)));
+        let (resource, part, body) = boxes.voicemail.lamp(&self.user, &contents);
+        resources::set_part(owner, &resource, part, Some(body)).await.map(drop)
     }
 
     /// The keys of the recording of a message, and of its mark.
@@ -108,7 +131,7 @@ async fn empty(boxes: Shared, Path(user): Path<String>) -> Result<StatusCode, Re
     for object in opened.objects.values() {
         opened.storage.delete(&object.key).await?;
     }
-    Ok(StatusCode::NO_CONTENT)
+    opened.changed().await
 }
 
 async fn fetch(boxes: Shared, Path((user, id)): Named) -> Result<impl IntoResponse, Refusal> {
@@ -123,7 +146,7 @@ async fn delete(boxes: Shared, Path((user, id)): Named) -> Result<StatusCode, Re
     for key in opened.keys(&id)? {
         opened.storage.delete(&key).await?;
     }
-    Ok(StatusCode::NO_CONTENT)
+    opened.changed().await
 }
 
 async fn mark(
@@ -137,5 +160,5 @@ async fn mark(
         Method::PUT => opened.storage.put(&mark, Bytes::new()).await?,
         _ => opened.storage.delete(&mark).await?,
     }
-    Ok(StatusCode::NO_CONTENT)
+    opened.changed().await
 }

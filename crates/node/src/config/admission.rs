@@ -155,6 +155,12 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         },
         home_prefixes: config.users.iter().flat_map(|it| it.home_prefixes.clone()).collect(),
         extension_digits: section.extension_digits,
+        pickup: super::notifier::lines(config).and_then(|lines| lines.pickup),
+        subscriptions_max: config
+            .notifier
+            .as_ref()
+            .map(|it| it.subscriptions_max)
+            .filter(|max| *max > 0),
         internal: built_in_numbers(config).cloned().chain(section.internal).collect(),
         emergency: section.emergency,
         emergency_strangers_per_minute: section.emergency_strangers_per_minute,

@@ -130,6 +130,11 @@ pub struct Config {
     pub accounting: Option<Accounting>,
     /// Where recordings are kept.
     pub storage: Option<super::storage::Section>,
+    /// Phones and boxes can subscribe.
+    pub notifier: Option<super::notifier::Section>,
+    /// The event packages of the program that the file asks for.
+    #[serde(skip)]
+    pub packages: super::notifier::Packages,
     /// Each user has a box for messages.
     pub voicemail: Option<applications::voicemail::Voicemail>,
     /// The sections of voice menus, which are read into `menus`.

@@ -56,6 +56,7 @@ pub(crate) fn application(config: &Config) -> Option<ring::Ring> {
         numbers,
         has_voicemail: config.voicemail.is_some(),
         has_relays: config.media.is_some(),
+        shown: super::notifier::lines(config).map(|lines| lines.shown),
         may_dial: Some(Arc::new(move |dial, uri| {
             uri.parse().is_ok_and(|uri| admission.may_dial(dial, &uri))
         })),

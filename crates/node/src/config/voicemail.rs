@@ -12,7 +12,8 @@ const MESSAGE_MAX_S: u64 = 600;
 /// The application; `None` without the section.
 pub(crate) fn application(config: &Config) -> Option<Voicemail> {
     let domains = config.registrar.as_ref()?.domains.iter().map(|it| it.to_ascii_lowercase());
-    Some(Voicemail { domains: domains.collect(), ..config.voicemail.clone()? })
+    let has_lamps = super::notifier::serves(config, applications::packages::message_summary::NAME);
+    Some(Voicemail { domains: domains.collect(), has_lamps, ..config.voicemail.clone()? })
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {

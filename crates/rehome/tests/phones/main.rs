@@ -28,6 +28,7 @@ mod carrier;
 mod conference;
 mod ear;
 mod faults;
+mod lamps;
 mod network;
 mod office;
 mod phone;

@@ -34,6 +34,8 @@ pub(crate) type Outcome<T = ()> = Result<T, String>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Baresip,
+    /// The program, which has presence and the voicemail lamp.
+    BaresipProgram,
     Linphone,
     Pjsip,
 }
@@ -42,6 +44,7 @@ impl Display for Kind {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Self::Baresip => "baresip",
+            Self::BaresipProgram => "baresip_program",
             Self::Linphone => "linphone",
             Self::Pjsip => "pjsip",
         })
@@ -56,6 +59,8 @@ pub(crate) enum Event {
     Registered,
     Rejected,
     Text,
+    Presence,
+    Voicemail,
     Calling,
     Incoming,
     Ringing,
@@ -242,7 +247,20 @@ impl Phone {
         self.story.iter().any(|shown| shown.event == event && shown.call == Some(call))
     }
 
-    fn press(&mut self, command: &Value) -> Outcome {
+    /// Waits until the last event of this kind has these words.
+    pub(crate) fn ends_with(&mut self, event: Event, words: &str) -> Outcome {
+        loop {
+            let last =
+                self.story.iter().rfind(|it| it.event == event).and_then(|it| it.why.clone());
+            if last.as_ref().is_some_and(|last| last.contains(words)) {
+                return Ok(());
+            }
+            self.shows(event).map_err(|why| format!("{why}; {last:?} is not {words:?}"))?;
+        }
+    }
+
+    /// Gives its driver a command.
+    pub(crate) fn press(&mut self, command: &Value) -> Outcome {
         let running = self.running.as_mut().expect("it is used while it runs");
         writeln!(running.keys, "{command}").map_err(|error| format!("{self} is gone: {error}"))
     }

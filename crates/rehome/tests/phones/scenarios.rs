@@ -36,7 +36,8 @@ pub(crate) fn talk(caller: &mut Phone, callee: &mut Phone) -> Outcome<[Call; 2]>
     Ok([ours, theirs])
 }
 
-fn ring(caller: &mut Phone, callee: &mut Phone) -> Outcome<(Call, Call)> {
+/// The same, but nobody answers.
+pub(crate) fn ring(caller: &mut Phone, callee: &mut Phone) -> Outcome<(Call, Call)> {
     let ours = caller.call(&callee.user)?;
     let theirs = callee.new_call(Incoming)?;
     caller.wait(Ringing, ours)?;
@@ -160,6 +161,12 @@ pub(crate) fn consult(People { a, b, c }: &mut People<'_>) -> Outcome<Consultati
 /// `a` connects the two and is out of it. The phone of `c` takes the call of `b` for that of `a`
 /// (RFC 3891 §3): it does not ring again.
 pub(crate) fn connect(people: &mut People<'_>, calls: Consultation) -> Outcome {
+    let [from_b, at_c] = hand_over(people, calls)?;
+    hang_up((people.b, from_b), (people.c, at_c))
+}
+
+/// The same, but `b` and `c` talk on. Returns their calls.
+pub(crate) fn hand_over(people: &mut People<'_>, calls: Consultation) -> Outcome<[Call; 2]> {
     let People { a, b, c } = people;
     let Consultation { with_b, with_c } = calls;
     a.connect(with_b[0], with_c[0])?;
@@ -170,7 +177,7 @@ pub(crate) fn connect(people: &mut People<'_>, calls: Consultation) -> Outcome {
     c.wait(Ended, with_c[1])?;
     a.wait(Ended, with_c[0])?;
     let_go(a, b, with_b)?;
-    hang_up((b, from_b), (c, at_c))
+    Ok([from_b, at_c])
 }
 
 fn attended_transfer(people: &mut People<'_>) -> Outcome {

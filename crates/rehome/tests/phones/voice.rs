@@ -19,7 +19,11 @@ const SOON: Duration = Duration::from_secs(60);
 const PACKETS: usize = 8;
 
 /// Starts the sites, which both get the sections in `more`, and their relays.
-fn office(stage: &Stage, users: &[(&str, &str)], more: &str) -> (Office, [Rtpengine; 2]) {
+pub(crate) fn office(
+    stage: &Stage,
+    users: &[(&str, &str)],
+    more: &str,
+) -> (Office, [Rtpengine; 2]) {
     let taps = [4, 5].map(|host| SocketAddr::new(network::server(host), 2226));
     let relays = [("one", taps[0]), ("two", taps[1])].map(|(name, tap)| {
         let keys = [&format!("--dtmf-log-dest={tap}"), "--dtmf-no-suppress"];

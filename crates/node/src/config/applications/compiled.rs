@@ -17,6 +17,7 @@ use crate::config::mistake::nearest;
 pub struct Compiled {
     applications: Vec<(&'static str, Make)>,
     servlets: Vec<Arc<dyn servlet::Application>>,
+    pub(crate) packages: Vec<Arc<dyn interface::Package>>,
 }
 
 type Make = fn(&Section<'_>) -> Result<Kind, Unmade>;
@@ -40,6 +41,11 @@ impl Compiled {
     /// Adds an application that is written on `servlet`.
     pub fn add_servlet(&mut self, servlet: Arc<dyn servlet::Application>) {
         self.servlets.push(servlet);
+    }
+
+    /// Adds an event package, in place of any other one with its name.
+    pub fn add_package(&mut self, package: Arc<dyn interface::Package>) {
+        self.packages.push(package);
     }
 
     /// The names of all, servlets last.

@@ -149,7 +149,7 @@ class Phone:
         """Does what a command says."""
         word = command["do"]
         if word == "call":
-            new = await self.agent.dial(self.uri(command["to"]))
+            new = await self.agent.dial(self.uri(command["to"]), command.get("headers"))
             self.call(new.handle).set_result(new)
             return
         number = command["call"]

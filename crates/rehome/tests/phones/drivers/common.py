@@ -13,6 +13,9 @@ transferred  the other end has reached the one that it was sent to
 refused      it has not
 ended        the call is over
 
+A phone with "friends" publishes its own presence, and tells `presence` when that of a friend
+changes. The program baresip also tells `voicemail` with what its lamp is told.
+
 A phone whose settings say "register" tells `registered` or `rejected`, and `text` when a message
 arrives. One whose settings have a "tone" sends that tone, in hertz, in every call.
 """

@@ -75,6 +75,8 @@ class Phone:
         text = CONFIG + (LOG_IN if registers else "")
         config.write_text(text.format(**settings, registers=registers), encoding="utf-8")
         self.is_registering = bool(registers)
+        if "friends" in settings:
+            config.write_text(config.read_text().replace("publish=0", "publish=1"))
         # On a terminal it writes each line at once.
         ours, theirs = pty.openpty()
         self.screen = os.fdopen(ours, errors="replace")
@@ -111,6 +113,8 @@ class Phone:
             tell("registered" if "identity" in line else "rejected")
         if text := re.search(r"Message received from \S+: (.*)", line):
             tell("text", why=text[1])
+        if friend := re.search(r"Friend .*sip:(\w+)@\S+ is (.*\w)", line):
+            tell("presence", why=f"{friend[1]} is {friend[2].lower()}")
         found = ((re.search(pattern, line), event) for pattern, event in NEWS)
         match, event = next(((match, event) for match, event in found if match), (None, None))
         if not match:
@@ -155,6 +159,8 @@ def run(settings):
     while phone.is_registering and time.monotonic() < until:
         phone.type("status register")
         time.sleep(0.2)
+    for friend in settings.get("friends", []):
+        phone.type(f"friend add {friend} sip:{friend}@{phone.domain}")
     for line in sys.stdin:
         phone.do(json.loads(line))
     phone.child.kill()

@@ -1,0 +1,63 @@
+//! Whether a user can be reached (RFC 3856), as PIDF (RFC 3863).
+//!
+//! The state is the union of the services, persons and devices (RFC 4479) of all parts.
+//! Deliberately absent: rules by which a user chooses who sees what, and lists of resources.
+
+use interface::{Body, Package};
+
+use super::xml::Element;
+
+/// Its name.
+pub const NAME: &str = "presence";
+const TYPE: &str = "application/pidf+xml";
+const NAMESPACE: &str = "urn:ietf:params:xml:ns:pidf";
+
+pub(super) struct Presence;
+
+impl Package for Presence {
+    fn name(&self) -> &str {
+        NAME
+    }
+
+    fn body_types(&self) -> &[&str] {
+        &[TYPE]
+    }
+
+    fn check(&self, part: &Body) -> Result<(), String> {
+        Element::read(&part.text, "presence").map(drop)
+    }
+
+    fn merge(&self, name: &str, parts: &[&Body]) -> Body {
+        let mut all = root().with("entity", &format!("sip:{name}")).gather(parts.iter().rev());
+        if !all.children.iter().any(|child| child.is("tuple")) {
+            let basic = if all.children.iter().any(is_on_the_phone) { "open" } else { "closed" };
+            let status = Element::new("status").holding([Element::new("basic").saying(basic)]);
+            all.children.push(Element::new("tuple").with("id", "rehome").holding([status]));
+        }
+        // The schema wants tuples, then notes, then the rest. Many phones read only the first tuple
+        // and the first person, so the most telling ones lead, and among equals the newest.
+        all.children.sort_by_key(|child| {
+            let is_open = child.text_at(&["status", "basic"]) == Some("open");
+            (!child.is("tuple"), !child.is("note"), !is_open, !is_on_the_phone(child))
+        });
+        all.body(TYPE)
+    }
+}
+
+fn root() -> Element {
+    Element::new("presence").with("xmlns", NAMESPACE)
+}
+
+fn is_on_the_phone(person: &Element) -> bool {
+    person.text_at(&["activities", "on-the-phone"]).is_some()
+}
+
+/// The part that says that a user is in a call (RFC 4480).
+pub(crate) fn on_the_phone() -> Body {
+    let activities = Element::new("rpid:activities").holding([Element::new("rpid:on-the-phone")]);
+    root()
+        .with("xmlns:dm", &format!("{NAMESPACE}:data-model"))
+        .with("xmlns:rpid", &format!("{NAMESPACE}:rpid"))
+        .holding([Element::new("dm:person").with("id", "call").holding([activities])])
+        .body(TYPE)
+}
