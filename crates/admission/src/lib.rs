@@ -13,6 +13,8 @@ mod config;
 mod destination;
 mod digest;
 mod emergency;
+#[cfg(test)]
+mod fuzzed;
 mod guesses;
 mod known;
 mod login;

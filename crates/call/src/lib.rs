@@ -27,6 +27,8 @@ mod crossing;
 mod door;
 mod early;
 mod ending;
+#[cfg(test)]
+mod fuzzed;
 mod ghost;
 mod headers;
 mod identity;
