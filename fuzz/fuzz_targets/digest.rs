@@ -9,8 +9,9 @@ mod checks;
 #[path = "../../crates/admission/src"]
 #[allow(unused)]
 mod admission {
+    pub(crate) mod challenge;
     pub(crate) mod digest;
 }
-use admission::digest;
+use admission::{challenge, digest};
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| checks::check(data));

@@ -174,7 +174,8 @@ pub fn answer(
     (fields.nc, fields.cnonce) = (nc.as_str().into(), nc.as_str().into());
     let (algorithm, Fields { realm, nonce, .. }) = (fields.algorithm()?, &fields);
     let response = fields.expected(algorithm, &algorithm.hash(&[name, realm, password]), method);
-    let (name, algorithm) = (name.replace('\\', r"\\").replace('"', "\\\""), algorithm.as_str());
+    let quoted = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
+    let ([name, realm, nonce], algorithm) = ([name, realm, nonce].map(quoted), algorithm.as_str());
     Some(format!(
         "Digest username=\"{name}\", realm=\"{realm}\", nonce=\"{nonce}\", uri=\"{uri}\", \
          response=\"{response}\", algorithm={algorithm}, qop=auth, nc={nc}, cnonce=\"{nc}\""

@@ -56,6 +56,7 @@ impl Stepper<'_> {
     pub(crate) fn on_activate(&mut self) {
         self.call.local = self.call.early_transactions().unwrap_or_default();
         self.call.step_over(self.setting);
+        crate::reliable::doubt_numbers(self);
         self.spread_deadlines();
         keep_alive::take_over(self);
         crate::trunk::registration::take_over(self);

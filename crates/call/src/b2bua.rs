@@ -126,6 +126,7 @@ impl Stepper<'_> {
             headers::pass_request(&request.headers, &mut made.headers);
             headers::edit(&mut made.headers, &outbound.edits);
             self.known().propose_session(callee, &request.method, &mut made.headers);
+            crate::reliable::pass_support(self.setting, request, &mut made.headers);
             made.body = self.pass_body(callee, &request.headers, &request.body);
             let outgoing = Outgoing { request: made, to };
             let purpose = Purpose::Relay { serving };
@@ -286,6 +287,7 @@ impl Stepper<'_> {
             acks: Vec::new(),
             sdp_before: None,
             login,
+            reliable: Vec::new(),
             fallback,
             cancelled_by: None,
             way_back,
@@ -315,6 +317,10 @@ impl Stepper<'_> {
             answer.status = StatusCode::SERVER_INTERNAL_ERROR;
             answer.reason = None;
             answer.headers.remove(&HeaderName::RetryAfter);
+        }
+        // The caller gets another number, or none: `reliable::sending`.
+        if let Some(rseq) = response.headers.get(&HeaderName::RSeq) {
+            answer.headers.push(HeaderName::RSeq, rseq.clone());
         }
         if response.status.is_redirection() {
             for contact in response.headers.get_all(&HeaderName::Contact) {

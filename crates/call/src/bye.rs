@@ -87,7 +87,7 @@ impl Stepper<'_> {
 
 /// What a request that still waits is told when its leg ends.
 pub(crate) fn answer_at_the_end(method: &Method, status: StatusCode) -> StatusCode {
-    match *method == Method::Bye {
+    match matches!(method, Method::Bye | Method::Prack) {
         true => StatusCode::OK,
         false => status,
     }

@@ -21,6 +21,7 @@ mod crossing;
 mod lines;
 mod local;
 mod outbox;
+mod reliable;
 mod sound;
 mod subscription;
 #[cfg(test)]
@@ -102,7 +103,7 @@ impl Call {
             return SCHEMA_FLOWS;
         }
         let crossing = &self.crossing;
-        if crossing.registration.is_some() || self.knows_of_events() {
+        if crossing.registration.is_some() || self.knows_of_events() || self.is_reliable() {
             return SCHEMA_FLOWS;
         }
         let is_of_sound = crossing.sound.as_ref().is_some_and(|sound| sound.is_relayed())

@@ -13,6 +13,7 @@ use crate::another::asked_for;
 use crate::contact::{self, Described};
 use crate::crossing::{Dialog, Leg};
 use crate::local::{ServerMachine, Serving};
+use crate::reliable::{sending, state::Sending};
 use crate::step::{Known, Stepper, kept_request};
 use crate::transaction::{
     InviteServer, Packet, Reliability, Server, ServerKey, Unacknowledged, invite_server, server,
@@ -248,6 +249,7 @@ impl Stepper<'_> {
             site: self.setting.here,
             request: Some(trimmed(request)),
             unacknowledged: None,
+            reliable: Sending::required_by(request, self.setting),
             is_deferred: false,
             deferred_until: None,
             newer: Bytes::new(),
@@ -294,7 +296,9 @@ impl Stepper<'_> {
         if let Some(leg) = leg.filter(|_| status.is_success() && !is_initial) {
             self.refresh_target(leg, fork, &request.method, peer, &request.headers);
         }
-        self.respond_with(id, status, response.print());
+        if sending::take(self, id, request, &mut response).is_none() {
+            self.respond_with(id, status, response.print());
+        }
     }
 
     pub(crate) fn respond_with(&mut self, id: u16, status: StatusCode, bytes: Bytes) {

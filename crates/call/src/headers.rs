@@ -46,7 +46,7 @@ pub(crate) fn in_request(name: &HeaderName) -> Fate {
     if is_exchanged(name) || matches!(name, HeaderName::MaxForwards) {
         return Fate::Translated;
     }
-    match matches!(name, HeaderName::Route | HeaderName::ProxyRequire | HeaderName::RAck) {
+    match matches!(name, HeaderName::Route | HeaderName::ProxyRequire) {
         true => Fate::Dropped,
         false => in_both(name),
     }
@@ -69,13 +69,14 @@ fn in_both(name: &HeaderName) -> Fate {
             | HeaderName::ContentLength
             | HeaderName::SessionExpires
             | HeaderName::MinSe
+            | HeaderName::RSeq
+            | HeaderName::RAck
     );
     let is_translated =
         matches!(name, HeaderName::Contact | HeaderName::Supported | HeaderName::Require);
-    let is_dropped = matches!(
-        name,
-        HeaderName::RSeq | HeaderName::Timestamp | HeaderName::Path | HeaderName::ServiceRoute
-    ) || *name == interface::identity::HEADER;
+    let is_dropped =
+        matches!(name, HeaderName::Timestamp | HeaderName::Path | HeaderName::ServiceRoute)
+            || *name == interface::identity::HEADER;
     match (is_own, is_translated, is_dropped) {
         (true, _, _) => Fate::Own,
         (_, true, _) => Fate::Translated,

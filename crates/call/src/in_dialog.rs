@@ -54,7 +54,7 @@ impl Known<'_> {
             let early = Refusal::Final(Answer::new(StatusCode::CALL_DOES_NOT_EXIST));
             return is_callee.then_some(early);
         }
-        if let Some(answer) = unsupported(request) {
+        if let Some(answer) = unsupported(request, self.setting) {
             return Some(Refusal::Final(answer));
         }
         self.glare(request, id).or_else(|| self.too_small_interval(request).map(Refusal::Final))
@@ -97,6 +97,10 @@ impl Stepper<'_> {
         // §12.2.2: "If the request has a tag in the To header field, but the dialog identifier does
         // not match any existing dialogs, … the UAS … MUST respond with a 481".
         let unknown = Answer::new(StatusCode::CALL_DOES_NOT_EXIST);
+        if request.method == Method::Prack {
+            let served = crate::reliable::prack::on_request(self, request, key, source);
+            return served.unwrap_or_else(|| self.refuse(request, source, unknown));
+        }
         let Some((id, fork)) = self.known().find_dialog(request) else {
             return self.refuse(request, source, unknown);
         };

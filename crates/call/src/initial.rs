@@ -17,7 +17,7 @@ use crate::named_dialog::{dialogs_named, is_for_a_dialog};
 use crate::setting::FIRST_NAMED;
 use crate::step::{Known, Stepper};
 use crate::transaction::{ServerKey, invite_server, server};
-use crate::{Notice, NoticeKind, phones, proxy};
+use crate::{Notice, NoticeKind, Setting, phones, proxy, reliable};
 
 /// The extension that each leg speaks by itself (RFC 4028). Others may be required of the far end.
 const SUPPORTED: &str = "timer";
@@ -48,7 +48,9 @@ impl Known<'_> {
             true => &["outbound"],
             false => &[],
         };
-        if let Some(answer) = unsupported_beside(request, of_registrar).filter(|_| !is_chained) {
+        if let Some(answer) =
+            unsupported_beside(request, self.setting, of_registrar).filter(|_| !is_chained)
+        {
             return Some(answer);
         }
         if request.method != Method::Invite {
@@ -376,14 +378,15 @@ fn refuses_sdp(headers: &Headers) -> bool {
     headers.contains(&HeaderName::Accept) && !headers.values(&HeaderName::Accept).any(|r| takes(&r))
 }
 
-pub(crate) fn unsupported(request: &Request) -> Option<Answer> {
-    unsupported_beside(request, &[])
+pub(crate) fn unsupported(request: &Request, setting: &Setting) -> Option<Answer> {
+    unsupported_beside(request, setting, &[])
 }
 
-fn unsupported_beside(request: &Request, also: &[&str]) -> Option<Answer> {
+fn unsupported_beside(request: &Request, setting: &Setting, also: &[&str]) -> Option<Answer> {
     let tags = request.headers.option_tags(&HeaderName::Require);
+    let reliable = reliable::is_spoken(setting).then_some(reliable::TAG);
     let is_understood = |tag: &Bytes| {
-        let mut ours = also.iter().copied().chain([SUPPORTED]);
+        let mut ours = also.iter().copied().chain([SUPPORTED]).chain(reliable);
         ours.any(|ours| tag.eq_ignore_ascii_case(ours.as_bytes())) || goes_through(tag)
     };
     let unknown: Vec<Bytes> = tags.into_iter().filter(|tag| !is_understood(tag)).collect();

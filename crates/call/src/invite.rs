@@ -110,6 +110,10 @@ impl Stepper<'_> {
             headers::apply(&leg.edits, &mut outgoing.request.headers);
         }
         crate::trunk::login::sign_ack(self, index, &mut outgoing);
+        crate::reliable::hearing::finish_ack(
+            &mut self.call.local.askings[index],
+            &mut outgoing.request,
+        );
         let tag = self.call.crossing.dialog(id, dialog).and_then(|d| d.remote_tag.clone());
         let packet = packet(&outgoing);
         let asking = &mut self.call.local.askings[index];

@@ -7,8 +7,6 @@
 //!
 //! The state has two sections: `crossing` is what another site needs to resume the call,
 //! `local` is what only this site needs (transactions and the bytes they may send again).
-//!
-//! Deliberately absent: PRACK towards either leg, TCP and TLS.
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
@@ -50,6 +48,7 @@ mod proxy;
 mod reach;
 mod refers;
 pub mod registrations;
+mod reliable;
 mod resource;
 mod response;
 mod routes;

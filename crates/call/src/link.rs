@@ -144,7 +144,7 @@ fn invite_for(step: &mut Stepper<'_>, id: u16, far: u16) -> Option<()> {
         // A caller that still waits has made the offer, and gets the response as its own.
         let serving = step.call.local.open_invite_from(far)?;
         let (serving, request) = (serving.id, kept_request(serving.request.as_ref()?)?);
-        if let Some(refusal) = crate::initial::unsupported(&request) {
+        if let Some(refusal) = crate::initial::unsupported(&request, step.setting) {
             step.respond(serving, refusal);
             return None;
         }
@@ -259,7 +259,10 @@ pub(crate) fn refuse_relayed(step: &mut Stepper<'_>, leg: u16) {
     for index in 0..step.call.local.askings.len() {
         let asking = &step.call.local.askings[index];
         let Purpose::Relay { serving } = asking.purpose else { continue };
-        if asking.leg == leg && asking.is_in_dialog && *asking.method() != Method::Bye {
+        if asking.leg == leg
+            && asking.is_in_dialog
+            && !matches!(asking.method(), Method::Bye | Method::Prack)
+        {
             step.respond(serving, Answer::new(StatusCode::REQUEST_TERMINATED));
         }
     }

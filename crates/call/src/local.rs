@@ -8,6 +8,7 @@ use sip_message::{Method, Request};
 use vocab::{Instant, SiteId};
 
 use crate::next_hop::Fallback;
+use crate::reliable::state::{Heard, Sending};
 use crate::transaction::invite_client::State;
 use crate::transaction::{
     Client, ClientKey, InviteClient, InviteServer, Packet, Server, ServerKey, Unacknowledged,
@@ -66,6 +67,8 @@ pub(crate) struct Serving {
     pub(crate) request: Option<Bytes>,
     /// The 2xx to an INVITE, repeated until its ACK comes.
     pub(crate) unacknowledged: Option<Unacknowledged>,
+    /// The reliable provisional responses to an INVITE.
+    pub(crate) reliable: Option<Sending>,
     /// The application has yet to decide what becomes of it.
     pub(crate) is_deferred: bool,
     /// When a deferred INVITE is refused.
@@ -105,6 +108,8 @@ pub(crate) struct Asking {
     pub(crate) sdp_before: Option<Bytes>,
     /// Of a request to a trunk, whose challenges are answered.
     pub(crate) login: Option<Box<Login>>,
+    /// Its reliable provisional responses, by dialog.
+    pub(crate) reliable: Vec<Heard>,
     /// Who is tried next, until anybody is heard. Of an INVITE that begins a leg.
     pub(crate) fallback: Option<Fallback>,
     /// The CANCEL of the other leg that is to be passed on, while ours has to wait.
@@ -313,7 +318,8 @@ impl Serving {
             ServerMachine::Other(machine) => machine.next_deadline(),
         };
         let repeats = self.unacknowledged.as_ref().and_then(Unacknowledged::next_deadline);
-        machine.into_iter().chain(repeats).chain(self.deferred_until).min()
+        let reliable = self.reliable.as_ref().and_then(Sending::next_deadline);
+        machine.into_iter().chain(repeats).chain(reliable).chain(self.deferred_until).min()
     }
 }
 

@@ -19,7 +19,7 @@ use crate::step::{Known, Stepper, forms_dialog, kept_request};
 use crate::transaction::{Event, Packet, client, invite_client};
 use crate::trunk::login::{self, Verdict};
 use crate::trunk::registration;
-use crate::{link, number_of, proxy, session_description};
+use crate::{link, number_of, proxy, reliable, session_description};
 
 impl Known<'_> {
     /// Ordinal and salt of the branch, if it is one of this call's.
@@ -101,6 +101,9 @@ impl Stepper<'_> {
             }
             Purpose::Relay { serving } if *asking.method() == Method::Bye => {
                 self.on_answer_to_bye(index, serving, response);
+            }
+            Purpose::Relay { serving } if *asking.method() == Method::Prack => {
+                reliable::prack::on_response(self, serving, response);
             }
             Purpose::Relay { serving } => self.on_answer_within(index, serving, response),
             Purpose::Refresh => self.on_refreshed(index, response),
@@ -314,21 +317,25 @@ impl Stepper<'_> {
             return Some(dialog.local_tag);
         }
         let local_tag = self.call.crossing.fresh_ordinal();
+        // The caller may count its requests in each dialog by itself.
+        let remote_cseq = self.call.local.open_invite_from(caller).map(|invite| invite.cseq);
         let leg = self.call.crossing.leg_mut(caller)?;
-        let made = Dialog { fork, local_tag, ..leg.dialogs.first()?.clone() };
+        let made = Dialog { fork, local_tag, remote_cseq, ..leg.dialogs.first()?.clone() };
         leg.dialogs.push(made);
         Some(local_tag)
     }
 
     /// RFC 4028 §7.4: after a 422, "the UAC … MAY retry the request" with the Min-SE of the
     /// response, which must be longer than what was refused: this ends. A relayed offer is made
-    /// once more in another profile.
+    /// once more in another profile, and a callee that demands reliable responses gets them.
     fn ask_again(&mut self, index: usize, response: &Response) -> bool {
         let asking = &self.call.local.askings[index];
         let (id, purpose, fork) = (asking.leg, asking.purpose, asking.fork);
+        let demanded = reliable::demanded(self, index, response);
         let is_mended = asking.cancel == Cancel::No
             && match response.status == StatusCode::SESSION_INTERVAL_TOO_SMALL {
                 true => self.learn_min_se(id, response),
+                false if demanded.is_some() => true,
                 false => crate::media::guess_again(self.call, index, response.status).is_some(),
             };
         if !is_mended {
@@ -344,10 +351,12 @@ impl Stepper<'_> {
         let headers = &mut request.headers;
         headers.set(HeaderName::Via, self.known().via(branch));
         headers.set(HeaderName::CSeq, format!("{cseq} INVITE"));
-        headers.retain(|name, value| *name != HeaderName::Supported || value[..] != *b"timer");
         headers.remove(&HeaderName::SessionExpires);
         headers.remove(&HeaderName::MinSe);
         self.known().propose_session(id, &Method::Invite, headers);
+        if let Some(name) = demanded {
+            reliable::name_in(headers, name);
+        }
         self.call.local.askings[index].purpose = Purpose::Ending;
         let outgoing = Outgoing { request, to };
         self.launch(Launch { outgoing, branch, cseq, leg: id, fork, purpose, is_in_dialog: false });

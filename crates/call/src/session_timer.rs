@@ -89,7 +89,9 @@ impl Known<'_> {
         if !matches!(method, Method::Invite | Method::Update) {
             return;
         }
-        headers.push(HeaderName::Supported, SUPPORTED);
+        if !headers.has_option_tag(&HeaderName::Supported, SUPPORTED) {
+            headers.push(HeaderName::Supported, SUPPORTED);
+        }
         let Some(leg) = self.call.crossing.leg(leg) else { return };
         let session = &self.setting.session;
         let (min_se_s, ours_s) =

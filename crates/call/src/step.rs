@@ -79,7 +79,7 @@ impl Call {
         input: Input<'_>,
         setting: &Setting,
     ) -> Step {
-        let sip = |stepper: &mut Stepper<'_>| match input {
+        let sip = |stepper: &mut Stepper<'_>, input: Input<'_>| match input {
             Input::Request { request, source } => stepper.on_request(request, source),
             Input::Aimed { request, source, to } => {
                 stepper.is_aimed = true;
@@ -104,7 +104,7 @@ impl Call {
             Input::Activate => stepper.on_activate(),
             Input::Nudged => {}
         };
-        self.stepped(before, now, setting, |stepper| crate::media::around(stepper, input, sip))
+        self.stepped(before, now, setting, |stepper| crate::reliable::around(stepper, input, sip))
     }
 
     /// Runs one step. Whether it changed something is found by comparing: no path can forget to say
@@ -139,7 +139,9 @@ impl Call {
         let accounts = stepper.accounts.into_iter();
         effects.extend(accounts.map(|account| Effect::Account(Box::new(account))));
         self.local.sweep();
-        let changed = if self.crossing == before.crossing {
+        let changed = if self.has_new_rseq(before) {
+            Changed::Crossing
+        } else if self.crossing == before.crossing {
             match self.local == before.local {
                 true => Changed::Nothing,
                 false => Changed::Local,

@@ -26,7 +26,7 @@ pub enum Veto {
     NoAck,
     /// An INVITE within a dialog has no final response: the session may be about to change.
     ReInvite,
-    /// Another request of a peer's, or of ours, has no final response.
+    /// Another request of a peer's, or of ours, has no final response, or a PRACK is awaited.
     Transaction,
     /// An application said that it is busy.
     Application,
@@ -109,6 +109,7 @@ impl Veto {
             Self::Transaction => {
                 pending_servings().next().is_some()
                     || pending_askings().next().is_some()
+                    || serves(|it| it.reliable.iter().any(|it| it.next_deadline().is_some()))
                     || call.crossing.sound.as_ref().is_some_and(|sound| !sound.held.is_empty())
             }
             Self::Application => {

@@ -168,7 +168,9 @@ impl Chain<'_, '_> {
     /// Refuses a first request that requires what Rehome does not speak, as it is about to become
     /// the user agent for it (RFC 3261 §8.2.2.3).
     pub(super) fn lacks_extension(&mut self, serving: u16, request: &Request) -> bool {
-        unsupported(request).map(|refusal| self.step.respond(serving, refusal)).is_some()
+        unsupported(request, self.step.setting)
+            .map(|refusal| self.step.respond(serving, refusal))
+            .is_some()
     }
 
     fn give_to_servlet(&mut self, offer: &Offer, request: &Request) {

@@ -52,7 +52,7 @@ impl Hearing<'_, '_, '_> {
             let status = StatusCode::SERVICE_UNAVAILABLE;
             return Err(refusal(status, HeaderName::RetryAfter, "60".into()));
         }
-        unsupported(request).map_or(Ok(()), |refusal| Err(refusal.into()))
+        unsupported(request, self.chain.step.setting).map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 
     fn accepted<'r>(&self, serving: u16, request: &'r Request) -> Result<Accepted<'r>, Refused> {

@@ -14,6 +14,7 @@ mod publishing;
 mod random;
 mod referring;
 mod refusing;
+mod reliable;
 mod sound;
 mod sound_corners;
 mod subscribing;

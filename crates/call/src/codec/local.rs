@@ -16,6 +16,7 @@ use crate::local::{
     Acked, Asking, Cancel, ClientMachine, Local, Purpose, Recent, ServerMachine, Serving,
 };
 use crate::next_hop::Fallback;
+use crate::reliable::state::{Heard, Sending};
 use crate::transaction::client::State as ClientState;
 use crate::transaction::invite_client::State as InviteClientState;
 use crate::transaction::invite_server::State as InviteServerState;
@@ -76,7 +77,8 @@ message! {
         is_deferred: bool = 16,
         deferred_until: Option<Instant> = 17,
         asked: u32 = 18,
-        newer: Bytes = 19 as Rest,
+        reliable: Option<Sending> = 32,
+        newer: Bytes = 72 as Rest,
     }
 }
 
@@ -97,6 +99,7 @@ message! {
         cancelled_by: Option<Bytes> = 17,
         way_back: Option<Box<WayBack>> = 24 as Boxed,
         insecure_at: Option<Instant> = 25,
+        reliable: Vec<Heard> = 32,
         login: Option<Box<Login>> = 40,
         newer: Bytes = 72 as Rest,
     }

@@ -237,12 +237,13 @@ fn what_is_written_is_what_is_read() {
 }
 
 /// What these calls could not hold when they were written is left out: the user part in Contacts of
-/// ours, and whom a request asked for.
+/// ours, whom a request asked for, and the offer of reliable responses.
 fn without_users(call: &Call) -> String {
     let text = format!("{call:?}");
     let parts = text.split("asked: ").map(|part| part.trim_start_matches(char::is_numeric));
     let text: String = parts.collect();
     text.replace("<sip:alice@198.51.100.1", "<sip:198.51.100.1")
+        .replace(", 100rel", "")
         .replace("<sip:bob@198.51.100.1", "<sip:198.51.100.1")
 }
 

@@ -9,6 +9,7 @@ use super::Media;
 use super::profiles::profile_of;
 use super::state::{Carries, Held};
 use crate::local::Purpose;
+use crate::reliable::prack::is_answering;
 use crate::step::Known;
 use crate::{Input, session_description as sdp};
 
@@ -23,7 +24,7 @@ pub(super) fn awaited_on(known: Known<'_>, input: Input<'_>) -> Option<u16> {
             local.askings.iter().filter(|it| it.is_pending() && it.purpose != Purpose::Ending);
         let asking = askings.find(|it| it.branch() == branch && *it.method() == method)?;
         let is_said = !crate::way_back::is_flow_gone(response);
-        return (is_said && matches!(method, Method::Invite | Method::Update))
+        return (is_said && matches!(method, Method::Invite | Method::Update | Method::Prack))
             .then_some(asking.leg);
     }
     let Input::Request { request, .. } = input else { return None };
@@ -46,10 +47,11 @@ impl Media<'_, '_> {
             input
         {
             let said = sdp::of(&request.headers, &request.body);
-            let is_answer = request.method == Method::Ack && phone.is_offer_late;
+            let is_answer = request.method == Method::Ack && phone.is_offer_late
+                || request.method == Method::Prack && is_answering(&self.step.call.local);
             if request.method == Method::Invite {
                 phone.is_offer_late = said.is_empty();
-            } else if request.method != Method::Update && !is_answer {
+            } else if !matches!(request.method, Method::Update | Method::Prack) && !is_answer {
                 return None;
             }
             (said, !is_answer, source)

@@ -11,6 +11,7 @@ use super::Media;
 use super::order::{Done, Task};
 use super::state::{Aim, Carries, Held, Session};
 use crate::local::{ClientMachine, Local, Purpose, ServerMachine};
+use crate::reliable::prack::is_answering;
 use crate::step::kept_message;
 use crate::transaction::{invite_server, server};
 use crate::{Destination, Effect, NoticeKind, session_description as sdp};
@@ -111,7 +112,7 @@ impl Media<'_, '_> {
         let (method, described) = (headers.cseq().ok()?.method, sdp::of(headers, body));
         let (known, call_id) = (self.step.known(), headers.call_id().ok()?);
         let leg = known.call.crossing.legs.iter().rfind(|leg| known.call_id(leg) == *call_id)?;
-        if !matches!(method, Method::Invite | Method::Update | Method::Ack) {
+        if !matches!(method, Method::Invite | Method::Update | Method::Ack | Method::Prack) {
             return None;
         }
         // Of several callees that ring for a caller, it is the one that has just spoken.
@@ -128,6 +129,7 @@ impl Media<'_, '_> {
                 self.sound.phone(held.leg).is_offer_late = described.is_empty();
                 true
             }
+            Message::Request(_) if method == Method::Prack => !is_answering(&self.step.call.local),
             Message::Request(_) => method == Method::Update,
             Message::Response(response) if response.status.code() >= 300 => return None,
             Message::Response(_) => {

@@ -19,7 +19,7 @@ fn a_call_is_set_up_and_ended_by_the_caller() {
     assert_eq!(headers.max_forwards(), Ok(Some(69)));
     assert_eq!(headers.get(&HeaderName::parse(b"X-Mine")), Some(&Bytes::from_static(b"kept")));
     assert_eq!(headers.get_all(&HeaderName::Supported).count(), 1);
-    assert!(!headers.has_option_tag(&HeaderName::Supported, "100rel"));
+    assert!(headers.has_option_tag(&HeaderName::Supported, "100rel"));
     assert_ne!(headers.call_id(), invite.headers.call_id());
     assert_eq!(headers.values(&HeaderName::Via).count(), 1);
     assert!(!world.call.at_boundary());

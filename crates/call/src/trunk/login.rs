@@ -162,7 +162,8 @@ fn send_again(
     let fallback = before.fallback.clone().map(|fallback| Fallback { at, ..fallback });
     let askings = &mut step.call.local.askings;
     if let Some(Asking { machine, .. }) = askings.pop() {
-        askings.push(Asking { machine, cseq, fallback, login: Some(login.into()), ..before });
+        let (login, reliable) = (Some(login.into()), Vec::new());
+        askings.push(Asking { machine, cseq, fallback, login, reliable, ..before });
     }
 }
 

@@ -12,12 +12,14 @@ use vocab::{TokenKind, TokenSecret};
 use crate::deskset::name_of;
 
 /// Headers that are shown when they are there, and how they are called.
-const SHOWN: [(HeaderName, &str); 15] = [
+const SHOWN: [(HeaderName, &str); 17] = [
     (HeaderName::Route, "route"),
     (HeaderName::RecordRoute, "record-route"),
     (HeaderName::SessionExpires, "se"),
     (HeaderName::MinSe, "min-se"),
     (HeaderName::Require, "require"),
+    (HeaderName::RSeq, "rseq"),
+    (HeaderName::RAck, "rack"),
     (HeaderName::ProxyRequire, "proxy-require"),
     (HeaderName::Unsupported, "unsupported"),
     (HeaderName::RetryAfter, "retry-after"),

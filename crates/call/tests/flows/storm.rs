@@ -96,7 +96,6 @@ fn line(dice: &mut Dice) -> String {
 
 fn rage(seed: u64, carrying: Carrying) {
     let mut dice = Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
-    let mut bench = Bench::new(carrying);
     let mut said = vec!["alice INVITE bob branch=b1 sdp=1".to_owned()];
     if dice.roll(3) > 0 {
         // Most storms that begin with an INVITE end before an answer.
@@ -104,6 +103,11 @@ fn rage(seed: u64, carrying: Carrying) {
         said.extend(answered.map(str::to_owned));
     }
     said.extend((0..30).map(|_| line(&mut dice)));
+    play(seed, carrying, said);
+}
+
+fn play(seed: u64, carrying: Carrying, mut said: Vec<String>) {
+    let mut bench = Bench::new(carrying);
     said.push("after 300m".to_owned());
     for (index, line) in said.iter().enumerate() {
         let run = std::panic::AssertUnwindSafe(|| bench.run(line));
@@ -113,6 +117,29 @@ fn rage(seed: u64, carrying: Carrying) {
         assert!(told.len() < 5000, "seed {seed} talks without an end:\n{}", said.join("\n"));
     }
     assert!(bench.is_over(), "seed {seed} never ends:\n{}", said.join("\n"));
+}
+
+fn reliable_line(dice: &mut Dice) -> String {
+    let (rseq, sdp) = (1 + dice.roll(3), dice.pick(&["", "sdp=1", "sdp=2 port=5"]));
+    let callee = dice.pick(&["bob", "bob", "carol"]);
+    match dice.roll(8) {
+        0 | 1 => format!("{callee} 183 to=INVITE of=bob {sdp} | Require: 100rel | RSeq: {rseq}"),
+        2 | 3 => format!("alice PRACK bob {sdp} | RAck: {rseq} 1 INVITE"),
+        4 => format!("{callee} {} to=PRACK {sdp}", dice.pick(&ANSWERS)),
+        _ => line(dice),
+    }
+}
+
+#[test]
+fn any_order_of_reliable_responses_ends() {
+    for seed in 0..300_u64 {
+        let mut dice = Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        let (sdp, header) = (dice.pick(&["", "sdp=1"]), dice.pick(&["Require", "Supported", "X"]));
+        let invite = format!("alice INVITE bob branch=b1 {sdp} | {header}: 100rel");
+        let mut said = vec!["set early=yes".to_owned(), invite];
+        said.extend((0..30).map(|_| reliable_line(&mut dice)));
+        play(seed, Carrying::Encoded, said);
+    }
 }
 
 #[test]

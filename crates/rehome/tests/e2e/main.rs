@@ -25,6 +25,7 @@ mod nat;
 mod next_hops;
 mod no_affinity;
 mod order;
+mod prack;
 mod quarantine;
 mod queue;
 mod registrar;

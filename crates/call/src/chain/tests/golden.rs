@@ -6,6 +6,7 @@ use super::*;
 /// Two applications with all that they can keep: one waits for its server, with legs that ring.
 fn chained() -> Stage {
     let mut stage = Stage::called(&["a", "b"]);
+    stage.world.setting.schema_max = 2;
     let (id, step) = stage.step("a").expect("it is asked");
     let actions = json!([
         { "type": "header", "leg": "next", "name": "X-A", "value": "1" },
