@@ -4,6 +4,7 @@ import asyncio
 import json
 import logging
 import sys
+import uuid
 
 import baresip
 from baresip.events import Event
@@ -39,6 +40,12 @@ class Phone:
         """Starts the stack."""
         settings = self.settings
         runtime = baresip.Runtime()
+        edges = settings.get("edges") or [f"sip:{settings['proxy']};lr"]
+        more = f"sip_listen {settings['address']}:5060\n"
+        if "ca" in settings:
+            more += f"sip_cafile {settings['ca']}\nsip_verify_server yes\n"
+        # With two edges it keeps a flow to each (RFC 5626).
+        flows = ("sipnat=outbound", f'outbound2="{edges[1]}"') if edges[1:] else ()
         config = baresip.Config(
             net_interface=settings["address"],
             audio_source=f"aufile,{tone_file(settings)}" if "tone" in settings else None,
@@ -46,14 +53,17 @@ class Phone:
             sip_trace=True,
             expose_headers=("Replaces",),
             max_concurrent_calls=None,
-            extra_config_text=f"sip_listen {settings['address']}:5060\n",
+            instance_id=str(uuid.uuid4()) if flows else None,
+            extra_config_text=more,
         )
         await runtime.start(config)
         account = baresip.Account(
             user=settings["user"],
             domain=settings["domain"],
             password=settings.get("password", ""),
-            registrar=f"sip:{settings['proxy']};lr",
+            registrar=edges[0],
+            transport=settings.get("transport", "udp"),
+            extra_params=flows,
             reg_interval=3600 if settings.get("register") else 0,
             dtmf_mode=settings.get("digits", "rtpevent"),
             audio_codecs=("PCMU",),

@@ -18,6 +18,10 @@ changes. The program baresip also tells `voicemail` with what its lamp is told.
 
 A phone whose settings say "register" tells `registered` or `rejected`, and `text` when a message
 arrives. One whose settings have a "tone" sends that tone, in hertz, in every call.
+
+A phone speaks UDP with its "proxy", unless its settings have a "transport", the URIs of its "edges",
+and the "ca" that it trusts. The browser (sdk/typescript/test/phone.mjs) can also be told to "listen"
+for so many "hertz", and then tells `heard`.
 """
 
 import json

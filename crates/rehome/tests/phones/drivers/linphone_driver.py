@@ -14,9 +14,7 @@ from common import tell, tone_file
 
 CONFIG = """\
 [sip]
-sip_port=5060
-sip_tcp_port=0
-sip_tls_port=0
+{transports}
 use_ipv6=0
 guess_hostname=0
 contact=sip:{user}@{address}
@@ -24,8 +22,8 @@ default_proxy=0
 auto_net_state_mon=0
 register_only_when_network_is_up=0
 [proxy_0]
-reg_proxy=<sip:{proxy};lr>
-reg_route=<sip:{proxy};lr>
+reg_proxy=<{edge};lr>
+reg_route=<{edge};lr>
 reg_identity=sip:{user}@{domain}
 reg_sendregister={registers}
 reg_expires=3600
@@ -40,6 +38,9 @@ rate=8000
 channels=1
 enabled=1
 """
+UDP = "sip_port=5060\nsip_tcp_port=0\nsip_tls_port=0"
+# Any port will do. It checks the certificate and its name unless it is told not to.
+CONNECTIONS = "sip_port=0\nsip_tcp_port=-1\nsip_tls_port=-1\nroot_ca={ca}"
 LOG_IN = """\
 [auth_info_0]
 username={user}
@@ -73,7 +74,11 @@ class Phone:
         config = home / "linphonerc"
         registers = int(settings.get("register", False))
         text = CONFIG + (LOG_IN if registers else "")
-        config.write_text(text.format(**settings, registers=registers), encoding="utf-8")
+        # It takes one name, and finds the edges behind it in the DNS.
+        [edge] = settings.get("edges") or [f"sip:{settings['proxy']}"]
+        transports = CONNECTIONS.format(**settings) if "transport" in settings else UDP
+        text = text.format(**settings, registers=registers, edge=edge, transports=transports)
+        config.write_text(text, encoding="utf-8")
         self.is_registering = bool(registers)
         if "friends" in settings:
             config.write_text(config.read_text().replace("publish=0", "publish=1"))
