@@ -33,7 +33,8 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "rtpengine", package: "rtpengine-daemon", what_for: "the relay of sound" },
     Program { name: "janus", package: "janus", what_for: "the mixer of conferences" },
     Program { name: "nft", package: "nftables", what_for: "the NAT of a phone" },
-    Program { name: "chromium", package: "chromium", what_for: "the page of click to call" },
+    Program { name: "chromium", package: "chromium", what_for: "a phone, and click to call" },
+    Program { name: "dnsmasq", package: "dnsmasq-base", what_for: "the names of two edges" },
     Program { name: "npm", package: "npm", what_for: "the package for TypeScript" },
 ];
 

@@ -10,14 +10,20 @@ use crate::{install, run};
 const TOOLS: &str = "target/tools/sdk";
 const NODE_MIN: u32 = 20;
 
-/// Installs the pinned tools of both packages, unless just these are there.
+/// Installs the pinned tools of both packages, and JsSIP, unless just these are there.
 pub(crate) fn ensure_tools(root: &Path) -> Result<(), String> {
     install::ensure_python(root, "sdk/requirements.txt", TOOLS)?;
     let version = run::capture(command(root, "node --print parseInt(process.versions.node)"))?;
     if !version.trim().parse().is_ok_and(|major: u32| major >= NODE_MIN) {
         return Err(format!("Node.js {} is too old: install {NODE_MIN} or later", version.trim()));
     }
-    let folder = root.join("sdk/typescript");
+    ensure_modules(&root.join("sdk/typescript"))?;
+    let phone = root.join("sdk/browser-phone");
+    ensure_modules(&phone)?;
+    run::finish(command(&phone, "npm run --silent build -- --log-level=warning"))
+}
+
+fn ensure_modules(folder: &Path) -> Result<(), String> {
     let said = |error: std::io::Error| format!("{}: {error}", folder.display());
     let wanted = fs::read(folder.join("package-lock.json")).map_err(said)?;
     let installed = folder.join("node_modules/.installed");
@@ -25,7 +31,7 @@ pub(crate) fn ensure_tools(root: &Path) -> Result<(), String> {
         return Ok(());
     }
     println!("installing: npm ci in {}", folder.display());
-    run::finish(command(&folder, "npm ci --ignore-scripts --no-audit --no-fund"))?;
+    run::finish(command(folder, "npm ci --ignore-scripts --no-audit --no-fund"))?;
     fs::write(installed, wanted).map_err(said)
 }
 

@@ -41,7 +41,7 @@ const FIRST: &[(&str, usize)] = &[
     // Two dozen phones.
     ("real_phones", 3),
     ("relayed::", 2),
-    ("sdk::webrtc::", 2),
+    ("connected::", 3),
     ("wan_returns::", 2),
     // It judges how fast calls are set up while very many others wake.
     ("bulk_wake::d32", 5),

@@ -6,4 +6,3 @@ mod examples;
 mod mid_call;
 mod script;
 mod site;
-mod webrtc;

@@ -9,6 +9,7 @@
 #[path = "../e2e/harness"]
 mod harness {
     pub(crate) mod admin;
+    pub(crate) mod agent;
     pub(crate) mod certificates;
     pub(crate) mod config;
     pub(crate) mod disk;
@@ -18,6 +19,7 @@ mod harness {
     pub(crate) mod servers;
     pub(crate) mod sipp;
     pub(crate) mod stage;
+    pub(crate) mod stream;
     pub(crate) mod two_sites;
     pub(crate) mod waiting;
     pub(crate) mod wall_clock;
@@ -26,6 +28,7 @@ mod harness {
 }
 mod carrier;
 mod conference;
+mod connected;
 mod ear;
 mod faults;
 mod lamps;

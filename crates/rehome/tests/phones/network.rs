@@ -88,7 +88,8 @@ pub(crate) fn connect(number: u8, line: Line) -> PhoneHost {
                 Command::new("nft").args(["-f", "-"]),
                 &format!(
                     "table ip nat {{\nchain out {{\n{rule};\n\
-                     ip saddr {inside} ip protocol udp snat to {outside}:40000-41000\n}}\n}}\n"
+                     ip saddr {inside} ip protocol udp snat to {outside}:40000-41000\n\
+                     ip saddr {inside} ip protocol tcp snat to {outside}:40000-41000\n}}\n}}\n"
                 ),
             );
         }

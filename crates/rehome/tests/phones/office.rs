@@ -6,7 +6,7 @@ use std::thread;
 use serde_json::{Value, json};
 
 use crate::ear::Heard;
-use crate::harness::config;
+use crate::harness::config::{self, Door};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::network::{self, CARRIER, EDGE, Line};
@@ -44,24 +44,7 @@ impl Office {
         users: &[(&str, &str)],
         more: impl Fn(u16) -> String,
     ) -> Self {
-        let user = |(name, keys): &(&str, &str)| {
-            format!("[[user]]\nname = {name:?}\npassword = {:?}\n{keys}\n\n", password(name))
-        };
-        let users: String = users.iter().map(user).collect();
-        let sites = sites::two_with(stage, |site, door| {
-            // Calls between users must work without a default route.
-            let hop = format!("next_hop = \"{CARRIER}\"");
-            let routes = ["0", "+"].map(|prefix| format!("{{ user_prefix = {prefix:?}, {hop} }}"));
-            let routes = format!("routes = [{}]", routes.join(", "));
-            format!(
-                "{}[registrar]\ndomains = [{DOMAIN:?}]\n\n\
-                 [[peer]]\nname = \"trunk\"\naddress = \"{}\"\n\n{users}\
-                 [users]\nhome_prefixes = [\"0\"]\ncalls_max = 20\ncalls_per_minute = 600\n{}\n\n",
-                config::sip(EDGE, door, CARRIER, 500).replace(&hop, &routes),
-                CARRIER.ip(),
-                more(site),
-            )
-        });
+        let sites = sites::two_with(stage, |site, door| sections(door, users, &more(site)));
         Self { sites }
     }
 
@@ -69,6 +52,25 @@ impl Office {
     pub(crate) fn lose_site_1(&mut self) {
         sites::lose_site_1(&mut self.sites);
     }
+}
+
+/// The sections of a site from `[sip]` on.
+pub(crate) fn sections(door: &Door, users: &[(&str, &str)], more: &str) -> String {
+    let user = |(name, keys): &(&str, &str)| {
+        format!("[[user]]\nname = {name:?}\npassword = {:?}\n{keys}\n\n", password(name))
+    };
+    let users: String = users.iter().map(user).collect();
+    // Calls between users must work without a default route.
+    let hop = format!("next_hop = \"{CARRIER}\"");
+    let routes = ["0", "+"].map(|prefix| format!("{{ user_prefix = {prefix:?}, {hop} }}"));
+    let routes = format!("routes = [{}]", routes.join(", "));
+    format!(
+        "{}[registrar]\ndomains = [{DOMAIN:?}]\n\n\
+         [[peer]]\nname = \"trunk\"\naddress = \"{}\"\n\n{users}\
+         [users]\nhome_prefixes = [\"0\"]\ncalls_max = 20\ncalls_per_minute = 600\n{more}\n\n",
+        config::sip(EDGE, door, CARRIER, 500).replace(&hop, &routes),
+        CARRIER.ip(),
+    )
 }
 
 /// The password of a user.

@@ -1,7 +1,7 @@
 //! A real phone as a person uses it: presses a key, then looks at what the phone shows.
 //!
-//! Each runs behind a driver in Python, `drivers/`, that takes commands and tells events as lines
-//! of JSON, the same for all kinds.
+//! Each runs behind a driver (see `drivers/`) that takes commands and tells events as lines of
+//! JSON, the same for all kinds.
 
 use std::fmt::{self, Display};
 use std::fs::File;
@@ -19,6 +19,7 @@ use crate::ear::Ear;
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, netns};
 use crate::network::{self, EDGE, Line, PhoneHost};
+use crate::script;
 
 /// The host in the addresses of all users; no resolver knows it, as all goes through the edge.
 pub(crate) const DOMAIN: &str = "example.net";
@@ -38,6 +39,8 @@ pub(crate) enum Kind {
     BaresipProgram,
     Linphone,
     Pjsip,
+    /// The page in `sdk/browser-phone`, in Chromium.
+    Browser,
 }
 
 impl Display for Kind {
@@ -47,6 +50,7 @@ impl Display for Kind {
             Self::BaresipProgram => "baresip_program",
             Self::Linphone => "linphone",
             Self::Pjsip => "pjsip",
+            Self::Browser => "JsSIP",
         })
     }
 }
@@ -61,6 +65,7 @@ pub(crate) enum Event {
     Text,
     Presence,
     Voicemail,
+    Heard,
     Calling,
     Incoming,
     Ringing,
@@ -93,6 +98,8 @@ pub(crate) struct Phone {
     pub(crate) tone: u32,
     /// What arrives for it, if it has a tone.
     pub(crate) ear: Ear,
+    /// How long it may take to show something of a call.
+    pub(crate) patience: Duration,
     settings: Value,
     home: PhoneHost,
     errors: PathBuf,
@@ -137,8 +144,20 @@ impl Phone {
             0 => Ear::default(),
             _ => netns::on(Some(&home.host), || Ear::at(home.host.ip)),
         };
-        let mut phone =
-            Self { kind, user, tone, ear, settings, home, errors, running, story, unseen };
+        let patience = PATIENCE;
+        let mut phone = Self {
+            kind,
+            user,
+            tone,
+            ear,
+            patience,
+            settings,
+            home,
+            errors,
+            running,
+            story,
+            unseen,
+        };
         phone.turn_on();
         phone
     }
@@ -149,14 +168,27 @@ impl Phone {
         self.turn_on();
     }
 
+    fn driver(&self) -> Command {
+        let drivers = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/phones/drivers");
+        let driver = match self.kind {
+            Kind::Browser => script::node("test/phone.mjs"),
+            kind => script::python(&drivers.join(format!("{kind}_driver.py"))),
+        };
+        let Some(resolver) = self.settings["resolver"].as_str() else { return driver };
+        // Only this phone sees the other file.
+        let mount = r#"mount --bind "$0" /etc/resolv.conf && exec "$@""#;
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "sh", "-c", mount, resolver]);
+        command.arg(driver.get_program()).args(driver.get_args());
+        command
+    }
+
     fn turn_on(&mut self) {
         self.story.clear();
         self.unseen.clear();
-        let drivers = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/phones/drivers");
         let errors = File::options().create(true).append(true).open(&self.errors);
-        let mut command = Command::new("python3");
+        let mut command = self.driver();
         command
-            .arg(drivers.join(format!("{}_driver.py", self.kind)))
             .arg(self.settings.to_string())
             .env("PYTHONPATH", libraries())
             .env("PYTHONDONTWRITEBYTECODE", "1")
@@ -164,7 +196,7 @@ impl Phone {
             .stdout(Stdio::piped())
             .stderr(errors.expect("the test's folder is writable"));
         let child = netns::on(Some(&self.home.host), || command.spawn());
-        let mut child = child.expect("a system has python3");
+        let mut child = child.expect("the interpreter is installed");
         let keys = child.stdin.take().expect("it is piped");
         let screen = BufReader::new(child.stdout.take().expect("it is piped"));
         let (tell, shown) = channel();
@@ -182,12 +214,18 @@ impl Phone {
 
     /// Waits until it can be used.
     pub(crate) fn wait_ready(&mut self) -> Outcome {
-        self.look(Event::Ready, None, Duration::from_secs(30)).map(drop)
+        self.look(Event::Ready, None, script::PATIENCE).map(drop)
     }
 
     /// Waits until it shows `Registered`, `Rejected` or `Text`; returns the words beside that.
     pub(crate) fn shows(&mut self, event: Event) -> Outcome<String> {
         Ok(self.look(event, None, Duration::from_secs(30))?.why.unwrap_or_default())
+    }
+
+    /// Waits until a browser plays this tone. Its sound is encrypted, so an [`Ear`] is of no use.
+    pub(crate) fn plays(&mut self, hertz: u32) -> Outcome {
+        self.press(&json!({"do": "listen", "hertz": hertz}))?;
+        self.look(Event::Heard, None, self.patience).map(drop)
     }
 
     /// Presses keys in a call: by RFC 4733, or by INFO on a baresip with `"digits": "info"`.
@@ -208,7 +246,7 @@ impl Phone {
 
     /// The call that the phone shows next: `Incoming` or `Calling`.
     pub(crate) fn new_call(&mut self, event: Event) -> Outcome<Call> {
-        let shown = self.look(event, None, PATIENCE)?;
+        let shown = self.look(event, None, self.patience)?;
         shown.call.ok_or_else(|| format!("{self}: {event:?} without a call"))
     }
 
@@ -217,6 +255,11 @@ impl Phone {
         if matches!(what, "hold" | "resume") {
             let_pass(SETTLED);
         }
+        self.tell_now(what, call)
+    }
+
+    /// The same, in a call that has been quiet for a while.
+    pub(crate) fn tell_now(&mut self, what: &str, call: Call) -> Outcome {
         self.press(&json!({"do": what, "call": call}))
     }
 
@@ -234,12 +277,12 @@ impl Phone {
 
     /// Waits until the phone shows this of a call.
     pub(crate) fn wait(&mut self, event: Event, call: Call) -> Outcome {
-        self.look(event, Some(call), PATIENCE).map(drop)
+        self.look(event, Some(call), self.patience).map(drop)
     }
 
     /// Waits until a call has ended; returns what the phone shows as the reason.
     pub(crate) fn why_ended(&mut self, call: Call) -> Outcome<String> {
-        Ok(self.look(Event::Ended, Some(call), PATIENCE)?.why.unwrap_or_default())
+        Ok(self.look(Event::Ended, Some(call), self.patience)?.why.unwrap_or_default())
     }
 
     /// Whether the phone has ever shown this of a call.

@@ -27,7 +27,7 @@ const AT_1: usize = 1;
 const AT_2: usize = 2;
 
 /// At the short size the machine is busy, so gaps are printed, and relays are given more time.
-fn is_full() -> bool {
+pub(crate) fn is_full() -> bool {
     std::env::var("REHOME_TEST_SIZE").as_deref() == Ok("full")
 }
 

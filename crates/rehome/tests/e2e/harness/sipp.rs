@@ -122,6 +122,14 @@ impl Sipp {
         Self::spawn(stage, name, command)
     }
 
+    /// One with arguments of the test's own. Its files are named after its scenario.
+    #[allow(dead_code, reason = "the tests in `phones` use it")]
+    pub(crate) fn with(stage: &Stage, scenario: &str, address: SocketAddr, more: &str) -> Self {
+        let mut command = command(stage, scenario, scenario, address);
+        command.args(more.split(' '));
+        Self::spawn(stage, scenario, command)
+    }
+
     fn spawn(stage: &Stage, name: &str, mut command: Command) -> Self {
         let child = netns::on(stage.host(), || command.spawn()).unwrap_or_else(|error| {
             panic!("sipp did not start ({error}): apt-get install sip-tester");

@@ -76,21 +76,6 @@ impl Script {
         has_said
     }
 
-    /// Gives it a line, and waits for the next line that it prints after `> `.
-    pub(super) fn ask(&mut self, line: &str) -> String {
-        let answers = |log: &Path| -> Vec<String> {
-            let log = std::fs::read_to_string(log).expect("it was made at the start");
-            let lines = log.split_inclusive('\n');
-            lines.filter_map(|it| Some(it.strip_prefix("> ")?.strip_suffix('\n')?.into())).collect()
-        };
-        let before = answers(&self.log).len();
-        writeln!(self.child.stdin.as_mut().expect("it is piped"), "{line}").expect("it reads");
-        wait_for(line, PATIENCE, || {
-            assert!(self.runs(), "{} ends without an answer to {line}", self.log.display());
-            answers(&self.log).into_iter().nth(before)
-        })
-    }
-
     pub(super) fn press_enter(&mut self) {
         writeln!(self.child.stdin.as_mut().expect("it is piped")).expect("it reads its input");
     }
