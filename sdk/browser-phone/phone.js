@@ -23,6 +23,43 @@ function reason({ cause, message, response = message }) {
   return response?.status_code ? `${response.status_code} ${response.reason_phrase}` : cause;
 }
 
+// An edge that loses power closes no connection, and a browser would not notice that for minutes.
+// So this socket sends keep-alives, and gives up after 10 s without an answer (RFC 5626 §4.4.1).
+function watchedSocket(url) {
+  const inner = new WebSocketInterface(url);
+  let timer;
+  let unanswered;
+  const socket = {
+    url,
+    via_transport: inner.via_transport,
+    sip_uri: inner.sip_uri,
+    send: (message) => inner.send(message),
+    connect() {
+      unanswered = 0;
+      timer = setInterval(() => {
+        unanswered += 1;
+        if (unanswered > 2) inner.ondisconnect(true);
+        else inner.send("\r\n\r\n");
+      }, 5000);
+      inner.connect();
+    },
+    disconnect() {
+      clearInterval(timer);
+      inner.disconnect();
+    },
+  };
+  inner.onconnect = () => socket.onconnect();
+  inner.ondata = (data) => {
+    unanswered = 0;
+    socket.ondata(data);
+  };
+  inner.ondisconnect = (...why) => {
+    socket.disconnect();
+    socket.ondisconnect(...why);
+  };
+  return socket;
+}
+
 function logIn() {
   agent?.removeAllListeners().stop();
   const edges = element("edges").value.trim().split(/\s+/);
@@ -31,7 +68,7 @@ function logIn() {
     password: element("password").value,
     // JsSIP takes the heaviest socket that has not failed.
     sockets: edges.map((url, place) => ({
-      socket: new WebSocketInterface(url),
+      socket: watchedSocket(url),
       weight: edges.length - place,
     })),
     // In seconds. Requests for this phone wait only a short time for it to come back.

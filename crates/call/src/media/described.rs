@@ -51,6 +51,9 @@ impl Media<'_, '_> {
                 || request.method == Method::Prack && is_answering(&self.step.call.local);
             if request.method == Method::Invite {
                 phone.is_offer_late = said.is_empty();
+                if said.is_empty() {
+                    phone.guess_by_contact(&request.headers.contact().ok()??.uri);
+                }
             } else if !matches!(request.method, Method::Update | Method::Prack) && !is_answer {
                 return None;
             }

@@ -125,6 +125,7 @@ impl Media<'_, '_> {
             Message::Request(request) if method == Method::Invite => {
                 if is_first {
                     self.note_route(held, request);
+                    self.sound.phone(held.leg).guess_by_contact(&request.uri);
                 }
                 self.sound.phone(held.leg).is_offer_late = described.is_empty();
                 true

@@ -1,7 +1,9 @@
 //! The profile that a phone is offered. One that has not spoken yet and has no route gets SRTP if
-//! its caller uses that, and otherwise plain RTP. If it refuses, it gets the other one.
+//! its caller uses that, and otherwise plain RTP. If it refuses, it gets the other one. A
+//! phone on a WebSocket gets WebRTC first.
 
-use sip_message::StatusCode;
+use sip_message::{StatusCode, Uri};
+use vocab::Transport;
 
 use super::Media;
 use super::holding::with_description;
@@ -22,6 +24,15 @@ pub(super) fn profile_of(described: &[u8]) -> Option<Profile> {
 }
 
 impl Phone {
+    /// A phone whose Contact names a WebSocket (RFC 7118 §5.2) is taken for a browser, also behind
+    /// a proxy. A browser would refuse another offer only after it has rung and was answered.
+    pub(super) fn guess_by_contact(&mut self, contact: &Uri) {
+        let transport = contact.param("transport").flatten().and_then(|it| Transport::parse(it));
+        if !self.is_routed && transport.is_some_and(Transport::is_websocket) {
+            self.profile.get_or_insert(Profile::WebRtc);
+        }
+    }
+
     /// The profile in which it gets this offer of another phone.
     pub(super) fn profile_for(&self, offer: &[u8]) -> Profile {
         let guess = profile_of(offer).filter(|it| *it == Profile::Srtp && !self.is_routed);
@@ -62,10 +73,15 @@ pub(crate) fn guess_again(call: &mut Call, asking: usize, status: StatusCode) ->
     let ClientMachine::Invite(machine) = &mut asking.machine else { return None };
     let offer = call.crossing.leg(asking.leg)?.sdp.clone();
     let phone = call.crossing.sound.as_mut()?.phone(asking.leg);
-    if phone.profile.is_some() || phone.is_routed || offer.is_empty() {
+    let is_guess = phone.profile.is_none_or(|it| it == Profile::WebRtc && phone.from.is_empty());
+    if !is_guess || phone.is_routed || offer.is_empty() {
         return None;
     }
     let was_plain = profile_of(&phone.sent)? == Profile::Rtp;
+    if was_plain && phone.profile.is_some() {
+        // No relay has converted the offer, and the browser would ring again for the same one.
+        return None;
+    }
     machine.request.bytes = with_description(&machine.request.bytes, &offer)?;
     phone.profile = Some(if was_plain { Profile::Srtp } else { Profile::Rtp });
     phone.sent.clear();

@@ -34,7 +34,7 @@ pub(crate) struct Sound {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Phone {
     pub(crate) leg: u16,
-    /// By its own session description, or by its route.
+    /// By its own session description, by its route, or by a guess.
     pub(crate) profile: Option<Profile>,
     /// It is the next hop of a route.
     pub(crate) is_routed: bool,

@@ -68,6 +68,30 @@ fn a_phone_is_offered_the_profile_of_its_caller_and_then_once_the_other_one() {
 }
 
 #[test]
+fn a_phone_on_a_websocket_is_offered_webrtc_and_then_once_plain_rtp() {
+    let mut stage = Stage::calling(|it| it.uri = it.uri.with_param("transport", Some("ws")));
+    assert_eq!(stage.ordered_profile(), "webrtc");
+    stage.relay("Offer A", &json!({ "sdp": secure(OFFER) + "a=fingerprint:sha-256 00\r\n" }));
+    assert_eq!(stage.responds("bob", Method::Invite, 488), "ACK>bob");
+    stage.relay("Delete A", &json!({}));
+    assert_eq!(stage.ordered_profile(), "rtp");
+    stage.relay("Offer A", &port(30_000));
+    assert_eq!(stage.responds("bob", Method::Invite, 488), "ACK>bob 488>alice");
+}
+
+#[test]
+fn a_caller_on_a_websocket_that_makes_no_offer_is_offered_webrtc() {
+    let mut stage = Stage::calling(|invite| {
+        invite.headers.set(HeaderName::Contact, "<sip:a@b.invalid;transport=ws>");
+        invite.body.clear();
+    });
+    let mut answer = response_to(stage.last("bob", Method::Invite), "bob", 200);
+    answer.body = ANSWER.into();
+    stage.response("bob", &answer);
+    assert_eq!(stage.ordered_profile(), "webrtc");
+}
+
+#[test]
 fn a_next_hop_is_offered_only_what_its_route_says() {
     let mut stage = Stage::with_relay(Relay::Always, &[]);
     let (to, user_prefix) = (address("bob").into(), String::new());

@@ -103,7 +103,7 @@ impl Edges {
             (Kind::Browser, count) => {
                 (1..=count).map(|edge| format!("wss://{}:8443", name_of(edge))).collect()
             }
-            (Kind::Baresip, 2) => vec![any, format!("sip:{};transport={transport}", name_of(2))],
+            (Kind::Baresip, 2) => vec![any, format!("sip:{}:5061;transport=tls", name_of(2))],
             _ => vec![any],
         };
         json!({
