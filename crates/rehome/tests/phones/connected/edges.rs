@@ -100,6 +100,7 @@ impl Edges {
     pub(super) fn settings(&self, kind: Kind, transport: &str) -> Value {
         let any = format!("sip:{NAME};transport={transport}");
         let edges = match (kind, self.count) {
+            _ if transport == "udp" => vec![format!("sip:{EDGE}")],
             (Kind::Browser, count) => {
                 (1..=count).map(|edge| format!("wss://{}:8443", name_of(edge))).collect()
             }

@@ -3,8 +3,6 @@
 use std::fmt::{self, Display};
 use std::thread;
 
-use serde_json::Value;
-
 use super::SOON;
 use super::edges::{self, Edges};
 use crate::harness::stage::Stage;
@@ -50,7 +48,8 @@ impl Pair {
             let [user, partner] = edges::users(number);
             let settings = edges.settings(kind, transport);
             let connected = office::phone(stage, (kind, &user, Line::BehindNat), &settings);
-            let udp = office::phone(stage, (Kind::Baresip, &partner, Line::Open), &Value::Null);
+            let settings = edges.settings(Kind::Baresip, "udp");
+            let udp = office::phone(stage, (Kind::Baresip, &partner, Line::Open), &settings);
             Self { transport, ends: [(connected, 0), (udp, 0)] }
         };
         let mut pairs: Vec<_> = phones.iter().enumerate().map(start).collect();

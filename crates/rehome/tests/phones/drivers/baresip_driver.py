@@ -42,7 +42,9 @@ class Phone:
         runtime = baresip.Runtime()
         edges = settings.get("edges") or [f"sip:{settings['proxy']};lr"]
         more = f"sip_listen {settings['address']}:5060\n"
-        if "ca" in settings:
+        if "transport" in settings:
+            # Otherwise a long INVITE moves a whole call from UDP to TCP.
+            more += f"sip_transports {settings['transport']}\n"
             more += f"sip_cafile {settings['ca']}\nsip_verify_server yes\n"
         # With two edges it keeps a flow to each (RFC 5626).
         flows = ("sipnat=outbound", f'outbound2="{edges[1]}"') if edges[1:] else ()
