@@ -462,6 +462,13 @@ impl Balancer {
             self.engines.sites().find(|&site| self.engines.takes(site, over))
         });
         let Some(chosen) = chosen else {
+            // The phones of a dead edge come just when the other site is busiest. After a 503 they
+            // may stay away for longer than their calls wait, so the edge repeats the request.
+            let registers = matches!(scan.kind, Kind::Request { method: b"REGISTER", .. });
+            if registers && over.is_stream() && self.engines.may_be_stalled(now) {
+                self.drops.no_engine += 1;
+                return;
+            }
             match refusal::answer(Refusal::NoEngine, source.addr, &message.bytes, scan) {
                 Some((_, bytes)) if over.is_stream() => {
                     self.refused += 1;

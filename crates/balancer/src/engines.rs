@@ -23,6 +23,9 @@ use vocab::{CallKey, EngineId, Instant, SiteId, Transport};
 
 use crate::stats::{EngineStats, Health, SiteStats};
 
+/// A silence of up to this length may be that of a busy engine.
+const STALL_MAX: Duration = Duration::from_secs(5);
+
 /// What is known of one engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -63,6 +66,8 @@ pub(crate) struct Engines {
     by_site: BTreeMap<SiteId, Vec<usize>>,
     by_addr: BTreeMap<SocketAddr, usize>,
     down_after: Duration,
+    /// When any of them last said that it serves connections.
+    served_at: Option<Instant>,
 }
 
 impl Engines {
@@ -72,6 +77,7 @@ impl Engines {
             by_site: BTreeMap::new(),
             by_addr: BTreeMap::new(),
             down_after,
+            served_at: None,
         };
         for (&site, addrs) in sites {
             for &addr in addrs {
@@ -178,7 +184,15 @@ impl Engines {
                 }
             }
         };
+        if serving && knows_flows {
+            self.served_at = Some(now);
+        }
         Some(engine.site)
+    }
+
+    /// Whether an engine has served connections so lately that it may do so again in a moment.
+    pub(crate) fn may_be_stalled(&self, now: Instant) -> bool {
+        self.served_at.is_some_and(|at| now.since(at) < STALL_MAX)
     }
 
     /// The operating system says that nobody listens there.

@@ -8,6 +8,7 @@ mod pair;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::harness::let_pass;
 use crate::harness::stage::Stage;
 use crate::phone::Kind::{Baresip, Browser, Linphone};
 use crate::phone::Outcome;
@@ -52,7 +53,8 @@ fn site_dies(stage: &Stage) -> Outcome {
         pair::each(&mut pairs, |_, pair| pair.call(caller))?;
         sites::wait_crossed(&mut edges.sites);
         edges.sites.one.kill();
-        let routed = edges.route_to_site_2();
+        let routed = Instant::now();
+        edges.route_to_site_2();
         let first = |place: usize| firsts[(round + place) % firsts.len()];
         let times = pair::each(&mut pairs, |place, pair| {
             pair.act(first(place)).map(|()| routed.elapsed())
@@ -88,7 +90,7 @@ fn relays_die(stage: &Stage, edges: &mut Edges, browser: &mut Pair) -> Outcome {
         edges.relays.remove(used.expect("a relay has the call")).kill();
         let killed = Instant::now();
         browser.hear()?;
-        stage.say(&format!("{browser}: heard {:.0?} after its relay's death", killed.elapsed()));
+        stage.say(&format!("{browser}: heard {:.1?} after its relay's death", killed.elapsed()));
         browser.act((caller, Act::HangUp))?;
     }
     edges.relays[0].wait_sessions(0);
@@ -115,13 +117,18 @@ fn edge_dies(stage: &Stage) -> Outcome {
 
     edges.sites.one.kill();
     edge_1.kill();
-    let routed = edges.route_to_site_2();
-    // The other sides do not wait for the phones to come back.
+    let killed = Instant::now();
+    // The other sides wait neither for the new route nor for the phones to come back.
     let (scripted, times) = thread::scope(|scope| {
+        scope.spawn(|| {
+            // At the full size it takes as long as a balancer needs to judge a site dead.
+            let_pass(Duration::from_secs(if is_full() { 5 } else { 0 }));
+            edges.route_to_site_2();
+        });
         let scripted = scope.spawn(|| crowd.hold_and_hang_up(stage));
         let times = pair::each(&mut pairs, |_, pair| {
             pair.act((Side::Udp, Act::Hold))?;
-            let time = format!("{pair} {:.1?}", routed.elapsed());
+            let time = format!("{pair} {:.1?}", killed.elapsed());
             pair.resume(Side::Udp)?;
             pair.act((Side::Udp, Act::HangUp)).map(|()| time)
         });
@@ -129,7 +136,8 @@ fn edge_dies(stage: &Stage) -> Outcome {
     });
     let times = times?;
     let reached = scripted + times.len();
-    stage.say(&format!("hold and hang-up reached {reached} of {CALLS}: {}", times.join(", ")));
+    let times = times.join(", ");
+    stage.say(&format!("hold and hang-up reached {reached} of {CALLS}; on hold after: {times}"));
     assert_eq!(reached, CALLS);
 
     // New calls, now in the other direction.

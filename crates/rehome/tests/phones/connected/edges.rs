@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Instant;
 
 use rcgen::SanType;
 use serde_json::{Value, json};
@@ -20,6 +19,7 @@ use crate::harness::two_sites::{TwoSites, whole_site};
 use crate::network::{self, EDGE, sip_at};
 use crate::office;
 use crate::phone::{DOMAIN, Kind};
+use crate::relayed::is_full;
 use crate::script::Script;
 
 /// Edge 1 of two, which phones with connections prefer. Edge 2 is [`EDGE`], which never dies.
@@ -72,6 +72,9 @@ impl Edges {
                 [(1, &[engine_1], 1), (2, &[engine_2], 0)];
             let admin = stage.address();
             let text = config::balancer(admin, at, inner[place], &engines) + &listeners(at, &files);
+            // On a busy machine an engine misses pings, and a new call would be refused.
+            let patience = if is_full() { "" } else { "down_after_ms = 4500\n" };
+            let text = text.replace("[balancer]\n", &format!("[balancer]\n{patience}"));
             Node::start(stage, &format!("edge{}", place + 1), &text, admin)
         };
         let mut balancers: Vec<_> = edges.iter().enumerate().map(balancer).collect();
@@ -113,11 +116,8 @@ impl Edges {
         })
     }
 
-    /// Returns when the order was given.
-    pub(super) fn route_to_site_2(&self) -> Instant {
-        let now = Instant::now();
+    pub(super) fn route_to_site_2(&self) {
         self.sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
-        now
     }
 
     pub(super) fn bring_site_1_back(&mut self, registrations: usize) {
