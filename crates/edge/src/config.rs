@@ -34,7 +34,7 @@ pub struct Listener {
     pub transport: Transport,
     /// The host as it stands in a URI. `None`: the one that the engines advertise.
     pub host: Option<String>,
-    /// The port.
+    /// The port. With 0 none is named, so that peers read the SRV records of the host.
     pub port: u16,
 }
 

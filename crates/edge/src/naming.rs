@@ -86,7 +86,11 @@ impl Naming<'_> {
         let of_engine = String::from_utf8_lossy(of_engine);
         let Some(listener) = self.listener else { return of_engine.into_owned() };
         let host = of_engine.rsplit_once(':').map_or(&*of_engine, |(host, _)| host);
-        format!("{}:{}", listener.host.as_deref().unwrap_or(host), listener.port)
+        let host = listener.host.as_deref().unwrap_or(host);
+        match listener.port {
+            0 => host.to_owned(),
+            port => format!("{host}:{port}"),
+        }
     }
 }
 

@@ -134,8 +134,7 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         trunk: None,
     });
     let peers = config.trunk.iter().rev().map(|trunk| trunk.peer()).chain(peers);
-    let of_listeners =
-        config.listener.iter().filter_map(|it| split_host_port(it.advertise.as_ref()?));
+    let of_listeners = config.listener.iter().filter_map(|it| it.host_and_port());
     let own_hosts =
         of_listeners.map(|(host, _)| host).chain(section.own_hosts.iter().map(String::as_str));
     Some(admission::Config {

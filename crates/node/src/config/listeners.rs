@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
+use sip_message::Host;
 use vocab::Transport;
 
 use super::check::split_host_port;
@@ -25,7 +26,7 @@ pub struct Listener {
     pub transport: Transport,
     /// Where connections are accepted.
     pub listen: SocketAddr,
-    /// `host:port` that Via, Contact and Record-Route name on its connections.
+    /// `host:port` that Via, Contact and Record-Route name on its connections, or a name alone.
     pub advertise: Option<String>,
     /// The certificate that it shows, unless a client asks for the name of another one.
     pub certificate: Option<PathBuf>,
@@ -55,8 +56,15 @@ impl Listener {
         Files { identities, ca: self.client_ca.clone() }
     }
 
+    /// Of `advertise`. A name alone has the port 0: peers find one in its SRV records (RFC 3263).
+    pub(crate) fn host_and_port(&self) -> Option<(&str, u16)> {
+        let text = self.advertise.as_deref()?;
+        let is_name = matches!(Host::parse(&text.to_owned().into()), Some(Host::Name(_)));
+        split_host_port(text).or(is_name.then_some((text, 0)))
+    }
+
     pub(crate) fn advertised(&self) -> edge::Listener {
-        let (host, port) = self.advertise.as_deref().and_then(split_host_port).unzip();
+        let (host, port) = self.host_and_port().unzip();
         let in_uri =
             |host: &str| if host.contains(':') { format!("[{host}]") } else { host.into() };
         let port = port.unwrap_or(self.listen.port());

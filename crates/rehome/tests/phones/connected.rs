@@ -106,11 +106,11 @@ fn edge_dies_with_its_site() {
 
 fn edge_dies(stage: &Stage) -> Outcome {
     let (mut edges, mut edge_1) = Edges::two(stage);
-    // The first three call, and the others are called. A browser costs more than all the rest.
-    let phones = [(Baresip, "tls"), (Linphone, "tls"), (Browser, "wss")].repeat(2);
-    let mut pairs = Pair::all(stage, &edges, &phones[..if is_full() { 6 } else { 5 }])?;
+    // The second three are called, and the others call. The last three speak first after the death.
+    let phones = [(Baresip, "tls"), (Linphone, "tls"), (Browser, "wss")].repeat(3);
+    let mut pairs = Pair::all(stage, &edges, &phones[..if is_full() { 9 } else { 5 }])?;
     let crowd = Crowd::call(stage, pairs.len()..CALLS);
-    pair::each(&mut pairs, |place, pair| pair.call(Side::BOTH[place / 3]))?;
+    pair::each(&mut pairs, |place, pair| pair.call(Side::BOTH[place / 3 % 2]))?;
     let at_edge_1 = edges::connections().into_iter().filter(|[at, _]| at.ip() == edges::FIRST.ip());
     assert_eq!(at_edge_1.count(), CALLS);
     sites::wait_crossed(&mut edges.sites);
@@ -118,15 +118,21 @@ fn edge_dies(stage: &Stage) -> Outcome {
     edges.sites.one.kill();
     edge_1.kill();
     let killed = Instant::now();
+    // At the full size the route takes as long as a balancer needs to judge a site dead.
+    let judging = Duration::from_secs(if is_full() { 5 } else { 0 });
     // The other sides wait neither for the new route nor for the phones to come back.
     let (scripted, times) = thread::scope(|scope| {
         scope.spawn(|| {
-            // At the full size it takes as long as a balancer needs to judge a site dead.
-            let_pass(Duration::from_secs(if is_full() { 5 } else { 0 }));
+            let_pass(judging);
             edges.route_to_site_2();
         });
         let scripted = scope.spawn(|| crowd.hold_and_hang_up(stage));
-        let times = pair::each(&mut pairs, |_, pair| {
+        let times = pair::each(&mut pairs, |place, pair| {
+            if place >= 6 {
+                let_pass(judging);
+                pair.act((Side::Connected, Act::Hold))?;
+                pair.resume(Side::Connected)?;
+            }
             pair.act((Side::Udp, Act::Hold))?;
             let time = format!("{pair} {:.1?}", killed.elapsed());
             pair.resume(Side::Udp)?;
@@ -142,7 +148,7 @@ fn edge_dies(stage: &Stage) -> Outcome {
 
     // New calls, now in the other direction.
     let again = pair::each(&mut pairs, |place, pair| {
-        pair.call(Side::BOTH[place / 3].other())?;
+        pair.call(Side::BOTH[place / 3 % 2].other())?;
         pair.act((Side::Connected, Act::HangUp))
     });
     again.map(drop)

@@ -21,8 +21,8 @@ pub(in crate::config) fn check(config: &Config, findings: &mut Findings<'_>) {
     for (index, one) in config.listener.iter().enumerate() {
         let table = &mut Table { path: &["listener", &index.to_string()], findings };
         addresses(one, udp, table);
-        let advertise = one.advertise.as_ref().or(sip.map(|sip| &sip.advertise));
-        let host = advertise.and_then(|it| split_host_port(it)).map(|(host, _)| host);
+        let of_engine = || split_host_port(&sip.filter(|_| one.advertise.is_none())?.advertise);
+        let host = one.host_and_port().or_else(of_engine).map(|(host, _)| host);
         certificates(one, host, table);
     }
     connections(&config.connections, &mut Table { path: &["connections"], findings });
@@ -57,7 +57,7 @@ fn addresses(one: &Listener, udp: SocketAddr, table: &mut Table<'_, '_>) {
     let (own, udp) = (one.listen.ip(), udp.ip());
     let is_covered = own == udp || udp.is_unspecified() && udp.is_ipv4() == own.is_ipv4();
     match &one.advertise {
-        Some(text) if split_host_port(text).is_none() => table.mistake(
+        Some(text) if one.host_and_port().is_none() => table.mistake(
             "advertise",
             &format!("`{text}` is not a host and a port"),
             "write for example \"sip.example.com:5061\"",

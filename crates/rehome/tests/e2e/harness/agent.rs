@@ -176,15 +176,6 @@ impl Agent {
         String::from_utf8_lossy(&tag).into_owned()
     }
 
-    /// Answers a request with 200 and this session description.
-    pub(crate) fn accept_with(&mut self, request: &Request, sdp: &str) {
-        let mut response = self.answer(request, StatusCode::OK);
-        response.headers.set(sip_message::HeaderName::ContentType, "application/sdp");
-        response.body = sdp.to_owned().into();
-        self.user_agent.respond(self.began.elapsed(), request, &response);
-        self.send();
-    }
-
     /// Receives all that has come and repeats what is due. Says whether anything happened.
     pub(crate) fn turn(&mut self) -> bool {
         let mut busy = false;

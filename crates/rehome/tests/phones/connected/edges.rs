@@ -24,8 +24,6 @@ use crate::script::Script;
 
 /// Edge 1 of two, which phones with connections prefer. Edge 2 is [`EDGE`], which never dies.
 pub(super) const FIRST: SocketAddr = sip_at(7);
-/// It stands for all edges.
-const NAME: &str = "sip.example.net";
 const LISTENERS: [(&str, u16); 3] = [("tcp", 5060), ("tls", 5061), ("wss", 8443)];
 /// The hosts of the relays.
 const RELAYS: [u8; 3] = [4, 5, 6];
@@ -54,9 +52,9 @@ impl Edges {
 
     fn start(stage: &Stage, edges: &[SocketAddr], relays: &[u8]) -> (Self, Vec<Node>) {
         let (dns, resolver) = serve_names(stage, edges);
-        let files = Authority::new("phones").issue_with(stage.folder(), NAME, |it| {
-            let names = [1, 2].map(|edge| name_of(edge).try_into().expect("it is ASCII"));
-            it.subject_alt_names.extend(names.map(SanType::DnsName));
+        let files = Authority::new("phones").issue_with(stage.folder(), &name_of(1), |it| {
+            let other = name_of(2).try_into().expect("it is ASCII");
+            it.subject_alt_names.push(SanType::DnsName(other));
         });
         let relay = |&host: &u8| {
             Rtpengine::start_at(stage.folder(), &format!("r{host}"), network::server(host), &[])
@@ -71,7 +69,8 @@ impl Edges {
             let engines: [(u16, &[SocketAddr], u32); 2] =
                 [(1, &[engine_1], 1), (2, &[engine_2], 0)];
             let admin = stage.address();
-            let text = config::balancer(admin, at, inner[place], &engines) + &listeners(at, &files);
+            let text = config::balancer(admin, at, inner[place], &engines)
+                + &listeners(&name_of(place + 1), at, &files);
             // On a busy machine an engine misses pings, and a new call would be refused.
             let patience = if is_full() { "" } else { "down_after_ms = 4500\n" };
             let text = text.replace("[balancer]\n", &format!("[balancer]\n{patience}"));
@@ -101,7 +100,7 @@ impl Edges {
 
     /// What the driver of a phone is told.
     pub(super) fn settings(&self, kind: Kind, transport: &str) -> Value {
-        let any = format!("sip:{NAME};transport={transport}");
+        let any = format!("sip:{};transport={transport}", name_of(1));
         let edges = match (kind, self.count) {
             _ if transport == "udp" => vec![format!("sip:{EDGE}")],
             (Kind::Browser, count) => {
@@ -155,13 +154,13 @@ fn name_of(edge: usize) -> String {
     format!("edge{edge}.{DOMAIN}")
 }
 
-fn listeners(at: SocketAddr, files: &CertificateFiles) -> String {
+fn listeners(name: &str, at: SocketAddr, files: &CertificateFiles) -> String {
     let keys = format!("certificate = {:?}\nkey = {:?}\n", files.cert_file, files.key_file);
     let listener = |(transport, port)| {
         let (ip, keys) = (at.ip(), if transport == "tcp" { "" } else { &keys });
         format!(
             "[[listener]]\ntransport = {transport:?}\nlisten = \"{ip}:{port}\"\n\
-             advertise = \"{NAME}:{port}\"\n{keys}\n"
+             advertise = \"{name}\"\n{keys}\n"
         )
     };
     LISTENERS.map(listener).concat()
@@ -174,10 +173,12 @@ fn serve_names(stage: &Stage, edges: &[SocketAddr]) -> (Script, PathBuf) {
         format!("no-resolv\nno-hosts\nlocal=/#/\nbind-interfaces\nlisten-address={ip}\n");
     for (number, edge) in (1..).zip(edges) {
         let (name, ip) = (name_of(number), edge.ip());
-        text += &format!(
-            "host-record={name},{NAME},{ip}\nsrv-host=_sip._tcp.{NAME},{name},5060,{number}\n\
-             srv-host=_sips._tcp.{NAME},{name},5061,{number}\n"
-        );
+        text += &format!("host-record={name},{ip}\n");
+        for target in (1..=edges.len()).map(name_of) {
+            let priority = if target == name { 1 } else { 2 };
+            text += &format!("srv-host=_sip._tcp.{name},{target},5060,{priority}\n");
+            text += &format!("srv-host=_sips._tcp.{name},{target},5061,{priority}\n");
+        }
     }
     let mut command = Command::new("dnsmasq");
     command.args(["--no-daemon", "-C"]).arg(stage.write("dnsmasq.conf", &text));
