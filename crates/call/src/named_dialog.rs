@@ -104,12 +104,12 @@ impl Call {
             let theirs = dialog.remote_tag.as_deref()?;
             if *header != HeaderName::TargetDialog && !is_within {
                 aimed.uri = Uri::parse(&dialog.target).ok()?.without_headers();
-                if let Some(line) = &dialog.line {
-                    line.hand_on(&mut aimed.headers);
-                }
                 if let Some(sender) = Identity::of(&aimed.headers) {
                     Identity { replaces_at: self.party_at(leg), ..sender }
                         .write(&mut aimed.headers);
+                }
+                if let Some(line) = &dialog.line {
+                    line.hand_on(&mut aimed.headers);
                 }
                 aimed.headers.remove(&HeaderName::Route);
                 for route in &dialog.routes {

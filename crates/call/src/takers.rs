@@ -55,7 +55,7 @@ impl Setting {
     fn claim(&self, request: &Request) -> Option<(u16, &str, Bytes)> {
         let view = KeyView::new(request);
         // In the record of the user, all calls to one user would share a lock and its limits.
-        let is_chained = is_of_invite(request) && self.chains_calls();
+        let is_chained = is_of_invite(request) && self.chains_calls() || self.keeps_state(request);
         let built_in = (0..).zip(&self.applications);
         let built_in = built_in.filter(|(number, _)| !is_chained || *number != REGISTRAR);
         let named = self.servlets.iter().map(|servlet| (number_of(servlet.name()), servlet));
@@ -66,6 +66,14 @@ impl Setting {
             };
             Some((number, servlet.name(), key?))
         })
+    }
+
+    /// Whether a SUBSCRIBE or PUBLISH is for the chain to keep. Without users and without the
+    /// notifier, an application may pass it on to the registrar, which redirects it.
+    fn keeps_state(&self, request: &Request) -> bool {
+        matches!(request.method, Method::Subscribe | Method::Publish)
+            && (self.takers(&request.method))
+                .any(|it| self.is_trusted.is_some() || it.name == "rehome.notifier")
     }
 
     /// The servlet that takes a request, and the record that it expects the request in.
