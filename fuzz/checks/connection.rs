@@ -1,4 +1,4 @@
-//! Checks what an edge makes of the bytes of a stream and of a WebSocket (RFC 3261 §18.3, RFC 7118),
+//! Checks what an edge makes of a stream and of a WebSocket (RFC 3261 §18.3, RFC 7118),
 //! and what it rewrites on the way out. The frames of WebSocket are a library's, and not checked.
 
 use bytes::Bytes;

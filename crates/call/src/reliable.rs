@@ -5,7 +5,7 @@
 //! that is reliable on both legs is *tied*: the caller's PRACK becomes the callee's (`prack`). All
 //! others are acknowledged on their own leg. The state is part of the INVITE's transactions.
 //!
-//! Deliberately absent: preconditions (RFC 3312), and proxied calls, whose phones speak it directly.
+//! Deliberately absent: preconditions (RFC 3312), and proxied calls, whose phones speak it.
 
 pub(crate) mod hearing;
 pub(crate) mod prack;
