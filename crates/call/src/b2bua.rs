@@ -91,13 +91,7 @@ impl Stepper<'_> {
                 (to, OutboundLeg { target, next_hop: None, ..outbound }, routes)
             }
             None => {
-                let to = self.known().next_route(serving, request).or_else(|| {
-                    match &outbound.next_hop {
-                        Some(NextHop::Addr(addr)) => Some(Destination::from(*addr)),
-                        Some(NextHop::Host { host, port }) => Some(at(host.clone(), *port)),
-                        None => destination(&outbound.target),
-                    }
-                });
+                let to = self.known().next_route(serving, request).or_else(|| chosen(&outbound));
                 let outbound = match to_phone {
                     Some(_) => outbound,
                     None => self.known().without_callers_transport(serving, request, outbound),
@@ -348,6 +342,15 @@ impl Stepper<'_> {
         }
         leg.sdp = if at.len() <= bytes_max { body.slice(at.clone()) } else { Bytes::new() };
         session_description::raised(&body, at, leg.sdp_offset)
+    }
+}
+
+/// Where an application has said that a leg goes.
+fn chosen(outbound: &OutboundLeg) -> Option<Destination> {
+    match &outbound.next_hop {
+        Some(NextHop::Addr(addr)) => Some(Destination::from(*addr)),
+        Some(NextHop::Host { host, port }) => Some(at(host.clone(), *port)),
+        None => destination(&outbound.target),
     }
 }
 

@@ -268,14 +268,7 @@ impl Engine {
                     return self.put_off(now, key, ahead);
                 }
                 Err(Failure::Panicked { over: Some(index), what }) => {
-                    self.stats.panics += 1;
-                    let arrival = turn.arrivals.remove(index);
-                    // Of a call that begins nothing is kept: a stranger may begin any number.
-                    if start.header().is_some() {
-                        self.tell_strike(key, grant, StrikeKind::Panicked, what, &arrival.raw);
-                    }
-                    self.refuse(&arrival, StatusCode::SERVER_INTERNAL_ERROR);
-                    self.tier.out.extend(receipt::all(&[arrival]));
+                    drop_panicked(self, &work, turn.arrivals.remove(index), what);
                     match start {
                         Start::Begin { .. } => return self.work_nothing(now, key, turn, grant),
                         Start::Ghost => return self.unlock(key, grant.token),
@@ -516,6 +509,17 @@ pub(crate) struct Work<'a> {
     pub(crate) start: Start<'a>,
     pub(crate) due: bool,
     pub(crate) resume: bool,
+}
+
+/// Ends a message over which the step has panicked.
+fn drop_panicked(engine: &mut Engine, work: &Work<'_>, arrival: Arrival, what: String) {
+    engine.stats.panics += 1;
+    // Of a call that begins nothing is kept: a stranger may begin any number.
+    if work.start.header().is_some() {
+        engine.tell_strike(work.key, work.grant, StrikeKind::Panicked, what, &arrival.raw);
+    }
+    engine.refuse(&arrival, StatusCode::SERVER_INTERNAL_ERROR);
+    engine.tier.out.extend(receipt::all(&[arrival]));
 }
 
 /// Works a turn without an INVITE that is hindered. What came behind one that waits, such as its
