@@ -12,12 +12,12 @@ pub(crate) mod registration;
 pub(crate) mod state;
 
 use interface::identity::Identity;
-use sip_message::{Method, Request};
+use sip_message::{HeaderName, Method, Request};
 
 use crate::compose::{Outgoing, destination};
 pub use crate::setting::trunk::{CallerProfile, Carrier, Proof, Register, Trunk};
 use crate::step::Stepper;
-use crate::{Destination, Setting};
+use crate::{Destination, Setting, reliable};
 pub use registration::{Standing, inquiry};
 use state::Login;
 
@@ -77,8 +77,22 @@ pub(crate) fn prepare(
         };
         leg.trunk.clone_from(&trunk.name);
         caller::present(trunk, leg, &mut outgoing.request);
+        if trunk.has_password {
+            offer_prack(step.setting, &mut outgoing.request);
+        }
     }
     let trunk = named(step.setting, leg.trunk.as_bytes()).filter(|trunk| trunk.has_password)?;
     leg.is_challenging = false;
     Some(Login::to(&trunk.name))
+}
+
+/// Spares the 421 of a carrier that wants PRACK: we have the password that it may ask for then.
+fn offer_prack(setting: &Setting, request: &mut Request) {
+    if request.method == Method::Invite
+        && !request.body.is_empty()
+        && reliable::is_spoken(setting)
+        && !request.headers.has_option_tag(&HeaderName::Supported, "100rel")
+    {
+        reliable::name_in(&mut request.headers, HeaderName::Supported);
+    }
 }
