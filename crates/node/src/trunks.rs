@@ -18,8 +18,12 @@ use crate::log_budget::LogBudget;
 const EVERY: Duration = Duration::from_secs(1);
 /// An answer about a registration is believed for so long.
 const BELIEVED_FOR: Duration = Duration::from_secs(5);
-/// The ticket of the first trunk's inquiries. Those of programs count up from 1.
-const FIRST_TICKET: u64 = u64::MAX - 0xffff;
+/// The ticket of the first trunk's inquiries. Those of programs count up from 1, and the engine
+/// keeps the highest bit for itself.
+const FIRST_TICKET: u64 = 1 << 62;
+/// How many unanswered inquiries ask for a new registration. Each may have caused one, and a
+/// carrier locks an account that keeps coming with a wrong password.
+const ANEW_MAX: u8 = 3;
 
 #[derive(Default)]
 pub(crate) struct Trunks {
@@ -32,9 +36,10 @@ struct Watched {
     name: String,
     registers: bool,
     carrier: Arc<Carrier>,
-    /// [`Carrier::passwords`] at the last inquiry, and at the last one that was answered.
+    /// [`Carrier::passwords`] at the last inquiry.
     asked_with: Option<u64>,
-    heard_with: Option<u64>,
+    /// Inquiries that may still ask for a new registration.
+    anew_left: u8,
     standing: Option<(Standing, Instant)>,
     challenges: u64,
     logins_refused: u64,
@@ -78,8 +83,12 @@ impl Trunks {
         let all = self.all.iter_mut().zip(FIRST_TICKET..);
         let asked =
             all.filter(|(trunk, _)| trunk.registers && is_serving).map(|(trunk, ticket)| {
-                trunk.asked_with = Some(trunk.carrier.passwords());
-                let is_anew = trunk.asked_with != trunk.heard_with;
+                let passwords = trunk.carrier.passwords();
+                if trunk.asked_with.replace(passwords) != Some(passwords) {
+                    trunk.anew_left = ANEW_MAX;
+                }
+                let is_anew = trunk.anew_left > 0;
+                trunk.anew_left -= u8::from(is_anew);
                 engine::Input::Told(Box::new(inquiry(&trunk.name, ticket, is_anew)))
             });
         asked.collect()
@@ -91,7 +100,7 @@ impl Trunks {
         let Some(trunk) = index.and_then(|index| self.all.get_mut(index)) else { return false };
         match heard {
             Heard::Taken { call, .. } => {
-                trunk.heard_with = trunk.asked_with;
+                trunk.anew_left = 0;
                 trunk.note(now, serde_json::from_str(call).unwrap_or_default());
             }
             Heard::Nobody => {

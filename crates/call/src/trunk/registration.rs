@@ -101,7 +101,7 @@ pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
         }));
     }
     let standing = keep(step, |keeper| {
-        if (begins || told.body == ANEW) && keeper.state.attempt.is_none() {
+        if begins || told.body == ANEW {
             keeper.register(0);
         }
         keeper.standing()
