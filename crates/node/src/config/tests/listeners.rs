@@ -1,0 +1,46 @@
+//! What is said of `[[listener]]` and `[connections]`.
+
+use super::*;
+
+/// The same as [`check_golden`], where `DIR` is a folder with certificates.
+fn check_with_files(name: &str, more: &str) {
+    let (scratch, ca) = (Scratch::new(name), Authority::new("ca"));
+    ca.issue(scratch.path(), "sip.test");
+    issue(&ca, scratch.path(), "ended.test", Valid::Ended);
+    issue(&ca, scratch.path(), "soon.test", Valid::For(Duration::from_secs(300_000)));
+    let [chain, key] = ["sip.test.pem", "sip.test.key"].map(|it| std::fs::read_to_string(scratch.path().join(it)).unwrap());
+    let pasted = format!("\u{feff}{key}{chain}").replace('\n', " \r\n  ");
+    std::fs::write(scratch.path().join("pasted.pem"), pasted).unwrap();
+    let folder = scratch.path().to_str().unwrap();
+    let mut checked = parse("site.toml", &(whole() + &more.replace("DIR", folder)), None);
+    for mistake in checked.as_mut().err().into_iter().flatten() {
+        mistake.what = mistake.what.replace(folder, "DIR");
+    }
+    compare_golden(name, checked);
+}
+
+#[test]
+fn each_mistake_of_a_listener_is_told_at_its_line() {
+    let text = "[[listener]]\ntransport = 'udp'\nlisten = '127.0.0.1:0'\n\
+        [[listener]]\ntransport = 'tls'\nlisten = '0.0.0.0:8080'\nadvertise = 'sip.test'\n\
+        [[listener]]\ntransport = 'ws'\nlisten = '127.0.0.1:80'\nclient_ca = 'DIR/sip.test.pem'\n\
+        [[listener]]\ntransport = 'wss'\nlisten = '127.0.0.1:80'\n\
+        certificate = 'DIR/sip.test.pem'\nkey = 'DIR/soon.test.key'\nclient_ca = 'DIR/none'\n\
+        more_certificates = [{ certificate = 'DIR/sip.test.key', key = 'DIR/sip.test.pem' }]\n\
+        [connections]\nkey = 'DIR/sip.test.key'\nca = 'DIR'\nread_within_ms = 30\n";
+    check_with_files("listener_mistakes", text);
+    let framed = "edge = { listen = '127.0.0.1:6060', balancers = ['127.0.0.1:6061'] }";
+    let framed = changed("listen = \"127.0.0.1:5060\"", framed);
+    let listener = "[[listener]]\ntransport = 'tcp'\nlisten = '127.0.0.1:5060'\n";
+    check_golden("listener_behind_balancer", &(framed + listener), None);
+}
+
+#[test]
+fn a_listener_that_peers_may_refuse_starts_with_warnings() {
+    let text = "[[listener]]\ntransport = 'TLS'\nlisten = '[::1]:5061'\n\
+        certificate = 'DIR/ended.test.pem'\nkey = 'DIR/ended.test.key'\n\
+        [[listener]]\ntransport = 'wss'\nlisten = '[::]:443'\nadvertise = 'soon.test:443'\n\
+        certificate = 'DIR/pasted.pem'\nkey = 'DIR/pasted.pem'\n\
+        more_certificates = [{ certificate = 'DIR/soon.test.pem', key = 'DIR/soon.test.key' }]\n";
+    check_with_files("listener_warnings", text);
+}
