@@ -96,11 +96,12 @@ impl Sockets {
         let listeners = config.listener.iter().enumerate().map(open).collect::<io::Result<_>>()?;
         let random = ring::rand::generate(&ring::rand::SystemRandom::new());
         let random = random.map_err(|_| io::Error::other("the system gives no random numbers"))?;
+        let room = tcp::make_room()?;
         let edge = edge::Config {
             life: u64::from_le_bytes(random.expose()),
             listeners: config.listener.iter().map(Listener::advertised).collect(),
             t1: Duration::from_millis(config.timers.t1_ms.clamp(1, 60_000)),
-            bounds: bounds_within(config, tcp::make_room()?),
+            bounds: bounds_within(config, room),
         };
         let sockets = Self {
             bell,
@@ -108,7 +109,7 @@ impl Sockets {
             sockets: HashMap::new(),
             unflushed: Vec::new(),
             area: vec![0; AREA_BYTES].into(),
-            lingering: Arc::new(Semaphore::new(LINGERING_MAX)),
+            lingering: Arc::new(Semaphore::new(LINGERING_MAX.min(room / 4))),
             from,
             tls: Renewed::new(config.connections.files()),
             keep_alive_s: config.connections.keep_alive_s(),

@@ -3,6 +3,7 @@
 
 mod application;
 mod call;
+mod connections;
 mod crossing;
 mod load;
 mod memory;
@@ -45,6 +46,10 @@ enum What {
         #[arg(long)]
         json: bool,
     },
+    /// Memory of an idle TLS connection beside Kamailio; CPU time per call over TCP, TLS and UDP.
+    #[command(after_help = "Examples:\n  cargo xtask bench connections --json\n  \
+                  cargo xtask bench connections --idle 1000 --rate 100 --rounds 1")]
+    Connections(connections::Options),
     /// Lag, bytes, CPU against the delay, take-over and bulk activation between two sites; root.
     ///
     /// Two sites of 2 engines and 2 x 2 replicas in network namespaces, each with its etcd and
@@ -88,6 +93,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
     match Cli::try_parse_from(all) {
         Ok(Cli { what: What::Application(options) }) => application::run(root, &options),
         Ok(Cli { what: What::Call { seconds, json } }) => call::run(root, seconds, json),
+        Ok(Cli { what: What::Connections(options) }) => connections::run(root, &options),
         Ok(Cli { what: What::Crossing(options) }) => crossing::run(root, &options),
         Ok(Cli { what: What::Memory { calls, json } }) => memory::run(root, calls, json),
         Ok(Cli { what: What::Register(options) }) => register::run(root, &options),

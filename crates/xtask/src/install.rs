@@ -68,7 +68,16 @@ pub(crate) const BENCH: &[Program] = &[
 
 /// What calls and registrations are compared with.
 pub(crate) const PEER: Program =
-    Program { name: "kamailio", package: "kamailio", what_for: "the peer of two benches" };
+    Program { name: "kamailio", package: "kamailio", what_for: "the peer of the benches" };
+
+/// What the bench of connections needs.
+pub(crate) const CONNECTIONS: &[Program] = &[
+    LOAD,
+    PEER,
+    Program { name: "tls.so", package: "kamailio-tls-modules", what_for: "the TLS of the peer" },
+    Program { name: "openssl", package: "openssl", what_for: "a certificate" },
+    Program { name: "python3", package: "python3", what_for: "the phones" },
+];
 
 /// What places the calls of every bench.
 pub(crate) const LOAD: Program =

@@ -100,6 +100,9 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
     if arguments.first().is_some_and(|name| name == "application") {
         return install::ensure(&[install::LOAD]).and_then(|()| bench::run(root, arguments));
     }
+    if arguments.first().is_some_and(|name| name == "connections") {
+        return install::ensure(install::CONNECTIONS).and_then(|()| bench::run(root, arguments));
+    }
     if arguments.first().is_some_and(|name| name == "register") {
         install::ensure(&[install::LOAD, install::PEER])?;
         return bench::run(root, arguments);

@@ -2,6 +2,7 @@
 
 mod admission;
 mod applications;
+mod listeners;
 mod media;
 mod next_hops;
 mod trunk;
@@ -388,6 +389,8 @@ fn faults_on_purpose_are_refused_unless_they_are_allowed() {
 fn the_manual_s_examples_can_start() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operating/examples");
     let mut roles = Vec::new();
+    let scratch = Scratch::new("examples");
+    let sip = Authority::new("ca").issue(scratch.path(), "sip.example.com");
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_none_or(|extension| extension != "toml") {
@@ -395,7 +398,9 @@ fn the_manual_s_examples_can_start() {
         }
         let name = path.display().to_string();
         let text = std::fs::read_to_string(&path).unwrap();
-        // The file of the secret is the reader's to make.
+        // The files of the certificate and the secret are the reader's to make.
+        let text = text.replace("\"sip.pem\"", &format!("{:?}", sip.cert_file));
+        let text = text.replace("\"sip.key\"", &format!("{:?}", sip.key_file));
         let (file, literal) = ("secret_file = \"secret.hex\"", format!("secret = \"{SECRET}\""));
         let makes_its_own = name.contains("examples/office");
         assert!(makes_its_own || text.contains(file), "{name} names the secret as the manual does");

@@ -51,6 +51,7 @@ mod tier_turns;
 mod topologies;
 mod torture;
 mod transfer;
+mod transports;
 mod trunk;
 mod upgrade;
 mod users;

@@ -21,14 +21,14 @@ const SILENT_AFTER: Duration = Duration::from_millis(600);
 /// "Alive" means that OPTIONS is answered within this.
 const ALIVE_WITHIN: Duration = Duration::from_secs(1);
 /// Ports at which the Vias of the messages want their answers.
-const ANSWER_PORTS: [u16; 3] = [5060, 5050, 5070];
+pub(crate) const ANSWER_PORTS: [u16; 3] = [5060, 5050, 5070];
 
 /// Where we differ from the manifest, and why that is right.
 const OTHERWISE: [(&str, &str); 0] = [];
 
 /// What became of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Outcome {
+pub(crate) enum Outcome {
     /// The first answer other than 100.
     Answered(u16),
     /// It went on to the callee.
@@ -38,7 +38,7 @@ enum Outcome {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
+pub(crate) enum Verdict {
     AsManifest,
     Tolerated,
     Otherwise,
@@ -58,7 +58,7 @@ fn rfc_4475_at_the_port() {
     let probe = listen(probe_at);
     let (mut counts, mut others) = ([0_u32; 3], Vec::new());
     let mut slowest = Duration::ZERO;
-    for (number, row) in manifest().iter().enumerate() {
+    for (number, row) in manifest("rfc4475").iter().enumerate() {
         let outcome = send(row, number, sip, &callee);
         slowest = slowest.max(check_alive(&probe, sip, number, &row["file"]));
         let verdict = judge(row, outcome);
@@ -98,7 +98,8 @@ fn send(
 ) -> Outcome {
     let ip = Ipv4Addr::new(127, 44, 75, u8::try_from(number + 1).expect("about fifty messages"));
     let sockets = ANSWER_PORTS.map(|port| listen((ip, port).into()));
-    let bytes = std::fs::read(folder().join(&row["file"])).expect("the manifest names files");
+    let bytes =
+        std::fs::read(folder("rfc4475").join(&row["file"])).expect("the manifest names files");
     callee.clear();
     sockets[0].send_to(&bytes, sip).expect("loopback takes a datagram");
     let began = Instant::now();
@@ -123,7 +124,7 @@ fn send(
 }
 
 /// The manifest's messages, for a back-to-back user agent that keeps no registrations.
-fn judge(row: &BTreeMap<String, String>, outcome: Outcome) -> Verdict {
+pub(crate) fn judge(row: &BTreeMap<String, String>, outcome: Outcome) -> Verdict {
     use Outcome::{Answered, Forwarded, Silence};
     let is_response = row["kind"] == "response";
     // A well-formed request is read and gets past the parser; a response for nobody goes nowhere.
@@ -213,13 +214,13 @@ impl Callee {
     }
 }
 
-fn listen(at: SocketAddr) -> UdpSocket {
+pub(crate) fn listen(at: SocketAddr) -> UdpSocket {
     let socket = UdpSocket::bind(at).unwrap_or_else(|error| panic!("{at}: {error}"));
     socket.set_nonblocking(true).expect("a socket can be made non-blocking");
     socket
 }
 
-fn folder() -> PathBuf {
+pub(crate) fn folder(corpus: &str) -> PathBuf {
     let corpora = std::env::var_os("REHOME_CORPORA").map_or_else(
         || {
             let manifest = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
@@ -227,19 +228,19 @@ fn folder() -> PathBuf {
         },
         PathBuf::from,
     );
-    let folder = corpora.join("rfc4475");
+    let folder = corpora.join(corpus);
     assert!(
         folder.join("manifest.csv").is_file(),
-        "the RFC 4475 torture messages are not in {}: unpack the messages of its Appendix A there, \
-         with their manifest.csv, or set REHOME_CORPORA to the folder that holds rfc4475/",
+        "the torture messages are not in {}: unpack the messages of the RFC's Appendix A there, \
+         with their manifest.csv, or set REHOME_CORPORA to the folder that holds {corpus}/",
         folder.display(),
     );
     folder
 }
 
 /// The rows of the manifest by column name.
-fn manifest() -> Vec<BTreeMap<String, String>> {
-    let bytes = std::fs::read(folder().join("manifest.csv")).expect("it was found");
+pub(crate) fn manifest(corpus: &str) -> Vec<BTreeMap<String, String>> {
+    let bytes = std::fs::read(folder(corpus).join("manifest.csv")).expect("it was found");
     let text = String::from_utf8_lossy(&bytes).into_owned();
     let mut lines = text.lines().map(fields);
     let columns = lines.next().expect("the first line names the columns");

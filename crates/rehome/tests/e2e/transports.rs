@@ -73,7 +73,10 @@ fn calls_pass(rig: &mut Rig) {
         assert!(metrics.contains(&format!("rehome_connections{{transport=\"{transport}\"}} 1\n")));
         rig.wait_logged(&format!("listening transport={transport} listen={}", rig.at(transport)));
         wait_for("the keep-alive of TCP", PATIENCE, || {
-            let listed = Command::new("ss").arg("-tno").arg(format!("sport = :{}", port(transport))).output();
+            let listed = Command::new("ss")
+                .arg("-tno")
+                .arg(format!("sport = :{}", port(transport)))
+                .output();
             text(&listed.expect("iproute2 has it").stdout).contains("keepalive").then_some(())
         });
     }

@@ -73,6 +73,20 @@ impl Server {
         cpu_ns(&self.child.id().to_string())
     }
 
+    /// Memory of the whole process group that is in RAM, in bytes, without that of files. A page
+    /// that its processes share counts once.
+    pub(crate) fn pss_bytes(&self) -> Result<u64, String> {
+        let of_member = |entry: std::fs::DirEntry| {
+            let read = |name| std::fs::read_to_string(entry.path().join(name)).ok();
+            ticks_of(&read("stat")?, self.child.id())?;
+            let sums = read("smaps_rollup")?;
+            Some(bytes_of(&sums, "Pss_Anon:")? + bytes_of(&sums, "Pss_Shmem:")?)
+        };
+        let entries = std::fs::read_dir("/proc").map_err(|error| format!("/proc: {error}"))?;
+        let sum = entries.flatten().filter_map(of_member).reduce(|sum, one| sum + one);
+        sum.ok_or_else(|| format!("/proc does not tell the memory of {}", self.name))
+    }
+
     /// Memory of the process that is in RAM, in bytes.
     pub(crate) fn rss_bytes(&self) -> Result<u64, String> {
         let file = format!("/proc/{}/status", self.child.id());
@@ -96,7 +110,11 @@ pub(crate) fn cpu_ns(process: &str) -> Result<u64, String> {
 }
 
 fn rss_of(status: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    bytes_of(status, "VmRSS:")
+}
+
+fn bytes_of(text: &str, name: &str) -> Option<u64> {
+    let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     let kib: u64 = line.trim().strip_suffix(" kB")?.parse().ok()?;
     Some(kib * 1024)
 }

@@ -87,7 +87,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     report(root, options, &rows)
 }
 
-fn build(root: &Path) -> Result<PathBuf, String> {
+pub(super) fn build(root: &Path) -> Result<PathBuf, String> {
     run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
     Ok(root.join("target/release/rehome"))
 }

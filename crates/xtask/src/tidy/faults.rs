@@ -5,8 +5,12 @@
 use std::path::Path;
 
 const TABLE: &str = "docs/faults.md";
-/// Faults of disks, queues and sites, and the one of an operator's orders.
-const IDS: [std::ops::RangeInclusive<u32>; 2] = [15..=44, 57..=57];
+
+/// Faults of disks, queues and sites, the one of an operator's orders, and those of connections.
+fn ids() -> impl Iterator<Item = String> {
+    let of_sites = (15..=44).chain([57]).map(|number| format!("D{number}"));
+    of_sites.chain((2..=7).map(|number| format!("H{number:02}")))
+}
 
 /// Findings in the table of faults.
 pub(super) fn check(root: &Path) -> Result<Vec<String>, String> {
@@ -19,22 +23,22 @@ pub(super) fn check(root: &Path) -> Result<Vec<String>, String> {
 
 fn findings(table: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String> {
     let mut findings = Vec::new();
-    for id in IDS.into_iter().flatten() {
-        let begins = format!("| D{id} |");
+    for id in ids() {
+        let begins = format!("| {id} |");
         let rows: Vec<&str> = table.lines().filter(|line| line.starts_with(&begins)).collect();
         let [row] = rows[..] else {
-            findings.push(format!("{TABLE}: {} rows of D{id}, not one", rows.len()));
+            findings.push(format!("{TABLE}: {} rows of {id}, not one", rows.len()));
             continue;
         };
         let named = tests_of(row);
         if named.is_empty() {
-            findings.push(format!("{TABLE}: D{id} names no test"));
+            findings.push(format!("{TABLE}: {id} names no test"));
         }
         for (test, file) in named {
             match source(file) {
-                None => findings.push(format!("{TABLE}: D{id}: there is no crates/{file}")),
+                None => findings.push(format!("{TABLE}: {id}: there is no crates/{file}")),
                 Some(source) if source.contains(&format!("fn {test}(")) => {}
-                Some(_) => findings.push(format!("{TABLE}: D{id}: no `{test}` in {file}")),
+                Some(_) => findings.push(format!("{TABLE}: {id}: no `{test}` in {file}")),
             }
         }
     }
@@ -65,8 +69,8 @@ mod tests {
 
     #[test]
     fn a_row_names_tests_that_exist() {
-        let ids = IDS.into_iter().flatten();
-        let rows = ids.map(|id| format!("| D{id} | x | `a_test`, `b_test` in `one.rs` | `X=y` |"));
+        let ids = ids();
+        let rows = ids.map(|id| format!("| {id} | x | `a_test`, `b_test` in `one.rs` | `X=y` |"));
         let table: Vec<String> = rows.collect();
         let source =
             |file: &str| (file == "one.rs").then(|| "fn a_test() {}\nfn b_test() {}".to_owned());

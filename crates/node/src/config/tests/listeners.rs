@@ -8,7 +8,8 @@ fn check_with_files(name: &str, more: &str) {
     ca.issue(scratch.path(), "sip.test");
     issue(&ca, scratch.path(), "ended.test", Valid::Ended);
     issue(&ca, scratch.path(), "soon.test", Valid::For(Duration::from_secs(300_000)));
-    let [chain, key] = ["sip.test.pem", "sip.test.key"].map(|it| std::fs::read_to_string(scratch.path().join(it)).unwrap());
+    let [chain, key] = ["sip.test.pem", "sip.test.key"]
+        .map(|it| std::fs::read_to_string(scratch.path().join(it)).unwrap());
     let pasted = format!("\u{feff}{key}{chain}").replace('\n', " \r\n  ");
     std::fs::write(scratch.path().join("pasted.pem"), pasted).unwrap();
     let folder = scratch.path().to_str().unwrap();

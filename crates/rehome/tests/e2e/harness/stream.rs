@@ -173,6 +173,19 @@ impl Stream {
         self.try_next().unwrap_or_else(|| panic!("the {} connection ended", self.transport))
     }
 
+    /// Sends a keep-alive and waits for its answer; says whether that came.
+    pub(crate) fn ping(&mut self) -> bool {
+        let before = self.pongs;
+        self.send("\r\n\r\n");
+        let mut messages = BytesMut::new();
+        while self.pongs == before && self.read() {
+            messages.extend(std::iter::from_fn(|| self.framed()));
+        }
+        messages.extend_from_slice(&self.unread);
+        self.unread = messages;
+        self.pongs > before
+    }
+
     /// Whether the other end has closed it. What came before can still be taken.
     pub(crate) fn is_closed(&mut self) -> bool {
         self.read_all();
@@ -201,7 +214,8 @@ impl Stream {
             },
         };
         match read.map_err(|error| error.kind()) {
-            Err(ErrorKind::WouldBlock | ErrorKind::Interrupted) => return false,
+            Err(ErrorKind::WouldBlock) => return false,
+            Err(ErrorKind::Interrupted) => {}
             Ok(bytes) if !bytes.is_empty() => self.unread.extend_from_slice(&bytes),
             Ok(_) | Err(_) => self.has_ended = true,
         }

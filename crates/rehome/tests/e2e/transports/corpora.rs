@@ -32,7 +32,8 @@ fn over_tcp(file: &str, over_udp: &Seen, is_patient: bool) -> Seen {
 
 #[test]
 fn h02_rfc_4475_over_tcp_whole_and_split_at_every_byte() {
-    let rows: Vec<Row> = manifest("rfc4475").into_iter().filter(|it| it["class"] != "extra").collect();
+    let rows: Vec<Row> =
+        manifest("rfc4475").into_iter().filter(|it| it["class"] != "extra").collect();
     assert_eq!(rows.len(), 49);
     let read = |row: &Row| std::fs::read(folder("rfc4475").join(&row["file"])).unwrap();
     let messages: Vec<Vec<u8>> = rows.iter().map(read).collect();
@@ -52,14 +53,17 @@ fn h02_rfc_4475_over_tcp_whole_and_split_at_every_byte() {
             be_busy(&mut rig);
         }
         let expected = rows.iter().zip(&over_udp);
-        let expected: Vec<_> = expected.map(|(row, udp)| over_tcp(&row["file"], udp, piece == 1)).collect();
+        let expected: Vec<_> =
+            expected.map(|(row, udp)| over_tcp(&row["file"], udp, piece == 1)).collect();
         let look = |at: usize, seen: &mut Seen| {
             seen.1 = streams[at].is_closed();
             seen.0.extend(std::iter::from_fn(|| streams[at].poll()).map(|it| status(&it)));
         };
         gather(&mut rig, &rows, look, |at, seen| *seen == expected[at]);
         let same = expected.iter().zip(&over_udp).filter(|(tcp, udp)| tcp == udp).count();
-        rig.plan.stage.say(&format!("{name}: {same} of 49 as over UDP, the others as streams must"));
+        rig.plan
+            .stage
+            .say(&format!("{name}: {same} of 49 as over UDP, the others as streams must"));
     }
 }
 
@@ -109,7 +113,9 @@ fn gather(
 fn be_busy(rig: &mut Rig) {
     rig.callee.turn();
     while let Some(heard) = rig.callee.take(|_| true) {
-        if let Message::Request(request) = heard.message && request.method != Method::Ack {
+        if let Message::Request(request) = heard.message
+            && request.method != Method::Ack
+        {
             rig.callee.respond(&request, 486);
         }
     }
@@ -127,7 +133,8 @@ fn rfc_5118_over_ipv6_sockets() {
     let mut rig = Plan { ip, ..Plan::new("rfc-5118") }.start();
     let sockets = [5060, 6050, 19_823].map(|port| listen((ip, port).into()));
     let mut streams = TRANSPORTS.map(|transport| rig.open(transport));
-    let rows: Vec<Row> = manifest("rfc5118").into_iter().filter(|it| it["file"].starts_with("send/")).collect();
+    let rows: Vec<Row> =
+        manifest("rfc5118").into_iter().filter(|it| it["file"].starts_with("send/")).collect();
     assert_eq!(rows.len(), 12);
     for (number, row) in rows.iter().enumerate() {
         let message = std::fs::read_to_string(folder("rfc5118").join(&row["file"])).unwrap();

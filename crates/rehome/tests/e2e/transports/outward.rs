@@ -16,12 +16,15 @@ use crate::harness::stream::{self, NAME, PATIENCE, Stream};
 use crate::harness::wait_for;
 
 fn routes(all: &[(&str, &str)]) -> String {
-    all.iter().map(|(user, hop)| format!("{{ user_prefix = '{user}', next_hop = '{hop}' }},")).collect()
+    all.iter()
+        .map(|(user, hop)| format!("{{ user_prefix = '{user}', next_hop = '{hop}' }},"))
+        .collect()
 }
 
 /// Calls `user` with a session description that is longer by `more` lines.
 fn invite(phone: &mut Agent, user: &str, more: usize) -> Dialog {
-    let mut dialog = Dialog::outgoing(phone, "sip:phone@127.0.0.1", &format!("sip:{user}@127.0.0.1"));
+    let mut dialog =
+        Dialog::outgoing(phone, "sip:phone@127.0.0.1", &format!("sip:{user}@127.0.0.1"));
     let mut invite = dialog.request(phone, Method::Invite);
     invite.body = (text(&invite.body) + &"a=padding\r\n".repeat(more)).into();
     phone.ask(&invite);
@@ -89,7 +92,8 @@ fn a_next_hop_over_tls_must_prove_its_name_and_its_connection_is_reused() {
     // RFC 5923: nobody listens at 7004, but a client with a certificate offers its connection.
     let pbx = super::tls::connect((NAME, 7000), &rustls::version::TLS13, &good, Some(&good));
     let mut pbx = Agent::over("pbx", pbx.unwrap());
-    let mut hello = Dialog::outgoing(&mut pbx, "sip:pbx@localhost", "sip:127.0.0.1:6060").request(&mut pbx, Method::Options);
+    let mut hello = Dialog::outgoing(&mut pbx, "sip:pbx@localhost", "sip:127.0.0.1:6060")
+        .request(&mut pbx, Method::Options);
     hello.headers.set(HeaderName::Via, "SIP/2.0/TLS localhost:7004;branch=z9hG4bKhello;alias");
     pbx.ask(&hello);
     rig::response(&mut pbx, &Method::Options);

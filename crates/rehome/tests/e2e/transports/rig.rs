@@ -87,11 +87,15 @@ impl Plan {
         let [admin, engine] = [(); 2].map(|()| stage.address());
         let (mut nodes, mut inners) = (Vec::new(), Vec::new());
         for number in 1..=self.balancers {
-            let (ip, [admin, inner]) = ([127, 0, 0, number].into(), [(); 2].map(|()| stage.address()));
+            let (ip, [admin, inner]) =
+                ([127, 0, 0, number].into(), [(); 2].map(|()| stage.address()));
             let outer = SocketAddr::new(ip, sip.port());
             let text = config::balancer(admin, outer, inner, &[(1, &[engine], 1)]);
             // No engine dies here, and one that a busy machine holds up must not count as dead.
-            let text = text.replace("[balancer]\n", "[balancer]\ndown_after_ms = 20000\ndead_after_ms = 60000\n");
+            let text = text.replace(
+                "[balancer]\n",
+                "[balancer]\ndown_after_ms = 10000\ndead_after_ms = 30000\n",
+            );
             let text = text + &self.edge_sections(ip);
             nodes.push(Node::start(stage, &format!("edge{number}"), &text, admin));
             inners.push(inner.to_string());
@@ -158,7 +162,11 @@ impl Rig {
 }
 
 /// The callee answers the INVITE that is on its way; returns its dialog and that INVITE.
-pub(super) fn connect(phone: &mut Agent, near: &mut Dialog, callee: &mut Agent) -> (Dialog, Request) {
+pub(super) fn connect(
+    phone: &mut Agent,
+    near: &mut Dialog,
+    callee: &mut Agent,
+) -> (Dialog, Request) {
     let invite = request(callee, &Method::Invite);
     let tag = callee.respond(&invite, 200);
     let answer = response(phone, &Method::Invite);

@@ -31,9 +31,11 @@ pub(super) fn connect(
 fn a_listener_chooses_asks_for_and_renews_certificates() {
     let plan = Plan::new("transports-tls").with_balancers(1);
     let (files, folder) = (plan.files.clone(), plan.stage.folder().to_owned());
-    let [by_address, wild] = ["127.0.0.1", "*.other.test"].map(|it| plan.authority.issue(&folder, it));
+    let [by_address, wild] =
+        ["127.0.0.1", "*.other.test"].map(|it| plan.authority.issue(&folder, it));
     let pbx = Authority::new("of clients").issue(&folder, "pbx.test");
-    let more = [&files, &wild].map(|it| format!("{{ certificate = {:?}, key = {:?} }}", it.cert_file, it.key_file));
+    let more = [&files, &wild]
+        .map(|it| format!("{{ certificate = {:?}, key = {:?} }}", it.cert_file, it.key_file));
     let listeners = stream::listener("tls", (HERE, 7001).into(), &by_address)
         + &format!("more_certificates = [{}]\n", more.join(", "))
         + &stream::listener("tls", (HERE, 7002).into(), &files)
@@ -41,7 +43,10 @@ fn a_listener_chooses_asks_for_and_renews_certificates() {
     let mut rig = plan.with(&listeners).start();
     for version in [&TLS12, &TLS13] {
         let works = |name, port, own| connect((name, port), version, &files, own).is_some();
-        assert_eq!([None, Some(&wild), Some(&pbx)].map(|it| works(NAME, 7002, it)), [false, false, true]);
+        assert_eq!(
+            [None, Some(&wild), Some(&pbx)].map(|it| works(NAME, 7002, it)),
+            [false, false, true]
+        );
         // A client that connects to an address asks for no name.
         let names = ["127.0.0.1", NAME, "a.other.test", "third.test"];
         assert_eq!(names.map(|name| works(name, 7001, None)), [true, true, true, false]);
@@ -52,7 +57,8 @@ fn a_listener_chooses_asks_for_and_renews_certificates() {
     let mut open = rig.open("tls");
     std::fs::create_dir(folder.join("new")).unwrap();
     let new = Authority::new("the next").issue(&folder.join("new"), NAME);
-    let shown = || [&files, &new].map(|it| connect((NAME, port("tls")), &TLS13, it, None).is_some());
+    let shown =
+        || [&files, &new].map(|it| connect((NAME, port("tls")), &TLS13, it, None).is_some());
     std::fs::copy(&new.cert_file, &files.cert_file).unwrap();
     assert_eq!(shown(), [true, false], "the new certificate lies beside the old key");
     rig.wait_logged("changed certificates are not used");
