@@ -216,15 +216,16 @@ impl Site {
         messages.extend(seat.take_refusals(now).into_iter().map(CoreInput::Engine));
         let serving = seat.is_serving && !self.is_draining;
         let EngineSeat { door, peers, hops, .. } = seat;
-        door.receive(now, serving, peers, |input| {
-            let is_of_hops = match &input {
-                engine::Input::Datagram { source, bytes, .. } => hops.hear(now, *source, bytes),
-                _ => false,
-            };
-            if !is_of_hops {
-                messages.push_back(CoreInput::Engine(input));
+        let mut taken = Vec::new();
+        let count = door.receive(now, serving, peers, |input| match &input {
+            engine::Input::Datagram { source, bytes, .. } if hops.hear(now, *source, bytes) => {
+                taken.extend(source.connection().map(|_| (*source, vocab::Mark::of(bytes))));
             }
-        })
+            _ => messages.push_back(CoreInput::Engine(input)),
+        });
+        // The engine never sees the answers of next hops to our questions, so it cannot say this.
+        taken.into_iter().for_each(|(source, mark)| door.taken(now, source, mark));
+        count
     }
 
     /// When a core wants to be woken.
