@@ -50,6 +50,9 @@ impl Edge {
                 return self.write(now, id, Bytes::from_static(PONG));
             }
             Framed::TooLong(start) => (start, Refusal::TooLong, Closing::TooLong),
+            // One word and an empty line are the rest of a miscounted body (RFC 4475 §3.1.1.8). The
+            // next message begins behind them, and those before them still want their answers.
+            Framed::Broken(rest) if is_one_word(&rest) => return,
             Framed::Broken(start) => (start, Refusal::BadLength, Closing::Framing),
         };
         let Some(source) = self.links.get(id).map(|link| link.remote.addr) else { return };
@@ -89,4 +92,8 @@ impl Edge {
             self.links.serve(id, Aim::new(transport, addr, Some(name.as_bytes())));
         }
     }
+}
+
+fn is_one_word(text: &[u8]) -> bool {
+    !text.is_empty() && text.trim_ascii_end().iter().all(u8::is_ascii_graphic)
 }

@@ -24,8 +24,8 @@ fn over_tcp(file: &str, over_udp: &Seen, is_patient: bool) -> Seen {
         "clerr.msg" | "baddn.msg" => ([].into(), !is_patient),
         // The length is negative, given twice, or missing (RFC 3261 §18.3).
         "ncl.msg" | "mcl01.msg" | "inv2543.msg" => ([400].into(), true),
-        // The second request counts too. Some bytes follow its body, and never become a message.
-        "dblreq.msg" => (&over_udp.0 | &[486].into(), !is_patient),
+        // The second request counts too.
+        "dblreq.msg" => (&over_udp.0 | &[486].into(), false),
         _ => over_udp.clone(),
     }
 }
