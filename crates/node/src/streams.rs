@@ -15,6 +15,7 @@ mod websocket;
 mod wire;
 
 use std::collections::HashMap;
+use std::hash::BuildHasher;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -46,6 +47,8 @@ const AREA_BYTES: usize = 16 * 1024;
 const LINGER_FOR: Duration = Duration::from_secs(2);
 /// Connections that may do so at once. A further one gets what its socket takes without waiting.
 const LINGERING_MAX: usize = 256;
+/// Errors are dealt to so many budgets of the log, so that a frequent one seldom hides another.
+const KINDS_OF_LINES: usize = 32;
 
 /// An edge, or a core that has one inside.
 pub(crate) trait Core {
@@ -84,7 +87,7 @@ pub(crate) struct Sockets {
     tls: Arc<Renewed<ClientConfig>>,
     keep_alive_s: u32,
     connections_max: usize,
-    lines: [Seldom; Closing::ALL.len()],
+    lines: [Seldom; KINDS_OF_LINES],
 }
 
 impl Sockets {
@@ -207,8 +210,9 @@ impl Sockets {
     fn close(&mut self, id: Connection, why: Closing, error: Option<String>) {
         let Some(socket) = self.sockets.remove(&id) else { return };
         let (transport, peer, reason) = (socket.transport, socket.addr, why.name());
+        let kind = self.sockets.hasher().hash_one((reason, &error)) as usize % KINDS_OF_LINES;
         if !matches!(why, Closing::Peer | Closing::Idle | Closing::Leaving)
-            && let Some(left_out) = self.lines[why as usize].admit()
+            && let Some(left_out) = self.lines[kind].admit()
         {
             tracing::warn!(%transport, %peer, reason, error, left_out, "a connection is given up");
         } else {

@@ -24,8 +24,8 @@ fn over_tcp(file: &str, over_udp: &Seen, is_patient: bool) -> Seen {
         "clerr.msg" | "baddn.msg" => ([].into(), !is_patient),
         // The length is negative, given twice, or missing (RFC 3261 §18.3).
         "ncl.msg" | "mcl01.msg" | "inv2543.msg" => ([400].into(), true),
-        // The second request counts too.
-        "dblreq.msg" => (&over_udp.0 | &[486].into(), false),
+        // The second request counts too. It is an INVITE without a Contact.
+        "dblreq.msg" => (&over_udp.0 | &[400].into(), false),
         _ => over_udp.clone(),
     }
 }

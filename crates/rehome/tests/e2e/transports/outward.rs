@@ -52,12 +52,13 @@ fn accept_tls(listener: &TcpListener, files: &CertificateFiles) -> io::Result<St
 #[test]
 fn a_next_hop_over_tls_must_prove_its_name_and_its_connection_is_reused() {
     let mut plan = Plan::new("transports-outward");
-    plan.routes = routes(&[
-        ("good", "localhost:7001;transport=tls"),
-        ("misnamed", "127.0.0.1:7002;transport=tls"),
-        ("unsigned", "127.0.0.1:7003;transport=tls"),
-        ("alias", "localhost:7004;transport=tls"),
-    ]);
+    let hops = [
+        ("good", "localhost:7001"),
+        ("misnamed", "127.0.0.1:7002"),
+        ("unsigned", "127.0.0.1:7003"),
+        ("alias", "localhost:7004"),
+    ];
+    plan.routes = routes(&hops.map(|(name, _)| (name, name)));
     let good = plan.authority.issue(plan.stage.folder(), "localhost");
     let unsigned = Authority::new("unknown").issue(plan.stage.folder(), "127.0.0.1");
     let CertificateFiles { cert_file, key_file, ca_file } = &plan.files;
@@ -66,6 +67,11 @@ fn a_next_hop_over_tls_must_prove_its_name_and_its_connection_is_reused() {
          connect_within_ms = 20000\n{}client_ca = {ca_file:?}\n",
         stream::listener("tls", (HERE, 7000).into(), &plan.files)
     );
+    for (name, at) in hops {
+        // Unwatched, so that each connection is that of a call.
+        plan.connections +=
+            &format!("[[next_hops]]\nname = '{name}'\nto = ['{at};transport=tls']\nwatch_s = 0\n");
+    }
     let rig = plan.start();
     let mut phone = Agent::new("phone", (HERE, 5070).into(), rig.at("udp"));
     for (user, port, files) in [("misnamed", 7002, &good), ("unsigned", 7003, &unsigned)] {
@@ -140,4 +146,17 @@ fn a_response_whose_connection_is_gone_goes_to_the_port_of_its_via() {
     rig.callee.respond(&request, 486);
     *phone.stream() = Stream::plain(accept(&server));
     assert_eq!(rig::response(&mut phone, &Method::Invite).status.code(), 486);
+}
+
+#[test]
+fn the_answer_of_a_watched_next_hop_is_not_repeated() {
+    let group = "[[next_hops]]\nname = 'far'\nto = ['127.0.0.1:7001;transport=tcp']\nwatch_s = 2";
+    let plan = Plan::new("transports-watched").with(group);
+    let server = TcpListener::bind((HERE, 7001)).unwrap();
+    let mut rig = Plan { routes: routes(&[("far", "far")]), ..plan }.start();
+    let mut hop = Agent::over("hop", Stream::plain(accept(&server)));
+    let question = rig::request(&mut hop, &Method::Options);
+    hop.respond(&question, 200);
+    rig.edge.wait_until("has read it", PATIENCE, |it| it.counters["edge_messages_in"] == 1);
+    assert_eq!(rig.connections().repeating, 0);
 }
