@@ -23,7 +23,7 @@ fn check_with_files(name: &str, more: &str) {
 #[test]
 fn each_mistake_of_a_listener_is_told_at_its_line() {
     let text = "[[listener]]\ntransport = 'udp'\nlisten = '127.0.0.1:0'\n\
-        [[listener]]\ntransport = 'tls'\nlisten = '0.0.0.0:8080'\nadvertise = 'sip.test'\n\
+        [[listener]]\ntransport = 'tls'\nlisten = '0.0.0.0:8080'\nadvertise = '192.0.2.1'\n\
         [[listener]]\ntransport = 'ws'\nlisten = '127.0.0.1:80'\nclient_ca = 'DIR/sip.test.pem'\n\
         [[listener]]\ntransport = 'wss'\nlisten = '127.0.0.1:80'\n\
         certificate = 'DIR/sip.test.pem'\nkey = 'DIR/soon.test.key'\nclient_ca = 'DIR/none'\n\
