@@ -237,7 +237,7 @@ impl Spilling {
     pub(crate) fn stats(&self, cx: &Context, calls: &Calls, now: Instant) -> SpillStats {
         let spilled = calls.spilled_len();
         // Calls that should have left memory by now.
-        let ripe = if cx.leads() { calls.due_len(Kind::Rest, now) } else { 0 };
+        let ripe = if cx.leads() { calls.agenda().due_len(Kind::Rest, now) } else { 0 };
         SpillStats {
             is_on: self.is_on,
             is_away: self.is_away,

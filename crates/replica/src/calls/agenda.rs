@@ -77,16 +77,18 @@ impl Agenda {
         self.clear(armed, Kind::Rest, key);
     }
 
-    pub(super) fn first(&self, kind: Kind) -> Option<(Instant, CallKey)> {
+    /// The call whose time for this comes first.
+    pub(crate) fn first(&self, kind: Kind) -> Option<(Instant, CallKey)> {
         self.queues[kind as usize].first().copied()
     }
 
-    pub(super) fn len(&self, kind: Kind) -> usize {
+    /// How many calls are to be looked at for this reason, at whatever time.
+    pub(crate) fn len(&self, kind: Kind) -> usize {
         self.queues[kind as usize].len()
     }
 
     /// How many are due by now.
-    pub(super) fn due_len(&self, kind: Kind, now: Instant) -> usize {
+    pub(crate) fn due_len(&self, kind: Kind, now: Instant) -> usize {
         let until = (now, CallKey([u8::MAX; 16]));
         self.queues[kind as usize].range(..=until).count()
     }

@@ -9,8 +9,9 @@ use std::ops::Bound;
 use vocab::{CallKey, EngineId, Instant};
 
 use crate::calls::Calls;
-use crate::calls::agenda::Kind;
+use crate::calls::agenda::{Agenda, Kind};
 use crate::calls::call::{Sentence, Standing};
+use crate::calls::lock::Handed;
 use crate::context::Context;
 use crate::planted::Planted;
 
@@ -79,19 +80,8 @@ impl Calls {
         }
     }
 
-    /// The call whose time for this comes first.
-    pub(crate) fn first(&self, kind: Kind) -> Option<(Instant, CallKey)> {
-        self.agenda.first(kind)
-    }
-
-    /// How many calls are to be looked at for this reason, at whatever time.
-    pub(crate) fn armed_len(&self, kind: Kind) -> usize {
-        self.agenda.len(kind)
-    }
-
-    /// How many of them are due.
-    pub(crate) fn due_len(&self, kind: Kind, now: Instant) -> usize {
-        self.agenda.due_len(kind, now)
+    pub(crate) fn agenda(&self) -> &Agenda {
+        &self.agenda
     }
 
     /// The spilled call whose deadline comes first.
@@ -121,18 +111,13 @@ impl Calls {
         self.may_hand(cx) && (!is_woken || self.handed.waking < cx.config.limits.waking_max)
     }
 
-    /// Watchers are told as fast as engines tell them, so a call never stands behind many.
-    pub(crate) fn has_room_for_news(&self, cx: &Context) -> bool {
-        self.may_hand(cx) && self.handed.news < cx.config.limits.telling_max
-    }
-
     /// Whether a call in memory is being woken, or is to be.
     pub(crate) fn is_waking(&self) -> bool {
         self.agenda.len(Kind::Activate) > 0 || self.handed.waking > 0
     }
 
-    pub(crate) fn handed_len(&self) -> usize {
-        self.handed.all
+    pub(crate) fn handed(&self) -> Handed {
+        self.handed
     }
 
     /// The engine whose turn it is.

@@ -37,7 +37,7 @@ pub(crate) enum Asked {
 
 /// Locks that were handed, not asked for.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Handed {
+pub(crate) struct Handed {
     pub(super) all: usize,
     /// Of those, locks of calls that are to wake.
     pub(super) waking: usize,
@@ -46,6 +46,14 @@ pub(super) struct Handed {
 }
 
 impl Handed {
+    pub(crate) fn all(self) -> usize {
+        self.all
+    }
+
+    pub(crate) fn news(self) -> usize {
+        self.news
+    }
+
     fn note(&mut self, cause: Cause) {
         self.all += usize::from(is_handed(cause));
         self.news += usize::from(matches!(cause, Cause::News { .. }));

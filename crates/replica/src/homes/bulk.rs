@@ -81,11 +81,11 @@ impl Homes {
         let is_near = match kind {
             // What the site told last may still lie on the queue.
             BulkKind::Activate => {
-                !self.waiting.contains(&site) && calls.armed_len(Kind::Activate) < AHEAD
+                !self.waiting.contains(&site) && calls.agenda().len(Kind::Activate) < AHEAD
             }
-            BulkKind::HandBack => self.returns() && calls.armed_len(Kind::HandBack) < AHEAD,
+            BulkKind::HandBack => self.returns() && calls.agenda().len(Kind::HandBack) < AHEAD,
             BulkKind::Evacuate => {
-                Self::wants_calls(cx, site) && calls.armed_len(Kind::HandBack) < AHEAD
+                Self::wants_calls(cx, site) && calls.agenda().len(Kind::HandBack) < AHEAD
             }
             BulkKind::Drop | BulkKind::Mark => return true,
         };

@@ -46,7 +46,7 @@ impl Homes {
         let counts =
             |line: &Line| self.stands_in_for(cx, line.home) && (may_fetch || !line.is_spilled);
         let ready = calls.alarms().firsts().filter(|(_, _, line)| counts(line));
-        ready.min().filter(|_| calls.armed_len(Kind::Activate) < AHEAD)
+        ready.min().filter(|_| calls.agenda().len(Kind::Activate) < AHEAD)
     }
 
     /// Has the calls woken whose alarms are due. A spilled one is returned: it is to be fetched,

@@ -163,7 +163,7 @@ impl Partition {
     /// Hands the calls whose time has come to engines: broken, due, waking, going home.
     pub(super) fn hand(&mut self) {
         for kind in Kind::HANDED {
-            while let Some((at, key)) = self.calls.first(kind) {
+            while let Some((at, key)) = self.calls.agenda().first(kind) {
                 let has_room = at <= self.cx.now && self.calls.has_room(&self.cx, kind);
                 if !has_room || !self.homes.may_pass(self.cx.now, kind) {
                     break;
@@ -234,7 +234,7 @@ impl Partition {
     pub(super) fn hand_at(&self) -> Option<Instant> {
         let kinds = Kind::HANDED.into_iter().filter(|kind| self.calls.has_room(&self.cx, *kind));
         let times = kinds.filter_map(|kind| {
-            let (at, _) = self.calls.first(kind)?;
+            let (at, _) = self.calls.agenda().first(kind)?;
             Some(self.homes.passes_at(at, kind))
         });
         times.min()

@@ -80,8 +80,11 @@ fn step(partition: &mut Partition, pass: Pass) -> bool {
     true
 }
 
+/// Watchers are told as fast as engines tell them, so a call never stands behind many.
 fn may_hand(Partition { cx, calls, homes, .. }: &Partition) -> bool {
-    calls.has_room_for_news(cx) && !homes.is_site_returning()
+    calls.may_hand(cx)
+        && calls.handed().news() < cx.config.limits.telling_max
+        && !homes.is_site_returning()
 }
 
 /// One that is locked is looked at again when it is free.

@@ -32,7 +32,7 @@ impl<'a> Told<'a> {
             stubs: calls.stubs_len() as u64,
             bytes: calls.bytes() as u64,
             locks: calls.locks_len() as u64,
-            handed: calls.handed_len() as u64,
+            handed: calls.handed().all() as u64,
             waiters: (calls.waiters_len() + spilling.waiters_len()) as u64,
             engines: calls.engines_len() as u64,
             tombstones: calls.removals().tombstones_len() as u64,

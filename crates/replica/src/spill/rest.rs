@@ -120,7 +120,7 @@ impl Spilling {
         let (now, leads) = (cx.now, cx.leads());
         for _ in 0..STEP {
             let may_go = !leads || (self.may_store(calls) && self.not_before <= now);
-            let first = calls.first(Kind::Rest).filter(|(at, _)| *at <= now && may_go);
+            let first = calls.agenda().first(Kind::Rest).filter(|(at, _)| *at <= now && may_go);
             let Some((call, key)) = first.and_then(|(_, key)| Some((calls.get(key)?, key))) else {
                 break;
             };
@@ -223,7 +223,7 @@ impl Spilling {
 
     /// When the next call may have rested for long enough.
     pub(super) fn rest_at(&self, cx: &Context, calls: &Calls) -> Option<Instant> {
-        let (at, _) = calls.first(Kind::Rest)?;
+        let (at, _) = calls.agenda().first(Kind::Rest)?;
         if !cx.leads() {
             return Some(at);
         }
