@@ -3,6 +3,8 @@
 //! The state is the union of the services, persons and devices (RFC 4479) of all parts.
 //! Deliberately absent: rules by which a user chooses who sees what, and lists of resources.
 
+use std::collections::BTreeSet;
+
 use interface::{Body, Package};
 
 use super::xml::Element;
@@ -28,7 +30,11 @@ impl Package for Presence {
     }
 
     fn merge(&self, name: &str, parts: &[&Body]) -> Body {
-        let mut all = root().with("entity", &format!("sip:{name}")).gather(parts.iter().rev());
+        // A phone that has lost its entity tag publishes the same tuples again, as baresip does at
+        // each start. What it said before would keep the user open until that expires.
+        let mut seen = BTreeSet::new();
+        let newest = parts.iter().rev().filter(|it| services(it).is_none_or(|it| seen.insert(it)));
+        let mut all = root().with("entity", &format!("sip:{name}")).gather(newest);
         if !all.children.iter().any(|child| child.is("tuple")) {
             let basic = if all.children.iter().any(is_on_the_phone) { "open" } else { "closed" };
             let status = Element::new("status").holding([Element::new("basic").saying(basic)]);
@@ -46,6 +52,14 @@ impl Package for Presence {
 
 fn root() -> Element {
     Element::new("presence").with("xmlns", NAMESPACE)
+}
+
+/// The id and the contact of each tuple, if the part has tuples and all have both.
+fn services(part: &Body) -> Option<Vec<[String; 2]>> {
+    let all = Element::read(&part.text, "presence").ok()?;
+    let named = |it: &Element| Some([it.attribute("id")?.into(), it.text_at(&["contact"])?.into()]);
+    let tuples = all.children.iter().filter(|child| child.is("tuple")).map(named);
+    tuples.collect::<Option<Vec<_>>>().filter(|tuples| !tuples.is_empty())
 }
 
 fn is_on_the_phone(person: &Element) -> bool {

@@ -30,6 +30,9 @@ fn presence_keeps_namespaces_and_text_and_puts_the_open_phone_first() {
          <tuple id='t'><status><basic>closed</basic><x:y/></status></tuple>\
          <note>ä &amp; &lt;b&gt;</note><note xmlns:x='a:'>ä &amp; &lt;b&gt;</note></presence>"
     );
+    let [old, new] = ["open", "closed"]
+        .map(|it| pidf("a:", it).replace("</tuple>", "<contact>sip:e@f</contact></tuple>"));
+    assert!(!merged(&Presence, &[&old, &new]).contains("open"), "the same phone has spoken again");
     assert!(merged(&Presence, &[]).contains("<basic>closed<"));
     assert!(merged(&Presence, &[&on_the_phone().text]).contains("<basic>open<"));
 }
