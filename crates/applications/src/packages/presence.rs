@@ -33,7 +33,8 @@ impl Package for Presence {
         // A phone that has lost its entity tag publishes the same tuples again, as baresip does at
         // each start. What it said before would keep the user open until that expires.
         let mut seen = BTreeSet::new();
-        let newest = parts.iter().rev().filter(|it| services(it).is_none_or(|it| seen.insert(it)));
+        let usable = parts.iter().rev().filter(|part| !is_undecided(part));
+        let newest = usable.filter(|it| services(it).is_none_or(|it| seen.insert(it)));
         let mut all = root().with("entity", &format!("sip:{name}")).gather(newest);
         if !all.children.iter().any(|child| child.is("tuple")) {
             let basic = if all.children.iter().any(is_on_the_phone) { "open" } else { "closed" };
@@ -52,6 +53,14 @@ impl Package for Presence {
 
 fn root() -> Element {
     Element::new("presence").with("xmlns", NAMESPACE)
+}
+
+/// baresip publishes the status `unknown` until it is registered. PIDF has no such status, and
+/// linphone refuses a whole document for it.
+fn is_undecided(part: &Body) -> bool {
+    let all = Element::read(&part.text, "presence").unwrap_or_default();
+    let mut statuses = all.children.iter().filter_map(|it| it.text_at(&["status", "basic"]));
+    statuses.any(|status| status != "open" && status != "closed")
 }
 
 /// The id and the contact of each tuple, if the part has tuples and all have both.

@@ -33,6 +33,10 @@ fn presence_keeps_namespaces_and_text_and_puts_the_open_phone_first() {
     let [old, new] = ["open", "closed"]
         .map(|it| pidf("a:", it).replace("</tuple>", "<contact>sip:e@f</contact></tuple>"));
     assert!(!merged(&Presence, &[&old, &new]).contains("open"), "the same phone has spoken again");
+    assert_eq!(
+        merged(&Presence, &[&old, &old.replace("open", "unknown")]),
+        merged(&Presence, &[&old])
+    );
     assert!(merged(&Presence, &[]).contains("<basic>closed<"));
     assert!(merged(&Presence, &[&on_the_phone().text]).contains("<basic>open<"));
 }

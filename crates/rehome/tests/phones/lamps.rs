@@ -134,6 +134,10 @@ fn pick_up([caller, callee, picker]: [&mut Phone; 3], lamp: &Lamp) -> Outcome<[C
         _ => json!({ "do": "call", "to": format!("**{}", callee.user) }),
     })?;
     let (ours, theirs) = (picker.new_call(Calling)?, caller.new_call(Incoming)?);
+    // linphone answers by itself only what replaces an answered call.
+    if caller.kind == Linphone {
+        caller.tell("answer", theirs)?;
+    }
     picker.wait(Talking, ours)?;
     caller.wait(Talking, theirs)?;
     caller.wait(Ended, first)?;
