@@ -15,6 +15,8 @@ export interface Target {
   edge?: string | null;
   /** The URIs of proxies that the request passes, the nearest first. They become its Route. */
   path?: string[];
+  /** The Replaces header of a dialled leg: the dialog of the callee that it takes the place of. */
+  replaces?: string | null;
   /** The URI in the To header of a dialled leg. Without it, the Request-URI. */
   to?: string | null;
   /**
@@ -393,6 +395,8 @@ export interface Request {
   body: string;
   /** Whether it calls an emergency number. Let such a call pass, whoever makes it. */
   emergency?: boolean;
+  /** Whose phone it goes to, if it replaces or joins a call of Rehome and users log in. */
+  replaces_at?: string | null;
 }
 
 /** Why a leg ended. */

@@ -28,6 +28,8 @@ class Target(TypedDict):
     """The balancer that the request leaves through, as `registrations` names it."""
     path: NotRequired[list[str]]
     """The URIs of proxies that the request passes, the nearest first. They become its Route."""
+    replaces: NotRequired[str | None]
+    """The Replaces header of a dialled leg: the dialog of the callee that it takes the place of."""
     to: NotRequired[str | None]
     """The URI in the To header of a dialled leg. Without it, the Request-URI."""
     via: NotRequired[str | None]
@@ -458,6 +460,8 @@ class Request(HasHeaders):
     """The body."""
     emergency: bool = False
     """Whether it calls an emergency number. Let such a call pass, whoever makes it."""
+    replaces_at: str | None = None
+    """Whose phone it goes to, if it replaces or joins a call of Rehome and users log in."""
 
     @classmethod
     def read(cls, data: Any) -> Request:
@@ -469,6 +473,7 @@ class Request(HasHeaders):
             headers=[tuple(item) for item in data["headers"]],
             body=data["body"],
             emergency=data.get("emergency", False),
+            replaces_at=data.get("replaces_at"),
         )
 
 
