@@ -13,6 +13,7 @@ use sip_message::{Method, Request};
 use crate::harness::config::{self, Door};
 use crate::harness::pair::{End, Pair};
 use crate::harness::process::{Node, PROGRAM};
+use crate::harness::servers::dns::DnsServer;
 use crate::harness::stage::Stage;
 
 const T1: Duration = Duration::from_millis(500);
@@ -230,4 +231,51 @@ fn every_engine_behind_a_balancer_hears_the_next_hops_that_it_asks() {
     let slowest = slowest_of_all(&Calls::ring(&mut pair, CALLS));
     stage.say(&format!("{CALLS} of {CALLS} calls ring, the slowest after {slowest:?}"));
     assert!(pair.requests(End::Callee).is_empty());
+}
+
+#[test]
+fn a_carrier_is_found_by_naptr_and_srv_and_calls_fail_over_its_transports() {
+    let stage = Stage::new("hops_naptr");
+    let [listen, admin, tls, tcp, udp, spare] = [(); 6].map(|()| stage.address());
+    let naptr = |order, service, name| {
+        format!("naptr-record=carrier.test,{order},1,s,{service},,{name}.test")
+    };
+    let srv = |name, at: SocketAddr, priority| {
+        format!("srv-host={name}.test,sbc.test,{},{priority}", at.port())
+    };
+    let records = [
+        "host-record=sbc.test,127.0.0.1".to_owned(),
+        naptr(30, "SIP+D2U", "u"),
+        naptr(10, "SIPS+D2T", "s"),
+        naptr(20, "SIP+D2T", "t"),
+        naptr(5, "SIP+D2S", "u"),
+        srv("s", tls, 1),
+        srv("t", tcp, 1),
+        srv("u", spare, 2),
+        srv("u", udp, 1),
+        srv("_sip._tcp.other", spare, 1),
+        srv("_sip._udp.other", tls, 1),
+    ];
+    let dns = DnsServer::start(stage.folder(), &records);
+    let text = config::head("all", 1, Some(stage.folder()), admin)
+        + &format!(
+            "[sip]\nlisten = '{listen}'\nadvertise = '{listen}'\ndns_servers = ['{}']\n\
+         [b2bua]\nnext_hop = 'all'\n[[next_hops]]\nname = 'all'\nwatch_s = 0\n\
+         to = ['carrier.test', 'other.test;transport=tcp', 'sbc.test']\n",
+            dns.address
+        );
+    let mut node = Node::start(&stage, "site", &text, admin);
+    node.wait_serving();
+    let status = node.wait_until("has looked the names up", SOON, |status| {
+        !states(status).contains(&HopState::NotFound)
+    });
+    let found: Vec<_> = status.next_hops.into_iter().filter_map(|hop| hop.address).collect();
+    let expected = format!(
+        "{tls};transport=tls {tcp};transport=tcp {udp} {spare} {spare};transport=tcp 127.0.0.1:5060"
+    );
+    assert_eq!(found.join(" "), expected);
+    // Nobody accepts the two connections.
+    let rang = Calls::ring(&mut Pair::new(&stage, udp, listen, T1), 3);
+    stage.say(&format!("past TLS and TCP, calls ring over UDP after {rang:?}"));
+    node.wait_until("has counted it", SOON, |status| status.counters["hops_went_on"] >= 2);
 }

@@ -7,6 +7,8 @@
 
 #![allow(dead_code, reason = "each crate that includes this uses its own part of it")]
 
+#[path = "servers/dns.rs"]
+pub(crate) mod dns;
 #[path = "servers/etcd.rs"]
 pub(crate) mod etcd;
 #[path = "servers/janus.rs"]
