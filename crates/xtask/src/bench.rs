@@ -10,6 +10,7 @@ mod memory;
 pub(crate) mod process;
 mod register;
 pub(crate) mod site;
+mod subscriptions;
 mod tier;
 
 use std::path::Path;
@@ -74,6 +75,10 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench register --json\n  \
                   cargo xtask bench register --rates 5000 --profile target/register.perf")]
     Register(register::Options),
+    /// Memory and database bytes per set-top box, and the time and CPU of telling all of them.
+    #[command(after_help = "Examples:\n  cargo xtask bench subscriptions --json\n  \
+                  cargo xtask bench subscriptions --boxes 100000 --per-s 4000")]
+    Subscriptions(subscriptions::Options),
     /// CPU and time of a turn at the state tier with 1, 2 and 3 replicas, beside Redis.
     #[command(after_help = "Examples:\n  cargo xtask bench tier\n  \
                   cargo xtask bench tier --seconds 10 --json")]
@@ -97,6 +102,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
         Ok(Cli { what: What::Crossing(options) }) => crossing::run(root, &options),
         Ok(Cli { what: What::Memory { calls, json } }) => memory::run(root, calls, json),
         Ok(Cli { what: What::Register(options) }) => register::run(root, &options),
+        Ok(Cli { what: What::Subscriptions(options) }) => subscriptions::run(root, &options),
         Ok(Cli { what: What::Tier { seconds, json } }) => tier::run(root, seconds, json),
         Err(help) => {
             let _ = help.print();

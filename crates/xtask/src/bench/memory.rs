@@ -12,7 +12,6 @@
 mod spilled;
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use vocab::CallKey;
@@ -29,9 +28,6 @@ const ORIGINALS: usize = 16;
 const DEPTH: usize = 256;
 /// Clones that SIPp ends, to see that they are calls.
 const ENDED: u64 = 1_000;
-/// Memory is at rest when it did not change by more than 1 in 200 for so long.
-const REST: Duration = Duration::from_secs(2);
-const REST_WITHIN: Duration = Duration::from_secs(120);
 
 /// One state process, before and after the load.
 struct Row {
@@ -108,11 +104,11 @@ fn measure(
     let site = Site::start(root, folder, replicas, etcd, calls + 1_000, "")?;
     let mut client = site.client()?;
     let originals = site.originals(&mut client, ORIGINALS)?;
-    let before = at_rest(&site)?;
+    let before = site.at_rest()?;
     let records = originals.records.clone();
     let mut load = Load::new(site::secret()?, "memory", records, calls, None)?;
     let loaded = load.run(&mut client, DEPTH)?;
-    let after = at_rest(&site)?;
+    let after = site.at_rest()?;
     println!(
         "{replicas} replica{}: {calls} calls in {:.2} s, {:.0} calls/s",
         if replicas == 1 { "" } else { "s" },
@@ -124,22 +120,6 @@ fn measure(
         Row::new((replicas, replica), (before, after), calls, loaded.record_bytes)
     };
     Ok(before.into_iter().zip(after).enumerate().map(row).collect())
-}
-
-/// Memory of a site's processes, once it neither grows nor shrinks.
-fn at_rest(site: &Site) -> Result<Vec<u64>, String> {
-    let deadline = Instant::now() + REST_WITHIN;
-    let mut last = site.rss_bytes()?;
-    while Instant::now() < deadline {
-        std::thread::sleep(REST);
-        let now = site.rss_bytes()?;
-        let is_near = |(a, b): (&u64, &u64)| a.abs_diff(*b) <= a / 200;
-        if last.iter().zip(&now).all(is_near) {
-            return Ok(now);
-        }
-        last = now;
-    }
-    Err(format!("memory is not at rest after {REST_WITHIN:?}: {last:?} bytes"))
 }
 
 fn print(calls: u64, rows: &[Row], spilled: &Row) {

@@ -20,6 +20,14 @@ pub(crate) const SECRET: &str = "5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5
 const SOON: Duration = Duration::from_secs(60);
 /// T1 of the engine that sets calls up: what lingers of a set-up is gone after 64 of it.
 const T1_MS: u64 = 20;
+/// Memory is at rest when it did not change by more than 1 in 200 for so long.
+const REST: Duration = Duration::from_secs(2);
+const REST_WITHIN: Duration = Duration::from_secs(120);
+/// A round that has not left after this never will.
+const LEAVES_WITHIN: Duration = Duration::from_secs(120);
+/// Has records leave memory for SQLite as soon as they may.
+pub(crate) const SPILLING: &str =
+    "[database]\nurl = \"sqlite\"\n[spill]\nafter_s = 1\nper_s = 50000\n";
 
 /// The secret of every site of a bench.
 pub(crate) fn secret() -> Result<TokenSecret, String> {
@@ -86,7 +94,7 @@ pub(crate) struct Site {
 
 impl Site {
     /// Starts `replicas` processes, which take at most `calls_max` calls; `more` is added to the
-    /// configuration of each.
+    /// configuration of each, which ends with `[limits]`.
     pub(crate) fn start(
         root: &Path,
         folder: &Folder,
@@ -113,8 +121,8 @@ impl Site {
             });
             let text = format!(
                 "role = \"state\"\n[site]\nid = 1\ndata_dir = {data:?}\nsecret = \"{SECRET}\"\n\
-                 [admin]\nlisten = \"{admin}\"\n[limits]\ncalls_max = {calls_max}\n\
-                 [tier]\nlisten = \"{tier}\"\n{}{more}",
+                 [admin]\nlisten = \"{admin}\"\n[tier]\nlisten = \"{tier}\"\n{}\
+                 [limits]\ncalls_max = {calls_max}\n{more}",
                 shared.unwrap_or_default()
             );
             let file = write(&folder, &format!("state-{replica}.toml"), &text)?;
@@ -208,15 +216,27 @@ impl Site {
 
     /// An engine of the site, once it is linked.
     fn engine(&self, sip: u16, callee: u16) -> Result<Server, String> {
+        let sections = format!(
+            "[timers]\nt1_ms = {T1_MS}\nt2_ms = {}\nt4_ms = {}\n\
+             [b2bua]\nnext_hop = \"127.0.0.1:{callee}\"\n",
+            T1_MS * 8,
+            T1_MS * 10
+        );
+        Ok(self.engine_with(sip, &sections)?.0)
+    }
+
+    /// The same with these sections in its file, and with its admin address.
+    pub(crate) fn engine_with(
+        &self,
+        sip: u16,
+        sections: &str,
+    ) -> Result<(Server, SocketAddr), String> {
         let admin = address()?;
         let tiers: Vec<String> = self.tiers.iter().map(|tier| format!("\"{tier}\"")).collect();
         let text = format!(
             "role = \"engine\"\n[site]\nid = 1\nsecret = \"{SECRET}\"\n[admin]\n\
              listen = \"{admin}\"\n[sip]\nlisten = \"127.0.0.1:{sip}\"\n\
-             advertise = \"127.0.0.1:{sip}\"\n[timers]\nt1_ms = {T1_MS}\nt2_ms = {}\nt4_ms = {}\n\
-             [b2bua]\nnext_hop = \"127.0.0.1:{callee}\"\n[tier]\nname = \"e1\"\nconnect = [{}]\n",
-            T1_MS * 8,
-            T1_MS * 10,
+             advertise = \"127.0.0.1:{sip}\"\n{sections}[tier]\nname = \"e1\"\nconnect = [{}]\n",
             tiers.join(", ")
         );
         let file = write(&self.folder, "engine.toml", &text)?;
@@ -229,7 +249,7 @@ impl Site {
             }
             std::thread::sleep(Duration::from_millis(50));
         }
-        Ok(engine)
+        Ok((engine, admin))
     }
 
     /// What the first of its processes says of itself.
@@ -238,7 +258,7 @@ impl Site {
     }
 
     /// Any member lists what the partition holds.
-    fn list(&self) -> Result<Vec<CallKey>, String> {
+    pub(crate) fn list(&self) -> Result<Vec<CallKey>, String> {
         list(self.admin)
     }
 
@@ -250,6 +270,46 @@ impl Site {
     /// Memory of each of its processes.
     pub(crate) fn rss_bytes(&self) -> Result<Vec<u64>, String> {
         self.states.iter().map(Server::rss_bytes).collect()
+    }
+
+    /// Memory of its processes, once it neither grows nor shrinks.
+    pub(crate) fn at_rest(&self) -> Result<Vec<u64>, String> {
+        let deadline = Instant::now() + REST_WITHIN;
+        let mut last = self.rss_bytes()?;
+        while Instant::now() < deadline {
+            std::thread::sleep(REST);
+            let now = self.rss_bytes()?;
+            let is_near = |(a, b): (&u64, &u64)| a.abs_diff(*b) <= a / 200;
+            if last.iter().zip(&now).all(is_near) {
+                return Ok(now);
+            }
+            last = now;
+        }
+        Err(format!("memory is not at rest after {REST_WITHIN:?}: {last:?} bytes"))
+    }
+
+    /// Waits until the records of `calls` calls are in the database.
+    pub(crate) fn wait_left(&self, calls: u64) -> Result<(), String> {
+        let deadline = Instant::now() + LEAVES_WITHIN;
+        loop {
+            let left = self.status()?["database"]["calls"].as_u64().unwrap_or(0);
+            if left >= calls {
+                return Ok(());
+            }
+            if Instant::now() >= deadline {
+                return Err(self.with_log(format!("{left} of {calls} calls have left memory")));
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// Bytes of the files of its first process.
+    pub(crate) fn disk_bytes(&self) -> Result<u64, String> {
+        let data = self.folder.join("data-0");
+        let sum = |files: std::fs::ReadDir| files.map(|file| Ok(file?.metadata()?.len())).sum();
+        std::fs::read_dir(&data)
+            .and_then(sum)
+            .map_err(|error| format!("{}: {error}", data.display()))
     }
 
     pub(crate) fn with_log(&self, problem: String) -> String {

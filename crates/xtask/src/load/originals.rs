@@ -29,16 +29,32 @@ pub(crate) fn list(admin: SocketAddr) -> Result<Vec<CallKey>, String> {
 
 /// What the process at `admin` answers to a `GET`.
 pub(crate) fn ask(admin: SocketAddr, path: &str) -> Result<Value, String> {
-    let body = get(admin, path).map_err(|error| format!("the admin API at {admin}: {error}"))?;
+    request(admin, "GET", path, "")
+}
+
+/// The same for any method, with a body of JSON.
+pub(crate) fn request(
+    admin: SocketAddr,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> Result<Value, String> {
+    let body = exchange(admin, method, path, body)
+        .map_err(|error| format!("the admin API at {admin}: {error}"))?;
     serde_json::from_str(&body)
         .map_err(|error| format!("the admin API at {admin}: {error}: {body}"))
 }
 
 /// HTTP/1.0: the answer ends with the connection.
-fn get(admin: SocketAddr, path: &str) -> std::io::Result<String> {
+fn exchange(admin: SocketAddr, method: &str, path: &str, body: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect_timeout(&admin, ANSWER)?;
     stream.set_read_timeout(Some(ANSWER))?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {admin}\r\n\r\n").as_bytes())?;
+    let request = format!(
+        "{method} {path} HTTP/1.0\r\nHost: {admin}\r\nContent-Type: application/json\r\n\
+         Content-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes())?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     let body = answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned());
