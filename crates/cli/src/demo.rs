@@ -9,6 +9,7 @@
 
 mod admin;
 mod agent;
+mod boxes;
 mod cluster;
 mod line;
 mod plan;

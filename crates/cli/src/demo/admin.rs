@@ -23,6 +23,10 @@ impl Admin {
         self.ask("route", |client| client.post("/v1/route", order))
     }
 
+    pub(super) fn set_firmware(self, state: &str) -> Result<String, Problem> {
+        self.ask("update", |client| client.text("PUT", "/v1/resources/firmware/state", state))
+    }
+
     /// A fault on purpose: any one dormant call is removed.
     pub(super) fn forget(self) -> Result<OrderReply, Problem> {
         self.ask("forget", |client| client.post("/v1/test/forget", &ForgetOrder::default()))

@@ -252,6 +252,7 @@ impl Ports {
              # Far below what RFC 4028 allows outside a demonstration.\n\
              [session_timer]\nexpires_s = {session_expires_s}\nmin_se_s = 2\n\n\
              [b2bua]\nnext_hop = \"{callee}\"\n\n\
+             [notifier]\nopen = [\"update\"]\n\n\
              # A program's own applications may need settings and services that are not here.\n\
              [applications]\norder = []\nservlets = []\n\n\
              [sites]\nlisten = \"{}\"\nbackup_to = {other}\nreturn_wait_s = 10\n\

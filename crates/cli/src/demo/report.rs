@@ -54,6 +54,10 @@ pub(super) struct Report {
     pub(super) site_1_starts: u64,
     /// Requests whose CSeq number went back, and 2xx without ACK.
     pub(super) disorder: u32,
+    /// Set-top boxes that subscribed at site 1.
+    pub(super) boxes: u32,
+    /// Of these, boxes that heard the update from site 2 and the one at home, each once.
+    pub(super) boxes_told_once: u32,
     /// How long the demo took.
     pub(super) seconds: f64,
     /// The promises that were broken, in words; empty when all were kept.
@@ -130,6 +134,11 @@ impl Report {
                 "callers and callees see nothing out of order",
                 self.disorder == 0,
                 self.disorder.to_string(),
+            ),
+            promise(
+                "every set-top box hears each update once, at site 2 and at home",
+                self.boxes_told_once == self.boxes,
+                of(self.boxes_told_once, self.boxes),
             ),
         ]
     }

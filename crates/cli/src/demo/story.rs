@@ -1,5 +1,7 @@
 //! The demo's story, step by step: calls, a crossing, a kill, a takeover, a return, an end.
 
+mod updates;
+
 use std::net::{Ipv4Addr, UdpSocket};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -9,6 +11,7 @@ use sip_message::Method;
 
 use super::DemoOptions;
 use super::agent::{Facts, GIVE_UP, Over, Side};
+use super::boxes::Boxes;
 use super::cluster::{Cluster, Setting, random};
 use super::line::Line;
 use super::plan::Plan;
@@ -29,6 +32,7 @@ pub(super) struct Story<'a> {
     cluster: Cluster,
     caller: Line,
     callee: Line,
+    boxes: Boxes,
     plan: Plan,
     break_promise: bool,
     report: Report,
@@ -64,25 +68,30 @@ impl<'a> Story<'a> {
         let (caller, callee) = (open(Side::Caller, caller)?, open(Side::Callee, callee)?);
         let report = Report { calls: options.calls, ..Report::default() };
         let break_promise = options.break_promise;
-        Ok(Self { stop, progress, cluster, caller, callee, plan, break_promise, report })
+        let boxes = Boxes::open(edge).map_err(Problem::during("cannot open a port"))?;
+        Ok(Self { stop, progress, cluster, caller, callee, boxes, plan, break_promise, report })
     }
 
     /// The whole story. Broken promises are in the report; a problem ends it early.
     pub(super) fn tell(mut self) -> Result<Report, Problem> {
+        let bytes_of_boxes = self.subscribe_boxes()?;
         self.place_calls()?;
-        self.let_them_cross()?;
+        self.let_them_cross(bytes_of_boxes)?;
         let away_at = self.lose_site_1()?;
         self.change_and_end_some(away_at)?;
+        self.push_update(1, 2)?;
         self.let_timers_run("at site 2", away_at, |call| {
             Plan::is_changed_away(call) && !Plan::is_ended_away(call)
         })?;
         self.report.refreshes_at_site_2 = self.refreshes_since(away_at);
         let home_at = self.bring_site_1_back()?;
+        self.push_update(2, 1)?;
         self.let_timers_run("at site 1", home_at, |call| !Plan::is_ended_away(call))?;
         self.report.refreshes_at_home = self.refreshes_since(home_at);
         self.end_the_rest()?;
         self.count_survivors();
         self.count_disorder();
+        self.count_boxes();
         self.report.seconds = self.progress.seconds();
         self.report.judge();
         Ok(self.report)
@@ -120,7 +129,7 @@ impl<'a> Story<'a> {
         Ok(())
     }
 
-    fn let_them_cross(&mut self) -> Result<(), Problem> {
+    fn let_them_cross(&mut self, bytes_before: u64) -> Result<(), Problem> {
         self.progress.begin("waits until they have crossed to site 2");
         let answered = self.report.answered;
         let (one, two) = (self.cluster.site(1), self.cluster.site(2));
@@ -135,7 +144,8 @@ impl<'a> Story<'a> {
         let safe = copies.saturating_sub(at_risk(&status));
         self.report.crossed = answered.min(u32::try_from(safe).unwrap_or(u32::MAX));
         self.report.crossing_bytes_per_call =
-            status.crossing.bytes_out / u64::from(self.report.crossed.max(1));
+            status.crossing.bytes_out.saturating_sub(bytes_before)
+                / u64::from(self.report.crossed.max(1));
         self.progress.done(format!(
             "{} crossed, {} bytes each, {} at risk",
             self.report.crossed,
@@ -414,6 +424,7 @@ impl<'a> Story<'a> {
         let stop = self.stop.clone();
         stop.wait_for(patience, || {
             self.cluster.check_alive()?;
+            self.boxes.work();
             last = count(self)?;
             self.progress.count(last.min(total), total);
             Ok((last >= total).then_some(()))

@@ -262,7 +262,7 @@ impl Site {
         };
         let found = match key {
             Some(key) => dormant(key),
-            None => self.first_dormant(seat).and_then(dormant),
+            None => self.first_dormant(now, seat).and_then(dormant),
         };
         let (Some(tombstone), Some(engine)) = (found, seat.any_engine()) else {
             return Err(Refusal { status: 404, error: "no dormant call can be forgotten".into() });
@@ -274,11 +274,16 @@ impl Site {
         Body::json(&OrderReply { accepted: format!("{} is forgotten", tombstone.key), calls: 1 })
     }
 
-    fn first_dormant(&self, seat: &TierSeat) -> Option<CallKey> {
+    fn first_dormant(&self, now: Instant, seat: &TierSeat) -> Option<CallKey> {
+        let is_call = |key| {
+            let header = seat.replica.get(now, key).and_then(|story| story.header);
+            header.is_none_or(|header| header.topic().is_none())
+        };
         let mut cursor = None;
         loop {
             let page = seat.replica.calls(cursor, 1_000);
-            let found = page.iter().find(|call| call.is_dormant && !call.is_stub);
+            let found =
+                page.iter().find(|call| call.is_dormant && !call.is_stub && is_call(call.key));
             if let Some(call) = found {
                 return Some(call.key);
             }

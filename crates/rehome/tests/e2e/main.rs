@@ -13,6 +13,7 @@ mod any_site;
 mod application_names;
 mod billing;
 mod bounds;
+mod boxes;
 mod bulk_wake;
 mod cli;
 mod disaster;

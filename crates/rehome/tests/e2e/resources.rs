@@ -15,7 +15,7 @@ use crate::harness::stage::Stage;
 use crate::harness::{netns, sized, try_wait_for, wait_for};
 
 const SOON: Duration = Duration::from_secs(60);
-const STATE: &str = "/v1/resources/firmware/state";
+pub(crate) const STATE: &str = "/v1/resources/firmware/state";
 
 /// Boxes behind one socket, with the CSeq and the body of each NOTIFY that they have heard.
 struct Boxes {
@@ -73,7 +73,7 @@ impl Boxes {
 }
 
 /// The whole answer. A request is repeated after 503, as the manual says.
-fn http(admin: &Admin, method: &str, path: &str, body: &str) -> String {
+pub(crate) fn http(admin: &Admin, method: &str, path: &str, body: &str) -> String {
     wait_for(&format!("an answer to {method} {path}"), SOON, || {
         let answer = String::from_utf8(admin.exchange(method, path, body).ok()?).ok()?;
         (!answer.starts_with("HTTP/1.1 503")).then_some(answer)

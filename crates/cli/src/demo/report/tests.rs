@@ -46,6 +46,7 @@ fn every_promise_can_be_broken() {
     check("survives", |report| report.survived = 7);
     check("500 ms", |report| report.takeover_ms_p99 = 500.0);
     check("timers go on", |report| report.timers_missed = 1);
+    check("set-top box", |report| report.boxes = 1);
     check("twice", |report| report.timers_twice = 1);
     check("comes home", |report| report.returned = 4);
     check("1 KiB", |report| report.crossing_bytes_per_call = 1_025);

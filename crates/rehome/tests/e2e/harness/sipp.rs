@@ -123,7 +123,6 @@ impl Sipp {
     }
 
     /// One with arguments of the test's own. Its files are named after its scenario.
-    #[allow(dead_code, reason = "the tests in `phones` use it")]
     pub(crate) fn with(stage: &Stage, scenario: &str, address: SocketAddr, more: &str) -> Self {
         let mut command = command(stage, scenario, scenario, address);
         command.args(more.split(' '));

@@ -90,6 +90,20 @@ impl TwoSites {
         });
     }
 
+    /// Starts the balancer anew, so that it takes no site of a busy machine for silent. A killed
+    /// one is still noticed at once, by its closed port.
+    pub(crate) fn with_patient_balancer(mut self, stage: &Stage) -> Self {
+        let text = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was written");
+        stage.write(
+            "balancer.toml",
+            &text.replace("[balancer]", "[balancer]\ndown_after_ms = 5000"),
+        );
+        self.balancer.kill();
+        self.balancer.start_again();
+        self.wait_engines_of(&[1, 2]);
+        self
+    }
+
     /// Waits until no call of site 1 would be lost with it.
     pub(crate) fn wait_crossed(&mut self, calls: u64) {
         self.one.wait_until("has nothing at risk", Duration::from_secs(30), |status| {
