@@ -5,7 +5,19 @@
 //! socket and no disk: see [`Replica::handle_input`].
 //!
 //! [`Replica`] routes inputs. What happens to calls is in `partition`, who serves them in `view`,
-//! and how a new member gets them in `copies`.
+//! and how a new member gets them in `copies`. Each of these types owns its state:
+//!
+//! | type | what it owns |
+//! |---|---|
+//! | `View` | who serves the partition, and what the others must confirm |
+//! | `Copies` | joining, and comparing members |
+//! | `Partition` | the calls, and the steps that concern several of the following types |
+//! | `Calls` | records, locks, puts, removals, deadlines |
+//! | `Outbound` | what has yet to cross to other sites; sweeps |
+//! | `Homes` | which site a call belongs to: orders, waking, giving back |
+//! | `Spilling` (`spill`) | calls that move between memory and the database |
+//! | `Quarantine` | calls that broke their engines |
+//! | `Pushes` | which watchers have yet to be told |
 
 // A new state or input must break every place that has to think about it; tests may look for one.
 #![cfg_attr(not(test), deny(clippy::wildcard_enum_match_arm))]

@@ -96,7 +96,7 @@ impl TwoSites {
         let text = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was written");
         stage.write(
             "balancer.toml",
-            &text.replace("[balancer]", "[balancer]\ndown_after_ms = 5000"),
+            &text.replace("[balancer]", "[balancer]\ndown_after_ms = 4000"),
         );
         self.balancer.kill();
         self.balancer.start_again();
