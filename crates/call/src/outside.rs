@@ -144,6 +144,10 @@ pub enum NoticeKind {
     FlowMoved,
     /// A request has failed, because its peer did not come back in time.
     FlowLost,
+    /// A watcher is forgotten, because it refuses its NOTIFYs or does not answer them.
+    WatcherGone,
+    /// A publication has made room for a newer part of its resource.
+    PublicationEvicted,
     /// A call was refused, because an engine of an older release could not read its record.
     OlderEngines,
 }

@@ -15,7 +15,7 @@ use vocab::{CallKey, Instant, TokenSecret};
 
 use crate::setting::SCHEMA_FLOWS;
 use crate::step::Stepper;
-use crate::{Call, Effect, Heard, Setting, Told};
+use crate::{Call, Effect, Heard, Notice, NoticeKind, Setting, Told};
 pub(crate) use change::Change;
 pub use change::check_part;
 
@@ -180,25 +180,25 @@ impl Resource {
         Some(())
     }
 
-    /// Whether it is within its bounds. A phone that restarts leaves its publication behind, so
-    /// the oldest publications give way to a new part.
-    fn make_room(&mut self, new: &str) -> bool {
+    /// A phone that restarts leaves its publication behind, so the oldest publications give way to
+    /// a new part. Returns how many did; `None` if that does not bring it within its bounds.
+    fn make_room(&mut self, new: &str) -> Option<usize> {
         let mut surplus = (self.parts.len() - self.bodies().count()).saturating_sub(PARTS_MAX);
         self.parts.retain(|part| {
             let goes = part.content.is_none() && surplus > 0;
             surplus -= usize::from(goes);
             !goes
         });
+        let before = self.parts.len();
         while self.bodies().count() > PARTS_MAX
             || self.bodies().map(bytes_of).sum::<usize>() > BYTES_MAX
         {
             let gives_way = |part: &Part| {
                 part.content.is_some() && part.name != new && publication::is_one(&part.name)
             };
-            let Some(oldest) = self.parts.iter().position(gives_way) else { return false };
-            self.parts.remove(oldest);
+            self.parts.remove(self.parts.iter().position(gives_way)?);
         }
-        true
+        Some(before - self.parts.len())
     }
 
     /// Merges the parts. A state that is not the one `before` gets a new version.
@@ -241,15 +241,18 @@ fn take(step: &mut Stepper<'_>, told: &Told) -> Heard {
     resource.expire(now);
     if resource.apply(change, now).is_none() {
         return Heard::Nobody;
-    } else if !resource.make_room(&part) {
-        return Heard::Full;
     }
+    let Some(evicted) = resource.make_room(&part) else { return Heard::Full };
     resource.merge(stored.as_ref().and_then(|before| before.state()), now, setting);
     if resource.state().map_or(0, bytes_of) > BYTES_MAX {
         return Heard::Full;
     }
     let (call, is_repeated) = (resource.version.to_string(), resource.version == version);
     *stored = Some(resource);
+    for _ in 0..evicted {
+        let text = format!("{:?} is full, so its oldest publication is removed", told.key);
+        step.effects.push(Notice::effect("", step.call.key, NoticeKind::PublicationEvicted, text));
+    }
     Heard::Taken { call, is_repeated }
 }
 

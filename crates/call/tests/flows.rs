@@ -16,6 +16,8 @@ mod command;
 mod deskset;
 #[path = "flows/ladder.rs"]
 mod ladder;
+#[path = "flows/notifier.rs"]
+mod notifier;
 #[path = "flows/rules.rs"]
 mod rules;
 #[path = "flows/storm.rs"]

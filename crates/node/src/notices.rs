@@ -15,11 +15,13 @@ use crate::log_budget::LogBudget;
 const LINES_PER_S: u32 = 5;
 /// Characters of a text, which may quote what a peer or a server sent.
 const TEXT_MAX: usize = 512;
-const OF_PHONES: [NoticeKind; 4] = [
+const OF_PHONES: [NoticeKind; 6] = [
     NoticeKind::PhoneEvicted,
     NoticeKind::PhoneSilent,
     NoticeKind::FlowMoved,
     NoticeKind::FlowLost,
+    NoticeKind::WatcherGone,
+    NoticeKind::PublicationEvicted,
 ];
 
 /// By the name of the application. Names come from the configurations of the sites alone.
@@ -108,6 +110,8 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::TrunkRefused => "trunk_refused",
         NoticeKind::FlowMoved => "flow_moved",
         NoticeKind::FlowLost => "flow_lost",
+        NoticeKind::WatcherGone => "watcher_gone",
+        NoticeKind::PublicationEvicted => "publication_evicted",
         NoticeKind::OlderEngines => "older_engines",
     }
 }

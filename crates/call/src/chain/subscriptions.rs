@@ -241,7 +241,12 @@ impl Chain<'_, '_> {
     pub(super) fn release_subscription(&mut self, leg: u16, answer: Option<&Answer>) {
         let served = self.step.call.crossing.subscription.as_ref();
         match served.filter(|it| it.leg.id == leg).map(|it| it.resource_key) {
-            Some(Some(_)) => notifying::end(self.step, "noresource", Owed::End, Why::Application),
+            Some(Some(_)) => {
+                // After a failure on this side, the watcher should try again.
+                let has_failed = answer.is_some_and(|answer| answer.status.code() / 100 == 5);
+                let reason = if has_failed { "probation" } else { "noresource" };
+                notifying::end(self.step, reason, Owed::End, Why::Application);
+            }
             Some(None) => {
                 let status = answer.map_or(StatusCode::REQUEST_TERMINATED, |answer| answer.status);
                 notifying::report(self.step, status);

@@ -36,7 +36,8 @@ message! {
         silences: u8 = 18,
         has_answered: bool = 19,
         ending: String = 20,
-        newer: Bytes = 21 as Rest,
+        is_in_doubt: bool = 21,
+        newer: Bytes = 22 as Rest,
     }
 }
 

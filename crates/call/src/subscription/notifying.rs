@@ -17,7 +17,7 @@ use crate::chain::valid;
 use crate::compose::Outgoing;
 use crate::local::Purpose;
 use crate::step::Stepper;
-use crate::{News, Setting};
+use crate::{News, Notice, NoticeKind, Setting};
 
 const SILENCES_MAX: u8 = 3;
 /// The first pause before the resource is read again, and before a NOTIFY is sent again.
@@ -54,11 +54,11 @@ pub(crate) fn on_news(step: &mut Stepper<'_>, news: &News) {
     if news.version != 0 && news.name != it.resource || !is_newer && !it.wants_news() {
         return;
     }
-    it.known = news.version.max(it.sent);
+    it.known = news.version.max(it.certain());
     if it.phase == Phase::Sending {
         it.owed = it.owed.max(Owed::Change);
         return;
-    } else if it.owed < Owed::State && (it.is_muted || news.version <= it.sent) {
+    } else if it.owed < Owed::State && (it.is_muted || news.version <= it.certain()) {
         (it.owed, it.phase) = (Owed::Nothing, Phase::Idle);
         return;
     }
@@ -66,10 +66,12 @@ pub(crate) fn on_news(step: &mut Stepper<'_>, news: &News) {
     let unknown = package.filter(|_| news.version == 0).map(|(it, name)| it.merge(name, &[]));
     // A lamp goes off when its resource has no record. But nobody hears an older state again.
     if news.version < it.sent && unknown.as_ref().is_none_or(|state| state.text.is_empty()) {
+        it.doubt();
         return notify(step, None);
     }
     let state = unknown.as_ref().unwrap_or(&news.body);
     (it.sent, it.known, it.entity) = (news.version, news.version, entity(state, step.setting));
+    it.is_in_doubt = false;
     let has_it = it.condition.take() == Some(it.entity) || it.is_muted;
     let count = it.leg.dialogs[0].local_cseq;
     let body = package.map(|(package, _)| package.notice(state, count));
@@ -126,6 +128,17 @@ impl Subscription {
         notify.body = body.map(|body| body.text.clone().into()).unwrap_or_default();
     }
 
+    /// A NOTIFY goes out without the state that was owed, so the last version is news once more.
+    fn doubt(&mut self) {
+        (self.is_in_doubt, self.entity) = (true, 0);
+        self.known = self.known.min(self.certain());
+    }
+
+    /// No version up to this one is news.
+    fn certain(&self) -> u64 {
+        self.sent.saturating_sub(self.is_in_doubt.into())
+    }
+
     /// What a REFER has ordered goes on when its sender stops listening (RFC 3515 §2.4.4).
     fn end(&self, why: Why) -> Notable {
         if self.resource_key.is_some() { Notable::Ended(why) } else { Notable::Done(why) }
@@ -145,6 +158,10 @@ pub(super) fn on_response(step: &mut Stepper<'_>, leg: u16, response: Option<&Re
     let is_gone = is_silence && (!it.has_answered || it.silences >= SILENCES_MAX);
     let may_pass = is_silence || matches!(status.code(), 430 | 486 | 491 | 500 | 502..=504);
     if is_gone || ends_subscription(status) {
+        let (who, resource) = (String::from_utf8_lossy(&it.leg.remote), &it.resource);
+        let text =
+            format!("{who} does not watch {resource:?} any more: a NOTIFY ended with {status}");
+        step.effects.push(Notice::effect("", step.call.key, NoticeKind::WatcherGone, text));
         return forget(step, Why::Lost);
     } else if !may_pass || !it.ending.is_empty() {
         (it.has_answered, it.failures) = (true, 0);
@@ -176,9 +193,10 @@ pub(super) fn fire(step: &mut Stepper<'_>) {
             it.phase = Phase::Reading { again_at: now + pause(tries.min(4)), tries };
             if tries >= READS_MAX && it.owed == Owed::State {
                 notify(step, None);
-                // The state follows when it can be read, also if it was sent once before.
+                // The state follows when it can be read.
                 if let Some(it) = &mut step.call.crossing.subscription {
-                    (it.owed, it.sent) = (Owed::Change, it.sent.saturating_sub(1));
+                    it.owed = Owed::Change;
+                    it.doubt();
                 }
             }
         }

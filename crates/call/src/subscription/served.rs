@@ -88,6 +88,7 @@ fn open(step: &mut Stepper<'_>, first: &Accepted) -> Result<Subscription, Refusa
         until: step.now,
         kept_until: None,
         sent: 0,
+        is_in_doubt: false,
         known: 0,
         entity: 0,
         condition: None,

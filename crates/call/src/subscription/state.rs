@@ -25,6 +25,8 @@ pub(crate) struct Subscription {
     pub(crate) kept_until: Option<Instant>,
     /// The version that was sent last.
     pub(crate) sent: u64,
+    /// The watcher may lack that version.
+    pub(crate) is_in_doubt: bool,
     /// The newest version that it has heard of.
     pub(crate) known: u64,
     /// The entity tag of the state that was sent last (RFC 5839).

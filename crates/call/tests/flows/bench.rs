@@ -15,6 +15,7 @@ use vocab::{CallKey, Instant, SiteId, TokenSecret};
 use crate::command::{Command, duration};
 use crate::deskset::{Deskset, cast};
 use crate::ladder;
+use crate::notifier::{Notifier, news};
 use crate::rules::Rules;
 
 /// Whether the call stays one value or is encoded and decoded between steps.
@@ -186,6 +187,7 @@ impl Bench {
             "after" => self.pass(duration(command.word(1))),
             "cross" => self.crossed = self.keep(&[]),
             "activate" => self.activate(&command),
+            "news" => self.step(Input::News(&news(command.word(1)))),
             "forget" => self.call = None,
             "other" => self.turn_to_the_other(),
             name => {
@@ -203,6 +205,7 @@ impl Bench {
                 "min-se" => self.setting.session.min_se = duration(value),
                 "ring-max" => self.setting.timers.ring_max = duration(value),
                 "early" => self.setting.early = [0].into(),
+                "notifier" => self.setting.chain.push(interface::host::Deployed::of(Notifier)),
                 "accounts" => self.setting.accounts = true,
                 "nat" if value == "never" => self.setting.nat = Nat::Never,
                 "cseq-gap" => self.setting.cseq_gap = value.parse().expect("a number"),
@@ -390,16 +393,22 @@ impl Bench {
             match effect {
                 Effect::Transmit { to, bytes } => self.transmit(to, bytes),
                 Effect::Account(account) => self.out.push(account_line(account)),
-                Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => {
-                    self.out.push(format!("{effect:?}"))
+                Effect::Notice(notice) => {
+                    self.out.push(format!("notice {:?} {}", notice.kind, notice.text))
                 }
+                Effect::Ask(_) | Effect::Heard { .. } => self.out.push(format!("{effect:?}")),
             }
         }
         if self.carrying == Carrying::Encoded {
             self.carried = self.keep(&step.effects);
             if let Some(kept) = &self.carried {
                 let (_, effects) = self.decode(kept, &kept.encoded.local);
-                assert_eq!(effects, step.effects, "the outbox holds what was decided");
+                let stored = step.effects.iter().filter(|it| !matches!(it, Effect::Notice(_)));
+                assert_eq!(
+                    effects,
+                    Vec::from_iter(stored.cloned()),
+                    "the outbox holds what was decided"
+                );
             }
         }
         self.tell_state(step.changed, always);

@@ -34,7 +34,7 @@ pub(crate) struct Deskset {
     cseq: u32,
     branches: u32,
     sent: BTreeMap<(String, String), Request>,
-    /// The latest INVITE, and the dialog that it was sent in.
+    /// The latest INVITE, or else the first SUBSCRIBE, and the dialog that it was sent in.
     invite: Option<(Request, Dialog)>,
     received: Vec<Request>,
     answers: Vec<Response>,
@@ -85,8 +85,8 @@ impl Deskset {
     /// An answer to our INVITE names the far end of the dialog and the way to it.
     fn learn_dialog(&mut self, response: &Response) {
         let is_tagged = response.headers.to_tag().is_ok_and(|tag| tag.is_some());
-        if let Some((_, dialog)) = &mut self.invite
-            && is_to_invite(response)
+        if let Some((first, dialog)) = &mut self.invite
+            && response.headers.cseq().is_ok_and(|cseq| cseq.method == first.method)
             && is_tagged
             && response.status.code() < 300
         {
@@ -109,7 +109,8 @@ impl Deskset {
             "CANCEL" => self.cancel(command)?,
             _ => {
                 let (dialog, request) = self.fresh(command, &method, &branch)?;
-                begun = (method == "INVITE").then_some(dialog);
+                begun = (method == "INVITE" || method == "SUBSCRIBE" && self.invite.is_none())
+                    .then_some(dialog);
                 request
             }
         };

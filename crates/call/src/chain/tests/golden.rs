@@ -55,3 +55,21 @@ fn golden_bytes_of_schemas_2_and_3_are_read() {
         assert_eq!(decoded, Ok((world.call, Vec::new())), "{name}");
     }
 }
+
+#[test]
+fn golden_bytes_of_subscriptions_and_resources_are_read() {
+    let mut resource = Stage::for_events();
+    resource.tag_for(&[], "desk");
+    resource.tag_for(&[], "mobile");
+    let all = [
+        ("watcher", Stage::watched()),
+        ("subscriber", Stage::subscribed()),
+        ("resource", resource),
+    ];
+    for (name, Stage { world, .. }) in all {
+        let path = format!("{}/golden/v4/{name}.crossing", env!("CARGO_MANIFEST_DIR"));
+        let bytes = Bytes::from(std::fs::read(path).expect("a golden file"));
+        let decoded = Call::decode(key(), 4, &bytes, &Bytes::new(), secs(0), world.now);
+        assert_eq!(decoded.map(|(call, _)| call.crossing), Ok(world.call.crossing), "{name}");
+    }
+}

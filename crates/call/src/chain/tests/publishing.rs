@@ -43,7 +43,7 @@ impl Stage {
 
     /// The same, with the entity tag as its result.
     #[track_caller]
-    fn tag_for(&mut self, lines: Lines, text: &str) -> String {
+    pub(super) fn tag_for(&mut self, lines: Lines, text: &str) -> String {
         let (answer, own) = self.is_published(lines, text);
         assert_eq!(answer, "200>alice");
         own.line("alice", "SIP-ETag")
@@ -103,6 +103,7 @@ fn a_full_resource_drops_its_oldest_publication_and_then_refuses() {
     for part in 0..64 {
         resource.sets(&part.to_string(), "x");
     }
+    assert_eq!(resource.notices(NoticeKind::PublicationEvicted).len(), 1);
     assert_eq!(resource.sets("more", "y"), Heard::Full);
     assert_eq!(resource.is_published(&[], "y").0, "500>alice");
     assert_eq!(resource.state(), ["x"; 64].join("+"));

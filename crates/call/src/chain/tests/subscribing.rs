@@ -37,7 +37,7 @@ impl Stage {
     }
 
     /// The first NOTIFY has overtaken the 200.
-    fn subscribed() -> Self {
+    pub(super) fn subscribed() -> Self {
         let mut stage = Self::asked("SUBSCRIBE", &[("Event", "mail"), ("Expires", "10")], "");
         assert_eq!(stage.grants(423, &[("Min-Expires", "600")]), "SUBSCRIBE>bob");
         assert_eq!(stage.notifies(5, "mail", "active;expires=600"), "200>bob");

@@ -75,7 +75,7 @@ impl Stage {
     }
 
     /// Alice has version 1, for an hour or a little less.
-    fn watched() -> Self {
+    pub(super) fn watched() -> Self {
         let mut stage = Self::for_events();
         assert_eq!(stage.subscribes(&[]), "200>alice");
         assert_eq!(stage.news(1), "v1");
@@ -260,6 +260,7 @@ fn h55_a_watcher_that_is_gone_is_forgotten() {
     never_heard.after(32);
     for mut stage in [refusing, silent, never_heard] {
         stage.hears("a", "ended caller lost", &[]);
+        assert_eq!(stage.notices(NoticeKind::WatcherGone).len(), 1);
         assert!(stage.world.call.is_over());
     }
 }
@@ -352,7 +353,9 @@ fn a_resource_that_cannot_be_read_costs_no_subscription() {
 #[test]
 fn an_application_ends_a_subscription_with_a_reason() {
     let rejected = json!({ "type": "terminate", "reason": "rejected" });
-    for (action, reason) in [(rejected, "rejected"), (just("end"), "noresource")] {
+    for (action, reason) in
+        [(rejected, "rejected"), (just("end"), "noresource"), (just("wrong"), "probation")]
+    {
         let mut stage = Stage::watched();
         let call = stage.questions()[0].call.clone();
         stage.news(2);
@@ -362,5 +365,41 @@ fn an_application_ends_a_subscription_with_a_reason() {
         let state = stage.line("alice", "Subscription-State");
         assert_eq!(state, format!("terminated;reason={reason}"));
         stage.hears("a", "ended caller application", &[]);
+    }
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config::with_cases(48))]
+
+    #[test]
+    fn whatever_happens_a_watcher_hears_nothing_older_and_ends_with_the_newest(
+        moves in proptest::collection::vec(0..9_u8, 0..40),
+    ) {
+        let (mut stage, mut newest) = (Stage::watched(), 1);
+        for what in moves {
+            newest += u64::from(what == 0);
+            match what {
+                0 | 1 => stage.news(newest),
+                2 => stage.news(newest.div_ceil(2)),
+                3 => stage.takes(200),
+                4 => stage.takes(500),
+                5 => stage.refreshes(&[]),
+                6 => stage.take_over(),
+                _ => stage.after(8),
+            };
+        }
+        for _ in 0..3 {
+            stage.takes(200);
+            stage.world.now = stage.world.now + secs(300);
+            stage.input(Input::Due);
+            // As an engine does, which brings news only to a watcher that lacks or wants them.
+            if stage.world.call.watching().is_some_and(|it| it.wants || it.version < newest) {
+                stage.news(newest);
+            }
+        }
+        let version = |it: &Request| str::from_utf8(it.body.get(1..)?).ok()?.parse().ok();
+        let heard: Vec<u64> = stage.requests("alice").filter_map(version).collect();
+        let is_gone = stage.world.call.watching().is_none();
+        assert!(heard.is_sorted() && (is_gone || heard.last() == Some(&newest)), "{heard:?}");
     }
 }
