@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use interface::host::{Deployed, Remote, Runs, said};
-use interface::{Application, EventKind, REGISTRATIONS};
+use interface::{Application, EventKind, Package, REGISTRATIONS, RESOURCES};
 use serde_json::Value;
 use vocab::WallTime;
 
@@ -54,6 +54,7 @@ impl Kit {
             subjects: Vec::new(),
             servlets: Vec::new(),
             services: BTreeMap::new(),
+            packages: Vec::new(),
             has_registrar: false,
             sounds: BTreeMap::new(),
             begins_at: MONDAY_NOON,
@@ -100,6 +101,13 @@ impl Kit {
     /// judges it by what the phones see.
     pub fn with_servlet(mut self, servlet: impl servlet::Application + 'static) -> Self {
         self.cast.servlets.push(Arc::new(servlet));
+        self
+    }
+
+    /// Adds an event package, in place of any other one of its name.
+    pub fn with_package(mut self, package: impl Package) -> Self {
+        self.cast.packages.retain(|other| other.name() != package.name());
+        self.cast.packages.push(Arc::new(package));
         self
     }
 
@@ -177,7 +185,8 @@ impl Kit {
     #[track_caller]
     pub fn run(&self, scenario: impl FnOnce(&mut Scene)) -> Report {
         for service in self.cast.subjects.iter().flat_map(|it| &it.deployed.services) {
-            let is_there = service == REGISTRATIONS || self.cast.services.contains_key(service);
+            let is_there = [REGISTRATIONS, RESOURCES].contains(&service.as_str())
+                || self.cast.services.contains_key(service);
             assert!(is_there, "a service is missing: add `.service({service:?}, |asked| ...)`");
         }
         let mut scene = Scene::new(World::new(&self.cast, None));

@@ -27,6 +27,8 @@ pub(crate) enum Move {
     Set(String, Service),
     Press(String, String),
     LoseRelay,
+    Unsubscribe(String),
+    Notify(String, Body),
     ExpectRecorded(String),
     Expect(String, Expected),
 }
@@ -39,6 +41,8 @@ pub(crate) enum Expected {
     Hearing(String),
     InRoom(String),
     CopiedTo(String),
+    Notified(String),
+    Unsubscribed,
 }
 
 /// A move, when it was made, and where the scenario says so.
@@ -87,6 +91,14 @@ impl Move {
                 world.ladder.note(world.now, service, format!("   is now {behaviour:?}"));
                 world.services.behaviour.insert(service.clone(), *behaviour);
             }
+            Self::Unsubscribe(phone) => {
+                let (now, line) = subscription(world, patience, phone, true)?;
+                line.unsubscribe(now);
+            }
+            Self::Notify(phone, state) => {
+                let (now, line) = subscription(world, patience, phone, false)?;
+                line.notify(now, state.clone());
+            }
             Self::Press(phone, keys) => press(world, patience, phone, keys)?,
             Self::LoseRelay => {
                 world.ladder.note(world.now, "***", "the relay was killed".into());
@@ -120,6 +132,10 @@ impl Expected {
             }
             Self::Status(status) => lines.next_back().is_some_and(|it| it.status == Some(*status)),
             Self::Ended => lines.rfind(|it| it.is_call()).is_some_and(|it| it.standing == Over),
+            Self::Notified(text) => lines.filter_map(Line::notified).any(|it| it.contains(text)),
+            Self::Unsubscribed => {
+                lines.rfind(|it| it.is_subscription()).is_some_and(|it| it.subscription.has_ended)
+            }
             Self::Hearing(sound) => seat.and_then(|it| it.playing(world.now)) == Some(sound),
             Self::InRoom(room) => seat.and_then(|it| it.room.as_ref()) == Some(room),
             Self::CopiedTo(to) => seat.and_then(|it| it.copies_to.as_ref()) == Some(to),
@@ -132,6 +148,8 @@ impl Expected {
             Self::TalkingWith(other) => format!("talk with {other}"),
             Self::Status(status) => format!("get {status}"),
             Self::Ended => "be at the end of a call".into(),
+            Self::Notified(text) => format!("be notified of {text:?}"),
+            Self::Unsubscribed => "be at the end of a subscription".into(),
             Self::Hearing(sound) => format!("hear {sound}"),
             Self::InRoom(room) => format!("be in the room {room}"),
             Self::CopiedTo(to) => format!("be copied to {to}"),
@@ -154,6 +172,19 @@ fn line<'a>(
     world.wait(patience, |world| world.phones.find(phone, standings).is_some());
     let found = world.phones.find(phone, standings);
     let number = found.ok_or_else(|| disappointed(world, phone, verb))?;
+    Ok((world.now, &mut world.phones.lines[number]))
+}
+
+/// Waits until the phone has a subscription, as the watcher or as the notifier.
+fn subscription<'a>(
+    world: &'a mut World,
+    patience: Duration,
+    phone: &str,
+    is_watcher: bool,
+) -> Result<(Duration, &'a mut Line), String> {
+    world.wait(patience, |world| world.phones.subscription(phone, is_watcher).is_some());
+    let found = world.phones.subscription(phone, is_watcher);
+    let number = found.ok_or_else(|| disappointed(world, phone, "have a subscription"))?;
     Ok((world.now, &mut world.phones.lines[number]))
 }
 

@@ -1,6 +1,8 @@
 //! The phones of a scenario. One appears wherever a request is sent, and is named by the user of
 //! the Request-URI. It rings until the scenario answers, and accepts every request in its dialog.
 
+mod subscribing;
+
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
@@ -77,6 +79,7 @@ pub(crate) struct Line {
     session: String,
     /// That description names a seat which no relay has any more.
     pub(crate) is_cut_off: bool,
+    pub(crate) subscription: subscribing::Subscription,
 }
 
 impl Line {
@@ -94,6 +97,7 @@ impl Line {
             first,
             session: String::new(),
             is_cut_off: false,
+            subscription: subscribing::Subscription::default(),
         }
     }
 
@@ -169,6 +173,9 @@ impl Line {
     }
 
     fn on_request(&mut self, now: Duration, request: &Request) {
+        if self.is_subscription() {
+            return self.on_event_request(now, request);
+        }
         let is_first = !self.is_caller && self.received.is_empty();
         let status = match request.method {
             Method::Ack => return,
@@ -190,7 +197,9 @@ impl Line {
             return;
         }
         self.status = Some(response.status.code());
-        if *method == Method::Invite && response.status.is_success() {
+        if self.is_subscription() {
+            self.on_event_response(now, response);
+        } else if *method == Method::Invite && response.status.is_success() {
             let ack = self.dialog.acknowledge(&mut self.agent, response);
             self.agent.ask(now, &ack);
             match self.standing {
@@ -289,11 +298,23 @@ impl Phones {
         self.lines.iter().rposition(fits)
     }
 
+    /// The newest subscription that lasts, of a phone as the watcher or as the notifier.
+    pub(crate) fn subscription(&self, phone: &str, is_watcher: bool) -> Option<usize> {
+        self.lines.iter().rposition(|line| {
+            let lasts = !line.subscription.has_ended && line.dialog.remote.tag().is_some();
+            let is_its = line.phone == name_of(phone) && line.is_caller == is_watcher;
+            is_its && line.is_subscription() && lasts
+        })
+    }
+
     /// Where a phone stands, in words.
     pub(crate) fn describe(&self, phone: &str) -> String {
         let Some(line) = self.of(phone).next_back() else {
             return format!("{phone} has had no call");
         };
+        if let Some(body) = line.notified().filter(|_| line.is_subscription()) {
+            return format!("{phone} was last notified of {body:?}");
+        }
         let partner = self.lines.iter().find(|other| line.sends_to(other) && other.sends_to(line));
         match (line.standing, partner, line.status) {
             (Standing::Calling, ..) => format!("{phone} waits for an answer"),

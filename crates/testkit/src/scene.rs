@@ -74,6 +74,24 @@ impl<'a> Scene<'a> {
         self.expect_status(user, 200);
     }
 
+    /// A phone subscribes to an event of a user or URI, and refreshes that by itself.
+    #[track_caller]
+    pub fn subscribe(&mut self, phone: &str, to: &str, event: &str) {
+        self.request(phone, "SUBSCRIBE", to, Body::default().header("Event", event));
+    }
+
+    /// A phone ends its latest subscription.
+    #[track_caller]
+    pub fn unsubscribe(&mut self, phone: &str) {
+        self.act(Move::Unsubscribe(phone.into()));
+    }
+
+    /// A phone that an application has subscribed to tells it this state.
+    #[track_caller]
+    pub fn notify(&mut self, phone: &str, state: Body) {
+        self.act(Move::Notify(phone.into(), state));
+    }
+
     /// A phone that rings is answered.
     #[track_caller]
     pub fn answer(&mut self, phone: &str) {
@@ -155,6 +173,18 @@ impl<'a> Scene<'a> {
     #[track_caller]
     pub fn expect_ended(&mut self, phone: &str) {
         self.play(Move::Expect(phone.into(), Expected::Ended));
+    }
+
+    /// The last state that the phone was told in one of its dialogs contains this text.
+    #[track_caller]
+    pub fn expect_notified(&mut self, phone: &str, text: &str) {
+        self.play(Move::Expect(phone.into(), Expected::Notified(text.into())));
+    }
+
+    /// The latest subscription of the phone, or to it, is over.
+    #[track_caller]
+    pub fn expect_unsubscribed(&mut self, phone: &str) {
+        self.play(Move::Expect(phone.into(), Expected::Unsubscribed));
     }
 
     /// This sound is being played to the phone.

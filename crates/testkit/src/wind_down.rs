@@ -40,6 +40,8 @@ fn is_open(line: &Line) -> bool {
 
 /// Whether all others have left its call. A callee who never answered was never in it.
 fn is_left_alone(line: &Line, lines: &[Line]) -> bool {
-    let mut others = lines.iter().filter(|it| it.record == line.record && !std::ptr::eq(*it, line));
+    let mut others = lines
+        .iter()
+        .filter(|it| it.record == line.record && !it.is_subscription() && !std::ptr::eq(*it, line));
     !others.clone().any(is_open) && others.any(|it| it.was_up || it.is_caller || !line.is_caller)
 }

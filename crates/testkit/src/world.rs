@@ -37,6 +37,7 @@ pub(crate) struct Cast {
     pub(crate) subjects: Vec<Subject>,
     pub(crate) servlets: Vec<Arc<dyn servlet::Application>>,
     pub(crate) services: BTreeMap<String, Box<dyn Fn() -> Handler>>,
+    pub(crate) packages: Vec<Arc<dyn interface::Package>>,
     pub(crate) has_registrar: bool,
     pub(crate) sounds: Sounds,
     pub(crate) begins_at: WallTime,
@@ -68,6 +69,7 @@ impl Cast {
             setting.chain.push(Deployed::of(Redirect { domains: vec![DOMAIN.into()] }));
         }
         setting.servlets.clone_from(&self.servlets);
+        setting.packages.clone_from(&self.packages);
         // Overdue timers of a servlet would else be later than a scenario waits.
         setting.limits.activation_spread = TAKE_OVER;
         setting.accounts = true;
@@ -164,7 +166,9 @@ impl<'a> World<'a> {
             if holds(self) {
                 return true;
             }
-            let phones = self.phones.lines.iter().filter_map(|line| line.agent.wake_at());
+            let phones = self.phones.lines.iter().flat_map(|line| {
+                line.agent.wake_at().into_iter().chain(line.subscription.refresh_at)
+            });
             let planned = self.agenda.keys().next().map(|(at, _)| *at);
             let next = phones.chain(planned).fold(self.sites.wake_at(), Duration::min);
             if self.is_stuck() || (self.now >= until && next > until) {
@@ -186,6 +190,7 @@ impl<'a> World<'a> {
         self.sites.wake(at);
         for line in &mut self.phones.lines {
             line.agent.wake(at);
+            line.refresh(at);
         }
     }
 

@@ -1,4 +1,4 @@
-//! A whole server with six applications, each in a file of its own. The configuration chooses
+//! A whole server with seven applications, each in a file of its own. The configuration chooses
 //! those that a call passes:
 //!
 //! ```toml
@@ -8,6 +8,7 @@
 //!
 //! Start it with `cargo run --example chain -- serve --config site.toml`.
 
+mod boxes;
 mod click;
 mod consent;
 mod follow_me;
@@ -26,5 +27,6 @@ fn main() -> std::process::ExitCode {
         .with::<follow_me::FollowMe>()
         .with::<ring::Ring>()
         .with::<click::Click>()
+        .with::<boxes::Boxes>()
         .run()
 }

@@ -5,6 +5,7 @@ extern crate interface as rehome;
 
 #[path = "../../../rehome/examples/chain"]
 mod chain {
+    pub(crate) mod boxes;
     pub(crate) mod click;
     pub(crate) mod consent;
     pub(crate) mod follow_me;
@@ -18,6 +19,7 @@ mod examples;
 mod ringing;
 mod scenes;
 mod sound;
+mod subscriptions;
 
 use std::time::Duration;
 

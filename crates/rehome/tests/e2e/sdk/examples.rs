@@ -6,7 +6,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use sip_message::Method;
+use sip_message::{HeaderName, Method};
+use user_agent::Dialog;
 
 use super::script::{PATIENCE, Script, example, node, sdk};
 use super::site::{
@@ -102,6 +103,29 @@ fn sections(name: &str, at: SocketAddr) -> String {
     let docstring = source.split("\"\"\"").nth(1).expect("it has a docstring");
     let sections = &docstring[docstring.find("[application.").expect("it shows its section")..];
     sections.replace("127.0.0.1:8000/\"\n", &format!("{at}/\"\nsecret = \"{name}\"\n{PATIENT}"))
+}
+
+#[test]
+fn boxes_tells_a_box_what_is_posted_for_it() {
+    let stage = Stage::new("sdk_boxes");
+    let (at, mut command) = (stage.address(), example("boxes.py"));
+    command.env("REHOME_APPLICATION_SECRET", "boxes.py");
+    let _server = Script::serve(&stage, "boxes", &mut command, at);
+    let (node, mut pair) = site::start(&stage, 1, stage.address(), &sections("boxes.py", at));
+    for (from, answer) in [("sip:box-8@example.com", 403), ("sip:box-7@example.com", 200)] {
+        let mut dialog = Dialog::outgoing(&mut pair.caller, from, "sip:box-7@example.com");
+        let mut subscribe = dialog.request(&mut pair.caller, Method::Subscribe);
+        subscribe.headers.push(HeaderName::Event, "update");
+        pair.caller.ask(&subscribe);
+        assert_eq!(status(&mut pair, &Method::Subscribe), answer);
+    }
+    assert_eq!(accept(&mut pair, End::Caller, &Method::Notify).body, "");
+    wait_until(&mut pair, "the update to be taken", || {
+        node.admin()
+            .post::<Value>("/v1/applications/boxes/box-7", &json!({ "firmware": 2 }))
+            .is_ok()
+    });
+    assert_eq!(accept(&mut pair, End::Caller, &Method::Notify).body, r#"{"firmware": 2}"#);
 }
 
 #[test]
