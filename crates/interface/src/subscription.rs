@@ -6,6 +6,7 @@ use crate::{Body, Call, Refused, Target};
 /// The service that keeps the state of resources. Every application may tell it
 /// `{"resource": "presence:bob@example.com", "part": "calendar", "body": ..., "expires_s": 60}`,
 /// under any name and as often as it likes. `body` is a [`Body`], or null to remove the part.
+/// Asked `{"resource": ...}`, it replies with the full state as `body`, and its `version`.
 pub const RESOURCES: &str = "rehome.resources";
 
 impl<S> Call<'_, S> {

@@ -54,7 +54,7 @@ impl Kit {
             subjects: Vec::new(),
             servlets: Vec::new(),
             services: BTreeMap::new(),
-            packages: Vec::new(),
+            packages: applications::packages::all(),
             has_registrar: false,
             sounds: BTreeMap::new(),
             begins_at: MONDAY_NOON,

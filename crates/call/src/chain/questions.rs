@@ -12,8 +12,10 @@ use sip_message::StatusCode;
 
 use super::events::KEPT_FOR;
 use super::state::{Open, OpenKind};
+use super::subscriptions::TOO_OLD;
 use super::valid::{self, at_most};
 use super::{CallId, Chain};
+use crate::setting::SCHEMA_FLOWS;
 use crate::{Effect, Notice, NoticeKind, Question, QuestionId, Replied, Whom};
 
 /// How long a service is told something before it is given up.
@@ -40,9 +42,16 @@ impl Chain<'_, '_> {
         within: Duration,
     ) -> Result<(), Refused> {
         valid::name(&name)?;
+        if service == interface::RESOURCES && self.step.setting.schema_max < SCHEMA_FLOWS {
+            let error = Some(Unanswered::Rejected { reason: TOO_OLD.into() });
+            self.queue(at, Happened::Replied { name, body: Value::Null, error });
+            return Ok(());
+        }
         let member = &mut self.all.members[at];
         let deployed = self.step.setting.deployed(&member.name);
-        if !deployed.is_some_and(|deployed| deployed.services.contains(&service)) {
+        if service != interface::RESOURCES
+            && !deployed.is_some_and(|deployed| deployed.services.contains(&service))
+        {
             let reason = format!(
                 "the application has no service {service:?}: it needs [service.NAME] in the \
                  configuration, and in Rust its name in SERVICES"

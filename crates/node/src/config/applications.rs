@@ -263,6 +263,7 @@ fn check_entry(
         findings.warning(&["applications", "order"], &what);
     }
     let asked = entry.kind.deployed().into_iter().flat_map(|deployed| &deployed.services);
+    let asked = asked.filter(|service| *service != interface::RESOURCES);
     for service in asked.filter(|service| !services.contains(*service)) {
         let what = format!("`{name}` asks the service `{service}`, which is not configured");
         let remedy = match service.as_str() {
