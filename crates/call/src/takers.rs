@@ -68,12 +68,13 @@ impl Setting {
         })
     }
 
-    /// Whether a SUBSCRIBE or PUBLISH is for the chain to keep. Without users and without the
-    /// notifier, an application may pass it on to the registrar, which redirects it.
+    /// Whether a SUBSCRIBE, PUBLISH or REFER is for the chain to keep. Without users and without
+    /// the notifier, an application may pass it on to the registrar, which redirects it.
     fn keeps_state(&self, request: &Request) -> bool {
-        matches!(request.method, Method::Subscribe | Method::Publish)
-            && (self.takers(&request.method))
-                .any(|it| self.is_trusted.is_some() || it.name == "rehome.notifier")
+        matches!(request.method, Method::Subscribe | Method::Publish | Method::Refer)
+            && self.takers(&request.method).next().is_some()
+            && (self.is_trusted.is_some()
+                || self.chain.iter().any(|it| it.name == "rehome.notifier"))
     }
 
     /// The servlet that takes a request, and the record that it expects the request in.

@@ -97,7 +97,7 @@ pub enum Begin {
     /// subscription is the leg [`CALLER`](crate::CALLER), unless the application hears no later
     /// events and so leaves.
     Watch(String),
-    /// A PUBLISH is accepted as a part of the resource of this name, and answered once it is stored.
+    /// A PUBLISH is accepted as a part of the resource of this name, and answered once stored.
     Publish(String),
 }
 

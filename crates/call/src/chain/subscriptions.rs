@@ -59,7 +59,10 @@ impl Hearing<'_, '_, '_> {
         if self.chain.all.members.iter().any(|member| member.is_named)
             || self.chain.step.setting.key_of_application(request).is_some()
         {
-            return not_now("a subscription needs a record of its own: give it no shared key");
+            return not_now(
+                "a subscription needs a record of its own: give it no shared key, and in a \
+                 domain of the registrar add [notifier] or [users] to the configuration",
+            );
         }
         let member = &self.chain.all.members[self.at];
         let (application, edits) = (number_of(&member.name), member.edits_of(CALLER));

@@ -1,5 +1,7 @@
 //! Alice sends a REFER outside a dialog, and the application calls Bob for her.
 
+use std::sync::Arc;
+
 use super::watching::Lines;
 use super::*;
 
@@ -64,4 +66,36 @@ fn the_order_goes_on_when_its_sender_does_not_listen() {
 fn nobody_is_called_for_a_refer_without_one_target() {
     referred(&[], "400>alice");
     referred(&[("Refer-To", "<sip:a@x>, <sip:b@x>")], "400>alice");
+}
+
+/// Names the record of every request, as the registrar does in its domains.
+struct Claiming;
+
+impl servlet::Application for Claiming {
+    fn name(&self) -> &str {
+        "registrar"
+    }
+
+    fn session_key(&self, _: &servlet::KeyView<'_>) -> Option<Bytes> {
+        Some("bob".into())
+    }
+
+    fn on_initial_request(&self, _: &mut servlet::Cx<'_>, _: &Request) -> servlet::Decision {
+        servlet::Decision::Defer
+    }
+}
+
+#[test]
+fn a_refer_in_a_domain_of_the_registrar_is_accepted_where_there_are_users() {
+    for (has_users, sent) in [(true, "202>alice NOTIFY>alice"), (false, "500>alice")] {
+        let mut stage = Stage::for_events();
+        stage.world.setting.applications.push(Arc::new(Claiming));
+        if has_users {
+            stage.world.setting.is_trusted = Some(Arc::new(|_| false));
+        }
+        let refer = stage.first(Method::Refer, &[TARGET]);
+        stage.request("alice", &refer);
+        assert_eq!(stage.hears("a", "begin", &[answer("caller", 202)]), sent);
+        assert!(has_users || stage.notices(NoticeKind::Refused)[0].contains("[users]"));
+    }
 }

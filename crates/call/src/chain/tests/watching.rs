@@ -125,7 +125,7 @@ fn a_watcher_at_rest_is_small_and_steady_and_no_call() {
     let stored = call.encode(stage.world.now, &[]);
     assert!(stored.crossing.len() + stored.local.len() < 250, "{stored:?}");
     assert_eq!((stored.schema, stored.deadline), (4, Some(secs(60))));
-    assert_eq!((call.veto(), call.places()), (None, 0));
+    assert_eq!((call.veto(), call.crossing.legs.len()), (None, 0));
     assert_eq!(call.hints(), [(crate::number_of("a"), servlet::Hint::Steady)]);
     assert_eq!(stage.after(60), "NOTIFY>alice");
     assert_eq!(stage.line("alice", "Subscription-State"), "terminated;reason=timeout");
