@@ -141,6 +141,11 @@ fn two_sites_behind_a_cut_agree_on_the_later_state_and_all_watchers_end_with_it(
     boxes.subscribe(half);
     put(two, "2");
     boxes.wait(2 * half, "2");
+    // A NOTIFY whose answer was lost comes again, and nobody answers while the operator looks.
+    wait_for("all watchers at rest", SOON, || {
+        boxes.answer();
+        (one.at_risk() + two.at_risk() == 0).then_some(())
+    });
     look(one, half as u64);
 
     // The site that takes the resource over is told first, so that its state has to give way.
