@@ -42,6 +42,7 @@ const FIRST: &[(&str, usize)] = &[
     ("real_phones", 3),
     ("relayed::", 2),
     ("connected::", 3),
+    ("boxes::", 2),
     ("wan_returns::", 2),
     // It judges how fast calls are set up while very many others wake.
     ("bulk_wake::d32", 5),
