@@ -180,6 +180,15 @@ impl Dialog {
         }
     }
 
+    /// Whether a peer that speaks UDP names an unencrypted connection.
+    ///
+    /// **Deviation** from RFC 3263 §4.1: that is not followed. UDP is known to work, and if a
+    /// firewall lets nothing else pass, the ACK and the BYE would be lost.
+    fn stays_on_udp(&self, hop: &Uri) -> bool {
+        let named = hop.param("transport").flatten().and_then(|name| Transport::parse(name));
+        self.line.is_none() && matches!(named, Some(Transport::Tcp | Transport::Ws))
+    }
+
     /// Where a request of ours goes whose next hop has this URI.
     pub(crate) fn reach(&self, hop: &Uri) -> Option<Destination> {
         if let Some(line) = self.line.as_ref().filter(|line| !self.leaves(line, hop)) {
@@ -187,6 +196,7 @@ impl Dialog {
         }
         let to = match self.at.filter(|_| self.routes.is_empty()) {
             Some(at) => Destination::from(at),
+            None if self.stays_on_udp(hop) => destination(&hop.without_param("transport"))?,
             None => destination(hop)?,
         };
         Some(match to {
@@ -227,6 +237,21 @@ mod tests {
 
     fn way_round(nat: Nat, contact: &'static str, heard: &str) -> Option<SocketAddr> {
         nat.way_round(&Bytes::from_static(contact.as_bytes()), heard.parse().expect("an address"))
+    }
+
+    #[test]
+    fn a_dialog_leaves_udp_only_for_tls() {
+        let uri = |text: &str| text.parse::<Uri>().expect("a URI");
+        let dialog = Dialog::begin(0, Bytes::new());
+        for (named, taken) in [
+            ("sip:192.0.2.1:5070;transport=TCP", "sip:192.0.2.1:5070"),
+            ("sip:192.0.2.1;transport=ws", "sip:192.0.2.1:5060"),
+            ("sip:sbc.example.com:5060;transport=tcp;lr", "sip:sbc.example.com:5060"),
+            ("sip:192.0.2.1;transport=tls", "sips:192.0.2.1"),
+            ("sips:192.0.2.1;transport=tcp", "sips:192.0.2.1"),
+        ] {
+            assert_eq!(dialog.reach(&uri(named)), destination(&uri(taken)), "{named}");
+        }
     }
 
     #[test]
