@@ -102,7 +102,7 @@ pub(crate) fn is_flow_gone(response: &Response) -> bool {
 /// Whether an edge says that it has reached nobody.
 pub(crate) fn is_unreached(response: &Response) -> bool {
     response.status == StatusCode::SERVICE_UNAVAILABLE
-        && (response.reason == "No Connection To The Next Hop"
+        && (response.reason == vocab::NO_CONNECTION
             || to_tag(&response.headers).is_none_or(|tag| tag.is_empty()))
 }
 

@@ -48,7 +48,7 @@ pub fn answer(
         Refusal::BadLength => (400, "Missing Or Bad Content-Length"),
         Refusal::TooLong => (513, "Message Too Large"),
         Refusal::FlowGone => (430, vocab::FLOW_GONE),
-        Refusal::NoConnection => (503, "No Connection To The Next Hop"),
+        Refusal::NoConnection => (503, vocab::NO_CONNECTION),
     };
     let mut answer = format!("SIP/2.0 {status} {reason}\r\n").into_bytes();
     let mut vias = lines_called(datagram, b"via", b"v");

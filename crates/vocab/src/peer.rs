@@ -14,6 +14,10 @@ use siphasher::sip::SipHasher13;
 /// not have.
 pub const FLOW_GONE: &str = "Flow Failed At The Edge";
 
+/// The reason phrase of the 503 with which an edge says that it could open no connection. Engines
+/// of other versions know both answers by these words, so they must stay.
+pub const NO_CONNECTION: &str = "No Connection To The Next Hop";
+
 /// A transport that messages travel on. Records and frames fix the numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Transport {

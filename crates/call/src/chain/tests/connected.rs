@@ -90,3 +90,14 @@ fn what_an_application_adds_to_a_sips_request_goes_by_tls_or_not_at_all() {
         Response::to_request(stage.last("?", Method::Invite), StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(responses(&stage.world.response(nobody))[0].reason, "SIPS Needs TLS On Every Hop");
 }
+
+#[test]
+fn the_503_of_an_edge_is_told_from_that_of_a_peer() {
+    let mut response =
+        Response::to_request(&World::new().invite(), StatusCode::SERVICE_UNAVAILABLE);
+    response.headers.set(HeaderName::To, "<sip:bob@example.com>;tag=1");
+    assert!(!crate::way_back::is_unreached(&response));
+    // The words of released edges.
+    response.reason = "No Connection To The Next Hop".into();
+    assert!(crate::way_back::is_unreached(&response));
+}
