@@ -1,5 +1,6 @@
 //! Round trips, golden bytes, and bytes that are refused.
 
+mod connections;
 mod newer;
 
 use std::net::SocketAddr;

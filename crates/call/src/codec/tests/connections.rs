@@ -1,0 +1,80 @@
+//! The bytes of schema 4 for connections and reliable responses: they are read for ever.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use vocab::Instant;
+
+use crate::line::Line;
+use crate::reliable::state::{Heard, Repeating, Sending, Series};
+use crate::tests::{World, key};
+use crate::way_back::WayBack;
+use crate::{Call, Connection, Destination, Flow, Peer, Transport};
+
+fn read(schema: u32, name: &str, now: Instant) -> Call {
+    let [crossing, local] = ["crossing", "local"].map(|section| {
+        let path = format!("{}/golden/v{schema}/{name}.{section}", env!("CARGO_MANIFEST_DIR"));
+        Bytes::from(std::fs::read(path).expect("a golden file"))
+    });
+    Call::decode(key(), schema, &crossing, &local, Duration::ZERO, now).expect("it is read").0
+}
+
+fn add_connection(call: &mut Call, now: Instant) {
+    let after = |seconds| now + Duration::from_secs(seconds);
+    let flow = Some(Flow { edge: ([10, 0, 0, 1], 5070).into(), connection: Connection::new(9) });
+    let peer = Peer { transport: Transport::Tls, addr: ([192, 0, 2, 1], 40_000).into(), flow };
+    let (user, instance) = ("sip:ann@example.com".into(), "urn:uuid:1".into());
+    let line = Line { peer, user, instance, began_on: 7, is_sips: true };
+    call.crossing.legs[0].dialogs[0].line = Some(Box::new(line.clone()));
+    let asking = &mut call.local.askings[0];
+    asking.request_mut().to = Destination::Peer(peer);
+    asking.insecure_at = Some(after(3));
+    asking.way_back = Some(Box::new(WayBack {
+        line,
+        is_believed: true,
+        has_tried_contact: true,
+        gone: vec![7, 8],
+        sent_at: after(1),
+        due_at: Some(after(2)),
+    }));
+}
+
+fn add_reliable_responses(call: &mut Call, now: Instant) {
+    let after = |seconds| now + Duration::from_secs(seconds);
+    call.local.servings[0].reliable = Some(Sending {
+        is_required: true,
+        lacks_offer: true,
+        is_unsure: true,
+        is_acknowledging: true,
+        series: vec![Series {
+            tag: "ours".into(),
+            rseq: 11,
+            tie: Some(71),
+            is_described: true,
+            promised: "promised".into(),
+            waiting: vec!["183".into(), "180".into()],
+            repeating: Some(Repeating { count: 2, at: after(4), give_up_at: after(30) }),
+            answer: Some("200".into()),
+        }],
+        behind: vec![2, 3],
+    });
+    call.local.askings[0].reliable = vec![Heard {
+        tag: "theirs".into(),
+        rseq: 72,
+        is_unsure: true,
+        sdp: "described".into(),
+        offered_in: Some(70),
+        is_tied: true,
+        is_behind: true,
+    }];
+}
+
+/// No real call has all of these fields at once, so they are set by hand.
+#[test]
+fn golden_bytes_of_connections_and_reliable_responses_are_read() {
+    let now = World::new().now;
+    let mut call = read(1, "ringing", now);
+    add_connection(&mut call, now);
+    add_reliable_responses(&mut call, now);
+    assert_eq!(read(4, "connected", now), call);
+}
