@@ -26,7 +26,7 @@ impl Package for Presence {
     }
 
     fn check(&self, part: &Body) -> Result<(), String> {
-        Element::read(&part.text, "presence").map(drop)
+        Element::read(&part.text, "presence")?.check_width()
     }
 
     fn merge(&self, name: &str, parts: &[&Body]) -> Body {

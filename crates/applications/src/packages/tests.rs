@@ -100,3 +100,16 @@ fn contacts_stay_text() {
     assert!(told.contains("<uri>sip:a&amp;b@192.0.2.1</uri>") && told.contains("version=\"7\""));
     assert_eq!(told.matches("<contact ").count(), 2);
 }
+
+#[test]
+fn a_presence_document_is_of_bounded_width() {
+    let pidf = |prefixes: usize, tuples: usize| {
+        let prefixes: Vec<_> = (0..prefixes).map(|n| format!(" xmlns:p{n}='a:'")).collect();
+        format!("<presence{}>{}</presence>", prefixes.concat(), "<tuple id='t'/>".repeat(tuples))
+    };
+    let all = merged(&Presence, &[&pidf(32, 32), &pidf(32, 32)]);
+    assert_eq!([all.matches("<tuple ").count(), all.matches("id=\"t\"").count()], [64, 1]);
+    for text in [pidf(33, 1), pidf(1, 33)] {
+        assert!(Presence.check(&Body::new("", text)).unwrap_err().contains("more than 32"));
+    }
+}

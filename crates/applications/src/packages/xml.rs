@@ -3,6 +3,8 @@
 //! Deliberately absent: document types, and with them entities that a sender defines; comments; and
 //! the order of text among elements, which no package here depends on.
 
+use std::collections::BTreeSet;
+
 use interface::Body;
 use quick_xml::escape::{escape, unescape};
 use quick_xml::events::{BytesStart, Event};
@@ -10,6 +12,8 @@ use quick_xml::name::ResolveResult;
 use quick_xml::{NsReader, XmlVersion};
 
 const DEPTH_MAX: usize = 16;
+/// Children, and attributes, of the root of a part. Merging costs the product of the two.
+const WIDTH_MAX: usize = 32;
 
 /// An element. Names keep their prefixes, and declarations of namespaces are attributes.
 #[derive(Clone, Debug, Default)]
@@ -60,20 +64,27 @@ impl Element {
     /// Takes over the children of all parts, which are documents with the same root as this one.
     /// Each child keeps its namespaces, and gets an `id` that no other child has.
     pub(super) fn gather<'a>(mut self, parts: impl IntoIterator<Item = &'a &'a Body>) -> Self {
+        let mut ids = BTreeSet::new();
         for part in parts {
             let Ok(Self { attributes, children, .. }) = Self::read(&part.text, &self.name) else {
                 continue;
             };
+            let mut differing = Vec::new();
+            for (name, uri) in attributes.iter().filter(|(name, _)| name.starts_with("xmlns")) {
+                match self.attribute(name) {
+                    None => self = self.with(name, uri),
+                    Some(known) if known != uri => differing.push((name, uri)),
+                    Some(_) => {}
+                }
+            }
             for mut child in children {
-                for (name, uri) in attributes.iter().filter(|(name, _)| name.starts_with("xmlns")) {
-                    if self.attribute(name).is_none() {
-                        self = self.with(name, uri);
-                    } else if self.attribute(name) != Some(uri) && child.attribute(name).is_none() {
+                for (name, uri) in &differing {
+                    if child.attribute(name).is_none() {
                         child = child.with(name, uri);
                     }
                 }
                 while let Some(id) = child.attribute("id")
-                    && self.children.iter().any(|other| other.attribute("id") == Some(id))
+                    && !ids.insert(id.to_owned())
                 {
                     let id = format!("{id}-{}", self.children.len());
                     child = child.with("id", &id);
@@ -90,6 +101,14 @@ impl Element {
         match <[Self; 1]>::try_from(roots) {
             Ok([only]) if only.is(root) => Ok(only),
             _ => Err(format!("the body has to be one element <{root}>")),
+        }
+    }
+
+    /// Refuses a part that would hold up an engine each time that it is merged.
+    pub(super) fn check_width(&self) -> Result<(), String> {
+        match self.children.len().max(self.attributes.len()) <= WIDTH_MAX {
+            true => Ok(()),
+            false => Err(format!("the root has more than {WIDTH_MAX} children or attributes")),
         }
     }
 
