@@ -343,6 +343,8 @@ impl Engine {
 
     pub(crate) fn command_lock(&mut self, key: CallKey, turn: &Turn) {
         let Turn { number, begins, .. } = *turn;
+        let yields = !turn.arrivals.is_empty()
+            && turn.arrivals.iter().all(|arrival| arrival.subscribes() && arrival.begins());
         let cached = self.cache.stamp(key);
         self.tier.tell_primary(key, |view| Command::LockAndGet {
             view,
@@ -350,6 +352,7 @@ impl Engine {
             turn: number,
             begins,
             cached,
+            yields,
         });
     }
 

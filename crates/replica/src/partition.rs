@@ -107,8 +107,8 @@ impl Partition {
         }
         let cx = &mut self.cx;
         match command {
-            Command::LockAndGet { view: _, key, turn, begins, cached } => {
-                self.lock_and_get(key, Waiter { engine, turn, begins, cached });
+            Command::LockAndGet { view: _, key, turn, begins, cached, yields } => {
+                self.lock_and_get(key, Waiter { engine, turn, begins, yields, cached });
             }
             Command::Get { view: _, key, turn } if self.calls.is_spilled(key) => {
                 self.spilling.read(cx, key, engine, turn);

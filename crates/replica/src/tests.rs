@@ -215,7 +215,7 @@ impl Bench {
     fn ask(&mut self, engine: EngineId, key: CallKey, begins: bool) -> Vec<Reply> {
         self.turn += 1;
         let (view, turn, cached) = (VIEW, self.turn, None);
-        self.command(engine, Command::LockAndGet { view, key, turn, begins, cached })
+        self.command(engine, Command::LockAndGet { view, key, turn, begins, cached, yields: false })
     }
 
     /// Takes the lock; it must be free.

@@ -11,6 +11,8 @@ pub(crate) struct Waiter {
     pub(crate) turn: u64,
     /// The turn may begin the call, if there is none.
     pub(crate) begins: bool,
+    /// What it would begin leaves the last room to calls.
+    pub(crate) yields: bool,
     /// The stamp of the record that the engine has in its cache.
     pub(crate) cached: Option<Stamp>,
 }

@@ -74,6 +74,9 @@ message! {
             begins: bool = 5,
             /// The engine holds a decoded copy of this stamp; `Unchanged` saves sending it again.
             cached: Option<Stamp> = 6,
+            /// What would begin is a subscription or a publication, which leaves the last room of
+            /// the partition to calls.
+            yields: bool = 7,
         },
         /// Reads a record without its lock: answered by `Got`, or `Busy` if that cannot be done
         /// now.

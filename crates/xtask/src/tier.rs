@@ -344,7 +344,8 @@ impl Client {
                 && asked_at.is_none_or(|at| now.duration_since(at) >= REPEAT_AFTER)
             {
                 let (begins, cached) = (false, None);
-                let command = Command::LockAndGet { view, key, turn, begins, cached };
+                let command =
+                    Command::LockAndGet { view, key, turn, begins, cached, yields: false };
                 self.command(primary, partition, command);
                 asked_at = Some(now);
             }

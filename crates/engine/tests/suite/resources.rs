@@ -173,3 +173,18 @@ fn a_storm_of_subscribes_is_spread_and_calls_go_on() {
     assert_eq!(world.calls(), 10, "those that are sent away leave nothing behind");
     crate::basic::answered(&mut world, "call");
 }
+
+#[test]
+fn subscriptions_leave_room_for_calls() {
+    let mut setting = setting(SiteId(1), vec![b2bua()]);
+    setting.chain.push(Deployed::of(Open));
+    let mut world = World::with_room(Limits::default(), setting, 20);
+    for number in 0..25 {
+        send(&mut world, "SUBSCRIBE", number, "");
+        assert_eq!(heard(&mut world)[0], if number < 18 { "200" } else { "503" });
+    }
+    put(&mut world, "one");
+    world.advance(SECOND / 4);
+    assert_eq!(heard(&mut world), ["one"; 18]);
+    crate::basic::answered(&mut world, "call");
+}

@@ -92,6 +92,11 @@ impl World {
     }
 
     pub(crate) fn of_setting(limits: Limits, setting: Setting) -> Self {
+        Self::with_room(limits, setting, replica::Limits::default().calls_max)
+    }
+
+    /// Its replica holds at most `calls_max` records.
+    pub(crate) fn with_room(limits: Limits, setting: Setting, calls_max: usize) -> Self {
         let here = setting.here;
         let number = ViewNumber(u64::from(here.0));
         let view = PartitionView::alone(PARTITION, number, ReplicaId(1));
@@ -100,7 +105,8 @@ impl World {
         // An ask that waits for a lost lock is given up before the lock's lease ends.
         let pace =
             replica::Pace { lock_lease: Duration::from_secs(10), ..replica::Pace::default() };
-        let replica = replica::Config { pace, ..replica_config(here, view) };
+        let mut replica = replica::Config { pace, ..replica_config(here, view) };
+        replica.limits.calls_max = calls_max;
         let mut world = Self {
             here,
             site: Site::new(now, Replica::new(now, replica), None, BTreeMap::new()),

@@ -71,7 +71,7 @@ impl Handed {
 impl Calls {
     /// A turn asks for the lock of a call.
     pub(crate) fn ask(&mut self, cx: &mut Context, key: CallKey, waiter: Waiter) -> Asked {
-        let Waiter { engine, turn, begins: _, cached } = waiter;
+        let Waiter { engine, turn, begins: _, yields: _, cached } = waiter;
         let Some(call) = self.held.get_mut(&key) else {
             return Asked::Absent;
         };

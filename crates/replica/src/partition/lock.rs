@@ -12,6 +12,8 @@ use crate::values::{Ending, Waiter};
 
 /// Leases that may run out over a condemned call before it is removed without a BYE.
 const ENDINGS_MAX: u32 = 64;
+/// No subscription begins in the last of so many parts of a partition's room.
+const KEPT_FOR_CALLS: usize = 10;
 
 impl Partition {
     /// A turn asks for the lock of a call.
@@ -33,16 +35,17 @@ impl Partition {
     }
 
     fn grant(&mut self, key: CallKey, waiter: Waiter) {
-        let Waiter { engine, turn, begins: _, cached } = waiter;
+        let Waiter { engine, turn, begins: _, yields: _, cached } = waiter;
         self.calls.grant(&mut self.cx, key, engine, Cause::Asked { turn }, cached);
     }
 
     /// There is no such call: its lock alone is granted to an input that may begin one.
     fn lock_nothing(&mut self, key: CallKey, waiter: Waiter) {
-        let Waiter { engine, turn, begins, cached: _ } = waiter;
+        let Waiter { engine, turn, begins, yields, cached: _ } = waiter;
         let limits = &self.cx.config.limits;
-        let is_full =
-            self.calls.len() >= limits.calls_max || self.calls.bytes() >= limits.bytes_max;
+        let room = |max: usize| if yields { max - max / KEPT_FOR_CALLS } else { max };
+        let is_full = self.calls.len() >= room(limits.calls_max)
+            || self.calls.bytes() >= room(limits.bytes_max);
         if !begins {
             self.cx.reply(engine, Reply::NotHere { key, turn });
         } else if self.quarantine.refuses_to_begin(&mut self.cx, key) {
@@ -110,7 +113,7 @@ impl Partition {
         self.judge(key);
         self.tell_end(key);
         while let Some(waiter) = self.calls.next_waiter(key) {
-            let Waiter { engine, turn, begins, cached: _ } = waiter;
+            let Waiter { engine, turn, begins, yields: _, cached: _ } = waiter;
             let is_held = self.calls.get(key).is_some_and(|call| call.record().is_some());
             if !is_held && begins && self.quarantine.refuses_to_begin(&mut self.cx, key) {
                 self.cx.reply(engine, Reply::Quarantined { key, turn });

@@ -168,7 +168,14 @@ fn a_record_that_comes_while_a_call_begins_makes_the_beginner_step_again() {
     let held = Some(from_there(1, 1).header.stamp);
     assert_eq!(refusal(&bench.command(A, command)), Refusal::NotTheBase { held });
     // The same ask again brings the newest copy, under the same lock.
-    let ask = Command::LockAndGet { view: VIEW, key: key(1), turn: 1, begins: true, cached: None };
+    let ask = Command::LockAndGet {
+        view: VIEW,
+        key: key(1),
+        turn: 1,
+        begins: true,
+        cached: None,
+        yields: false,
+    };
     bench.command(A, ask);
     let granted = grants(&bench.said);
     assert_eq!(granted[0].2, token);

@@ -56,12 +56,24 @@ fn waiters_are_bounded() {
 fn a_repeated_ask_is_the_same_lock_and_the_same_place_in_the_queue() {
     let mut bench = Bench::new();
     let (token, _) = bench.lock(A, key(1));
-    let again =
-        Command::LockAndGet { view: VIEW, key: key(1), turn: 1, begins: true, cached: None };
+    let again = Command::LockAndGet {
+        view: VIEW,
+        key: key(1),
+        turn: 1,
+        begins: true,
+        cached: None,
+        yields: false,
+    };
     bench.command(A, again);
     assert_eq!(grants(&bench.said)[0].2, token);
-    let waits =
-        Command::LockAndGet { view: VIEW, key: key(1), turn: 9, begins: true, cached: None };
+    let waits = Command::LockAndGet {
+        view: VIEW,
+        key: key(1),
+        turn: 9,
+        begins: true,
+        cached: None,
+        yields: false,
+    };
     bench.command(A, waits.clone());
     assert_eq!(bench.command(A, waits), []);
     assert_eq!(bench.replica.stats(bench.now).waiters, 1);
@@ -77,6 +89,7 @@ fn a_cached_copy_is_not_sent_again_unless_it_must_be_resumed() {
         turn,
         begins: false,
         cached: Some(stamp),
+        yields: false,
     };
     bench.now = bench.now + ms(30);
     let replies = bench.command(A, ask(50));
@@ -90,7 +103,14 @@ fn a_cached_copy_is_not_sent_again_unless_it_must_be_resumed() {
     bench.input(Input::EngineDown { engine: A });
     bench.replica.handle_input(bench.now, Input::EngineUp { engine: B });
     let cached = Some(stamp);
-    let ask = Command::LockAndGet { view: VIEW, key: key(1), turn: 51, begins: false, cached };
+    let ask = Command::LockAndGet {
+        view: VIEW,
+        key: key(1),
+        turn: 51,
+        begins: false,
+        cached,
+        yields: false,
+    };
     bench.command(B, ask);
     let resumed = grants(&bench.said);
     assert_eq!(resumed[0].3, Cause::Resume, "it was handed to the only engine before it asked");
@@ -101,7 +121,14 @@ fn an_old_view_is_refused_by_every_command() {
     let mut bench = Bench::new();
     let view = ViewNumber(6);
     let commands = [
-        Command::LockAndGet { view, key: key(1), turn: 1, begins: true, cached: None },
+        Command::LockAndGet {
+            view,
+            key: key(1),
+            turn: 1,
+            begins: true,
+            cached: None,
+            yields: false,
+        },
         Command::Get { view, key: key(1), turn: 1 },
         Command::Confirm { view, key: key(1), turn: 1 },
         Command::StoreDormant { view, batch: 1, record: from_there(1, 1) },

@@ -180,7 +180,8 @@ impl Site {
         self.turn += 1;
         let primary = self.map.partitions[0].members[0].0;
         let (view, turn) = (self.view(primary).number, self.turn);
-        let ask = Command::LockAndGet { view, key, turn, begins: true, cached: None };
+        let ask =
+            Command::LockAndGet { view, key, turn, begins: true, cached: None, yields: false };
         self.command(primary, engine, ask)
     }
 

@@ -149,7 +149,10 @@ impl Tier {
         self.turn += 1;
         let (view, turn, begins, cached) = (self.view.number, self.turn, true, None);
         self.replies.clear();
-        self.command(self.primary(), Command::LockAndGet { view, key, turn, begins, cached });
+        self.command(
+            self.primary(),
+            Command::LockAndGet { view, key, turn, begins, cached, yields: false },
+        );
         self.granted(key)
     }
 

@@ -116,7 +116,7 @@ impl Scripted {
         self.intents.insert(turn, (intent, key));
         // Any input may have to pull: it takes the lock of a call that is not here, too.
         let (view, begins, cached) = (self.view(), true, None);
-        self.command(Command::LockAndGet { view, key, turn, begins, cached });
+        self.command(Command::LockAndGet { view, key, turn, begins, cached, yields: false });
     }
 
     fn reply(&mut self, reply: Reply) {

@@ -103,7 +103,8 @@ impl Turns<'_> {
     fn ask(&mut self, key: CallKey, turn: u64) {
         let seen = self.client.view(key).map(|view| (view.partition, view.number, view.primary()));
         if let Some((partition, view, Some(primary))) = seen {
-            let command = Command::LockAndGet { view, key, turn, begins: true, cached: None };
+            let command =
+                Command::LockAndGet { view, key, turn, begins: true, cached: None, yields: false };
             self.client.command(primary, partition, command);
         }
     }

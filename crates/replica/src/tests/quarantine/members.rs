@@ -89,7 +89,8 @@ impl Group {
     fn lock(&mut self, engine: EngineId, key: CallKey) -> (Cause, LockToken, Option<Record>) {
         self.turn += 1;
         let (view, turn) = (self.view.number, self.turn);
-        let command = Command::LockAndGet { view, key, turn, begins: true, cached: None };
+        let command =
+            Command::LockAndGet { view, key, turn, begins: true, cached: None, yields: false };
         self.replies.clear();
         let primary = self.view.primary().expect("a primary");
         self.input(primary, Input::Command { engine, command });

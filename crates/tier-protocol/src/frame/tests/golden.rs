@@ -129,7 +129,14 @@ fn commands() -> Vec<(&'static str, TierFrame)> {
     [
         (
             "lock_and_get",
-            Command::LockAndGet { view, key, turn, begins: true, cached: Some(STAMP) },
+            Command::LockAndGet {
+                view,
+                key,
+                turn,
+                begins: true,
+                cached: Some(STAMP),
+                yields: false,
+            },
         ),
         ("get", Command::Get { view, key, turn }),
         ("confirm", Command::Confirm { view, key, turn }),
