@@ -8,11 +8,15 @@ const INVITE: &str = "INVITE sip:b@x SIP/2.0\r\nVia: SIP/2.0/TCP a;branch=z9hG4b
     From: <sip:a@x>;tag=1\r\nTo: <sip:b@x>\r\nCall-ID: c\r\nCSeq: 1 INVITE\r\nl: 0\r\n\r\n";
 
 fn invite_over_tcp(world: &mut World) -> Vec<Sent> {
+    over_tcp(world, INVITE.into())
+}
+
+fn over_tcp(world: &mut World, request: String) -> Vec<Sent> {
     let id = world.balancer.number();
     let events = [
         SocketEvent::Accepted { listener: 0, addr: caller() },
         SocketEvent::Opened { names: Vec::new() },
-        SocketEvent::Read(INVITE.into()),
+        SocketEvent::Read(request.into()),
     ];
     let tell = |event| world.input(Input::Edge(edge::Input::Socket(id, event)));
     events.into_iter().flat_map(tell).collect()
@@ -48,4 +52,17 @@ fn engines_of_an_older_release_get_datagrams_only() {
     world.pass(200);
     assert_eq!(invite_over_tcp(&mut world), [Sent::In(SITE2, None)]);
     assert_eq!(world.outside(INVITE), [Sent::In(SITE1, None)]);
+}
+
+#[test]
+fn a_register_waits_for_stalled_engines_but_not_for_dead_ones() {
+    for (silent_ms, sent) in [(1_000, vec![Sent::In(SITE1, None)]), (6_000, vec![])] {
+        let mut world = World::new();
+        world.dead = [SITE1, SITE2].map(|site| [engine(site, 0), engine(site, 1)]).concat();
+        world.pass(silent_ms);
+        assert_eq!(over_tcp(&mut world, INVITE.replace("INVITE", "REGISTER")), []);
+        world.dead.clear();
+        assert_eq!(repeated_within(&mut world, 1_000), sent);
+        assert_eq!(world.balancer.refused, u64::from(sent.is_empty()));
+    }
 }

@@ -70,8 +70,10 @@ impl Crowd {
 
 fn sipp(stage: &Stage, scenario: &str, edge: SocketAddr, count: usize) -> Sipp {
     let address = SocketAddr::new(network::server(8), stage.address().port());
+    // With `-nd` a repeated 200 or ACK, which a busy machine causes, ends no call.
     let more = format!(
-        "{edge} -t tn -max_socket 500 -inf crowd.fields -cid_str %u@crowd -m {count} -l {count} -r 50"
+        "{edge} -t tn -max_socket 500 -inf crowd.fields -cid_str %u@crowd -nd \
+         -m {count} -l {count} -r 50"
     );
     Sipp::with(stage, scenario, address, &more)
 }
