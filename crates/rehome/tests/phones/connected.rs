@@ -134,13 +134,16 @@ fn edge_dies(stage: &Stage) -> Outcome {
                 pair.resume(Side::Connected)?;
             }
             pair.act((Side::Udp, Act::Hold))?;
-            let time = format!("{pair} {:.1?}", killed.elapsed());
-            pair.resume(Side::Udp)?;
-            pair.act((Side::Udp, Act::HangUp)).map(|()| time)
+            Ok(format!("{pair} {:.1?}", killed.elapsed()))
         });
         (scripted.join().expect("the calls of SIPp go on"), times)
     });
     let times = times?;
+    // Only after the rush: baresip gives up a re-INVITE that has overtaken its ACK.
+    pair::each(&mut pairs, |_, pair| {
+        pair.resume(Side::Udp)?;
+        pair.act((Side::Udp, Act::HangUp))
+    })?;
     let reached = scripted + times.len();
     let times = times.join(", ");
     stage.say(&format!("hold and hang-up reached {reached} of {CALLS}; on hold after: {times}"));

@@ -72,7 +72,8 @@ impl Edges {
             let text = config::balancer(admin, at, inner[place], &engines)
                 + &listeners(&name_of(place + 1), at, &files);
             // On a busy machine an engine misses pings, and a new call would be refused.
-            let patience = if is_full() { "" } else { "down_after_ms = 4500\n" };
+            let patience =
+                if is_full() { "" } else { "down_after_ms = 29000\ndead_after_ms = 30000\n" };
             let text = text.replace("[balancer]\n", &format!("[balancer]\n{patience}"));
             Node::start(stage, &format!("edge{}", place + 1), &text, admin)
         };
