@@ -69,14 +69,19 @@ fn a_phone_is_offered_the_profile_of_its_caller_and_then_once_the_other_one() {
 
 #[test]
 fn a_phone_on_a_websocket_is_offered_webrtc_and_then_once_plain_rtp() {
-    let mut stage = Stage::calling(|it| it.uri = it.uri.with_param("transport", Some("ws")));
+    let mut stage = Stage::with_relay(Relay::Always, &["app"]);
+    stage.call();
+    let mut browser = dial("bob");
+    browser["to"]["uri"] = format!("{}:5060;transport=ws", uri("bob")).into();
+    stage.hears("app", "begin", &[browser, link("caller", "bob")]);
     assert_eq!(stage.ordered_profile(), "webrtc");
     stage.relay("Offer A", &json!({ "sdp": secure(OFFER) + "a=fingerprint:sha-256 00\r\n" }));
     assert_eq!(stage.responds("bob", Method::Invite, 488), "ACK>bob");
     stage.relay("Delete A", &json!({}));
     assert_eq!(stage.ordered_profile(), "rtp");
     stage.relay("Offer A", &port(30_000));
-    assert_eq!(stage.responds("bob", Method::Invite, 488), "ACK>bob 488>alice");
+    stage.responds("bob", Method::Invite, 488);
+    assert!(stage.orders().iter().all(|order| order.1 != "Offer A"));
 }
 
 #[test]
