@@ -41,7 +41,8 @@ const FIRST: &[(&str, usize)] = &[
     // Two dozen phones.
     ("real_phones", 3),
     ("relayed::", 2),
-    ("connected::", 3),
+    // A browser and ten phones make sound in real time.
+    ("connected::", 8),
     ("boxes::", 2),
     ("wan_returns::", 2),
     // It judges how fast calls are set up while very many others wake.

@@ -115,10 +115,6 @@ impl Stage {
     /// `INVITE>bob 180>alice`: what was sent, and to whom.
     fn note(&mut self, sent: Vec<Sent>) -> String {
         let each = sent.into_iter().map(|Sent { to, message }| {
-            let to = match to {
-                Destination::Peer(peer) if peer.transport.is_websocket() => peer.addr.into(),
-                Destination::Peer(_) | Destination::Host { .. } => to,
-            };
             let phone = PHONES.into_iter().find(|phone| to == Destination::from(address(phone)));
             let phone = phone.unwrap_or("?");
             let what = match &message {

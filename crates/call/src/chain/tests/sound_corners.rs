@@ -48,6 +48,7 @@ impl Stage {
         self.relay("Delete A", &gone());
     }
 
+    #[track_caller]
     fn ordered_profile(&self) -> Value {
         self.orders().last().expect("an order").2["offer"]["to"].clone()
     }
@@ -72,10 +73,11 @@ fn a_phone_on_a_websocket_is_offered_webrtc_and_then_once_plain_rtp() {
     let mut stage = Stage::with_relay(Relay::Always, &["app"]);
     stage.call();
     let mut browser = dial("bob");
-    browser["to"]["uri"] = format!("{}:5060;transport=ws", uri("bob")).into();
+    browser["to"] = json!({ "uri": "sip:a@b.invalid;transport=ws", "via": address("bob") });
     stage.hears("app", "begin", &[browser, link("caller", "bob")]);
     assert_eq!(stage.ordered_profile(), "webrtc");
-    stage.relay("Offer A", &json!({ "sdp": secure(OFFER) + "a=fingerprint:sha-256 00\r\n" }));
+    let sdp = secure(OFFER) + "a=fingerprint:sha-256 00\r\n";
+    assert_eq!(stage.relay("Offer A", &json!({ "relay": "r", "sdp": sdp })), "INVITE>bob");
     assert_eq!(stage.responds("bob", Method::Invite, 488), "ACK>bob");
     stage.relay("Delete A", &json!({}));
     assert_eq!(stage.ordered_profile(), "rtp");
