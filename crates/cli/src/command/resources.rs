@@ -62,7 +62,10 @@ fn wait(arguments: &ResourcesArguments) -> Result<Resources, ClientError> {
     let mut moved = (0, Instant::now());
     loop {
         let all = gather(arguments)?;
-        let Some(line) = all.resources.first() else { return Ok(all) };
+        let Some(line) = all.resources.first() else {
+            let why = "this resource has no state and no watcher; `rehome resources` lists all";
+            return Err(ClientError::Declined(why.into()));
+        };
         let (told, total) = (line.told + line.dormant_told, line.watchers + line.dormant);
         let text = format!("{told} of {total} are told");
         if told == total {

@@ -42,6 +42,12 @@ fn line(summary: ResourceSummary) -> ResourceLine {
 /// What the engine is to hear, still without a ticket.
 pub(super) fn told(setting: &Setting, Access { name, change }: Access) -> Result<Told, Refusal> {
     let key = setting.resource_name(&name);
+    // With a misspelt package, a secret profile would become an update that everybody may watch.
+    if let Some((package, _)) = name.split_once(':').filter(|_| key != name) {
+        return Err(Refusal::bad(format!(
+            "the package {package:?} is not served: see `notifier.packages`, or write {key:?}"
+        )));
+    }
     if let Some(body) = change.as_ref().and_then(|change| change.body.as_ref()) {
         call::check_part(setting, &key, body).map_err(Refusal::bad)?;
     }

@@ -120,6 +120,7 @@ fn look(site: &mut ManySite, half: u64) {
         ("PUT", STATE, &long, "400 Bad"),
         ("PUT", "/v1/resources/firmware/state?expire=5", "3", "expires_s"),
         ("PUT", "/v1/resources/presence:bob@boxes.test/state", "3", "application/pidf+xml"),
+        ("PUT", "/v1/resources/ua_profile:bob/state", "3", "is not served"),
         ("GET", "/v1/resources/other/state", "", "has no state"),
     ] {
         let answer = http(&admin, method, path, body);
