@@ -52,6 +52,9 @@ pub(super) fn build_released(root: &Path) -> Result<Vec<Test>, String> {
 fn build_some(root: &Path, which: &[&str]) -> Result<Vec<Test>, String> {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
     let mut command = Command::new(cargo);
+    if std::env::var_os("RUSTC_WRAPPER").is_none() {
+        command.env("RUSTC_WRAPPER", root.join("crates/xtask/src/test/rustc.sh"));
+    }
     command
         .args(["test", "--quiet", "--locked", "--no-run"])
         .args(["--message-format", "json-render-diagnostics"])
