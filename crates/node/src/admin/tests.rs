@@ -1,10 +1,11 @@
 //! The routes are those of the OpenAPI document, and only the token opens them.
 
 use super::*;
+use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// A server whose owner answers everything with `{}`.
+/// A server whose owner has a state for every resource, and answers all else with `{}`.
 async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -20,8 +21,14 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     );
     tokio::spawn(async move {
         while let Some(event) = events.recv().await {
-            if let Event::Admin(_, answer) = event {
-                answer.send(Body::json(&serde_json::json!({}))).unwrap();
+            if let Event::Admin(ask, answer) = event {
+                let state =
+                    json!({ "version": "1", "body": interface::Body::new("text/plain", "a") });
+                let reply = match ask {
+                    Ask::Resource(_) => json!({ "call": state.to_string(), "repeated": false }),
+                    _ => json!({}),
+                };
+                answer.send(Body::json(&reply)).unwrap();
             }
         }
     });
@@ -54,7 +61,7 @@ async fn every_route_of_the_document_is_served() {
     let address = server(None).await;
     // Those of voicemail need messages, which real phones leave in their own test.
     for (method, path) in admin_api::ROUTES.iter().filter(|it| !it.1.contains("voicemail")) {
-        let success = if path.contains("{name}") { 202 } else { 200 };
+        let success = if path.contains("applications/{name}") { 202 } else { 200 };
         let path =
             path.replace("{name}", "click").replace("{key}", "000102030405060708090a0b0c0d0e0f");
         let body = if path.ends_with("/retarget") {
