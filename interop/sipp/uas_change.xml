@@ -95,6 +95,9 @@ Content-Length: 0
     ]]>
   </send>
 
-  <!-- Answers repetitions of the BYE. -->
-  <timewait milliseconds="2000"/>
+  <!-- Answers repetitions of the BYE. The ACK of a repeated 200 may still come, too. -->
+  <label id="linger"/>
+  <recv request="ACK" timeout="2000" ontimeout="over" next="linger"/>
+  <label id="over"/>
+  <nop/>
 </scenario>

@@ -57,6 +57,7 @@ const FIRST: &[(&str, usize)] = &[
     ("upgrade::", 2),
     ("state_tier::", 2),
     ("tier_network::", 2),
+    ("wan_sites::d30", 3),
     ("wan_sites::", 2),
 ];
 /// Tests that need a program which only the full form builds or installs, by the beginning of their
