@@ -17,6 +17,8 @@ import time
 TRANSPORT = sys.argv[1]
 PORT, SOCKETS, RATE, CALLS = map(int, sys.argv[2:])
 TLS = ssl.create_default_context(cafile="sip.pem")
+# Some systems prefer P-384, which makes 10,000 handshakes take minutes.
+TLS.set_ecdh_curve("prime256v1")
 SDP = (
     "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\n"
     "m=audio 30000 RTP/AVP 8 101\r\na=rtpmap:101 telephone-event/8000\r\na=sendrecv\r\n"
