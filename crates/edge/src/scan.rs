@@ -1,7 +1,7 @@
 //! What an edge reads of a SIP message: the kind of its start line, and the few header lines
 //! that can name the call.
 //!
-//! It goes over the line ends once, reads at most [`LINES_MAX`] lines, and allocates nothing. It is
+//! It goes over the line ends once, reads at most `LINES_MAX` lines, and allocates nothing. It is
 //! deliberately no parser: a broken message is passed on to an engine, which answers it as RFC 3261
 //! requires. Folded lines (§7.3.1) and compact header names (§7.3.3) are understood.
 
