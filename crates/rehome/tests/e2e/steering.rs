@@ -212,7 +212,9 @@ fn a_site_that_cannot_ask_serves_by_order() {
     ground.sites.one.wait_linked_to(2);
     let all = all + new as u64;
     wait_for("all calls at home", SOON, || {
-        (ground.sites.one.active() == all && ground.sites.two.active() == 0).then_some(())
+        // If the waiting BYE reaches its call first, that call is not steady and does not move.
+        let (home, away) = (ground.sites.one.active(), ground.sites.two.active());
+        (away <= 1 && home + away == all).then_some(())
     });
     let there = pair.request(End::Callee, &Method::Bye).expect("it is repeated");
     pair.callee.respond(&there, 200);
