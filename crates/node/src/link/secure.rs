@@ -185,15 +185,16 @@ impl Links {
         link: LinkId,
     ) -> Result<Proven, Failed> {
         // A peer without TLS waits for our first message, so it says nothing.
-        let mut first = [0];
+        let (mut first, began) = ([0], tokio::time::Instant::now());
         let spoke = within("the first byte", stream.peek(&mut first)).await;
+        let silent = || Failed::of(Why::Plain, "it says nothing: it may have no TLS");
         match spoke {
             Ok(1..) if first[0] == HANDSHAKE_RECORD => {}
             Ok(1..) => return Err(Failed::of(Why::Plain, "it speaks no TLS")),
+            // Its time runs out together with ours, and either may be first.
+            Ok(0) if began.elapsed() > super::PROVE_WITHIN / 2 => return Err(silent()),
             Ok(0) => return Err(Failed::of(Why::Broken, "it came and went")),
-            Err(error) if error.kind() == io::ErrorKind::TimedOut => {
-                return Err(Failed::of(Why::Plain, "it says nothing: it may have no TLS"));
-            }
+            Err(error) if error.kind() == io::ErrorKind::TimedOut => return Err(silent()),
             Err(error) => return Err(failed(&error)),
         }
         let accepting = async { tls.acceptor().accept(stream).await };

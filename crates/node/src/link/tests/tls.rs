@@ -254,9 +254,9 @@ async fn plain_and_tls_do_not_meet() {
     // A plain peer waits for a first message, as does the other end: its time runs out.
     let (plain, mut inbox_plain) = links(7);
     assert!(dial(&plain, address).await.is_err());
-    counted(&plain, Way::Dialled, Why::Slow).await;
-    // On a busy machine the other end's time may run out before it sees the plain peer go.
-    counted_as_one_of(&there, Way::Taken, &[Why::Plain, Why::Slow]).await;
+    // Whichever end gives up first closes the connection for the other one.
+    counted_as_one_of(&plain, Way::Dialled, &[Why::Slow, Why::Broken]).await;
+    counted(&there, Way::Taken, Why::Plain).await;
     assert!(inbox_there.try_recv().is_err());
     // The other way round both know at once.
     let files = ca.issue(&folder(&scratch, "site1"), "site1.rehome");
@@ -266,6 +266,15 @@ async fn plain_and_tls_do_not_meet() {
     counted(&here, Way::Dialled, Why::Plain).await;
     counted(&plain, Way::Taken, Why::Tls).await;
     assert!(inbox_plain.try_recv().is_err());
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn a_silent_peer_that_gives_up_first_counts_as_plain() {
+    let scratch = Scratch::new("link_tls_gives_up");
+    let (there, _inbox, address) = listening(&scratch, &Authority::new("gives up")).await;
+    let waiting = closed(TcpStream::connect(address).await.unwrap());
+    drop(tokio::time::timeout(PROVE_WITHIN * 9 / 10, waiting).await);
+    counted(&there, Way::Taken, Why::Plain).await;
 }
 
 /// Reads until the other end closes; fails when it does not.
