@@ -6,10 +6,7 @@ use std::process::{Command, Stdio};
 use super::process::PROGRAM;
 use super::sized;
 
-/// Before records kept what a newer version adds: what it does not know, it drops.
-const COMMIT: &str = "5813cd0cc2d12ca2d3c4b88bd2f335b951a368b8";
-
-/// The commits that users may run.
+/// The commits that users may run, the oldest first.
 const RELEASED: [&str; 2] = ["29182a7", "3e02caa"];
 
 /// The same as [`program`], but at full size one for each released commit.
@@ -21,7 +18,7 @@ pub(crate) fn released() -> Vec<(PathBuf, String)> {
 }
 
 /// An earlier program and what to call it: the one that `REHOME_OLDER` names, else, at full size,
-/// one that is built here. `None` at the short size: to build takes minutes.
+/// the oldest released one, built here. `None` at the short size: to build takes minutes.
 pub(crate) fn program() -> Option<(PathBuf, String)> {
     if let Some(told) = std::env::var_os("REHOME_OLDER") {
         let program = PathBuf::from(told);
@@ -29,7 +26,7 @@ pub(crate) fn program() -> Option<(PathBuf, String)> {
         let name = program.display().to_string();
         return Some((program, name));
     }
-    sized(false, true).then(|| (build(COMMIT), format!("commit {}", &COMMIT[..7])))
+    sized(false, true).then(|| (build(RELEASED[0]), format!("commit {}", RELEASED[0])))
 }
 
 /// Beside the program under test, with the same profile and a target directory of its own: what
