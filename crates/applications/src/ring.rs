@@ -88,6 +88,9 @@ impl Application for Ring {
         if request.method == "INVITE" && request.emergency || called.is_none() && !asks_caller {
             return Ok(Begin::Pass);
         }
+        if called.is_some() && request.header(phones::RINGING).is_some() {
+            return Ok(Begin::Answer(Miss::Loop.reply()));
+        }
         let mut hunt = Hunt::of(request);
         if self.shown.is_some() && !hunt.is_message {
             let user = self.local(&request.caller.uri).filter(|_| request.caller.proven);

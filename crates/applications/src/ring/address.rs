@@ -84,6 +84,22 @@ impl Ring {
         self.numbers.get(number).or_else(|| with("00", "+")).or_else(|| with("+", "00"))
     }
 
+    /// The URI that a call of this user is forwarded to. A number of `numbers` stands for its
+    /// owner: through the trunk it would come back as a new call, and hide a loop.
+    #[must_use]
+    pub fn forwarded_to(&self, text: &str, user: &Address) -> Option<String> {
+        let uri = self.target(text, user)?;
+        let number = self.local(&uri).filter(|_| !is_voicemail(&uri));
+        number.and_then(|it| self.target(self.owner_of(&it.name)?, &it)).or(Some(uri))
+    }
+
+    /// Whether a request for this Contact could come back to be rung again.
+    pub(super) fn may_lead_back(&self, contact: &str) -> bool {
+        Address::of(contact).is_some_and(|Address { name, domain }| {
+            domain == self.host || self.domains.contains(&domain) || self.owner_of(&name).is_some()
+        })
+    }
+
     /// The address of a URI in one of the domains of the users.
     pub(super) fn local(&self, uri: &str) -> Option<Address> {
         Address::of(uri).filter(|address| self.domains.contains(&address.domain))

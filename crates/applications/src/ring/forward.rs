@@ -16,7 +16,7 @@ impl Turn<'_, '_> {
         let Self { ring, hunt, .. } = self;
         let Some(user) = Address::of(&hunt.at.to) else { return };
         let room = TARGETS_MAX.saturating_sub(hunt.behind.len() + hunt.ahead.len());
-        let targets = entry.forward.iter().filter_map(|text| ring.target(text, &user));
+        let targets = entry.forward.iter().filter_map(|text| ring.forwarded_to(text, &user));
         let stops = targets.take(room).map(|to| Stop {
             is_barred: ring.may_dial.as_ref().is_some_and(|may| !may(&entry.dial, &to)),
             to,
@@ -48,7 +48,8 @@ impl Turn<'_, '_> {
     fn go_to_last(&mut self) -> bool {
         let Self { ring, hunt, .. } = self;
         let user = hunt.behind.first().and_then(|first| ring.local(&first.to));
-        let last = ring.last.as_ref().zip(user).and_then(|(last, user)| ring.target(last, &user));
+        let last =
+            ring.last.as_ref().zip(user).and_then(|(last, user)| ring.forwarded_to(last, &user));
         let last = last.filter(|last| hunt.behind.iter().all(|tried| tried.to != *last));
         hunt.ahead.extend(last.map(|to| Stop { to, by: Some(0), ..Stop::default() }));
         hunt.next_stop()

@@ -12,6 +12,10 @@ use crate::registrar::CONTACTS_MAX;
 /// Longer than an engine looks for a record at other sites.
 const WITHIN: Duration = Duration::from_secs(4);
 
+/// Marks the INVITE for a Contact that may be Rehome itself. Two such Contacts would double a call
+/// with each round, for 70 rounds (RFC 5393 §3).
+pub(super) const RINGING: &str = "Rehome-Ringing";
+
 pub(super) fn leg(number: usize) -> String {
     format!("phone-{number}")
 }
@@ -64,6 +68,9 @@ impl Turn<'_, '_> {
         }
         rung.push(name);
         let (leg, time) = (leg(rung.len()), self.ring_time());
+        if self.ring.may_lead_back(&phone.uri) {
+            self.call.header(&leg, RINGING, Some("1"))?;
+        }
         // A phone that cannot be dialled does not keep the others from ringing.
         if self.call.dial(&leg, phone.to(&self.hunt.at.to), time).is_ok() {
             self.hunt.ringing += 1;

@@ -81,6 +81,25 @@ fn a_reboot_replaces_its_contact_and_the_oldest_makes_room() {
     assert!(rows.len() == 4 && cells.iter().all(|cell| rows[2].contains(cell)), "{shown}");
 }
 
+/// Rehome's own address is within the network of a peer, so no challenge ends the loop.
+#[test]
+fn h15_h17_contacts_that_name_rehome_itself_are_refused_at_their_first_return() {
+    let stage = Stage::new("registrar_loop");
+    let keys = format!(
+        "[[user]]\nname = \"al\"\npassword = \"{PASSWORD}\"\n\
+         [[peer]]\nname = \"ours\"\naddress = \"127.0.0.0/24\""
+    );
+    let (mut node, edge) = alone(&stage, &keys);
+    let [mut al, mut trunk] = ["al", "caller"].map(|user| Phone::new(&stage, user, edge));
+    al.registers(&format!("<sip:al@{edge};p=whack>, <sip:al@{edge};p=thud>"));
+    for (method, status) in [("INVITE", "480 Not Reachable"), ("MESSAGE", "482 Loop Detected")] {
+        let answer = trunk.ask(method, "al", &format!("Contact: <sip:{}>\r\n", trunk.at));
+        assert!(answer.starts_with(&format!("SIP/2.0 {status}")), "{answer}");
+    }
+    let records = node.wait_serving().calls_active;
+    assert!(records < 10, "{records}");
+}
+
 #[test]
 fn a_lone_server_has_its_registrations_again_after_it_was_killed() {
     let mut stage = Stage::new("registrar_file");

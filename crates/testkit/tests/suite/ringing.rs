@@ -202,6 +202,27 @@ fn numbers_reach_their_users_or_the_routes_also_while_the_directory_is_silent() 
 }
 
 #[test]
+fn a_call_that_is_forwarded_to_a_number_of_the_office_stays_within_it() {
+    let users = json!({
+        "bob": { "forward": ["12"] }, "carol": {}, "away": {},
+        "ping": { "forward": ["00493002"] }, "pong": { "forward": ["tel:+493001"] },
+    });
+    let numbers = json!({ "12": "carol", "+493001": "ping", "+493002": "pong" });
+    for (last, callee, rings) in
+        [(None, "bob", true), (Some("12"), "away", true), (None, "ping", false)]
+    {
+        office(users.clone(), json!({ "numbers": numbers, "last": last })).check(|scene| {
+            scene.register("carol", "hers");
+            scene.call("alice", callee);
+            match rings {
+                true => scene.expect_ringing("hers"),
+                false => expect_refusal(scene, "alice", 482, "Forwarding Loop"),
+            }
+        });
+    }
+}
+
+#[test]
 fn a_caller_who_gives_up_is_not_forwarded() {
     office(json!({ "bob": { "forward": ["0301"] } }), json!({})).check(|scene| {
         scene.register("bob", "desk");
