@@ -6,7 +6,7 @@ use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::process::ExitCode;
 
 use console::Term;
-use node::config::{self, applications::Compiled};
+use node::config::{self, Config, applications::Compiled};
 use node::directory::{Manager, Password, Written, random_password};
 use serde_json::{Value, json};
 
@@ -31,7 +31,7 @@ pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
     };
     let report = config::load(&common.config, None, compiled)
         .map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
-        .and_then(|(config, _)| carry_out(command, &mut Manager::of(&config)?))
+        .and_then(|(config, _)| carry_out(command, &config))
         .unwrap_or_else(|text| Report { json: json!({ "error": text }), text, is_good: false });
     let printed = match (common.json, report.is_good) {
         (true, _) => writeln!(io::stdout(), "{}", report.json),
@@ -41,7 +41,8 @@ pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
     if report.is_good && printed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn carry_out(command: &Command, users: &mut Manager) -> Result<Report, String> {
+fn carry_out(command: &Command, config: &Config) -> Result<Report, String> {
+    let users = &mut Manager::of(config)?;
     match command {
         Command::Add(arguments) => add(arguments, users),
         Command::Remove { user, .. } => Ok(written(&users.remove(user)?, "removed from")),
@@ -54,10 +55,12 @@ fn carry_out(command: &Command, users: &mut Manager) -> Result<Report, String> {
         Command::Check { user: None, .. } => {
             let listing = users.list()?;
             let (count, mistakes) = (listing.users().len(), &listing.mistakes);
-            let lines: String = mistakes.iter().map(|mistake| format!("{mistake}\n")).collect();
+            let warnings = listing.warnings(config);
+            let mut lines: String = mistakes.iter().map(|mistake| format!("{mistake}\n")).collect();
+            lines.extend(warnings.iter().map(|warning| format!("warning: {warning}\n")));
             Ok(Report {
                 text: format!("{lines}users that can be used: {count}"),
-                json: json!({ "users": count, "mistakes": mistakes }),
+                json: json!({ "users": count, "mistakes": mistakes, "warnings": warnings }),
                 is_good: mistakes.is_empty(),
             })
         }

@@ -118,7 +118,11 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     }
     let Some(b2bua) = &config.b2bua else {
         if config.installed.taking_calls().is_empty() {
-            findings.warning(&["sip"], "no [b2bua] section: calls that begin are refused");
+            let what = match config.users {
+                Some(_) => "no [b2bua] section: calls to outside and emergency numbers are refused",
+                None => "no [b2bua] section: calls that begin are refused",
+            };
+            findings.warning(&["sip"], what);
         }
         return;
     };

@@ -1,6 +1,6 @@
 //! The `[ring]` section: how long the phones of a user ring, and where a call goes after that.
 
-mod slips;
+pub(crate) mod slips;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

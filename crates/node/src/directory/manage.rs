@@ -3,15 +3,19 @@
 
 use std::collections::BTreeMap;
 
+use admission::Algorithm;
+use applications::ring::Address;
 use ring::rand::{SystemRandom, generate};
 use serde_json::{Map, Value, json};
 
 use super::change::{Change, Verb, told};
 use super::database::Database;
 use super::{edit, rows};
-use crate::config::Config;
+use crate::config::ring::slips::Office;
 use crate::config::users::Users;
 use crate::config::users::account::{self, Account, Accounts};
+use crate::config::users::entries::MISTAKES_MAX;
+use crate::config::{self, Config};
 
 /// The users of a configuration. Its methods block, and must not run within an async runtime.
 pub struct Manager {
@@ -74,6 +78,42 @@ impl Listing {
             user["algorithms"] = algorithms.into_iter().flatten().collect();
             user
         })
+    }
+
+    /// What can be used, and yet fails at the first call or login that needs it.
+    #[must_use]
+    pub fn warnings(&self, config: &Config) -> Vec<String> {
+        let both = config::ring::application(config).zip(config::admission::resolved(config));
+        let Some((ring, rules)) = &both else { return Vec::new() };
+        let is_nobody =
+            |it: &Address| !self.users.contains_key(&account::address(&it.name, &it.domain));
+        let office = Office { config, ring, rules, is_nobody: &is_nobody };
+        let of_ring = office.of_ring().into_iter().map(|(key, what)| format!("ring.{key}: {what}"));
+        let of_users = self.users.iter().flat_map(|(address, (account, _))| {
+            let (name, domain) = address.split_once('@').unwrap_or_default();
+            let user = Address { name: name.into(), domain: domain.into() };
+            let slips = office.of_user(&user, &account.forward, &account.dial);
+            slips.into_iter().map(move |(_, what)| format!("{address}: {what}"))
+        });
+        let of_hashes = rules.algorithms.iter().filter_map(|it| self.without_hash(*it));
+        let mut all = of_hashes.chain(of_ring).chain(of_users);
+        let mut told: Vec<String> = all.by_ref().take(MISTAKES_MAX).collect();
+        told.extend(Some(all.count()).filter(|it| *it > 0).map(|more| format!("and {more} more")));
+        told
+    }
+
+    /// A phone answers by an algorithm that it is offered, whichever hash its user has.
+    fn without_hash(&self, offered: Algorithm) -> Option<String> {
+        let mut users = self.users.iter().filter(|(_, (account, _))| match offered {
+            Algorithm::Md5 => account.md5.is_none() && account.sha256.is_some(),
+            Algorithm::Sha256 => account.sha256.is_none() && account.md5.is_some(),
+        });
+        let (first, name) = (users.next()?.0, offered.as_str());
+        Some(format!(
+            "users without a hash for {name}: {}, such as {first}. A phone that logs in by it is \
+             refused: set their passwords anew, or leave it out of `admission.algorithms`",
+            1 + users.count()
+        ))
     }
 }
 

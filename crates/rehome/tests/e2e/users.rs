@@ -81,6 +81,10 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
         json!([["+44", "001"], null, null])
     );
 
+    assert!(users(&stage, "add ann --change --forward bob", "").0);
+    let (is_good, said) = users(&stage, "check", "");
+    assert!(is_good && said["warnings"][0].to_string().contains("forwarded to `bob`"), "{said}");
+
     std::fs::rename(stage.write("broken", "[[user]\n"), stage.path("users.toml")).expect("a file");
     node.wait_until("sees the mistake", PATIENCE, |status| status.directory[1].trouble.is_some());
     assert!(logs_in(&stage, sip, "ann", "second"));

@@ -10,6 +10,15 @@ use crate::config::file::Config;
 /// How the passwords of the example files begin.
 const EXAMPLE_PASSWORD: &str = "change-me";
 
+/// What calls to users are judged by.
+pub(crate) struct Office<'a> {
+    pub(crate) config: &'a Config,
+    pub(crate) ring: &'a Ring,
+    pub(crate) rules: &'a admission::Config,
+    /// Whether an address is surely no user's.
+    pub(crate) is_nobody: &'a dyn Fn(&Address) -> bool,
+}
+
 pub(super) fn warn(
     config: &Config,
     (ring, rules): (&Ring, &admission::Config),
@@ -21,63 +30,95 @@ pub(super) fn warn(
         let what = format!("phones that use {} as their domain are refused: list it", ring.host);
         findings.warning(&["registrar", "domains"], &what);
     }
+    if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.next_hop.is_none()) {
+        let is_routed = |number: &str| ring.routed.iter().any(|it| number.starts_with(it));
+        for number in rules.emergency.iter().filter(|number| !is_routed(number)) {
+            let remedy = "add a route or a `next_hop`, or list others in `admission.emergency`";
+            let what = format!("no route takes the emergency number {number}: {remedy}");
+            findings.warning(&["b2bua"], &what);
+        }
+    }
     let users = config.user.iter().map(|user| Address {
         name: user.name.clone(),
         domain: user.domain.as_ref().unwrap_or(first).to_ascii_lowercase(),
     });
     let users: Vec<Address> = users.collect();
     let are_all = config.users.as_ref().is_some_and(|it| it.file.is_none() && it.url.is_none());
-    // The URI of a target that is surely no user.
-    let outside = |text: &str, of: &Address| {
-        let uri = ring.target(text, of).filter(|_| are_all && text != VOICEMAIL)?;
-        (!users.contains(&Address::of(&uri)?)).then_some(uri)
-    };
+    let office = Office { config, ring, rules, is_nobody: &|it| are_all && !users.contains(it) };
     for (index, (user, address)) in config.user.iter().zip(&users).enumerate() {
         let mut warn =
             |key: &str, what: &str| findings.warning(&["user", &index.to_string(), key], what);
-        if rules.emergency.contains(&user.name) {
-            warn("name", "whoever dials this user makes an emergency call: choose another name");
-        }
         if is_public && user.password.as_ref().is_some_and(|it| it.0.starts_with(EXAMPLE_PASSWORD))
         {
             warn("password", "everybody knows the password of the example: choose another");
         }
-        for target in &user.forward {
-            let uri = outside(target, address).and_then(|uri| uri.parse().ok());
-            if let Some(what) = out_of_reach(config, ring, target, address) {
-                warn("forward", &what);
-            } else if uri.is_some_and(|uri| !rules.may_dial(&user.dial, &uri)) {
-                let why = "it is no user, and neither `home_prefixes` nor `dial` allows it";
-                warn("forward", &format!("no call is forwarded to `{target}`: {why}"));
-            }
+        for (key, what) in office.of_user(address, &user.forward, &user.dial) {
+            warn(key, &what);
         }
     }
-    let anybody = Address { name: String::new(), domain: first.clone() };
-    let numbers = ring.numbers.values().map(|target| ("numbers", target));
-    for (key, target) in numbers.chain(ring.last.iter().map(|target| ("last", target))) {
-        let address = outside(target, &anybody).and_then(|uri| Address::of(&uri));
-        let is_nobody = address.is_some_and(|it| {
-            ring.domains.contains(&it.domain)
-                && it.name.starts_with(char::is_alphabetic)
-                && !ring.routed.iter().any(|prefix| it.name.starts_with(prefix))
-        });
-        if let Some(what) = out_of_reach(config, ring, target, &anybody) {
-            findings.warning(&["ring", key], &what);
-        } else if is_nobody {
-            findings.warning(&["ring", key], &format!("`{target}` is no user: its calls fail"));
-        }
+    for (key, what) in office.of_ring() {
+        findings.warning(&["ring", key], &what);
     }
 }
 
-/// Menus and conferences stand before the ringing of users, and a call never goes back to them.
-fn out_of_reach(config: &Config, ring: &Ring, target: &str, of: &Address) -> Option<String> {
-    let to = Address::of(&ring.target(target, of)?)?;
-    let mut menus = config.menus.iter().flat_map(|all| all.menus.values());
-    let is_taken = menus.any(|menu| menu.domain == to.domain && menu.numbers.contains(&to.name))
-        || config.conference.iter().any(|room| room.number == to.name);
-    (is_taken && target != VOICEMAIL && ring.domains.contains(&to.domain)).then(|| {
-        format!("a menu or a conference cannot be a target: name a user in place of `{target}`")
-    })
+impl Office<'_> {
+    /// What would fail of one user's entry, each with its key.
+    pub(crate) fn of_user(
+        &self,
+        user: &Address,
+        forward: &[String],
+        dial: &[String],
+    ) -> Vec<(&'static str, String)> {
+        let mut slips = Vec::new();
+        if self.rules.emergency.contains(&user.name) {
+            let what = "whoever dials this user makes an emergency call: choose another name";
+            slips.push(("name", what.into()));
+        }
+        for target in forward.iter().filter(|target| *target != VOICEMAIL) {
+            let Some(uri) = self.ring.forwarded_to(target, user) else { continue };
+            let Some(to) = Address::of(&uri) else { continue };
+            if let Some(what) = self.out_of_reach(target, &to) {
+                slips.push(("forward", what));
+            } else if (self.is_nobody)(&to)
+                && uri.parse().is_ok_and(|uri| !self.rules.may_dial(dial, &uri))
+            {
+                let why = "it is no user, and neither `home_prefixes` nor `dial` allows it";
+                slips.push(("forward", format!("no call is forwarded to `{target}`: {why}")));
+            }
+        }
+        slips
+    }
+
+    /// The same of `[ring]`.
+    pub(crate) fn of_ring(&self) -> Vec<(&'static str, String)> {
+        let ring = self.ring;
+        let domain = ring.domains.first().cloned().unwrap_or_default();
+        let anybody = Address { name: String::new(), domain };
+        let numbers = ring.numbers.values().map(|target| ("numbers", target));
+        let targets = numbers.chain(ring.last.iter().map(|target| ("last", target)));
+        let slips =
+            targets.filter(|(_, target)| *target != VOICEMAIL).filter_map(|(key, target)| {
+                let to = Address::of(&ring.target(target, &anybody)?)?;
+                let fails = (self.is_nobody)(&to)
+                    && ring.domains.contains(&to.domain)
+                    && to.name.starts_with(char::is_alphabetic)
+                    && !ring.routed.iter().any(|prefix| to.name.starts_with(prefix));
+                let nobody = || fails.then(|| format!("`{target}` is no user: its calls fail"));
+                Some((key, self.out_of_reach(target, &to).or_else(nobody)?))
+            });
+        slips.collect()
+    }
+
+    /// Menus and conferences stand before the ringing of users, and a call never goes back to them.
+    fn out_of_reach(&self, target: &str, to: &Address) -> Option<String> {
+        let mut menus = self.config.menus.iter().flat_map(|all| all.menus.values());
+        let is_taken = menus
+            .any(|menu| menu.domain == to.domain && menu.numbers.contains(&to.name))
+            || self.config.conference.iter().any(|room| room.number == to.name);
+        (is_taken && self.ring.domains.contains(&to.domain)).then(|| {
+            format!("a menu or a conference cannot be a target: name a user in place of `{target}`")
+        })
+    }
 }
 
 fn is_loopback(host: &str) -> bool {

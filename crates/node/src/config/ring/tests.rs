@@ -127,6 +127,23 @@ fn what_would_fail_at_the_first_call_is_warned_of() {
 }
 
 #[test]
+fn an_emergency_number_that_no_route_takes_is_warned_of() {
+    let route = |when| format!("b2bua.routes = [{{ {when}, next_hop = '127.0.8.1:5060' }}]");
+    for (more, wanted) in [
+        (String::new(), &["outside and emergency numbers are refused"][..]),
+        (route("user_prefix = '0'"), &["number 112", "number 911"]),
+        (route("user_prefix = '11'"), &["number 911"]),
+        (route("domain = 'example.com'"), &[]),
+        ("b2bua.next_hop = '127.0.8.1:5060'".into(), &[]),
+    ] {
+        let (_, mut all) = parse("office.toml", &[OFFICE, &more].concat(), None).unwrap();
+        all.retain(|warning| warning.what.contains("emergency"));
+        assert_eq!(all.len(), wanted.len(), "{more}");
+        assert!(all.iter().zip(wanted).all(|(it, said)| it.what.contains(said)), "{all:?}");
+    }
+}
+
+#[test]
 fn a_menu_is_no_target() {
     let menu = "menu = [{ name = 'main', number = '100', otherwise = 'alice' }]\n";
     for new in [", forward = ['100'] }]", "}]\nring.last = '100'", "}]\nring.numbers.1 = '100'"] {

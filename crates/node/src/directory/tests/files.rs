@@ -82,6 +82,29 @@ fn a_user_who_is_in_two_places_is_told_of_and_removed_from_both() {
 }
 
 #[test]
+fn the_check_of_users_warns_of_what_fails_at_the_first_call_or_login() {
+    let office =
+        Office::new("slips", &format!("{FILE}\nring.numbers = {{ 11 = 'ann', 12 = 'bbo' }}"));
+    let warnings = |users: &str| {
+        office.write("users.toml", &format!("user = [{users}]"));
+        office.manager().list().expect("good files").warnings(&office.config())
+    };
+    let good = "{ name = 'ann', password = 'x' }, { name = 'bbo', forward = ['11', 'voicemail'] }";
+    assert_eq!(warnings(good), [""; 0]);
+    let ann = format!("{{ name = 'ann', md5 = '{}', forward = ['bob'] }}", "0".repeat(32));
+    let all = warnings(&format!("{ann}, {{ name = '112' }}"));
+    let wanted = [
+        "users without a hash for SHA-256: 1, such as ann@a.example",
+        "ring.numbers: `bbo` is no user",
+        "112@a.example: whoever dials this user makes an emergency call",
+        "ann@a.example: no call is forwarded to `bob`",
+    ];
+    assert!(all.len() == 4 && all.iter().zip(wanted).all(|(a, b)| a.starts_with(b)), "{all:?}");
+    let many: String = (0..25).map(|n| format!("{{ name = 'u{n}', forward = ['x'] }}, ")).collect();
+    assert_eq!(warnings(&(many + good))[20..], ["and 5 more"]);
+}
+
+#[test]
 fn the_check_of_a_configuration_names_the_line() {
     let office = Office::new("check", "");
     office.write("users.toml", "[[user]]\nname = 'a'\n[[user]]\nname = 'a'\ndomain = 'a.example'");
