@@ -45,6 +45,8 @@ struct Memory {
     since: Option<SystemTime>,
     sip: Vec<String>,
     sound: Vec<(SystemTime, SocketAddr, Vec<i16>)>,
+    /// The sequence numbers of these packets.
+    numbers: Vec<u16>,
     open_ports: BTreeSet<u16>,
     /// For each tone that was asked for: how many packets were examined, and the result.
     tones: BTreeMap<u32, (usize, Heard)>,
@@ -99,6 +101,16 @@ impl Ear {
         })
     }
 
+    /// How many packets are missing between those that have come, if all are of one stream. Unlike
+    /// a gap, this does not grow when a busy machine delays the sender.
+    pub(crate) fn lost(&self) -> usize {
+        let numbers = &self.memory().numbers;
+        let places: BTreeSet<i16> =
+            numbers.iter().map(|it| it.wrapping_sub(numbers[0]).cast_signed()).collect();
+        let ends = places.first().zip(places.last());
+        ends.map_or(0, |(first, last)| usize::from(last.abs_diff(*first)) + 1 - places.len())
+    }
+
     /// The SIP messages that have all of these texts.
     pub(crate) fn sip(&self, texts: &[&str]) -> Vec<String> {
         let has_all = |message: &&String| texts.iter().all(|text| message.contains(text));
@@ -150,6 +162,7 @@ impl Memory {
         }
         let from = SocketAddr::from((*packet[12..].first_chunk::<4>()?, source));
         self.sound.push((at, from, samples));
+        self.numbers.push(u16::from_be_bytes([data[2], data[3]]));
         Some(())
     }
 }

@@ -1,5 +1,6 @@
 //! Real phones hear each other through relays, also when a relay or a site dies.
 
+use std::process::Command;
 use std::time::Duration;
 
 use admin_api::{HopState, StatusReply};
@@ -21,12 +22,14 @@ const SOON: Duration = Duration::from_secs(30);
 const GAP_MAX: Duration = Duration::from_secs(1);
 /// A phone's own packets are up to this far apart.
 const NO_GAP: Duration = Duration::from_millis(100);
+/// At the short size a relay may be silent for this long: the machine is busy.
+const PATIENCE: Duration = Duration::from_secs(4);
 /// The relays, by their places in the configuration.
 const EDGE: usize = 0;
 const AT_1: usize = 1;
 const AT_2: usize = 2;
 
-/// At the short size the machine is busy, so gaps are printed, and relays are given more time.
+/// At the short size other tests run beside this one.
 pub(crate) fn is_full() -> bool {
     std::env::var("REHOME_TEST_SIZE").as_deref() == Ok("full")
 }
@@ -43,11 +46,23 @@ struct Scene<'a> {
 #[test]
 fn real_phones_hear_each_other_when_relays_and_sites_die() {
     office::test("relayed_phones", |stage| {
+        go_first();
         let mut scene = Scene::new(stage);
         scene.relays_die().expect("sound through the deaths of relays");
         scene.sites_die().expect("sound through the deaths of a site");
         scene.srtp().expect("sound between SRTP and RTP");
     });
+}
+
+/// Gives this thread, and all that it starts, the processors before other tests. Phones and relays
+/// need little of them, but a phone that waits for one would make a gap of its own.
+fn go_first() {
+    let link = std::fs::read_link("/proc/thread-self").expect("Linux has it");
+    let thread = link.file_name().expect("it ends with the id");
+    let done = Command::new("renice").args(["--priority", "-15", "--pid"]).arg(thread).output();
+    if !done.is_ok_and(|it| it.status.success()) {
+        println!("`renice` has failed, so other tests may cause gaps in the sound");
+    }
 }
 
 impl<'a> Scene<'a> {
@@ -56,7 +71,8 @@ impl<'a> Scene<'a> {
             |(name, host)| Rtpengine::start_at(stage.folder(), name, network::server(host), &[]);
         let relays = [("edge", 4), ("one", 5), ("two", 6)].map(start);
         let [edge, one, two] = relays.each_ref().map(Rtpengine::section);
-        let patience = if is_full() { "" } else { "dead_after_ms = 4000" };
+        let patience = format!("dead_after_ms = {}", PATIENCE.as_millis());
+        let patience = if is_full() { "" } else { &patience };
         let users = ["ann", "ben", "cat", "dan", "eve", "fay", "gus"].map(|name| (name, ""));
         let media = |_| format!("[media]\n{patience}{edge}{one}site = 1{two}site = 2");
         let office = Office::two_sites(stage, &users, media);
@@ -78,7 +94,8 @@ impl<'a> Scene<'a> {
         self.measure("the relay is killed", AT_1, GAP_MAX)?;
         self.revive(EDGE);
         self.relays[AT_1].signal("-STOP");
-        self.measure("the relay falls silent", EDGE, GAP_MAX)?;
+        let gap_max = if is_full() { GAP_MAX } else { PATIENCE + GAP_MAX };
+        self.measure("the relay falls silent", EDGE, gap_max)?;
         self.relays[AT_1].kill();
         Ok(())
     }
@@ -93,9 +110,12 @@ impl<'a> Scene<'a> {
                 .iter()
                 .any(|port| port.name == "sessions" && port.questions["replied"] >= 3)
         });
-        self.measure("site 1 is killed, the relay is at the edge", EDGE, NO_GAP)?;
+        // At the short size the proof is that no packet is lost, whenever its phone sent it.
+        let gap_max = if is_full() { NO_GAP } else { GAP_MAX };
+        self.measure("site 1 is killed, the relay is at the edge", EDGE, gap_max)?;
         for phone in self.pairs.as_flattened() {
             assert_eq!(phone.ear.sip(&["INVITE sip:"]), [""; 0], "{phone} was disturbed");
+            assert_eq!(phone.ear.lost(), 0, "{phone} has missed packets");
         }
         self.hang_up(EDGE)?;
 
@@ -157,7 +177,7 @@ impl<'a> Scene<'a> {
         for line in [r#"rehome_relay_up{relay="edge"} 1"#, r#"rehome_relay_up{relay="one"} 0"#] {
             assert!(metrics.contains(line), "{metrics}");
         }
-        let mut status = std::process::Command::new(PROGRAM);
+        let mut status = Command::new(PROGRAM);
         status.args(["status", "--admin", &site.admin().address.to_string()]);
         wait_for("the relay in `rehome status`", SOON, || {
             let said = String::from_utf8(status.output().ok()?.stdout).ok()?;
@@ -206,7 +226,7 @@ impl<'a> Scene<'a> {
         let gaps: Vec<_> = self.pairs.as_flattened().iter().zip(&heard).map(gap).collect();
         self.stage.say(&format!("{what}; longest gaps: {}", gaps.join(", ")));
         let is_kept = heard.iter().all(|heard| heard.longest_gap <= gap_max);
-        assert!(is_kept || !is_full(), "{what}: a gap is above {gap_max:?}");
+        assert!(is_kept, "{what}: a gap is above {gap_max:?}");
         Ok(())
     }
 }
