@@ -84,6 +84,7 @@ fn examine_text(
         findings.mistake(&own.path(), own.what.clone(), own.remedy);
     }
     media::examine(&config, &mut findings);
+    tap::examine(&config, look_up, &mut findings);
     findings.into_result().map(|more| (config, [warnings, more].concat()))
 }
 

@@ -65,6 +65,7 @@ mod servers;
 mod setting;
 mod sip_door;
 mod site;
+mod sound_file;
 mod start_count;
 mod status;
 mod storage;

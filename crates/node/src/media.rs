@@ -13,7 +13,6 @@ mod lone;
 mod relay;
 mod relays;
 mod session;
-mod sound_file;
 mod sounds;
 mod watch;
 

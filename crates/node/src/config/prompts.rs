@@ -3,13 +3,40 @@
 use super::check::Findings;
 use super::file::Config;
 use super::services::HttpUrl;
+use crate::sound_file;
 
 /// Bytes of the name of a sound, as a call takes it.
 const NAME_BYTES_MAX: usize = 1024;
 
 /// Checks one sound. URLs are not fetched.
 pub(super) fn check(config: &Config, path: &[&str], sound: &str, findings: &mut Findings<'_>) {
-    let Some(media) = &config.media else { return };
+    match lack(config, sound) {
+        Some(remedy) => findings.mistake(path, unplayed(sound), remedy),
+        None => warn(config, path, sound, findings),
+    }
+}
+
+/// The same for a sound that keeps no process from starting.
+pub(super) fn warn(config: &Config, path: &[&str], sound: &str, findings: &mut Findings<'_>) {
+    if let Some(why) = lack(config, sound).map(str::to_owned).or_else(|| flaw(config, sound)) {
+        findings.warning(path, &format!("{}: {why}", unplayed(sound)));
+    }
+}
+
+fn unplayed(sound: &str) -> String {
+    format!("the sound `{sound}` cannot be played")
+}
+
+/// What is wrong with a file that is there.
+fn flaw(config: &Config, sound: &str) -> Option<String> {
+    let is_file = !matches!(sound.split_once(':'), Some(("tone" | "http" | "https" | "stored", _)));
+    let folder = config.media.as_ref()?.sounds.as_ref().filter(|_| is_file)?;
+    sound_file::file(folder, sound.as_ref()).and_then(sound_file::playable).err()
+}
+
+/// The remedy for a name that leads to no sound.
+fn lack(config: &Config, sound: &str) -> Option<&'static str> {
+    let media = config.media.as_ref()?;
     let is_tone = |which: &str| {
         let numbers = which.split_once('/').map(|(hertz, ms)| (hertz.parse(), ms.parse()));
         matches!(numbers, Some((Ok(0..4_000), Ok(20..=60_000))))
@@ -27,9 +54,7 @@ pub(super) fn check(config: &Config, path: &[&str], sound: &str, findings: &mut 
             "put the file into the folder of `media.sounds`, and name it from there",
         ),
     };
-    if !fits {
-        findings.mistake(path, format!("the sound `{sound}` cannot be played"), remedy);
-    }
+    (!fits).then_some(remedy)
 }
 
 /// Whether every relay hears keys, and records.

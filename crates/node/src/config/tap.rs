@@ -1,18 +1,23 @@
 //! `[tap]`, `[[media.mixers]]` and `[[conference]]`.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use applications::conference::Room;
 use serde::Deserialize;
 
 use super::check::Findings;
 use super::file::{Config, Role, Secret};
+use super::prompts;
 use super::services::{self, HttpUrl};
 
 /// The names of all mixers fit into one datagram of a tap.
 const MIXERS_MAX: usize = 64;
 const NAME_BYTES_MAX: usize = 64;
+/// How long `rehome check` waits for a mixer.
+const EXAMINE_FOR: Duration = Duration::from_secs(1);
 
 /// `[tap]`: this process is the tap of a relay.
 #[derive(Clone, Debug, Deserialize)]
@@ -125,6 +130,12 @@ fn conferences(config: &Config, findings: &mut Findings<'_>) {
         if let Some((key, what, remedy)) = room.mistake(&rooms[..index]) {
             findings.mistake(&["conference", &index.to_string(), key], what, remedy);
         }
+        let Room { ask_pin, wrong_pin, welcome, .. } = room;
+        for (key, sound) in [("ask_pin", ask_pin), ("wrong_pin", wrong_pin), ("welcome", welcome)] {
+            if let Some(sound) = sound.as_ref().filter(|sound| !sound.is_empty()) {
+                prompts::warn(config, &["conference", &index.to_string(), key], sound, findings);
+            }
+        }
     }
     let relays = config.media.as_ref().map_or(&[][..], |media| &media.relays);
     let has_taps = !relays.is_empty() && relays.iter().all(|relay| relay.tap.is_some());
@@ -134,5 +145,23 @@ fn conferences(config: &Config, findings: &mut Findings<'_>) {
             "a conference needs a mixer, and relays with taps".into(),
             "add [[media.mixers]], and give each of [[media.relays]] a `tap`",
         );
+    }
+}
+
+/// Tries the port of each mixer. One that is away keeps no process from starting.
+pub(super) fn examine(
+    config: &Config,
+    look_up: &dyn Fn(&str, u16) -> Vec<SocketAddr>,
+    findings: &mut Findings<'_>,
+) {
+    for (index, Mixer { name, url, .. }) in config.mixers().iter().enumerate() {
+        let Ok(HttpUrl { host, port, .. }) = websocket_url(url) else { continue };
+        let is_open = |at: &SocketAddr| TcpStream::connect_timeout(at, EXAMINE_FOR).is_ok();
+        if !look_up(&host, port).iter().any(is_open) {
+            let what = format!(
+                "mixer `{name}` does not answer: start Janus with its WebSocket at {host}:{port}"
+            );
+            findings.warning(&["media", "mixers", &index.to_string(), "url"], &what);
+        }
     }
 }

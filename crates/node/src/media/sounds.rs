@@ -4,8 +4,7 @@
 //! cached, and no redirection is followed.
 
 use std::collections::BTreeMap;
-use std::io::Read;
-use std::path::{Component, Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,11 +13,11 @@ use hyper::Request;
 use hyper::header::HOST;
 use tokio::sync::Mutex;
 
-use super::sound_file::{BYTES_MAX, playable, tone, too_long};
 use crate::config::media::Media;
 use crate::config::services::HttpUrl;
 use crate::connections::Connections;
 use crate::failure::Failure;
+use crate::sound_file::{BYTES_MAX, file, playable, tone, too_long};
 use crate::storage::Storage;
 
 const DOWNLOAD_MAX: Duration = Duration::from_secs(4);
@@ -98,21 +97,4 @@ async fn aside<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, String> {
     tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())?
-}
-
-/// An application may have made `name` of what a caller sent. No link leads out of `folder`.
-fn file(folder: &Path, name: &Path) -> Result<Bytes, String> {
-    let outside = || Err("it is no file below `media.sounds`".into());
-    if !name.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
-        return outside();
-    }
-    let unread = |error: std::io::Error| format!("it cannot be read in `media.sounds`: {error}");
-    let path = folder.join(name).canonicalize().map_err(unread)?;
-    if !path.starts_with(folder.canonicalize().map_err(unread)?) || !path.is_file() {
-        return outside();
-    }
-    let mut bytes = Vec::new();
-    let file = std::fs::File::open(path).map_err(unread)?;
-    file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes).map_err(unread)?;
-    Ok(bytes.into())
 }

@@ -54,3 +54,35 @@ fn check_warns_of_a_relay_that_does_not_answer() {
     relay.kill();
     assert!(warns());
 }
+
+#[test]
+fn check_warns_of_a_closed_mixer_and_of_sounds_that_no_caller_would_hear() {
+    let scratch = Scratch::new("config-sounds");
+    let folder = scratch.path();
+    std::fs::write(folder.join("good.wav"), crate::sound_file::tone("440/100").unwrap()).unwrap();
+    std::fs::write(folder.join("memo.wav"), "OggS").unwrap();
+    let mixer = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let relay = Rtpengine::start(folder, "r");
+    let text = format!(
+        "{}[media]\nsounds = {folder:?}{}tap = \"127.0.0.1:2226\"\n\
+         [[media.mixers]]\nname = \"m\"\nurl = \"ws://{}\"\n\
+         [[menu]]\nname = \"a\"\nprompt = [\"good.wav\", \"memo.wav\"]\n\
+         [[conference]]\nnumber = \"7\"\nask_pin = \"good.wav\"\nwelcome = \"absent.wav\"\n",
+        whole(),
+        relay.section(),
+        mixer.local_addr().unwrap(),
+    );
+    let warnings = || {
+        let found =
+            examine_text("site.toml", &text, None, &Compiled::default(), &crate::config::look_up());
+        format!("{:?}", found.unwrap().1)
+    };
+    let said = warnings();
+    assert!(said.contains("`memo.wav` cannot be played: it is neither WAV nor MP3"), "{said}");
+    assert!(said.contains("`absent.wav` cannot be played: put the file"), "{said}");
+    assert!(!said.contains("good.wav") && !said.contains("mixer"), "{said}");
+    drop(mixer);
+    crate::servers::wait_for("the warning", Duration::from_secs(30), || {
+        warnings().contains("mixer `m` does not answer")
+    });
+}

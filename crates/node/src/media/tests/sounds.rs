@@ -4,6 +4,7 @@ use axum::routing::get;
 use hound::SampleFormat::{Float, Int};
 
 use super::*;
+use crate::sound_file;
 
 #[tokio::test]
 async fn files_urls_recordings_and_tones_are_played_however_long() {
@@ -62,6 +63,7 @@ async fn what_cannot_be_played_is_rejected_with_the_reason() {
     std::fs::write(&private, &wav).unwrap();
     std::os::unix::fs::symlink(&private, folder.join("link.wav")).unwrap();
     std::fs::write(folder.join("cut.wav"), &wav[..20]).unwrap();
+    std::fs::write(folder.join("gsm.wav"), written_by_hand(400, 0x31, 1, None)).unwrap();
     std::fs::write(folder.join("list.wav"), "#EXTM3U\n").unwrap();
     std::fs::File::create(folder.join("huge.wav")).unwrap().set_len(17 << 20).unwrap();
     let phone = Endpoint::new(400);
@@ -72,7 +74,8 @@ async fn what_cannot_be_played_is_rejected_with_the_reason() {
         ("link.wav", "no file below"),
         ("", "no file below"),
         ("missing.wav", "cannot be read"),
-        ("cut.wav", "Failed to start"),
+        ("cut.wav", "header is cut off"),
+        ("gsm.wav", "save it as 16-bit PCM"),
         ("list.wav", "neither WAV nor MP3"),
         ("huge.wav", "more than 16 MiB"),
         ("tone:440", "write a tone like"),
@@ -121,5 +124,51 @@ async fn files_are_played_as_editors_save_them() {
     for (file, ms) in [(head, 20), (frames, 2_000)] {
         std::fs::write(&path, file).unwrap();
         assert!(desk.play("r/s", "a").await.unwrap().ms.abs_diff(ms) < 50);
+    }
+}
+
+/// Half a second of a tone at 44.1 kHz, behind a chunk of an odd length.
+fn written_by_hand(hertz: u32, encoding: u16, width: u16, length: Option<u32>) -> Vec<u8> {
+    let sample = |index| {
+        let value = (std::f64::consts::TAU * f64::from(index * hertz) / 44_100.0).sin() / 4.0;
+        match (encoding, width) {
+            (1, _) => ((value * 2e9) as i32).to_le_bytes()[4 - usize::from(width)..].to_vec(),
+            (3, 4) => (value as f32).to_le_bytes().to_vec(),
+            (3, _) => value.to_le_bytes().to_vec(),
+            _ => vec![audio_codec_algorithms::encode_ulaw((value * 32_767.0) as i16)],
+        }
+    };
+    let data: Vec<u8> = (0..22_050).flat_map(sample).collect();
+    [
+        &b"RIFF\xff\xff\xff\xffWAVEJUNK\x03\0\0\0odd\0fmt \x12\0\0\0"[..],
+        &[encoding, 1].map(u16::to_le_bytes).concat(),
+        &[44_100, 44_100 * u32::from(width)].map(u32::to_le_bytes).concat(),
+        &[width, 8 * width, 0].map(u16::to_le_bytes).concat(),
+        b"data",
+        &length.unwrap_or(data.len() as u32).to_le_bytes(),
+        &data,
+    ]
+    .concat()
+}
+
+#[tokio::test]
+async fn files_are_played_as_recorders_and_pipes_leave_them() {
+    let scratch = Scratch::new("media-headers");
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let mut desk = Desk::new(&format!("{PATIENT}sounds = {:?}{}", scratch.path(), relay.section()));
+    let phone = Endpoint::new(0);
+    desk.meet("/s", &phone.sdp()).await.unwrap();
+    for (hertz, encoding, width, length) in [
+        (500, 1, 3, None),
+        (700, 1, 3, Some(u32::MAX)),
+        (900, 1, 2, Some(0)),
+        (1_100, 3, 4, Some(0)),
+        (1_300, 3, 8, None),
+        (1_500, 7, 1, None),
+    ] {
+        let file = written_by_hand(hertz, encoding, width, length);
+        std::fs::write(scratch.path().join("a"), file).unwrap();
+        assert_eq!(desk.play("r/s", "a").await.unwrap().ms, 500, "{hertz} Hz");
+        phone.wait(hertz, 5);
     }
 }
