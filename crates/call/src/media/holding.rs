@@ -8,7 +8,7 @@ use bytes::Bytes;
 use sip_message::{Headers, Message, Method, Request};
 
 use super::Media;
-use super::order::{Done, Task};
+use super::order::{Done, Profile, Task};
 use super::state::{Aim, Carries, Held, Session};
 use crate::local::{ClientMachine, Local, Purpose, ServerMachine};
 use crate::reliable::prack::is_answering;
@@ -206,7 +206,11 @@ impl Media<'_, '_> {
     /// A phone that has lost its relay could not use the description of one with another profile.
     /// It is told nothing new until there is a relay again.
     fn release_unrelayed(&mut self, held: &Held) {
-        let other = held.of.and_then(|of| self.sound.phone(of).profile);
+        let other = match held.of {
+            Some(of) => self.sound.phone(of).profile,
+            // A phone whose verb waits is put on hold, by a description that has no keys.
+            None => self.sound.has_verb(held.leg).then_some(Profile::Rtp),
+        };
         let is_waiting = self.sound.without_until.is_some();
         let phone = self.sound.phone(held.leg);
         let differs = phone.profile.zip(other).is_some_and(|(one, other)| one != other);

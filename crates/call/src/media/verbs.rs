@@ -9,6 +9,10 @@ use super::{Media, ms};
 use crate::NoticeKind;
 use crate::chain::News;
 
+/// How often in a row a call finds no relay and still keeps its seat in a conference. The pauses
+/// between these tries add up to 15 s, in which the only relay can start again.
+const SEAT_MISSES_MAX: u8 = 4;
+
 impl Media<'_, '_> {
     pub(super) fn work_verbs(&mut self) {
         // One verb that ends lets others begin, also those that stand before it.
@@ -46,6 +50,9 @@ impl Media<'_, '_> {
                 None if doing.kind == Kind::Record && doing.has_begun && lack.is_some() => {
                     self.sound.doings[at].is_stopped = true;
                 }
+                None if doing.kind == Kind::Join
+                    && doing.has_begun
+                    && (1..=SEAT_MISSES_MAX).contains(&self.sound.misses) => {}
                 Some(_) | None => self.fail(at, lack?),
             }
         } else if doing.kind == Kind::Collect {

@@ -278,3 +278,28 @@ fn a_room_does_not_list_the_address_that_a_caller_withholds() {
     stage.sends("alice", Method::Ack);
     assert_eq!(stage.orders()[0].2["join"]["who"], "sip:anonymous@anonymous.invalid");
 }
+
+#[test]
+fn a_seat_in_a_conference_waits_15_s_for_a_relay() {
+    for returns in [true, false] {
+        let join = json!({ "type": "join", "leg": "caller", "room": "r" });
+        let mut stage = Stage::alone(&["app"], &[join]);
+        stage.relay("Join A", &json!({ "mixer": "m" }));
+        stage.hears("app", "joined caller", &[]);
+        stage.loses_relay();
+        for pause in [1, 2, 4, 8] {
+            assert_eq!(stage.relay("Greet A", &gone()), "INVITE>alice");
+            stage.responds("alice", Method::Invite, 200);
+            stage.after(pause);
+        }
+        if returns {
+            assert_eq!(stage.relay("Greet A", &port(40_000)), "INVITE>alice");
+            stage.responds("alice", Method::Invite, 200);
+            stage.relay("Answer A", &port(9));
+            stage.relay("Join A", &json!({ "mixer": "m" }));
+        } else {
+            stage.relay("Greet A", &gone());
+            stage.hears("app", "sound_failed caller", &[]);
+        }
+    }
+}
