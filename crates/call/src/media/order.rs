@@ -22,6 +22,10 @@ pub struct Order {
     pub party: Party,
     /// What is to be done.
     pub task: Task,
+    /// The description that comes out is for a phone that knows another session by the usual
+    /// fingerprint of DTLS. It begins a new handshake only for another one (RFC 8842 §3.1).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub renews_dtls: bool,
 }
 
 impl Order {

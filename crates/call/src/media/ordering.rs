@@ -43,9 +43,21 @@ impl Media<'_, '_> {
         let number = self.sound.fresh().to_be_bytes();
         let id = self.step.setting.secret.call_key(&[b"order", name.as_bytes(), &number]);
         let (relay, party) = (session.relay.clone(), session.party(leg));
-        let body = printed(&Order { relay, session: name, party, task });
+        let renews_dtls = aim == Aim::Held && self.renews_dtls(session, leg);
+        let body = printed(&Order { relay, session: name, party, task, renews_dtls });
         let (session, since, again_at) = (session.id, None, None);
         self.sound.orders.push(Ordered { id, aim, session, doing, body, since, again_at });
+    }
+
+    /// See [`Order::renews_dtls`]. A next hop is left out, as some know no hash but the usual one.
+    fn renews_dtls(&self, session: &Session, speaker: u16) -> bool {
+        let hearer = session.b.filter(|_| speaker == session.a).unwrap_or(session.a);
+        self.sound.phones.iter().any(|phone| {
+            phone.leg == hearer
+                && !phone.is_routed
+                && ![phone.offered, phone.agreed].contains(&session.id)
+                && String::from_utf8_lossy(&phone.sent).contains("a=fingerprint:sha-256")
+        })
     }
 
     /// Asks the relay of each session whether it still has it.

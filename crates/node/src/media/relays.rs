@@ -50,7 +50,7 @@ impl Relays {
                 Err(error @ Error::Silent(_)) => return Err(error),
                 Err(refusal) => {
                     // Half a session may be there, and no call knows of it.
-                    drop(Session { ng: &relay.ng, name: &order.session }.delete().await);
+                    drop(Session::of(&relay.ng, order).delete().await);
                     if !refusal.is_full() {
                         return Err(refusal);
                     }
@@ -123,7 +123,7 @@ impl Relays {
     }
 
     async fn work(&self, relay: &Relay, id: QuestionId, order: &Order) -> Result<Done, Error> {
-        let session = Session { ng: &relay.ng, name: &order.session };
+        let session = Session::of(&relay.ng, order);
         let said = |sdp, from: &_| Said { by: order.party, sdp, from: *from, is_phone: true };
         let mut done = Done::default();
         match &order.task {

@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use call::media::order::{Party, Profile};
+use call::media::order::{Order, Party, Profile};
 use serde_json::{Value, json};
 
 use crate::ng::{Error, Ng, tag};
@@ -27,6 +27,7 @@ const SDES: [&str; 9] = [
 pub(super) struct Session<'a> {
     pub(super) ng: &'a Ng,
     pub(super) name: &'a str,
+    renews_dtls: bool,
 }
 
 /// A session description, and whose it is.
@@ -39,7 +40,11 @@ pub(super) struct Said<'a> {
     pub(super) is_phone: bool,
 }
 
-impl Session<'_> {
+impl<'a> Session<'a> {
+    pub(super) fn of(ng: &'a Ng, order: &'a Order) -> Self {
+        Self { ng, name: &order.session, renews_dtls: order.renews_dtls }
+    }
+
     /// Gives the offer for the other party. The relay adds `codecs` to it, and converts them.
     pub(super) async fn offer(
         &self,
@@ -100,6 +105,11 @@ impl Session<'_> {
         command["flags"] = json!([source, "port-latching"]);
         if let Some(from) = said.from.map(|from| from.to_canonical()) {
             command["received-from"] = json!([family(from), from.to_string()]);
+        }
+        if self.renews_dtls {
+            // A relay has one certificate for all sessions, so only another hash gives another
+            // fingerprint. The session keeps the hash of its first description.
+            command["DTLS-fingerprint"] = "sha-384".into();
         }
         let reply = self.ng.ask(&command).await?;
         let sdp = reply["sdp"].as_str().map(str::to_owned);

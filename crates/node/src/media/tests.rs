@@ -44,7 +44,8 @@ impl Desk {
     /// Repeats an order for `RELAY/SESSION` until it has a reply, as a call does.
     async fn order(&mut self, at: &str, party: Party, task: Task) -> Result<Done, String> {
         let (relay, session) = at.split_once('/').unwrap();
-        let order = Order { relay: relay.into(), session: session.into(), party, task };
+        let order =
+            Order { relay: relay.into(), session: session.into(), party, task, renews_dtls: false };
         let key = vocab::CallKey(crate::ng::cookie().as_bytes().try_into().unwrap());
         let service = call::media::SERVICE.into();
         let question = Box::new(Question {

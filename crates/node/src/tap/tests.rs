@@ -78,7 +78,13 @@ impl Tapped {
 
     /// Repeats an order until it has a reply, as a call does.
     async fn order(&self, session: &str, party: Party, task: Task) -> Result<Done, String> {
-        let order = Order { relay: String::new(), session: session.into(), party, task };
+        let order = Order {
+            relay: String::new(),
+            session: session.into(),
+            party,
+            task,
+            renews_dtls: false,
+        };
         until(&format!("{order:?}"), async || match self.client.carry(&order).await {
             Ok(done) => Some(Ok(done)),
             Err(Failure::Rejected(why)) => Some(Err(why)),

@@ -209,8 +209,13 @@ async fn refusals(tap: &Tapped, untrusted: &CertificateFiles) {
     tap.done("unknown", Task::Delete).await;
 
     let stranger = Client::new(tap.config.tap.as_ref().unwrap().listen, TokenSecret::new([1; 32]));
-    let order =
-        Order { relay: "r".into(), session: "no".into(), party: Party::A, task: Task::Delete };
+    let order = Order {
+        relay: "r".into(),
+        session: "no".into(),
+        party: Party::A,
+        task: Task::Delete,
+        renews_dtls: false,
+    };
     tokio::select! {
         Ok(_) = stranger.carry(&order) => panic!("another secret is as good"),
         _ = until("its count", async || counters::all()["tap_strangers"].checked_sub(1)) => {}
