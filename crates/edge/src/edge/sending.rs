@@ -80,7 +80,8 @@ impl Edge {
         let (host, port) = sent_by(first_value(via));
         let addr = SocketAddr::new(to.addr.ip(), port.unwrap_or(to.transport.default_port()));
         let is_name = matches!(Host::parse(&bytes.slice_ref(host)), Some(Host::Name(_)));
-        let aim = Aim::new(to.transport, addr, is_name.then_some(host));
+        let configured = outgoing.name.as_deref().filter(|_| addr == to.addr);
+        let aim = Aim::new(to.transport, addr, configured.or(is_name.then_some(host)));
         self.send_to(now, aim, Need::Optional, outgoing);
     }
 

@@ -7,7 +7,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use bytes::Bytes;
-use call::{Destination, Peer};
+use call::{Destination, Peer, Transport};
 use vocab::Instant;
 
 use super::EngineSeat;
@@ -31,7 +31,11 @@ impl EngineSeat {
     ) -> Option<engine::Input> {
         match to {
             Destination::Peer(to) => {
-                self.transmit(now, to, None, bytes);
+                // A dialog knows a carrier by its address, and certificates seldom have one. If the
+                // connection has to be opened again, the name of that next hop is what it proves.
+                let is_tls = to.transport == Transport::Tls;
+                let name = is_tls.then(|| self.hops.name_of(None, to.into())).flatten();
+                self.transmit(now, to, name, bytes);
                 None
             }
             Destination::Host { name, port, attempt, choice } => {

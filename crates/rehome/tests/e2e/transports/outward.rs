@@ -2,14 +2,14 @@
 //! whose connection is gone.
 
 use std::io;
-use std::net::{TcpListener, TcpStream};
+use std::net::{Shutdown, TcpListener, TcpStream};
 
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use sip_message::{HeaderName, Method};
 use user_agent::Dialog;
 
-use super::rig::{self, HERE, Plan, text};
+use super::rig::{self, HERE, Plan, Rig, text};
 use crate::harness::agent::Agent;
 use crate::harness::certificates::{Authority, CertificateFiles};
 use crate::harness::stream::{self, NAME, PATIENCE, Stream};
@@ -72,7 +72,7 @@ fn a_next_hop_over_tls_must_prove_its_name_and_its_connection_is_reused() {
         plan.connections +=
             &format!("[[next_hops]]\nname = '{name}'\nto = ['{at};transport=tls']\nwatch_s = 0\n");
     }
-    let rig = plan.start();
+    let mut rig = plan.start();
     let mut phone = Agent::new("phone", (HERE, 5070).into(), rig.at("udp"));
     for (user, port, files) in [("misnamed", 7002, &good), ("unsigned", 7003, &unsigned)] {
         let server = TcpListener::bind((HERE, port)).unwrap();
@@ -92,8 +92,8 @@ fn a_next_hop_over_tls_must_prove_its_name_and_its_connection_is_reused() {
     assert!(text(&request.print()).contains("Via: SIP/2.0/TLS 127.0.0.1:6061;"));
     let mut second = invite(&mut phone, "good", 0);
     let (mut far, _) = rig::connect(&mut phone, &mut second, &mut carrier);
+    outlive_the_connection(&mut rig, &good, (&mut phone, &mut first), (&mut carrier, &mut far));
     rig::hang_up(&mut carrier, &mut far, &mut phone);
-    rig::hang_up(&mut phone, &mut first, &mut carrier);
 
     // RFC 5923: nobody listens at 7004, but a client with a certificate offers its connection.
     let pbx = super::tls::connect((NAME, 7000), &rustls::version::TLS13, &good, Some(&good));
@@ -105,6 +105,33 @@ fn a_next_hop_over_tls_must_prove_its_name_and_its_connection_is_reused() {
     rig::response(&mut pbx, &Method::Options);
     let mut third = invite(&mut phone, "alias", 0);
     rig::connect(&mut phone, &mut third, &mut pbx);
+}
+
+/// The carrier's Via and Contact name its address, which its certificate lacks. A response and a
+/// BYE still reach it when the connection has broken.
+fn outlive_the_connection(
+    rig: &mut Rig,
+    files: &CertificateFiles,
+    (phone, near): (&mut Agent, &mut Dialog),
+    (carrier, far): (&mut Agent, &mut Dialog),
+) {
+    let server = TcpListener::bind((HERE, 7001)).unwrap();
+    let info = far.request(carrier, Method::Info);
+    carrier.ask(&info);
+    let info = rig::request(phone, &Method::Info);
+    carrier.stream().socket.shutdown(Shutdown::Both).unwrap();
+    rig.wait_closed("peer", 1);
+    phone.respond(&info, 200);
+    *carrier.stream() = accept_tls(&server, files).expect("the response finds the carrier");
+    rig::response(carrier, &Method::Info);
+    carrier.stream().socket.shutdown(Shutdown::Both).unwrap();
+    rig.wait_closed("peer", 2);
+    let bye = near.request(phone, Method::Bye);
+    phone.ask(&bye);
+    *carrier.stream() = accept_tls(&server, files).expect("the BYE finds the carrier");
+    let bye = rig::request(carrier, &Method::Bye);
+    carrier.respond(&bye, 200);
+    rig::response(phone, &Method::Bye);
 }
 
 #[test]
@@ -141,7 +168,7 @@ fn a_response_whose_connection_is_gone_goes_to_the_port_of_its_via() {
     phone.local.set_port(5070);
     phone.invite();
     let request = rig::request(&mut rig.callee, &Method::Invite);
-    phone.stream().socket.shutdown(std::net::Shutdown::Both).unwrap();
+    phone.stream().socket.shutdown(Shutdown::Both).unwrap();
     rig.wait_closed("peer", 1);
     rig.callee.respond(&request, 486);
     *phone.stream() = Stream::plain(accept(&server));
