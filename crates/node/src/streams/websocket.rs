@@ -30,6 +30,8 @@ use super::wire::{Io, Unsent, Wire};
 const READ_BYTES: usize = 2_048;
 /// The library holds one message that is being written, and answers to pings up to this size.
 const WRITE_BYTES_MAX: usize = 128 * 1024;
+/// Bytes of a client's ping or pong without its payload: the header and the mask (RFC 6455 §5.5).
+const CONTROL_BYTES: usize = 6;
 
 /// People open the address in a browser to accept its certificate, and see this.
 const NO_WEBSOCKET: &[u8] = b"HTTP/1.1 426 Upgrade Required\r\nUpgrade: websocket\r\n\
@@ -77,7 +79,7 @@ pub(super) async fn accept(mut io: Box<dyn Io>, bounds: Bounds) -> io::Result<We
         drop(io.shutdown().await);
         return Err(io::Error::other(why));
     }
-    let io = Noting { io, has_read: false };
+    let io = Noting { io, begun: 0 };
     let stream = WebSocketStream::from_raw_socket(io, Role::Server, Some(config)).await;
     Ok(WebSocket { stream, within: bounds.within, deadline: None, code: Some(CloseCode::Away) })
 }
@@ -114,7 +116,7 @@ impl WebSocket {
 
     /// Is ready when a message has been incomplete for too long.
     fn overdue(&mut self, cx: &mut Context<'_>) -> Poll<Fault> {
-        if self.stream.get_ref().has_read && self.deadline.is_none() {
+        if self.stream.get_ref().begun > 0 && self.deadline.is_none() {
             self.deadline = Some(Box::pin(tokio::time::sleep(self.within)));
         }
         ready!(self.deadline.as_mut().map_or(Poll::Pending, |deadline| deadline.poll_unpin(cx)));
@@ -128,14 +130,16 @@ impl Wire for WebSocket {
         let Poll::Ready(next) = self.stream.poll_next_unpin(cx) else {
             return self.overdue(cx).map(Err);
         };
-        self.stream.get_mut().has_read = false;
+        let begun = &mut self.stream.get_mut().begun;
         Poll::Ready(match next {
             Some(Ok(message @ (Message::Text(_) | Message::Binary(_)))) => {
-                self.deadline = None;
+                (*begun, self.deadline) = (0, None);
                 Ok(message.into_data())
             }
-            Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => {
-                self.deadline = None;
+            // These may stand between the fragments of a message, whose time goes on.
+            Some(Ok(control @ (Message::Ping(_) | Message::Pong(_) | Message::Frame(_)))) => {
+                *begun = begun.saturating_sub(CONTROL_BYTES + control.len());
+                self.deadline.take_if(|_| *begun == 0);
                 Ok(Bytes::new())
             }
             Some(Ok(Message::Close(_))) | None => Err(Fault::Gone),
@@ -171,7 +175,8 @@ impl Wire for WebSocket {
 /// Notes that bytes have come, since the library does not tell that a message has begun.
 struct Noting {
     io: Box<dyn Io>,
-    has_read: bool,
+    /// Bytes that were read since the last whole message, without those of pings and pongs.
+    begun: usize,
 }
 
 impl AsyncRead for Noting {
@@ -180,8 +185,9 @@ impl AsyncRead for Noting {
         cx: &mut Context<'_>,
         area: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        let before = area.filled().len();
         let read = Pin::new(&mut self.io).poll_read(cx, area);
-        self.has_read |= read.is_ready();
+        self.begun += area.filled().len() - before;
         read
     }
 }

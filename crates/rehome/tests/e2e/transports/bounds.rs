@@ -80,12 +80,18 @@ fn h06_a_message_without_end_is_ended_by_its_time() {
     let silent = ["tcp", "tls", "ws", "wss"].map(|transport| rig.open_tcp(transport));
     let [mut tcp, mut tls, mut web] = ["tcp", "tls", "ws"].map(|transport| rig.open(transport));
     web.socket.write_all(b"\x81\xfe\x7f\xffmask").unwrap();
+    // Pongs between the fragments of a message buy it no time. Without a message they begin none.
+    let [mut mixed, mut quiet] = [(); 2].map(|()| rig.open("ws"));
+    let (pong, fragment) = (b"\x8a\x82maskhi", b"\x00\x81maskX");
+    mixed.socket.write_all(b"\x01\x81maskX").unwrap();
     wait_for("the end of those that send byte after byte", PATIENCE, || {
         let _may_have_ended = (tcp.send("X"), tls.send("X"), web.socket.write(b"X"));
-        (tcp.is_closed() && tls.is_closed() && web.is_closed()).then_some(())
+        let _these_too =
+            (mixed.socket.write(fragment), mixed.socket.write(pong), quiet.socket.write(pong));
+        [&mut tcp, &mut tls, &mut web, &mut mixed].into_iter().all(Stream::is_closed).then_some(())
     });
     silent.into_iter().for_each(|mut one| assert_eq!(one.try_next(), None));
-    for (reason, count) in [("slow_message", 3), ("handshake", 3), ("idle", 1)] {
+    for (reason, count) in [("slow_message", 4), ("handshake", 3), ("idle", 2)] {
         rig.wait_closed(reason, count);
     }
     rig::hang_up(&mut known, &mut call, &mut rig.callee);
