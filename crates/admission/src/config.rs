@@ -71,7 +71,7 @@ impl Default for Config {
             peers: Peers::default(),
             is_for_peers_only: false,
             algorithms: vec![Algorithm::Sha256, Algorithm::Md5],
-            md5_agents: vec!["SIPp".into()],
+            md5_agents: vec!["SIPp".into(), "baresip v1.0".into()],
             nonce_life: Duration::from_secs(60),
             wrong_passwords_max: 10,
             wait: Duration::from_secs(60),

@@ -25,8 +25,6 @@ use desk::{Desk, Lamp, between};
 const SECTIONS: &str = r#"
 [notifier]
 lamp_s = 15
-[admission]
-md5_agents = ["baresip v1."]
 [ring]
 ring_s = 170
 [voicemail]
