@@ -208,7 +208,7 @@ fn private_key(word: &'static str, path: &Path) -> Result<PrivateKeyDer<'static>
         word,
         what: match error {
             pem::Error::NoItemsFound => format!("no private key is in {}", path.display()),
-            other => format!("{}: {other}", path.display()),
+            other => damaged(path, &other),
         },
     })
 }
@@ -225,13 +225,24 @@ pub(crate) fn roots(word: &'static str, path: &Path) -> Result<Arc<RootCertStore
 fn certificates(word: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Unusable> {
     let text = read(word, path)?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
-    let all =
-        all.map_err(|error| Unusable { word, what: format!("{}: {error}", path.display()) })?;
+    let all = all.map_err(|error| Unusable { word, what: damaged(path, &error) })?;
     if all.is_empty() {
         let what = format!("no certificate is in {} (PEM is wanted)", path.display());
         return Err(Unusable { word, what });
     }
     Ok(all)
+}
+
+/// The library prints the lines that it misses or cannot read as lists of numbers.
+fn damaged(path: &Path, error: &pem::Error) -> String {
+    let path = path.display();
+    match error {
+        pem::Error::MissingSectionEnd { .. } => {
+            format!("{path} is cut off: an END line is missing")
+        }
+        pem::Error::IllegalSectionStart { .. } => format!("{path} has a damaged BEGIN line"),
+        other => format!("{path}: {other}"),
+    }
 }
 
 fn read(word: &'static str, path: &Path) -> Result<Vec<u8>, Unusable> {

@@ -299,8 +299,18 @@ pub(super) fn itself(config: &Config, look_up: &dyn Fn(&str, u16) -> Vec<SocketA
         |text: &str| split_host_port(text).map_or(Vec::new(), |(host, port)| look_up(host, port));
     let advertised = find(&sip.advertise);
     let edge = sip.edge.as_ref().map(|edge| edge.listen);
+    // A next hop that names its transport is compared with the sockets of that one.
+    let is_at_listener = |hop: &Query| {
+        let transport = hop.choice.transport;
+        let mut listeners = config.listener.iter().filter(|it| Some(it.transport) == transport);
+        let host = String::from_utf8_lossy(&hop.name);
+        let found = || look_up(host.trim_matches(['[', ']']), hop.port);
+        listeners.any(|own| found().iter().any(|address| is_at(own.listen, *address)))
+    };
     let is_own = |hop: &str| {
+        let hop = hop.strip_suffix(";transport=udp").unwrap_or(hop);
         hop.eq_ignore_ascii_case(&sip.advertise)
+            || Query::read(hop).is_some_and(|hop| !hop.choice.by_srv && is_at_listener(&hop))
             || find(hop).iter().any(|address| {
                 advertised.contains(address)
                     || [sip.listen, edge].into_iter().flatten().any(|own| is_at(own, *address))

@@ -43,6 +43,12 @@ impl Identity {
                 word: "certificate",
                 what: format!("{certificate} is no certificate of X.509 version 3: {why}"),
             },
+            rustls::Error::General(_) => Unusable {
+                word: "key",
+                what: format!(
+                    "{key_file} is no key of RSA from 2048 bits, ECDSA P-256 or P-384, or Ed25519"
+                ),
+            },
             other => Unusable { word: "key", what: format!("{key_file}: {other}") },
         })
     }

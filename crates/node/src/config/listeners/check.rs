@@ -1,6 +1,6 @@
 //! Checks `[[listener]]` and `[connections]`, and reads their certificates as a handshake would.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -67,6 +67,15 @@ fn addresses(one: &Listener, udp: SocketAddr, table: &mut Table<'_, '_>) {
             &format!("add `advertise`, unless the host of `sip.advertise` leads to {own} too"),
         ),
         Some(_) | None => {}
+    }
+    let (host, port) = one.host_and_port().unzip();
+    if host.and_then(|host| host.parse().ok()).is_some_and(|ip: IpAddr| ip.is_unspecified()) {
+        table.warning("advertise", "no peer can reach this address: advertise the public one");
+    }
+    let port = port.filter(|port| *port != 0).unwrap_or(one.listen.port());
+    if one.transport.is_websocket() && matches!(port, 5060 | 5061) {
+        let what = format!("browsers refuse to connect to port {port}: take 443 or 8443");
+        table.warning("listen", &what);
     }
 }
 

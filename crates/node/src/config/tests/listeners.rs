@@ -12,6 +12,10 @@ fn check_with_files(name: &str, more: &str) {
         .map(|it| std::fs::read_to_string(scratch.path().join(it)).unwrap());
     let pasted = format!("\u{feff}{key}{chain}").replace('\n', " \r\n  ");
     std::fs::write(scratch.path().join("pasted.pem"), pasted).unwrap();
+    std::fs::write(scratch.path().join("cut.pem"), &chain[..chain.len() / 2]).unwrap();
+    let lines: Vec<_> = key.lines().collect();
+    let odd = [lines[0], "AAAA", lines[lines.len() - 1], ""].join("\n");
+    std::fs::write(scratch.path().join("odd.key"), odd).unwrap();
     let folder = scratch.path().to_str().unwrap();
     let mut checked = parse("site.toml", &(whole() + &more.replace("DIR", folder)), None);
     for mistake in checked.as_mut().err().into_iter().flatten() {
@@ -42,6 +46,14 @@ fn a_listener_that_peers_may_refuse_starts_with_warnings() {
         certificate = 'DIR/ended.test.pem'\nkey = 'DIR/ended.test.key'\n\
         [[listener]]\ntransport = 'wss'\nlisten = '[::]:443'\nadvertise = 'soon.test:443'\n\
         certificate = 'DIR/pasted.pem'\nkey = 'DIR/pasted.pem'\n\
-        more_certificates = [{ certificate = 'DIR/soon.test.pem', key = 'DIR/soon.test.key' }]\n";
+        more_certificates = [{ certificate = 'DIR/soon.test.pem', key = 'DIR/soon.test.key' }]\n\
+        [[listener]]\ntransport = 'ws'\nlisten = '127.0.0.1:5061'\nadvertise = '0.0.0.0:5061'\n";
     check_with_files("listener_warnings", text);
+}
+
+#[test]
+fn damaged_files_are_told_in_words() {
+    let text = "[[listener]]\ntransport = 'tls'\nlisten = '127.0.0.1:5061'\n\
+        certificate = 'DIR/sip.test.pem'\nkey = 'DIR/odd.key'\nclient_ca = 'DIR/cut.pem'\n";
+    check_with_files("listener_damaged", text);
 }

@@ -89,8 +89,13 @@ fn a_node_that_is_its_own_next_hop_is_found() {
         };
     let group = "[[next_hops]]\nname = \"g\"\nto = [\"10.0.0.7:5060\", \"edge.example:5060\"]\n";
     let registrar = "[registrar]\ndomains = [\"home.example\"]\n";
+    let tcp = "[[listener]]\ntransport = \"tcp\"\nlisten = \"0.0.0.0:5070\"\n";
     for (b2bua, more, lines) in [
         ("next_hop = \"127.0.0.1:5060\"", "", vec![10]),
+        ("next_hop = \"127.0.0.1:5060;transport=udp\"", "", vec![10]),
+        ("next_hop = \"edge.example:5070;transport=tcp\"", tcp, vec![10]),
+        ("next_hop = \"127.0.0.1:5060;transport=tcp\"", tcp, vec![]),
+        ("next_hop = \"127.0.0.1:5070\"", tcp, vec![]),
         ("next_hop = \"edge.example:5060\"", "", vec![10]),
         ("next_hop = \"edge.example:5080\"", "", vec![]),
         ("next_hop = [\"10.0.0.7:5060\", \"edge.example:5060\"]", "", vec![10]),
