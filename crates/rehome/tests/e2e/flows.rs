@@ -11,6 +11,7 @@ use user_agent::Dialog;
 use crate::harness::agent::Agent;
 use crate::harness::pair::End::{Callee, Caller};
 use crate::harness::pair::{Pair, Talk};
+use crate::harness::sized;
 use crate::harness::stage::Stage;
 use crate::harness::stream::Stream;
 use crate::harness::tap::TurnMessage;
@@ -19,6 +20,7 @@ use office::{Office, listener};
 
 const STANDSTILL: Duration = Duration::from_secs(3);
 const STEPS: [&str; 4] = ["INVITE", "180", "200", "ACK"];
+const POINTS: [TurnMessage; 3] = [TurnMessage::Ask, TurnMessage::Put, TurnMessage::Stored];
 
 /// What hits the engine of this index.
 type Fault = fn(&mut Office, usize);
@@ -65,7 +67,7 @@ fn d05_d06_an_engine_dies_or_stands_still_at_each_step_of_an_invite_over_tcp() {
     let stage = Stage::new("flows-engine");
     let mut office = Office::start(&stage);
     for step in STEPS {
-        for message in [TurnMessage::Ask, TurnMessage::Put, TurnMessage::Stored] {
+        for message in POINTS {
             let (case, began) = (format!("killed with the {step} at {message:?}"), Instant::now());
             let called = call(&mut office, step, message, Office::kill);
             called.unwrap_or_else(|what| panic!("{case}: {what}"));
@@ -73,13 +75,18 @@ fn d05_d06_an_engine_dies_or_stands_still_at_each_step_of_an_invite_over_tcp() {
             office.revive();
         }
     }
-    let called = call(&mut office, "INVITE", TurnMessage::Stored, |office, engine| {
-        office.engines[engine].signal("-STOP");
-        office.tap.let_go();
-        office.pair.let_work(STANDSTILL);
-        office.engines[engine].signal("-CONT");
-    });
-    called.unwrap_or_else(|what| panic!("an engine stood still: {what}"));
+    // The engine wakes with a lock that it is about to get, or with effects that it has to send.
+    let all = STEPS.into_iter().flat_map(|step| POINTS.map(|message| (step, message)));
+    for (step, message) in all.take(sized(POINTS.len(), usize::MAX)) {
+        let called = call(&mut office, step, message, |office, engine| {
+            office.engines[engine].signal("-STOP");
+            office.tap.let_go();
+            office.pair.let_work(STANDSTILL);
+            office.engines[engine].signal("-CONT");
+            office.wait_ready();
+        });
+        called.unwrap_or_else(|what| panic!("stood still with the {step} at {message:?}: {what}"));
+    }
 }
 
 #[test]
@@ -105,7 +112,9 @@ fn a_standstill_causes_no_second_call_and_no_take_over() -> Result<(), String> {
     let mut talk = pair.answer(second, &there)?;
     pair.hang_up(&mut talk, Callee)?;
     assert_nothing_twice(&mut pair);
-    assert_eq!(sites.two.wait_serving().calls_active, 0, "site 2 has begun or woken a call");
+    let two = sites.two.wait_serving();
+    let (begun, woken) = (two.counters["engine_begun"], two.activated);
+    assert_eq!((begun, woken), (0, 0), "site 2 has begun or woken a call");
     Ok(())
 }
 

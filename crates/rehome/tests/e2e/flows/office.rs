@@ -131,6 +131,11 @@ impl Office {
 
     pub(super) fn revive(&mut self) {
         self.engines[self.killed.take().expect("one was killed")].start_again();
+        self.wait_ready();
+    }
+
+    /// Waits until both engines have their links, and the edges hear them.
+    pub(super) fn wait_ready(&mut self) {
         wait_ready(&mut self.engines, &mut self.edges);
     }
 }
