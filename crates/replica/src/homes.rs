@@ -41,6 +41,7 @@ use bulk::Bulk;
 use given_up::WokenSince;
 use refill::Refill;
 
+pub(crate) use refill::IN_A_ROW;
 pub(crate) use returning::{keyset, pull};
 
 /// What is known of other sites' calls here, and of this site's calls there.

@@ -92,6 +92,8 @@ pub(crate) struct Awaited {
     pub(crate) activates: bool,
     /// It was fetched to cross, and for nothing else.
     pub(crate) only_crosses: bool,
+    /// Another site is about to ask for it again.
+    pub(crate) is_asked: bool,
 }
 
 /// Alarms that wait in one line. Spilled calls have their own, so that a database that is away

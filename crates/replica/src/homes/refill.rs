@@ -2,6 +2,10 @@
 //!
 //! The list is keys only, bounded like the calls themselves. A call whose message comes before
 //! its turn is pulled by its engine; the refill then finds it and asks no more.
+//!
+//! A call that is in the other site's database takes two questions: the first one has it fetched
+//! there. So the second one does not wait for the end of a long list, by which time the call would
+//! be in the database again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,6 +18,9 @@ use crate::pace::Pacer;
 /// Fruitless questions after which a call is given up: the site that listed it fell silent. Its
 /// messages still find it, by a pull.
 const ATTEMPTS_MAX: u32 = 30;
+
+/// After so many fruitless questions in a row, a call goes behind those that wait.
+pub(crate) const IN_A_ROW: u32 = 4;
 
 /// An answer that takes longer is lost: on the way to the process that keeps the gate, or back.
 const ANSWER_WAIT: Duration = Duration::from_secs(10);
@@ -35,6 +42,8 @@ struct Item {
 pub(super) struct Refill {
     items: BTreeMap<CallKey, Item>,
     queue: BTreeSet<(Instant, CallKey)>,
+    /// Those that go before the queue when their time has come.
+    ahead: BTreeSet<(Instant, CallKey)>,
     /// Questions without an answer, by when they were asked.
     open: BTreeSet<(Instant, CallKey)>,
     open_max: usize,
@@ -48,6 +57,7 @@ impl Refill {
         Self {
             items: BTreeMap::new(),
             queue: BTreeSet::new(),
+            ahead: BTreeSet::new(),
             open: BTreeSet::new(),
             open_max: limits.pulls_open_max,
             items_max: limits.calls_max,
@@ -64,6 +74,7 @@ impl Refill {
     pub(super) fn forget_all(&mut self) {
         self.items.clear();
         self.queue.clear();
+        self.ahead.clear();
         self.open.clear();
     }
 
@@ -82,11 +93,12 @@ impl Refill {
 
     /// The next call to ask for.
     pub(super) fn next(&mut self, now: Instant) -> Option<CallKey> {
-        let (at, key) = self.queue.first().copied()?;
-        if at > now || self.open.len() >= self.open_max || !self.pacer.take(now) {
+        let mut lines = [&mut self.ahead, &mut self.queue].into_iter();
+        let line = lines.find(|line| line.first().is_some_and(|(at, _)| *at <= now))?;
+        if self.open.len() >= self.open_max || !self.pacer.take(now) {
             return None;
         }
-        self.queue.remove(&(at, key));
+        let (_, key) = line.pop_first()?;
         if let Some(item) = self.items.get_mut(&key) {
             item.ask = Ask::Open(now);
             self.open.insert((now, key));
@@ -102,6 +114,7 @@ impl Refill {
         match item.ask {
             Ask::Waits(at) => {
                 self.queue.remove(&(at, key));
+                self.ahead.remove(&(at, key));
             }
             Ask::Open(at) => {
                 self.open.remove(&(at, key));
@@ -123,7 +136,10 @@ impl Refill {
         let at = now + self.retry_after;
         item.ask = Ask::Waits(at);
         self.items.insert(key, item);
-        self.queue.insert((at, key));
+        match item.attempts.is_multiple_of(IN_A_ROW) {
+            true => self.queue.insert((at, key)),
+            false => self.ahead.insert((at, key)),
+        };
         true
     }
 
@@ -135,7 +151,8 @@ impl Refill {
 
     pub(super) fn wake_at(&self) -> Option<Instant> {
         let lost_at = self.open.first().map(|(at, _)| *at + ANSWER_WAIT);
-        let next = self.queue.first().filter(|_| self.open.len() < self.open_max);
+        let next = self.queue.first().into_iter().chain(self.ahead.first()).min();
+        let next = next.filter(|_| self.open.len() < self.open_max);
         let next = next.map(|(at, _)| self.pacer.wake_at(*at));
         lost_at.into_iter().chain(next).min()
     }

@@ -107,7 +107,7 @@ impl Partition {
 
     fn fetch_for_later(&mut self, key: CallKey) -> PullAnswer {
         if self.spilling.may_want(self.cx.now) {
-            self.want_row(key, Why::Needed);
+            self.want_row(key, Why::Asked);
         }
         PullAnswer::AskLater
     }

@@ -6,6 +6,7 @@ use crate::calls::Spilled;
 use crate::calls::agenda::Kind;
 use crate::calls::call::Call;
 use crate::database::DatabaseMessage;
+use crate::homes::IN_A_ROW;
 use crate::partition::{Partition, news};
 use crate::spill::{Fetched, Why};
 use crate::values::{Awaited, Parts};
@@ -94,11 +95,16 @@ impl Partition {
     fn take_back(&mut self, key: CallKey, record: tier_protocol::Record) {
         self.unpack(key);
         let awaited = self.spilling.take_awaited(key).unwrap_or_default();
-        let Awaited { waiters, readers, activates, only_crosses } = awaited;
+        let Awaited { waiters, readers, activates, only_crosses, is_asked } = awaited;
         self.calls.take_back(key, record, self.cx.now, only_crosses);
         self.cx.counts.fetched += 1;
         if activates && self.calls.get(key).is_some_and(Call::is_dormant) {
             self.calls.arm(key, Kind::Activate, self.cx.now);
+        }
+        if is_asked {
+            // However short its rest is, it stays for the next questions.
+            let until = self.cx.now + self.cx.config.pace.retry_after * IN_A_ROW;
+            self.calls.arm(key, Kind::Rest, until);
         }
         self.answer_readers(key, readers);
         self.calls.let_wait(key, waiters.into_iter());

@@ -34,6 +34,8 @@ pub(crate) enum Why {
     Activate,
     /// It has yet to cross, and goes again when it has.
     Cross,
+    /// Another site has asked for it, and is about to ask again.
+    Asked,
 }
 
 /// A call that is to be fetched.
@@ -50,6 +52,7 @@ struct Wanted {
     is_needed: bool,
     activates: bool,
     crosses: bool,
+    is_asked: bool,
 }
 
 /// What an answer of the database means for its call.
@@ -210,6 +213,7 @@ impl Spilling {
             Why::Needed => wanted.is_needed = true,
             Why::Activate => wanted.activates = true,
             Why::Cross => wanted.crosses = true,
+            Why::Asked => (wanted.is_needed, wanted.is_asked) = (true, true),
         }
     }
 
@@ -296,6 +300,7 @@ impl Spilling {
         Some(Awaited {
             only_crosses: wanted.crosses && !wanted.is_needed && !wanted.activates && !is_awaited,
             activates: wanted.activates,
+            is_asked: wanted.is_asked,
             waiters: wanted.waiters.into_iter().map(|(_, waiter)| waiter).collect(),
             readers: wanted.readers,
         })

@@ -173,6 +173,26 @@ fn a_refill_is_paced_bounded_and_tried_again() {
 }
 
 #[test]
+fn a_refill_is_tried_again_before_the_end_of_a_long_list_but_holds_up_no_other() {
+    let mut bench = Bench::with(|config| config.pace.refill_per_s = 1);
+    let epoch = Epoch { n: 65_536, site: HERE };
+    let entry = |number| KeysetEntry { key: key(number), epoch, kind: KeysetKind::Dormant };
+    let mut said = bench.site(SiteInput::KeysetPage { entries: (0..100).map(entry).collect() });
+    let mut asked = Vec::new();
+    for _ in 0..120 {
+        for output in std::mem::take(&mut said) {
+            let Output::Gate(GateBound::Pull { key }) = output else { continue };
+            asked.push(key.0[0]);
+            let answer = PullAnswer::AskLater;
+            said.extend(bench.site(SiteInput::Pulled { from: Some(THERE), key, answer }));
+        }
+        said.extend(bench.pass(ms(250)));
+    }
+    assert_eq!(asked.iter().filter(|number| **number == 0).count(), 4, "{asked:?}");
+    assert!(asked.contains(&5), "{asked:?}");
+}
+
+#[test]
 fn a_stub_gives_way_to_the_removal_of_its_call() {
     let mut bench = Bench::new();
     let epoch = Epoch { n: 65_537, site: THERE };

@@ -204,6 +204,23 @@ fn a_returning_site_hears_of_spilled_calls_and_gets_them() {
 }
 
 #[test]
+fn a_copy_that_was_fetched_for_its_home_stays_until_that_asks_again() {
+    let mut bench = Bench::spilling(|config| {
+        config.spill.as_mut().unwrap().dormant_after = SpillAfter::Steady(ms(1_000));
+    });
+    let mut disk = Disk::default();
+    bench.store_dormant(from_there(1, 1));
+    bench.pass_with(&mut disk, ms(2_000));
+    assert_eq!(bench.spilled(), 1);
+    bench.site(SiteInput::Pull { site: THERE, key: key(1), ask: 1 });
+    bench.serve(&mut disk);
+    for spilled in [0, 1] {
+        bench.pass_with(&mut disk, ms(3_000));
+        assert_eq!(bench.spilled(), spilled);
+    }
+}
+
+#[test]
 fn spilled_calls_of_a_site_that_serves_again_go_home() {
     let (mut bench, mut disk) = bench();
     bench.store_dormant(from_there(2, 1));
