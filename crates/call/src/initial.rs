@@ -251,6 +251,9 @@ impl Stepper<'_> {
             Decision::Respond(reply) => {
                 let is_answered = reply.status.is_success() && request.method == Method::Invite;
                 let mut answer = Answer::from(reply);
+                if request.method == Method::Options {
+                    self.setting.offer_events(&mut answer.headers);
+                }
                 if is_answered && let Some(leg) = self.open_caller(serving, request) {
                     decided = Some(Decided::Answered);
                     self.confirm_caller(leg, 0);

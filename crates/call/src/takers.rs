@@ -7,7 +7,7 @@ use bytes::Bytes;
 use interface::EventKind;
 use interface::host::{Deployed, Runs};
 use servlet::{Application, KeyView};
-use sip_message::{Method, Request};
+use sip_message::{HeaderName, Headers, Method, Request};
 use vocab::CallKey;
 
 use crate::setting::{FIRST_NAMED, REGISTRAR};
@@ -15,6 +15,7 @@ use crate::{Effect, Notice, NoticeKind, Setting, number_of};
 
 /// What a callback's log lines name as their call while that is being looked for.
 const NO_CALL: &str = "none yet";
+const NOTIFIER: &str = "rehome.notifier";
 
 impl Setting {
     /// The application that names the record of a request, and its name for that record. `None`:
@@ -45,6 +46,27 @@ impl Setting {
         self.takers(&Method::Invite).next().is_some()
     }
 
+    /// Completes the `Allow` of an answer to OPTIONS, by which a phone finds out whether it can
+    /// subscribe and publish, and to what (RFC 6665 §4.4.4, RFC 3903 §7).
+    pub fn offer_events(&self, headers: &mut Headers) {
+        if !headers.contains(&HeaderName::Allow) {
+            return;
+        }
+        for method in [Method::Subscribe, Method::Publish] {
+            let is_named = headers.has_option_tag(&HeaderName::Allow, &method.as_str());
+            if !is_named && self.takers(&method).next().is_some() {
+                let mut all: Vec<Bytes> = headers.values(&HeaderName::Allow).collect();
+                all.push(method.to_string().into());
+                headers.set(HeaderName::Allow, all.join(&b", "[..]));
+            }
+        }
+        // Which packages any other application serves is not known.
+        if self.chain.iter().any(|it| it.name == NOTIFIER) && !self.packages.is_empty() {
+            let names: Vec<&str> = self.packages.iter().map(|package| package.name()).collect();
+            headers.set(HeaderName::AllowEvents, names.join(", "));
+        }
+    }
+
     /// The key of the record that an application has named.
     #[must_use]
     pub fn named_record(&self, application: &str, key: &[u8]) -> CallKey {
@@ -73,8 +95,7 @@ impl Setting {
     fn keeps_state(&self, request: &Request) -> bool {
         matches!(request.method, Method::Subscribe | Method::Publish | Method::Refer)
             && self.takers(&request.method).next().is_some()
-            && (self.is_trusted.is_some()
-                || self.chain.iter().any(|it| it.name == "rehome.notifier"))
+            && (self.is_trusted.is_some() || self.chain.iter().any(|it| it.name == NOTIFIER))
     }
 
     /// The servlet that takes a request, and the record that it expects the request in.

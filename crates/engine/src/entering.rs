@@ -21,7 +21,9 @@ pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, s
         Entry::Ends => return receipt::give(&mut engine.tier, incoming.source, incoming.mark),
         Entry::Pings => {
             let any_call = secret.call_key(&[&incoming.identity.to_be_bytes()]);
-            entrance::pong(engine.is_open() && engine.tier.map.is_up(any_call, now))
+            let mut pong = entrance::pong(engine.is_open() && engine.tier.map.is_up(any_call, now));
+            setting.offer_events(&mut pong.headers);
+            pong
         }
         Entry::Stops(Stop::Refused(refusal)) => {
             if refusal.status == StatusCode::UNAUTHORIZED
