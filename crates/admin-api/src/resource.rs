@@ -62,4 +62,7 @@ pub struct StateReply {
     pub version: String,
     /// Whether the state differs from the one before. If not, nobody is told.
     pub changed: bool,
+    /// Why the request, which was carried out, is probably not what its sender meant.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }

@@ -112,7 +112,7 @@ fn the_schemas_of_orders_have_the_fields_of_the_types() {
     check("SubscriptionStatus", &SubscriptionStatus::default());
     check("ResourcesReply", &ResourcesReply::default());
     check("ResourceLine", &ResourceLine::default());
-    check("StateReply", &StateReply::default());
+    check("StateReply", &StateReply { warning: Some(String::new()), ..Default::default() });
     check("OrderReply", &OrderReply::default());
     check("PartitionsReply", &PartitionsReply::default());
     check("Partition", &Partition::default());

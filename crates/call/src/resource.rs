@@ -247,7 +247,10 @@ fn take(step: &mut Stepper<'_>, told: &Told) -> Heard {
     if resource.state().map_or(0, bytes_of) > BYTES_MAX {
         return Heard::Full;
     }
-    let (call, is_repeated) = (resource.version.to_string(), resource.version == version);
+    // A removal is stored also where there was nothing, because a change may still be on its way.
+    let is_void = stored.is_none() && resource.bodies().next().is_none();
+    let (call, is_repeated) =
+        (resource.version.to_string(), resource.version == version || is_void);
     *stored = Some(resource);
     for _ in 0..evicted {
         let text = format!("{:?} is full, so its oldest publication is removed", told.key);

@@ -92,7 +92,7 @@ fn gather(arguments: &ResourcesArguments) -> Result<Resources, ClientError> {
         Some(name) => format!("&name={}", utf8_percent_encode(name, NON_ALPHANUMERIC)),
         None => String::new(),
     };
-    let mut all = Resources::default();
+    let mut all = Resources { is_named: arguments.name.is_some(), ..Resources::default() };
     let (mut lines, mut asked) = (BTreeMap::<String, ResourceLine>::new(), BTreeMap::new());
     for (at, admin) in arguments.admin.iter().enumerate() {
         let client = arguments.target(admin).client()?;
@@ -137,3 +137,6 @@ fn add(sum: &mut ResourceLine, mut line: ResourceLine) {
         sum.dormant_told += line.dormant_told;
     }
 }
+
+#[cfg(test)]
+mod tests;

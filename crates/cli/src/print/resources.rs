@@ -13,13 +13,19 @@ pub(crate) struct Resources {
     pub(crate) now_ms: u64,
     pub(crate) left_out: usize,
     pub(crate) partitions_missing: u64,
+    /// One resource was asked for.
+    #[serde(skip)]
+    pub(crate) is_named: bool,
 }
 
 pub(crate) fn table(all: &Resources) -> String {
     let head = ["resource", "changed", "watchers", "dormant", "told"].map(String::from);
     let rows = all.resources.iter().map(|line| row(line, all.now_ms));
     let mut text = match all.resources.is_empty() {
-        true => "no such resource has a state or a watcher here\n".to_owned(),
+        true if all.is_named => "this resource has no state and no watcher here; \
+                                 `rehome resources` lists all\n"
+            .to_owned(),
+        true => "no resource has a state or a watcher here\n".to_owned(),
         false => super::registered::columns(&[head].into_iter().chain(rows).collect::<Vec<_>>()),
     };
     if all.left_out > 0 {

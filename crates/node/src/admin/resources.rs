@@ -1,6 +1,8 @@
 //! `/v1/resources`: what is watched, and the state of one resource, which is read and written as
 //! the body that watchers get.
 
+mod slips;
+
 use std::time::Duration;
 
 use admin_api::{StateReply, ToldReply};
@@ -113,7 +115,8 @@ async fn put_state(
         error: format!("a state is a short text in UTF-8; give watchers the URL of a file ({why})"),
     })?;
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-    let kind = kind.ok_or_else(|| bad("give the `Content-Type` that watchers are to get"))?;
+    let remedy = "give the `Content-Type` that watchers are to get, such as `application/json`";
+    let kind = kind.filter(|kind| slips::is_media_type(kind)).ok_or_else(|| bad(remedy))?;
     change(&owner, name, query, Some(Body::new(kind, text))).await
 }
 
@@ -134,6 +137,7 @@ async fn change(
 ) -> Result<Json<StateReply>, Refusal> {
     let (Path(name), Query(query)) = (name.map_err(bad)?, query.map_err(bad)?);
     let part = query.part.unwrap_or_else(|| PART.into());
+    let warning = slips::of_name(&name).or_else(|| slips::of_body(body.as_ref()?));
     let change = Change { part, body, expires_s: query.expires_s.map(u32::from) };
     let reply = store(owner, &name, change).await?;
     let number = |version: &str| version.parse::<u64>().unwrap_or(0);
@@ -146,7 +150,7 @@ async fn change(
     let error = "the state is stored, but cannot be read here yet: repeat the request".into();
     let waited = tokio::time::timeout(ANSWER_WITHIN, readable).await;
     waited.map_err(|_| Refusal { status: 503, error })?;
-    Ok(Json(reply))
+    Ok(Json(StateReply { warning, ..reply }))
 }
 
 /// Sets one part of a resource, or removes it.
@@ -161,7 +165,7 @@ pub(super) async fn set_part(
 
 async fn store(owner: &Owner, name: &str, change: Change) -> Result<StateReply, Refusal> {
     let ToldReply { call: version, repeated } = access(owner, name, Some(change)).await?;
-    Ok(StateReply { version, changed: !repeated })
+    Ok(StateReply { version, changed: !repeated, warning: None })
 }
 
 async fn read(owner: &Owner, name: &str) -> Result<Read, Refusal> {

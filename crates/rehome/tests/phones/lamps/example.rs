@@ -40,6 +40,10 @@ fn play(stage: &Stage) -> Outcome {
     assert_eq!(alice.tries("message-summary", "bob"), "403 Only For Its Owner");
     assert!(alice.tries("weather", "bob").starts_with("489"));
 
+    let offer = bob.ask("OPTIONS", "alice", "Max-Forwards: 70", "");
+    assert!(offer.contains("NOTIFY, SUBSCRIBE, PUBLISH\r"), "{offer}");
+    assert!(between(&offer, "Allow-Events: ", "\r").contains("presence, reg"), "{offer}");
+
     let lamp = bob.watch("message-summary", "bob");
     lamp.shows("Messages-Waiting: no")?;
     let headers = format!("Event: message-summary\r\nContent-Type: {SUMMARY}");
@@ -56,6 +60,7 @@ fn play(stage: &Stage) -> Outcome {
     put("ua-profile:bob@example.net,urn:uuid:1", "text/plain", "volume = 7");
     bob.watch("ua-profile;profile-type=device", "urn%3auuid%3a1").shows("volume = 7")?;
     let update = bob.watch("update", "firmware");
+    assert_eq!(put("firmware", "json", "{}"), "400");
     put("firmware", "application/json", "{\"version\": 2}");
     update.shows("{\"version\": 2}")?;
 
