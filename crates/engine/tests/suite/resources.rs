@@ -175,6 +175,34 @@ fn a_storm_of_subscribes_is_spread_and_calls_go_on() {
 }
 
 #[test]
+fn a_storm_of_refreshes_is_spread_and_costs_no_subscription() {
+    let (mut world, mut refreshes) = (site(1), Vec::new());
+    for number in 0..50 {
+        let mut phone = crate::ua::Ua::caller("box", ALICE, &format!("box-{number}"));
+        world.deliver(1, ALICE, with_event(&phone.request("SUBSCRIBE")));
+        for message in world.take(ALICE) {
+            match message {
+                Message::Response(response) => phone.learn(&response),
+                Message::Request(notify) => world.deliver(1, ALICE, phone.answer(&notify, 200)),
+            }
+        }
+        refreshes.push(with_event(&phone.request("SUBSCRIBE")));
+        world.advance(SECOND);
+    }
+    refreshes.into_iter().for_each(|refresh| world.deliver(1, ALICE, refresh));
+    let answers = heard(&mut world);
+    let count = |status| answers.iter().filter(|it| *it == status).count();
+    assert_eq!([count("200"), count("503")], [10, 40]);
+    put(&mut world, "one");
+    world.advance(SECOND / 4);
+    assert_eq!(heard(&mut world), ["one"; 50]);
+}
+
+fn with_event(request: &[u8]) -> sip_message::Bytes {
+    String::from_utf8_lossy(request).replacen("\r\n", "\r\nEvent: update\r\n", 1).into()
+}
+
+#[test]
 fn subscriptions_leave_room_for_calls() {
     let mut setting = setting(SiteId(1), vec![b2bua()]);
     setting.chain.push(Deployed::of(Open));

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use admin_api::{ResourcesReply, StateReply};
+
 use crate::harness::process::Node;
 use crate::harness::sipp::{self, Sipp};
 use crate::harness::stage::Stage;
@@ -64,16 +66,26 @@ impl Story {
         });
     }
 
+    /// The boxes of which site 2 knows that they have this version.
+    fn copies_of(&self, version: &str) -> u64 {
+        let list: Result<ResourcesReply, _> = self.sites.two.admin().get("/v1/resources");
+        let lines = list.expect("site 2 answers").resources.into_iter();
+        lines.filter(|it| it.version.as_deref() == Some(version)).map(|it| it.dormant_told).sum()
+    }
+
     fn lose_site_1(&mut self) {
         self.sites.one.kill();
         self.sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
     }
 }
 
-fn push(site: &Node, release: u8) {
+/// Returns the version.
+fn push(site: &Node, release: u8) -> String {
     let body = format!("{{\"release\": {release}}}");
     let answer = crate::resources::http(&site.admin(), "PUT", crate::resources::STATE, &body);
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    let (_, reply) = answer.split_once("\r\n\r\n").expect("it has a body");
+    serde_json::from_str::<StateReply>(reply).expect("it is one").version
 }
 
 #[test]
@@ -103,28 +115,33 @@ fn every_box_hears_each_update_once_through_two_deaths_of_its_site() {
     let home = story.wait(boxes, 4);
     story.wait_at_home_and_copied();
 
-    push(&story.sites.one, 4);
+    let version = push(&story.sites.one, 4);
     story.wait(boxes / 3, 5);
+    let crossed = story.copies_of(&version);
     let killed_at = sipp::clock();
     story.lose_site_1();
     let rest = story.wait(boxes, 5);
     let _all: serde_json::Value =
         crate::cli::ask(&story.sites.two.admin(), &["resources", "firmware", "--wait"]);
-    let (mut before, mut twice, mut oldest) = (0, 0, 0.0_f64);
+    let (mut before, mut spared, mut twice, mut oldest) = (0, 0, 0, 0.0_f64);
     for heard in story.heard() {
         let releases: Vec<u8> = heard.iter().map(|(_, release, _)| *release).collect();
         assert!(matches!(releases.strip_prefix(&RELEASES), Some([] | [4])), "{heard:?}");
         assert!(heard.is_sorted_by(|one, next| one.0 < next.0), "{heard:?}");
         before += usize::from(heard[4].2 < killed_at);
+        // A site that takes over leaves a gap in the CSeq.
+        spared += u64::from(heard.len() == RELEASES.len() && heard[4].0 == heard[3].0 + 1);
         if heard.len() > RELEASES.len() {
             (twice, oldest) = (twice + 1, oldest.max(killed_at - heard[4].2));
         }
     }
     story.stage.say(&format!(
         "{boxes} boxes, {per_s} a second: each told once by site 2 within {away:.1?}, and at home \
-         within {home:.1?}; site 1 killed after {before} of a push, the rest told within \
-         {rest:.1?}; {twice} heard it twice, first at most {oldest:.2} s before the kill"
+         within {home:.1?}; site 1 killed after {before} of a push ({crossed} had crossed), the \
+         rest told within {rest:.1?}; {twice} heard it twice, first at most {oldest:.2} s before \
+         the kill"
     ));
     assert!(before < boxes, "the site died after its push");
+    assert!(spared >= crossed, "{crossed} had crossed, but only {spared} were not told again");
     assert!(oldest < sized(10.0, 1.0), "one that was not on its way was told again");
 }

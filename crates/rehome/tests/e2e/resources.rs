@@ -1,5 +1,6 @@
 //! Watchers at two sites of many processes: a primary and an engine die during a push, and the
-//! sites are told different states while they do not hear each other.
+//! sites are told different states while they do not hear each other. And watchers that rest in
+//! the databases of two sites while one of these dies.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
@@ -12,6 +13,7 @@ use crate::harness::ground::{self, Ground};
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::netns::Wan;
 use crate::harness::stage::Stage;
+use crate::harness::two_sites::TwoSites;
 use crate::harness::{netns, sized, try_wait_for, wait_for};
 
 const SOON: Duration = Duration::from_secs(60);
@@ -182,4 +184,53 @@ fn two_sites_behind_a_cut_agree_on_the_later_state_and_all_watchers_end_with_it(
         "{half} boxes at each site heard each state once and in order, through a cut, and through \
          the death of a primary and an engine during a push"
     ));
+}
+
+/// Waits until both sites have all boxes and their resource in the database.
+fn wait_at_rest(sites: &TwoSites, boxes: &mut Boxes) {
+    let count = boxes.heard.len() as u64;
+    let resting = |status: &admin_api::StatusReply| status.database.as_ref().map(|it| it.calls);
+    wait_for("all boxes in both databases", SOON, || {
+        boxes.answer();
+        let [one, two] = [sites.one.admin().status().ok()?, sites.two.admin().status().ok()?];
+        let are_home = one.subscriptions.active == count && two.subscriptions.active == 0;
+        (are_home && [resting(&one), resting(&two)] == [Some(count + 1); 2]).then_some(())
+    });
+}
+
+#[test]
+fn boxes_that_rest_in_databases_miss_no_update_when_their_site_restarts_or_dies() {
+    let (mut stage, count) = (Stage::new("resting-boxes"), 100);
+    // As with very many boxes, asking once for each takes longer than a copy stays in memory.
+    let more = "\n[notifier]\nopen = [\"update\"]\n[database]\nurl = \"sqlite\"\n\
+                [spill]\nafter_s = 1\ndormant_after_s = 1\n[crossing]\nrefill_per_s = 15\n";
+    stage.configure("site", more.into());
+    let mut sites = TwoSites::start(&stage, stage.address()).with_patient_balancer(&stage);
+    let socket = UdpSocket::bind(stage.address()).expect("the port is free");
+    socket.set_nonblocking(true).expect("a socket can be that");
+    let mut boxes = Boxes { socket, edge: sites.edge, heard: Vec::new() };
+    let push = |admin: Admin, state| {
+        let answer = http(&admin, "PUT", STATE, state);
+        assert!(answer.starts_with("HTTP/1.1 200") && !answer.contains("warning"), "{answer}");
+    };
+    push(sites.one.admin(), "1");
+    boxes.subscribe(count);
+    wait_at_rest(&sites, &mut boxes);
+
+    // Nothing is routed to site 2, so the boxes hear of this only once site 1 has fetched them.
+    sites.one.kill();
+    push(sites.two.admin(), "2");
+    sites.one.start_again();
+    boxes.wait(count, "2");
+    wait_at_rest(&sites, &mut boxes);
+
+    sites.one.kill();
+    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    push(sites.two.admin(), "3");
+    boxes.wait(count, "3");
+    for heard in &boxes.heard {
+        assert!(heard.iter().map(|(_, state)| state).eq(["1", "2", "3"]), "{heard:?}");
+    }
+    let answer = http(&sites.two.admin(), "DELETE", "/v1/resources/firmware@boxes.test/state", "");
+    assert!(answer.contains("\"changed\":false,\"warning\":\"probably nobody"), "{answer}");
 }

@@ -190,6 +190,43 @@ fn refreshes_are_spread_and_bring_the_state() {
 }
 
 #[test]
+fn a_subscription_lasts_half_a_year_with_a_take_over_in_each_month() {
+    struct Firmware;
+    impl Package for Firmware {
+        fn name(&self) -> &str {
+            "lamp"
+        }
+
+        fn intervals(&self) -> interface::Intervals {
+            let week = secs(7 * 86_400);
+            interface::Intervals { min: secs(60), default: week, max: week }
+        }
+    }
+    let mut stage = Stage::for_events();
+    stage.world.setting.packages = vec![Arc::new(Firmware)];
+    stage.subscribes(&[]);
+    // The numbers of its branches begin anew on the way.
+    stage.world.call.crossing.next_ordinal = u16::MAX - 100;
+    let mut sizes = Vec::new();
+    for day in 1..=183 {
+        assert_eq!(stage.news(day), format!("v{day}"));
+        assert_eq!(stage.takes(200) + &stage.after(86_400), "");
+        let stored = stage.world.call.encode(stage.world.now, &[]);
+        sizes.push(stored.crossing.len() + stored.local.len());
+        if day % 30 == 0 {
+            assert_eq!((stage.take_over(), stage.news(day)), (String::new(), "-".into()));
+        }
+        if day % 5 == 0 {
+            assert_eq!(stage.refreshes(&[]), "200>alice");
+        }
+    }
+    let numbers: Vec<u32> =
+        stage.requests("alice").map(|it| it.headers.cseq().unwrap().number).collect();
+    assert!(numbers.len() == 183 && numbers.is_sorted_by(|one, next| one < next), "{numbers:?}");
+    assert!(sizes.iter().all(|size| *size <= sizes[0] + 32), "{sizes:?}");
+}
+
+#[test]
 fn a_repeated_subscribe_gets_the_same_answer_at_any_site_and_no_notify() {
     let mut stage = Stage::for_events();
     let first = stage.first(Method::Subscribe, &[("Record-Route", "<sip:192.0.2.1;lr>")]);
