@@ -29,6 +29,16 @@ pub struct CallLine {
     /// Its record is in the database, not in RAM.
     #[serde(default)]
     pub in_database: bool,
+    /// `talking`, `ringing`, `registered`, `lingering`, `probe` or `other`; absent unless it lives
+    /// here.
+    #[serde(default)]
+    pub phase: Option<String>,
+    /// Of a call that was found by its number: the URI of the caller.
+    #[serde(default)]
+    pub from: Option<String>,
+    /// Of the same: the URI of who was called.
+    #[serde(default)]
+    pub to: Option<String>,
 }
 
 /// Answer to `GET /v1/calls`.
@@ -38,6 +48,12 @@ pub struct CallsReply {
     pub calls: Vec<CallLine>,
     /// Give it as `cursor` for the next page; absent after the last.
     pub next: Option<String>,
+    /// Records that a search by number has passed over, because they are in the database.
+    #[serde(default)]
+    pub not_searched: u64,
+    /// The partitions of the site. These calls are of one of them.
+    #[serde(default)]
+    pub partitions: u64,
 }
 
 /// Answer to `GET /v1/calls/{key}`: one call's whole story.

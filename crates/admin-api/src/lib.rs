@@ -13,6 +13,7 @@ pub mod connections;
 pub mod directory;
 pub mod health;
 pub mod next_hop;
+mod numbers;
 pub mod partitions;
 pub mod port;
 pub mod quarantine;
@@ -36,6 +37,7 @@ pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, WitnessStatus};
 pub use next_hop::{HopState, NextHop};
+pub use numbers::{Census, Need, Process, Takeover};
 pub use partitions::{
     CancelOrder, Move, MoveOrder, Partition, PartitionsReply, Replica, ViewStatus,
 };
@@ -47,8 +49,8 @@ pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus}
 pub use route::{Health, RouteOrder, RouteReply};
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{
-    AtRisk, BalancerStatus, Crossing, CrossingLag, DatabaseStatus, EdgeEngine, EngineStatus,
-    LagRange, Peer, QueueStatus, SitesReply, StatusReply,
+    Answers, AtRisk, BalancerStatus, Crossing, CrossingLag, DatabaseStatus, EdgeEngine,
+    EngineStatus, LagRange, Peer, QueueStatus, SitesReply, StatusReply,
 };
 pub use steer::{
     EvacuateOrder, Evacuation, Retarget, RetargetOrder, ReturnOrder, ReturnStatus, ReturnWord,

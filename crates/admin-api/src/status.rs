@@ -9,6 +9,7 @@ use crate::connections::ConnectionsStatus;
 use crate::directory::DirectoryStatus;
 use crate::health::{SiteHealth, WitnessStatus};
 use crate::next_hop::NextHop;
+use crate::numbers::{Census, Process, Takeover};
 use crate::partitions::ViewStatus;
 use crate::port::PortStatus;
 use crate::relay::RelayStatus;
@@ -33,7 +34,16 @@ pub struct StatusReply {
     pub start: u64,
     /// Time since the process started.
     pub uptime_ms: u64,
-    /// Calls whose home is here.
+    /// What the operating system says of the process.
+    pub process: Option<Process>,
+    /// Of a process that keeps calls: the records that live here, by what they are. They are 0
+    /// unless it is a primary, so that they add up over a site.
+    pub census: Option<Census>,
+    /// Of an engine: how callers were answered.
+    pub answers: Option<Answers>,
+    /// Of a gatekeeper: whether each site's backup could carry its load.
+    pub takeovers: Vec<Takeover>,
+    /// Records whose home is here: calls, registrations, and what lingers of either. See `census`.
     pub calls_active: u64,
     /// Calls kept here for other sites, by their home.
     pub calls_dormant: BTreeMap<u16, u64>,
@@ -273,6 +283,18 @@ impl CrossingLag {
     }
 }
 
+/// How an engine has answered the INVITEs that began calls, since its start. Each counts once.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Answers {
+    /// Final responses by status.
+    pub by_status: BTreeMap<u16, u64>,
+    /// Calls by the time from their INVITE to the first response above 100.
+    pub set_up: Vec<LagRange>,
+    /// What all those set-ups took together.
+    pub set_up_sum_us: u64,
+}
+
 /// The engines of this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -344,6 +366,12 @@ pub struct SitesReply {
     pub peers: BTreeMap<u16, Peer>,
     /// By backing site: calls not there yet.
     pub at_risk: BTreeMap<u16, AtRisk>,
+    /// By site: the records that live there, as far as the site tells them.
+    #[serde(default)]
+    pub census: BTreeMap<u16, Census>,
+    /// Whether each site's backup could carry its load, as far as both tell theirs.
+    #[serde(default)]
+    pub takeovers: Vec<Takeover>,
     /// Calls go elsewhere by order.
     #[serde(default)]
     pub evacuation: Option<Evacuation>,

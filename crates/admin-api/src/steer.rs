@@ -51,7 +51,7 @@ pub struct RetargetOrder {
 pub struct Evacuation {
     /// Where the calls go.
     pub to: u16,
-    /// Calls that still live here. Those that ended up to 32 s ago are among them.
+    /// Records that still live here, without probes and without what is over for every site.
     pub left: u64,
     /// That site answers, serves, and takes calls.
     pub wanted: bool,

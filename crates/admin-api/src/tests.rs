@@ -126,6 +126,15 @@ fn the_schemas_of_orders_have_the_fields_of_the_types() {
 }
 
 #[test]
+fn the_schemas_of_numbers_have_the_fields_of_the_types() {
+    check("Census", &Census::default());
+    check("Process", &Process::default());
+    check("Answers", &Answers::default());
+    check("Takeover", &Takeover::default());
+    check("Need", &Need::default());
+}
+
+#[test]
 fn a_map_by_site_survives_json() {
     let mut status = StatusReply::default();
     status.calls_dormant.insert(2, 10);

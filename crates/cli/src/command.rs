@@ -5,6 +5,7 @@ pub(crate) mod partitions;
 pub(crate) mod quarantine;
 mod registered;
 mod resources;
+mod search;
 mod statistics;
 pub(crate) mod steer;
 mod tell;
@@ -72,7 +73,8 @@ pub enum Command {
     Resources(ResourcesArguments),
     /// The calls that a node holds, or one call's whole story.
     #[command(after_help = "Examples:\n  rehome calls --limit 20\n  \
-        rehome calls --marked\n  rehome calls 2f1c0a9b8d7e6f504132a3b4c5d6e7f8")]
+        rehome calls --number 4711\n  rehome calls --marked\n  \
+        rehome calls 2f1c0a9b8d7e6f504132a3b4c5d6e7f8")]
     Calls {
         /// The call: 32 hexadecimal digits, or its id as applications know it.
         key: Option<String>,
@@ -85,6 +87,9 @@ pub enum Command {
         /// Only calls whose newest state has yet to cross: those at risk, and those in set-up.
         #[arg(long)]
         marked: bool,
+        /// Only calls in which this is a part of a party's number or name, or the caller's Call-ID.
+        #[arg(long, conflicts_with_all = ["key", "marked"])]
+        number: Option<String>,
         /// Which node.
         #[command(flatten)]
         target: Target,
@@ -282,11 +287,14 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Calls { key: Some(key), target, .. } => {
             target.get::<CallStory>(&format!("/v1/calls/{key}"), print::call)
         }
-        Command::Calls { key: None, limit, cursor, marked, target } => {
+        Command::Calls { key: None, limit, cursor, marked, number, target } => {
             let cursor = cursor.as_ref().map_or_else(String::new, |at| format!("&cursor={at}"));
             let marked = if *marked { "&marked=true" } else { "" };
             let path = format!("/v1/calls?limit={limit}{cursor}{marked}");
-            target.get::<CallsReply>(&path, print::calls)
+            match number {
+                Some(number) => search::run(&path, number, target),
+                None => target.get::<CallsReply>(&path, print::calls),
+            }
         }
         Command::Applications(arguments) => applications::run(arguments),
         Command::Tell(arguments) => tell::run(arguments),

@@ -4,6 +4,7 @@ pub(crate) mod applications;
 mod connections;
 mod health;
 mod next_hops;
+pub(crate) mod numbers;
 pub(crate) mod partitions;
 pub(crate) mod registered;
 mod relays;
@@ -89,6 +90,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
         lines.add("site", format!("{} ({}){start}", status.site, status.state));
     }
     lines.add("up for", span(status.uptime_ms));
+    numbers::of_status(&mut lines, status);
     if has_tier {
         tier(&mut lines, status);
     }
@@ -223,6 +225,7 @@ pub(crate) fn sites(sites: &SitesReply) -> String {
     if sites.here == 0 {
         // A balancer judges the sites, and is of none.
         health::add(&mut lines, &sites.health);
+        numbers::of_sites(&mut lines, sites);
         return lines.0;
     }
     lines.add("this site", format!("{} ({})", sites.here, sites.state));
@@ -239,6 +242,7 @@ pub(crate) fn sites(sites: &SitesReply) -> String {
             format!("{state}, {}, encrypted: {encrypted}, its calls wake: {wakes}", seen.address);
         lines.add("peer", text);
     }
+    numbers::of_sites(&mut lines, sites);
     if let Some(on) = &sites.evacuation {
         let silent = if on.wanted { "" } else { "; it takes NO CALLS at the moment" };
         lines.add("evacuation", format!("to site {}, {} calls left{silent}", on.to, on.left));
@@ -300,6 +304,7 @@ pub(crate) fn calls(calls: &CallsReply) -> String {
     let mut text = String::new();
     for call in &calls.calls {
         let mut words = vec![if call.dormant { "dormant" } else { "active" }];
+        words.extend(call.phase.as_deref().filter(|phase| *phase != "other"));
         if call.locked {
             words.push("locked");
         }

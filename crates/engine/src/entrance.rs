@@ -217,7 +217,7 @@ pub(crate) fn pong(takes_calls: bool) -> Refusal {
 }
 
 /// Whether a witness has sent it. Its token holds for one Call-ID and From tag.
-fn is_probe(request: &Request, secret: &TokenSecret) -> bool {
+pub(crate) fn is_probe(request: &Request, secret: &TokenSecret) -> bool {
     let user = request.uri.user().filter(|_| request.method == Method::Options);
     user.and_then(|user| secret.read(user)).is_some_and(|token| {
         let (Ok(call_id), Ok(Some(tag))) = (request.headers.call_id(), request.headers.from_tag())

@@ -63,5 +63,5 @@ pub use engine::{Engine, OnStep};
 #[doc(hidden)]
 pub use planted::Planted;
 pub use standby::Standby;
-pub use stats::{Refusal, Refusals, Stats};
+pub use stats::{Answers, Refusal, Refusals, Stats};
 pub use unreachable::{refused, unreachable};

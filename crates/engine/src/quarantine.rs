@@ -3,7 +3,6 @@
 //! A call in quarantine is given to one engine, which ends it without running its applications. If
 //! that fails too, or if the record cannot be decoded, the call is removed and no phone is told.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sip_message::StatusCode;
@@ -85,8 +84,7 @@ impl Engine {
         };
         let held = Held::until(stamp, effects, Vec::new());
         let (token, became, number) = (grant.token, Became::TornDown, turn.number);
-        let (repeat, stored_by) = (false, BTreeSet::new());
-        let storing = Storing { held, token, what, call, became, number, stored_by, repeat };
+        let storing = Storing { call, ..Storing::new(held, token, what, became, number) };
         self.store_before(now, turn, storing);
     }
 
@@ -102,10 +100,8 @@ impl Engine {
         let stamp = self.next_stamp(&work(key, grant, record));
         let (tombstone, base) = (Tombstone { key, stamp }, record.header.stamp);
         let held = Held::until(stamp, Vec::new(), Vec::new());
-        let (token, what, call) = (grant.token, What::Delete { tombstone, base }, None);
-        let (became, number, repeat) = (Became::Removed, turn.number, false);
-        let stored_by = BTreeSet::new();
-        let storing = Storing { held, token, what, call, became, number, stored_by, repeat };
+        let what = What::Delete { tombstone, base };
+        let storing = Storing::new(held, grant.token, what, Became::Removed, turn.number);
         self.store_before(now, turn, storing);
     }
 

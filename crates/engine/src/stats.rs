@@ -1,7 +1,9 @@
 //! The counters of an engine: plain numbers, to which `node` gives the names of metrics.
 
+mod answers;
 mod refusals;
 
+pub use answers::Answers;
 pub use refusals::{Refusal, Refusals};
 
 /// Counters since the start, and a few gauges.
@@ -10,6 +12,8 @@ pub use refusals::{Refusal, Refusals};
 pub struct Stats {
     /// Those of the admission stage.
     pub admission: admission::Stats,
+    /// How callers were answered.
+    pub answers: Answers,
     /// Gauge: turns at the moment.
     pub turns: u64,
     /// Gauge: messages that wait in turns.

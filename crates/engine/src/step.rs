@@ -10,7 +10,7 @@ use call::{Call, Changed, DecodeError, Destination, Effect, Encoded, Question, R
 use interface::host::said;
 use sip_message::{Message, Request};
 use tier_protocol::quarantine::shortened;
-use tier_protocol::{Hint, Record, RecordHeader, Veto};
+use tier_protocol::{Hint, Phase, Record, RecordHeader, Veto};
 use vocab::{CallKey, Instant, Label, TokenSecret};
 
 use crate::arrival::{Arrival, Content};
@@ -64,6 +64,7 @@ pub(crate) struct Outcome {
     pub(crate) next: Next,
     /// Messages, by rising index, that were left out: they wait for what came before them.
     pub(crate) ahead: Vec<usize>,
+    pub(crate) answered: call::Answered,
 }
 
 /// The call after the work.
@@ -273,7 +274,6 @@ impl Job<'_> {
         for input in self.due_inputs(&mut left) {
             take(call.step_since(before, self.now, input, self.setting));
         }
-
         let mut gained = Vec::new();
         // In order of arrival, but for those that overtook others: they follow what they lack.
         while let Some(next) = left.iter().position(|index| !self.is_ahead(&call, *index)) {
@@ -285,6 +285,7 @@ impl Job<'_> {
         if let Some(news) = self.news {
             take(call.step_since(before, self.now, call::Input::News(news), self.setting));
         }
+        let answered = call.answered_since(before, self.now);
         // Effects of a state that is already stored need no put, unless others have to leave with
         // them: then both are kept until all have left.
         let same = changed == Changed::Nothing
@@ -296,7 +297,7 @@ impl Job<'_> {
             true => Next::Same(Box::new(call)),
             false => self.next(call, &effects, resume.then_some(&unreleased), gained),
         };
-        Ok(Outcome { effects, unreleased, changed, next, ahead: left })
+        Ok(Outcome { effects, unreleased, changed, next, ahead: left, answered })
     }
 
     /// Steps one message. Only here is it known whether an INVITE is a new call or a repetition.
@@ -389,6 +390,17 @@ fn form(call: Call, now: Instant, unreleased: &[Effect]) -> Form {
     let boundary = veto.is_none_or(call::Veto::is_at_boundary);
     let veto = veto.map(veto_word);
     Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), call: Box::new(call) }
+}
+
+/// What a call counts as for an operator.
+pub(crate) fn phase(call: &Call) -> Phase {
+    match call.phase() {
+        call::Phase::Talking => Phase::Talking,
+        call::Phase::Ringing => Phase::Ringing,
+        call::Phase::Registered => Phase::Registered,
+        call::Phase::Lingering => Phase::Lingering,
+        call::Phase::Other => Phase::Other,
+    }
 }
 
 fn veto_word(veto: call::Veto) -> Veto {

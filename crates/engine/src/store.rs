@@ -76,8 +76,8 @@ impl Engine {
             turn.state = State::Store(storing);
             return self.turns.keep(key, turn);
         };
-        let Storing { held, token, what, call, became, number: _, repeat: _, stored_by: _ } =
-            *storing;
+        let Storing { held, token, what, call, became, answered, .. } = *storing;
+        self.stats.answers.note(answered);
         self.tier.out.extend(crate::receipt::all(held.arrivals()));
         self.transmit(held.release(&proof), what.epoch());
         match what {

@@ -148,12 +148,28 @@ pub(crate) struct Storing {
     /// The call as it will be, to be kept when it is stored.
     pub(crate) call: Option<Box<Call>>,
     pub(crate) became: Became,
+    /// What callers hear for the first time when it is stored.
+    pub(crate) answered: call::Answered,
     /// The engine's number for the turn, under which its lock was asked for; 0 when it was handed.
     pub(crate) number: u64,
     /// Who has it, of the view in which it was last sent.
     pub(crate) stored_by: BTreeSet<ReplicaId>,
     /// The member refused the view it was sent in: it is sent again.
     pub(crate) repeat: bool,
+}
+
+impl Storing {
+    /// One that no member has yet, and of which nothing is kept or counted afterwards.
+    pub(crate) fn new(
+        held: Held,
+        token: LockToken,
+        what: What,
+        became: Became,
+        number: u64,
+    ) -> Self {
+        let (call, answered, stored_by) = (None, call::Answered::default(), BTreeSet::new());
+        Self { held, token, what, call, became, answered, number, stored_by, repeat: false }
+    }
 }
 
 /// The put or removal itself, to be sent again in another view.

@@ -3,20 +3,20 @@
 //! If an effect follows from the new state, it does not leave here, but waits until the put is
 //! stored.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use call::{Call, Changed, Effect};
 use sip_message::StatusCode;
 use tier_protocol::resource;
-use tier_protocol::{Cause, PutFlags, Record, RecordHeader, StrikeKind, Tombstone};
-use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, Version};
+use tier_protocol::{Cause, Phase, PutFlags, Record, RecordHeader, StrikeKind, Tombstone};
+use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, TokenSecret, Version};
 
 use crate::arrival::Arrival;
 use crate::bounds::{self, Hindrance};
 use crate::cache::Cached;
 use crate::counting;
 use crate::engine::Engine;
+use crate::entrance::is_probe;
 use crate::held::{Grant, Held, Stored};
 use crate::homing::{Homing, find_home, is_stub};
 use crate::news;
@@ -331,7 +331,7 @@ impl Engine {
         outcome: Outcome,
         restores: bool,
     ) {
-        let Outcome { mut effects, mut unreleased, changed, next, ahead: _ } = outcome;
+        let Outcome { mut effects, mut unreleased, changed, next, ahead: _, answered } = outcome;
         let Work { key, grant, start, due, resume } = *work;
         if matches!((&next, grant.base), (Next::Same(_), _) | (Next::Over, None)) {
             let says = !effects.is_empty() || receipt::all(&turn.arrivals).next().is_some();
@@ -372,11 +372,9 @@ impl Engine {
                     Start::Wake(_) => Became::Activated,
                 };
                 let flags = PutFlags {
-                    boundary: form.boundary,
-                    veto: form.veto,
                     crossing_unchanged: start.is_active() && changed < Changed::Crossing,
                     unreleased: unsent,
-                    ended: form.ended,
+                    ..flags_of(&form, &turn, &self.config.setting.secret)
                 };
                 self.bounds.note_begun(key, &form.gained, &mut self.tier);
                 let (record, call) = self.record(stamp, key, start.header(), *form);
@@ -386,8 +384,7 @@ impl Engine {
         self.stats.ghosts += u64::from(turn.seek.ghost && became == Became::Begun);
         let held = Held::until(stamp, effects, turn.arrivals);
         let (token, number) = (grant.token, turn.number);
-        let (repeat, stored_by) = (false, BTreeSet::new());
-        let storing = Storing { held, token, what, call, became, number, stored_by, repeat };
+        let storing = Storing { answered, call, ..Storing::new(held, token, what, became, number) };
         self.store(now, storing, turn.refusals);
     }
 
@@ -448,13 +445,12 @@ impl Engine {
             token: grant.token,
             version: Version(before.version.0 + 1),
         };
+        let phase = Some(step::phase(&form.call));
         let (record, _) = self.record(stamp, key, Some(&record.header), form);
-        let flags = PutFlags { boundary: true, ..PutFlags::default() };
+        let flags = PutFlags { boundary: true, phase, ..PutFlags::default() };
         let what = What::Put { record, base: grant.base, flags };
         let held = Held::until(stamp, Vec::new(), turn.arrivals);
-        let (token, became, number) = (grant.token, Became::HandedBack, turn.number);
-        let (repeat, stored_by, call) = (false, BTreeSet::new(), None);
-        let storing = Storing { held, token, what, call, became, number, stored_by, repeat };
+        let storing = Storing::new(held, grant.token, what, Became::HandedBack, turn.number);
         self.store(now, storing, 0);
     }
 
@@ -509,6 +505,17 @@ pub(crate) struct Work<'a> {
     pub(crate) start: Start<'a>,
     pub(crate) due: bool,
     pub(crate) resume: bool,
+}
+
+/// What a put says of the state itself, whatever was there before it.
+fn flags_of(form: &Form, turn: &Turn, secret: &TokenSecret) -> PutFlags {
+    let first = turn.arrivals.first().and_then(Arrival::request);
+    let phase = match first.is_some_and(|request| is_probe(request, secret)) {
+        true => Phase::Probe,
+        false => step::phase(&form.call),
+    };
+    let Form { boundary, veto, ended, .. } = *form;
+    PutFlags { boundary, veto, ended, phase: Some(phase), ..PutFlags::default() }
 }
 
 /// Ends a message over which the step has panicked.

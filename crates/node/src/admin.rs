@@ -7,6 +7,7 @@
 mod bounded;
 pub(crate) mod metrics;
 pub(crate) mod resources;
+mod search;
 mod tell;
 mod tokens;
 mod voicemail;
@@ -50,7 +51,7 @@ pub(crate) enum Ask {
     Status,
     Metrics,
     Sites,
-    Calls { cursor: Option<CallKey>, limit: usize, marked: bool },
+    Calls { cursor: Option<CallKey>, limit: usize, marked: bool, number: Option<String> },
     Call(CallKey),
     Registrations { cursor: Option<CallKey>, limit: usize },
     Resources(resources::Listing),
@@ -95,6 +96,13 @@ impl Body {
             Ok(text) => Ok(Self { content_type: "application/json", text }),
             Err(error) => Err(Refusal { status: 500, error: error.to_string() }),
         }
+    }
+
+    /// Reads what [`Self::json`] has written.
+    pub(crate) fn read<T: serde::de::DeserializeOwned>(&self) -> Result<T, Refusal> {
+        let unreadable =
+            |error: serde_json::Error| Refusal { status: 500, error: error.to_string() };
+        serde_json::from_str(&self.text).map_err(unreadable)
     }
 
     pub(crate) fn metrics(
@@ -210,7 +218,11 @@ async fn answer_to(owner: &Owner, ask: Ask) -> Answer {
 }
 
 async fn ask(owner: &Owner, ask: Ask) -> Response {
-    match answer_to(owner, ask).await {
+    respond(answer_to(owner, ask).await)
+}
+
+fn respond(answer: Answer) -> Response {
+    match answer {
         Ok(body) => Response::builder()
             .header(header::CONTENT_TYPE, body.content_type)
             .body(HttpBody::from(body.text))
@@ -225,8 +237,23 @@ async fn status(State(owner): State<Owner>) -> Response {
     ask(&owner, Ask::Status).await
 }
 
-async fn metrics(State(owner): State<Owner>) -> Response {
-    ask(&owner, Ask::Metrics).await
+#[derive(Debug, Deserialize)]
+struct Scrape {
+    old_names: Option<bool>,
+}
+
+async fn metrics(
+    State(owner): State<Owner>,
+    headers: header::HeaderMap,
+    scrape: Result<Query<Scrape>, QueryRejection>,
+) -> Result<Response, Refusal> {
+    let Query(scrape) = scrape.map_err(|error| Refusal::bad(error.body_text()))?;
+    let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
+    let is_classic = accept.is_some_and(metrics::forms::wants_classic);
+    let page = answer_to(&owner, Ask::Metrics).await?;
+    let content_type = if is_classic { metrics::forms::CLASSIC_TYPE } else { page.content_type };
+    let text = metrics::forms::reform(&page.text, is_classic, scrape.old_names.unwrap_or(true));
+    Ok(respond(Ok(Body { content_type, text })))
 }
 
 async fn sites(State(owner): State<Owner>) -> Response {
@@ -238,6 +265,7 @@ struct Page {
     limit: Option<usize>,
     cursor: Option<String>,
     marked: Option<bool>,
+    number: Option<String>,
 }
 
 async fn calls(
@@ -248,7 +276,11 @@ async fn calls(
     let cursor = page.cursor.as_deref().map(key).transpose()?;
     let limit = page.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
     let marked = page.marked.unwrap_or_default();
-    Ok(ask(&owner, Ask::Calls { cursor, limit, marked }).await)
+    match page.number {
+        Some(_) if marked => Err(Refusal::bad("give `number` or `marked`, not both".into())),
+        Some(number) => Ok(respond(search::search(&owner, cursor, limit, &number).await)),
+        None => Ok(ask(&owner, Ask::Calls { cursor, limit, marked, number: None }).await),
+    }
 }
 
 async fn registrations(

@@ -145,6 +145,10 @@ impl BalancerShell {
 
     pub(crate) fn take(&mut self, now: Instant, event: Event) {
         match event {
+            Event::Admin(Ask::Sites, answer) => {
+                let said = self.answer(now, Ask::Sites);
+                self.orders.add_overview(said, answer);
+            }
             Event::Admin(ask, answer) => {
                 let said = self.answer(now, ask);
                 // A client that went away needs no answer.

@@ -8,6 +8,7 @@
 
 pub mod admission;
 pub mod applications;
+pub mod capture;
 pub mod check;
 pub mod database;
 pub mod file;
@@ -153,6 +154,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     config.packages = notifier::install(&config, compiled, &mut findings);
     config.menus = menu::install(&config, &mut findings);
     check::check(&config, &mut findings);
+    capture::check(&config, &mut findings);
     tap::check(&config, &mut findings);
     listeners::check::check(&config, &mut findings);
     tls::check(&config, &mut findings);

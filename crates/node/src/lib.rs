@@ -17,6 +17,7 @@ mod balancer_shell;
 mod blocking;
 mod built_in;
 mod callbacks;
+mod capture;
 mod carrier;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/certificates.rs"]
@@ -48,6 +49,7 @@ mod own_edge;
 mod own_secret;
 mod place;
 pub mod ports;
+mod process;
 mod queue;
 mod refusals;
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Gives a balancer's order to a site through the site's admin API, as an operator would.
 
+mod overview;
+
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::net::SocketAddr;

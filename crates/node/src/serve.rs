@@ -480,6 +480,8 @@ fn engine_seat(
         (names, hops, ports),
         ledger.transpose()?,
     );
+    seat.capture =
+        crate::capture::Capture::start(config).named(|| "[capture] cannot be started".into())?;
     seat.trunks = crate::trunks::Trunks::start(config);
     seat.trusted = crate::config::admission::resolved(config).map(|it| it.peers);
     Ok(seat)

@@ -7,12 +7,14 @@
 
 mod answers;
 mod database;
+mod load;
 pub(crate) mod partitions;
 mod peers;
 mod quarantine;
 mod registrations;
 mod resources;
 mod routed;
+mod search;
 mod sending;
 mod shared;
 mod site_links;
@@ -31,6 +33,7 @@ use vocab::{EngineId, Instant, SiteId};
 use crate::accounting::Ledger;
 use crate::admin::Ask;
 use crate::callbacks::Callbacks;
+use crate::capture::Capture;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::engine_core::EngineCore;
@@ -74,6 +77,8 @@ pub(crate) struct EngineSeat {
     pub(crate) ports: Ports,
     /// Where calls that ended are written down.
     pub(crate) ledger: Option<Ledger>,
+    /// Who gets a copy of each SIP message.
+    pub(crate) capture: Option<Capture>,
     /// The gate said that this site serves, and the tier can be reached.
     pub(crate) is_serving: bool,
     /// Other sites that are configured or were heard of, and whether the gate hears them now.
@@ -107,6 +112,7 @@ impl EngineSeat {
             is_serving: false,
             peers: Vec::new(),
             trusted: None,
+            capture: None,
             trunks: Trunks::default(),
             transmitted: 0,
             unreachable: 0,
@@ -146,6 +152,7 @@ pub(crate) struct Site {
     pub(crate) keep_file: Option<KeepFile>,
     pub(crate) way_in: way_in::WayIn,
     pub(crate) notices: Notices,
+    meter: load::Meter,
     messages: VecDeque<CoreInput>,
     was_serving: bool,
     is_draining: bool,
@@ -164,6 +171,7 @@ impl Site {
             keep_file: None,
             way_in: way_in::WayIn::new(&config),
             notices: Notices::default(),
+            meter: load::Meter::default(),
             config,
             clock,
             start,
@@ -215,13 +223,17 @@ impl Site {
         let messages = &mut self.messages;
         messages.extend(seat.take_refusals(now).into_iter().map(CoreInput::Engine));
         let serving = seat.is_serving && !self.is_draining;
-        let EngineSeat { door, peers, hops, .. } = seat;
+        let EngineSeat { door, peers, hops, capture, .. } = seat;
         let mut taken = Vec::new();
-        let count = door.receive(now, serving, peers, |input| match &input {
-            engine::Input::Datagram { source, bytes, .. } if hops.hear(now, *source, bytes) => {
-                taken.extend(source.connection().map(|_| (*source, vocab::Mark::of(bytes))));
+        let count = door.receive(now, serving, peers, |input| {
+            if let engine::Input::Datagram { source, bytes, .. } = &input {
+                capture.iter().for_each(|capture| capture.came(*source, bytes));
+                if hops.hear(now, *source, bytes) {
+                    let mark = source.connection().map(|_| (*source, vocab::Mark::of(bytes)));
+                    return taken.extend(mark);
+                }
             }
-            _ => messages.push_back(CoreInput::Engine(input)),
+            messages.push_back(CoreInput::Engine(input));
         });
         // The engine never sees the answers of next hops to our questions, so it cannot say this.
         taken.into_iter().for_each(|(source, mark)| door.taken(now, source, mark));
@@ -237,7 +249,7 @@ impl Site {
         let tier = self.tier.as_ref().map_or(Instant::NEVER, TierSeat::wake_at);
         let uplinks = self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at);
         let trunks = self.engine.as_ref().map_or(Instant::NEVER, |seat| seat.trunks.wake_at());
-        engine.min(edge).min(tier).min(uplinks).min(trunks)
+        engine.min(edge).min(tier).min(uplinks).min(trunks).min(self.meter.wake_at())
     }
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
@@ -257,6 +269,7 @@ impl Site {
             self.messages.extend(inquiries.into_iter().map(CoreInput::Engine));
         }
         self.pass_routes_on();
+        self.measure(now);
         if let Some(seat) = &self.tier {
             seat.wake(now, &mut self.messages);
         }
@@ -455,6 +468,7 @@ impl Site {
                 | TierFrame::Replica { .. }
                 | TierFrame::Peer(_)
                 | TierFrame::Routed { .. }
+                | TierFrame::Load { .. }
                 | TierFrame::Ping
                 | TierFrame::Pong
                 | TierFrame::ToPartition(_)

@@ -4,6 +4,7 @@ mod applications;
 pub(crate) mod health;
 mod hint;
 mod next_hops;
+mod numbers;
 pub(crate) mod quarantine;
 mod statistics;
 mod subscriptions;
@@ -28,6 +29,7 @@ use crate::site::{EngineSeat, Site, TierSeat, Uplinks};
 use crate::site::{partitions, steer};
 
 pub(crate) use health::of_witness;
+pub(crate) use numbers::census;
 pub(crate) use statistics::of as statistics;
 
 fn ms(duration: Duration) -> u64 {
@@ -47,6 +49,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         start: site.start,
         counters: crate::tap::counters::all(),
         uptime_ms: ms(site.clock.uptime()),
+        process: crate::process::status(),
         storage: crate::storage::status(&site.config),
         ..StatusReply::default()
     };
@@ -73,6 +76,8 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         engine_counters(seat, &mut status.counters);
         next_hops::counters(seat, &mut status.counters);
         status.refusals = by_method(&seat.core.refusals());
+        status.answers = Some(numbers::answers(&seat.core.stats().answers));
+        seat.capture.iter().for_each(|capture| capture.count(&mut status.counters));
     }
     status.counters.extend(site.keep_file.iter().flat_map(|file| file.counters()));
     if let Some(seat) = &site.tier {
@@ -117,6 +122,7 @@ fn tier(config: &Config, seat: &TierSeat, now: Instant, status: &mut StatusReply
     status.calls_active = stats.active;
     status.calls_dormant = stats.dormant.iter().map(|(site, calls)| (site.0, *calls)).collect();
     subscriptions::set_apart(&stats, status);
+    numbers::of_tier(seat, &stats, status);
     status.calls_moved_away = stats.stubs;
     status.calls_held = stats.active + stats.dormant.values().sum::<u64>() + stats.stubs;
     status.held_bytes = stats.bytes;
@@ -465,6 +471,7 @@ pub(crate) fn of_balancer(
         version: env!("CARGO_PKG_VERSION").into(),
         state: state_word(true),
         uptime_ms: ms(uptime),
+        process: crate::process::status(),
         balancer: Some(BalancerStatus {
             policy_version: stats.policy_version,
             engines: engines.collect(),
@@ -508,6 +515,9 @@ pub(crate) fn call_line(story: &replica::CallStory) -> CallLine {
         at_risk: story.marks.iter().any(|mark| mark.is_at_risk),
         in_set_up: story.marks.iter().any(|mark| mark.is_in_set_up),
         in_database: summary.is_spilled,
+        phase: summary.phase.map(numbers::phase_word),
+        from: None,
+        to: None,
     }
 }
 

@@ -17,6 +17,7 @@ impl TapShell {
             version: env!("CARGO_PKG_VERSION").into(),
             state: "serving".into(),
             uptime_ms: self.0.uptime().as_millis() as u64,
+            process: crate::process::status(),
             counters: tap::counters::all(),
             ..StatusReply::default()
         };

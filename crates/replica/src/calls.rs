@@ -7,6 +7,7 @@
 pub(crate) mod agenda;
 pub(crate) mod alarms;
 pub(crate) mod call;
+pub(crate) mod census;
 mod hand;
 mod labels;
 mod lock;
@@ -20,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use hashbrown::HashMap;
-use tier_protocol::Record;
+use tier_protocol::{Census, Record};
 use vocab::{CallKey, EngineId, Instant, SLOTS, SiteId, Slot, Stamp};
 
 use crate::calls::agenda::Agenda;
@@ -50,6 +51,8 @@ pub(crate) struct Calls {
     /// Calls whose records are in the database. They are not among those above.
     spilled: Table,
     active: usize,
+    /// Of the calls in memory.
+    census: Census,
     stubs_len: usize,
     bytes: usize,
     agenda: Agenda,
@@ -78,6 +81,7 @@ impl Calls {
             moved: BTreeMap::new(),
             spilled: Table::default(),
             active: 0,
+            census: Census::default(),
             stubs_len: 0,
             bytes: 0,
             agenda: Agenda::default(),
@@ -197,6 +201,9 @@ impl Calls {
         let bytes = call.record.as_ref().map_or(0, Record::body_bytes);
         self.bytes = self.bytes - call.counted_bytes + bytes;
         call.counted_bytes = bytes;
+        call.settle_phase();
+        let phase = call.counts_as();
+        self.census.replace(std::mem::replace(&mut call.counted_as, phase), phase);
         match call.header() {
             // The indexes keep what they know of a record that is in the database.
             None if self.spilled.get(key).is_some() => {}

@@ -394,6 +394,12 @@ impl Replica {
         self.partition.progress()
     }
 
+    /// The records that it holds and their bounds. What its process uses is left at 0.
+    #[must_use]
+    pub fn load(&self) -> tier_protocol::Load {
+        self.partition.told().load()
+    }
+
     /// A page of the calls held, by rising key, after `cursor`.
     #[must_use]
     pub fn calls(&self, cursor: Option<CallKey>, limit: usize) -> Vec<CallSummary> {

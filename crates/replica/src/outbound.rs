@@ -369,6 +369,11 @@ impl Outbound {
         self.sites.iter().map(|(site, to)| (*site, to.at_risk()))
     }
 
+    /// Ends of calls that other sites have not acknowledged.
+    pub(crate) fn removals_len(&self) -> u64 {
+        self.sites.values().map(ToSite::removals_len).sum()
+    }
+
     pub(crate) fn stats(&self, now: Instant) -> BTreeMap<SiteId, OutboundStats> {
         self.sites.iter().map(|(site, to)| (*site, to.stats(now))).collect()
     }

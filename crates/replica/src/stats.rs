@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tier_protocol::{Cause, RecordHeader};
+use tier_protocol::{Cause, Census, Phase, RecordHeader};
 use vocab::{CallKey, EngineId, Epoch, LockToken, SiteId, Stamp, ViewNumber};
 
 use crate::door::Order;
@@ -19,6 +19,8 @@ pub struct Stats {
     pub up_for: Duration,
     /// Calls that live here.
     pub active: u64,
+    /// The same calls by phase.
+    pub census: Census,
     /// Calls held dormant, by home.
     pub dormant: BTreeMap<SiteId, u64>,
     /// Calls known to live elsewhere, without a copy.
@@ -382,6 +384,8 @@ pub struct CallSummary {
     pub is_stub: bool,
     /// Whether its record is in the database.
     pub is_spilled: bool,
+    /// What it counts as; `None` unless it lives here.
+    pub phase: Option<Phase>,
     /// The engine that holds its lock.
     pub locked_by: Option<EngineId>,
     /// Bytes of both sections.

@@ -1,6 +1,7 @@
 //! A replica on the bench: two engines, two other sites, and time that moves when a test says so.
 
 mod bulk;
+mod census;
 mod confirmed;
 mod crossing;
 mod ended;
@@ -105,6 +106,7 @@ const BOUNDARY: PutFlags = PutFlags {
     unreleased: false,
     ended: false,
     veto: None,
+    phase: None,
 };
 const BUSY: PutFlags = PutFlags { boundary: false, ..BOUNDARY };
 const UNRELEASED: PutFlags = PutFlags { unreleased: true, ..BOUNDARY };

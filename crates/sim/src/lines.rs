@@ -110,7 +110,7 @@ pub(crate) fn gate(message: &GateMessage) -> String {
 /// `None` for messages that say nothing of a call: they are too many.
 pub(crate) fn site(message: &SiteMessage) -> Option<String> {
     Some(match message {
-        SiteMessage::Hello { .. } => return None,
+        SiteMessage::Hello { .. } | SiteMessage::Load { .. } => return None,
         SiteMessage::Batch { id, bytes, .. } => format!("Batch {id} bytes={}", bytes.len()),
         SiteMessage::BatchStored { id, .. } => format!("BatchStored {id}"),
         SiteMessage::BatchRefused { id, .. } => format!("BatchRefused {id}"),

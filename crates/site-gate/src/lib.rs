@@ -304,6 +304,8 @@ impl Gate {
             SiteMessage::BatchRefused { id, partition } => {
                 self.tell_replica(partition, SiteInput::BatchRefused { site, id });
             }
+            // The process keeps it for operators.
+            SiteMessage::Load { .. } => {}
             SiteMessage::Superseded(calls) => {
                 for call in calls {
                     let partition = self.partition_of(call.key);

@@ -6,6 +6,7 @@
 use vocab::{CallKey, Label, LockToken, Stamp, ViewNumber};
 use wire::{Known, List, Parts, choice, message};
 
+use crate::census::Phase;
 use crate::quarantine::Strike;
 use crate::record::{Record, Tombstone};
 use crate::resource::Edition;
@@ -54,6 +55,8 @@ message! {
         /// Why it should wait all the same, or is not at a boundary. `None` without a boundary: the
         /// reason is one that only a newer version knows.
         pub veto: Option<Veto> = 9 as Known,
+        /// What the record counts as for an operator; `None` from an older release.
+        pub phase: Option<Phase> = 10 as Known,
     }
 }
 

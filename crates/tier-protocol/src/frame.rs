@@ -18,6 +18,7 @@ use wire::{
     message,
 };
 
+use crate::census::Load;
 use crate::command::Command;
 use crate::partition::{GateBound, SiteInput};
 use crate::peer::PeerMessage;
@@ -95,6 +96,11 @@ message! {
         Routed = 10 with 1 {
             /// Other sites.
             homes: Vec<SiteId> = 2 as Numbers,
+        },
+        /// From an engine: what its process carries. An older release takes it for [`Self::Ping`].
+        Load = 10 with 3 {
+            /// The numbers.
+            load: Load = 4,
         },
         /// Are you there? Answered by `Pong`, by the process and not by the replica in it.
         Ping = 10,

@@ -5,6 +5,7 @@
 //! opaque sections of a [`Record`].
 
 pub mod batch;
+mod census;
 pub mod command;
 pub mod dictionary;
 pub mod frame;
@@ -23,6 +24,7 @@ mod tests;
 pub mod view;
 
 pub use batch::{BatchError, Entry};
+pub use census::{Census, Load, Phase, Share};
 pub use command::{Command, PutFlags, Veto};
 pub use frame::{Decoder, Frame, FrameError, SiteFrame, TierFrame};
 pub use partition::{

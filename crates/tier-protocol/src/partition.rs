@@ -9,6 +9,7 @@ use bytes::Bytes;
 use vocab::{CallKey, ReplicaId, SiteId, ViewNumber};
 use wire::{List, Numbers, OneMore, Parts, UnlessDefault, choice, element, message};
 
+use crate::census::{Census, Load};
 use crate::site::{Course, KeysetEntry, PullAnswer, SiteState, Superseded};
 use crate::sweep::SweepMessage;
 
@@ -145,6 +146,13 @@ message! {
         pub activating: Vec<SiteId> = 10 as List,
         /// Homes whose copies are being forgotten.
         pub deleting: Vec<SiteId> = 11 as List,
+        /// The calls of `active` by phase; `None` from an older release.
+        pub census: Option<Census> = 12,
+        /// Those of `active` that are over for every site, so that nothing is lost with them.
+        pub over: u64 = 13,
+        /// What the process of the primary carries. That process fills it in, not the replica. At
+        /// most one; a list keeps all other messages small.
+        pub load: Vec<Load> = 14,
     }
 }
 

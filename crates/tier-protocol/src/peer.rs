@@ -8,6 +8,7 @@ use std::time::Duration;
 use vocab::{CallKey, EngineId, Epoch, Label, LockToken, SiteId, Stamp, ViewNumber};
 use wire::{DecodeError, EightBytes, List, Number, Numbers, Parts, message};
 
+use crate::census::Phase;
 use crate::command::Veto;
 use crate::quarantine::{Keyed, SetAside, Strike};
 use crate::record::{Record, Tombstone};
@@ -42,24 +43,28 @@ pub struct CopiedState {
     pub is_torn_down: bool,
     /// Why the newest put should not cross, if the engine said so.
     pub veto: Option<Veto>,
+    /// What the record counts as for an operator; `None` from an older release.
+    pub phase: Option<Phase>,
 }
 
 impl CopiedState {
-    /// One bit for each fact, as on the wire, the veto above them. At most 16 bits.
+    /// One bit for each fact, as on the wire, the veto above them: 16 bits. The phase follows.
     #[must_use]
     pub fn bits(&self) -> u32 {
         let mut state = *self;
         let facts = FACTS.iter().rev();
         let facts = facts.fold(0, |bits, fact| bits << 1 | u32::from(*fact(&mut state)));
         let veto = self.veto.map_or(0, |veto| veto.number());
-        facts | (veto as u32) << FACTS.len()
+        let phase = self.phase.map_or(0, |phase| phase.number());
+        facts | (veto as u32) << FACTS.len() | (phase as u32) << u16::BITS
     }
 
     /// Reads what `bits` gave; bits that this build does not know are skipped.
     #[must_use]
     pub fn of_bits(bits: u32) -> Self {
         let veto = Veto::of(u64::from(bits >> FACTS.len() & 0xf)).ok();
-        let mut state = Self { veto, ..Self::default() };
+        let phase = Phase::of(u64::from(bits >> u16::BITS & 0x7)).ok();
+        let mut state = Self { veto, phase, ..Self::default() };
         for (bit, fact) in FACTS.iter().enumerate() {
             *fact(&mut state) = bits >> bit & 1 == 1;
         }

@@ -149,6 +149,8 @@ impl Form<Box<[Label]>> for Labels {
 }
 
 impl RecordHeader {
+    /// The number of the registrar among `hints`.
+    pub const REGISTRAR: u16 = 1;
     /// A number among `hints` that no application has. Its record pings phones behind NAT, so a
     /// copy wakes as soon as its silent home is routed to the site that keeps it.
     pub const KEEPS_ALIVE: u16 = 2;

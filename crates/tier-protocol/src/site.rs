@@ -12,6 +12,7 @@ use wire::{
     choice, element, message, read_each, within,
 };
 
+use crate::census::Load;
 use crate::record::Record;
 use crate::sweep::SweepMessage;
 use crate::telling::Telling;
@@ -224,6 +225,12 @@ message! {
             id: u64 = 5,
             /// The sender's partition.
             partition: PartitionId = 6,
+        },
+        /// What the speaker's site carries. An older release takes it for [`Self::Superseded`]
+        /// without any call.
+        Load = 5 with 22 {
+            /// The sum of its processes.
+            load: Load = 23,
         },
         /// Calls that the receiver of this message must yield.
         Superseded(calls: Vec<Superseded> = 9 as List) = 5,

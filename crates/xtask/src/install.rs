@@ -31,6 +31,7 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "kamailio", package: "kamailio", what_for: "the carrier of the phones" },
     Program { name: "tls.so", package: "kamailio-tls-modules", what_for: "a carrier over TLS" },
     Program { name: "rtpengine", package: "rtpengine-daemon", what_for: "the relay of sound" },
+    Program { name: "promtool", package: "prometheus", what_for: "metrics and alert rules" },
     Program { name: "janus", package: "janus", what_for: "the mixer of conferences" },
     Program { name: "nft", package: "nftables", what_for: "the NAT of a phone" },
     Program { name: "chromium", package: "chromium", what_for: "a phone, and click to call" },

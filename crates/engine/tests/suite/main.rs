@@ -14,6 +14,7 @@ mod forked;
 mod inbox;
 mod limits;
 mod missing;
+mod numbers;
 mod order;
 mod outside;
 mod poison;

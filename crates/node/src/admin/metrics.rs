@@ -1,9 +1,11 @@
 //! Prints a status as metrics, in OpenMetrics text, anew for each request. Every name begins with
-//! `rehome_`.
+//! `rehome_`, except for the usual ones of a process.
 
 mod applications;
 mod connections;
 mod directory;
+pub(super) mod forms;
+mod numbers;
 mod ports;
 mod relays;
 mod storage;
@@ -62,6 +64,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     if let Some(statistics) = crossing {
         self::crossing(&mut page, statistics);
     }
+    numbers::print(&mut page, status);
     connections::print(&mut page, status.connections.as_ref());
     ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);
@@ -94,6 +97,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     for (name, value) in &status.counters {
         page.sample("events_total", &format!(r#"{{name="{name}"}}"#), *value);
     }
+    page.0.push_str(&forms::successors(&page.0));
     page.0.push_str("# EOF\n");
     page.0
 }
@@ -324,7 +328,11 @@ fn at_risk(page: &mut Page, status: &StatusReply) {
 fn tier(page: &mut Page, status: &StatusReply) {
     page.gauge("start_count", "Starts of this site.", status.start);
     subscriptions::print(page, &status.subscriptions);
-    page.gauge("calls_active", "Calls whose home is here.", status.calls_active);
+    page.gauge(
+        "calls_active",
+        "Records of calls and users whose home is here.",
+        status.calls_active,
+    );
     page.family("calls_dormant", "gauge", "Calls kept here for another site, by home.");
     for (site, calls) in &status.calls_dormant {
         page.sample("calls_dormant", &format!(r#"{{home="{site}"}}"#), *calls);
@@ -386,3 +394,6 @@ fn tier(page: &mut Page, status: &StatusReply) {
     page.counter("resumes", "Calls handed on with unreleased effects.", status.resumes);
     page.counter("timers_handed", "Due timers handed to engines.", status.timers_handed);
 }
+
+#[cfg(test)]
+mod tests;

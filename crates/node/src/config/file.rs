@@ -128,6 +128,8 @@ pub struct Config {
     pub spill: Option<Spill>,
     /// Where calls that ended are written down.
     pub accounting: Option<Accounting>,
+    /// Where an engine sends a copy of each SIP message.
+    pub capture: Option<super::capture::Capture>,
     /// Where recordings are kept.
     pub storage: Option<super::storage::Section>,
     /// Phones and boxes can subscribe.

@@ -37,7 +37,12 @@ impl Site {
                 Ok(Body::metrics(&status::of_site(self, now), crossing.as_ref()))
             }
             Ask::Sites => self.sites(now),
-            Ask::Calls { cursor, limit, marked } => self.calls(now, cursor, limit, marked),
+            Ask::Calls { cursor, limit, number: Some(number), .. } => {
+                self.search(now, cursor, limit, &number)
+            }
+            Ask::Calls { cursor, limit, marked, number: None } => {
+                self.calls(now, cursor, limit, marked)
+            }
             Ask::Call(key) => self.call(now, key),
             Ask::Registrations { cursor, limit } => self.registrations(now, cursor, limit),
             Ask::Resources(listing) => {
@@ -112,7 +117,8 @@ impl Site {
         let next = (page.len() == limit).then(|| page.last().map(CallKey::to_string));
         let lines = page.iter().filter_map(|key| replica.get(now, *key));
         let calls = lines.map(|story| status::call_line(&story)).collect();
-        Body::json(&CallsReply { calls, next: next.flatten() })
+        let partitions = replica.map().partitions.len().max(1) as u64;
+        Body::json(&CallsReply { calls, next: next.flatten(), not_searched: 0, partitions })
     }
 
     fn call(&mut self, now: Instant, key: CallKey) -> Answer {

@@ -50,6 +50,7 @@ impl EngineSeat {
             None => bytes,
         };
         self.refusals.note(now, to.addr, &bytes);
+        self.capture.iter().for_each(|capture| capture.leaves(to, &bytes));
         self.transmitted += 1;
         self.door.transmit(now, to, name, bytes);
     }

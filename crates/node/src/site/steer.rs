@@ -9,7 +9,7 @@ use admin_api::{
 use replica::SiteOrder;
 use site_gate::{GateInput, Steer};
 use tier_protocol::partition::Sweep;
-use tier_protocol::{Progress, Return};
+use tier_protocol::{Census, Progress, Return};
 use vocab::{Instant, SiteId};
 
 use super::answers::keeps_gate;
@@ -20,6 +20,10 @@ use crate::admin::{Answer, Body, Refusal};
 #[derive(Debug, Default)]
 pub(crate) struct Whole {
     pub(crate) active: u64,
+    /// Those of them with which nothing is lost: probes, and what is over for every site.
+    pub(crate) over: u64,
+    /// Of each partition; `None` of one that is of an older release.
+    pub(crate) censuses: Vec<Option<Census>>,
     pub(crate) refills: u64,
     pub(crate) moved: BTreeMap<SiteId, u64>,
     pub(crate) dormant: BTreeMap<SiteId, u64>,
@@ -35,6 +39,17 @@ pub(crate) struct Whole {
 }
 
 impl Whole {
+    /// The records that would have to move if the site were to stop.
+    fn living(&self) -> u64 {
+        self.active.saturating_sub(self.over)
+    }
+
+    /// `None` unless each of the partitions has told its own.
+    fn census(&self, partitions: u64) -> Option<Census> {
+        let add = |sum: Census, one: &Option<Census>| Some(sum.plus((*one)?));
+        self.censuses.iter().try_fold(Census::default(), add).filter(|_| self.told >= partitions)
+    }
+
     fn add(&mut self, one: Progress) {
         let Progress {
             active,
@@ -48,7 +63,12 @@ impl Whole {
             heard: _,
             activating,
             deleting,
+            census,
+            over,
+            load: _,
         } = one;
+        self.censuses.push(census);
+        self.over += over;
         self.activating.extend(activating);
         self.deleting.extend(deleting);
         for (site, sweep) in swept {
@@ -126,7 +146,7 @@ impl Site {
         let steering = gate.steering;
         let evacuation = steering.evacuate_to.map(|to| Evacuation {
             to: to.0,
-            left: whole.active,
+            left: whole.living(),
             wanted: gate.wanting.contains(&to),
         });
         let retarget = steering.backup_to.map(|to| Retarget {
@@ -143,7 +163,11 @@ impl Site {
         };
         let (partitions, partitions_told) = (gate.partitions, whole.told);
         let sweeps = whole.swept.iter().map(|(site, sweep)| (site.0, *sweep)).collect();
+        let own = whole.census(partitions).map(|census| (SiteId(self.config.site.id), census));
+        let censuses = seat.loads.censuses().chain(own);
         Ok(SitesReply {
+            census: censuses.map(|(site, it)| (site.0, crate::status::census(it))).collect(),
+            takeovers: seat.loads.takeovers(),
             evacuation,
             returning,
             retarget,
@@ -179,7 +203,7 @@ impl Site {
             return Err(Refusal::bad(format!("this node is of site {here}: ask site {from}")));
         }
         keeps_gate(seat)?;
-        let calls = seat.progress(now).active;
+        let calls = seat.progress(now).living();
         let what = match to {
             None => "the evacuation is over; its calls come home as soon as they can".to_owned(),
             Some(to) => {

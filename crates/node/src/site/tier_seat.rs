@@ -8,10 +8,12 @@ use replica::{PeerNews, Replica, SiteInput};
 use site_gate::{Gate, GateInput, GateOutput};
 use tier_protocol::frame::TierFrame;
 use tier_protocol::{
-    Command, GateBound, PROTOCOL_VERSION, PartitionView, Record, Reply, SiteMap, SiteState,
+    Command, GateBound, PROTOCOL_VERSION, PartitionView, Record, Reply, SiteMap, SiteMessage,
+    SiteState,
 };
 use vocab::{CallKey, EngineId, Instant, PartitionId, ReplicaId, SiteId, ViewNumber};
 
+use super::load::Loads;
 use super::partitions::{conflicts, dropped_text};
 use super::peers::Myself;
 use super::shared::{Shared, new_replica_id};
@@ -52,6 +54,7 @@ pub(crate) struct TierSeat {
     engines: BTreeMap<u64, EngineLink>,
     engine_links: BTreeMap<EngineId, u64>,
     pub(crate) sites: SiteLinks,
+    pub(crate) loads: Loads,
     replica_wake_at: Instant,
     gate_wake_at: Instant,
     /// The call that [`Self::record`] asks for at this moment: its answer goes to no engine.
@@ -126,6 +129,7 @@ impl TierSeat {
             engines: BTreeMap::new(),
             engine_links: BTreeMap::new(),
             sites,
+            loads: Loads::default(),
             replica_wake_at: Instant::NEVER,
             gate_wake_at: Instant::NEVER,
             asked: None,
@@ -327,6 +331,10 @@ impl TierSeat {
         input: GateInput,
         messages: &mut VecDeque<CoreInput>,
     ) {
+        if let GateInput::FromSite { site, message: SiteMessage::Load { load } } = input {
+            return self.loads.hear(site, load);
+        }
+        self.loads.note(&input, self.own_engine);
         self.gate.handle_input(now, input);
         if let Some(file) = &mut self.schema_file {
             file.keep(self.gate.schemas());
@@ -373,7 +381,10 @@ impl TierSeat {
     }
 
     /// Carries a message of this replica to the gate, wherever it is kept.
-    fn tell_gate(&mut self, output: GateBound, messages: &mut VecDeque<CoreInput>) {
+    fn tell_gate(&mut self, mut output: GateBound, messages: &mut VecDeque<CoreInput>) {
+        if let GateBound::Progress(progress) = &mut output {
+            progress.load.extend(self.loads.own.clone());
+        }
         let partition = self.replica.view().partition;
         if self.keeps_gate() {
             messages.push_back(CoreInput::Gate(GateInput::FromReplica { partition, output }));
@@ -560,6 +571,9 @@ impl TierSeat {
             }
             (Some(Dialler::Engine(engine)), TierFrame::Command { partition: _, command }) => {
                 messages.push_back(CoreInput::Replica(replica::Input::Command { engine, command }));
+            }
+            (Some(Dialler::Engine(engine)), TierFrame::Load { load }) => {
+                self.loads.hear_engine(engine, load);
             }
             (Some(Dialler::Engine(_)), TierFrame::Routed { homes }) => {
                 self.take_routed(homes, messages);

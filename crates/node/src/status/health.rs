@@ -65,6 +65,7 @@ pub(crate) fn of_witness(name: &str, picture: &[Seen], uptime: Duration) -> Stat
         version: env!("CARGO_PKG_VERSION").into(),
         state: state_word(true),
         uptime_ms: ms(uptime),
+        process: crate::process::status(),
         witness: Some(WitnessStatus {
             name: name.into(),
             sites: picture.iter().map(site).collect(),

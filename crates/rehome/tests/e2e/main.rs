@@ -25,6 +25,7 @@ mod many_sites;
 mod nat;
 mod next_hops;
 mod no_affinity;
+mod numbers;
 mod order;
 mod prack;
 mod quarantine;

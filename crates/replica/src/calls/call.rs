@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use tier_protocol::{CopiedState, Record, RecordHeader, SCHEMA_FIRST, Tombstone, Veto};
+use tier_protocol::{CopiedState, Phase, Record, RecordHeader, SCHEMA_FIRST, Tombstone, Veto};
 use vocab::{Epoch, Instant, SiteId, Stamp};
 
 use crate::calls::agenda::{Armed, Kind};
@@ -130,6 +130,10 @@ pub(crate) struct Call {
     /// Where it is listed.
     pub(super) place: Place,
     pub(super) counted_bytes: usize,
+    /// What its engine said that it is, or what its header shows.
+    pub(super) phase: Option<Phase>,
+    /// What the census has it as.
+    pub(super) counted_as: Option<Phase>,
 }
 
 impl Call {
@@ -312,6 +316,7 @@ impl Call {
             is_condemned: self.sentence == Sentence::ToEnd,
             is_torn_down: self.sentence == Sentence::Lingers,
             veto: self.veto,
+            phase: self.phase,
         }
     }
 
@@ -341,6 +346,7 @@ impl Call {
         self.known_elsewhere = state.known_elsewhere;
         self.ends_when_free = state.ends_when_free;
         self.veto = state.veto;
+        self.phase = state.phase;
     }
 
     pub(super) fn place_now(&self, here: SiteId) -> Place {

@@ -109,6 +109,7 @@ impl Calls {
             (false, false) => Boundary::Never,
         };
         call.known_elsewhere |= may_be_known;
+        call.hear_phase(flags.phase);
         call.life = life_after(call.life, ended && is_home, is_moved);
         call.broken_locks = 0;
         call.not_before = Instant(0);
@@ -212,6 +213,7 @@ impl Calls {
             not_before: call.not_before,
             place: call.place,
             counted_bytes: call.counted_bytes,
+            counted_as: call.counted_as,
             ..Call::default()
         };
         self.reindex(key);

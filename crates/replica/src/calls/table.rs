@@ -8,14 +8,18 @@
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::ops::Bound;
 
-use tier_protocol::CopiedState;
+use tier_protocol::{Census, CopiedState, Phase};
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, Version, ViewNumber};
 
 use crate::calls::call::Place;
+use crate::calls::census::counts_as;
 use crate::values::Parts;
 
 /// No site has this number.
 const NO_SITE: SiteId = SiteId(0);
+
+/// No call is put so often that its version needs more bits.
+const VERSION_BITS: u32 = 61;
 
 /// One call. The fields of its stamp stand apart, as together they would take more room.
 #[derive(Clone, Copy, Debug)]
@@ -23,6 +27,7 @@ pub(crate) struct Spilled {
     epoch_n: u64,
     token_view: u64,
     token_counter: u64,
+    /// Above [`VERSION_BITS`] are the bits of its state for which `facts` has no room.
     version: u64,
     /// The comparison's digest of the record.
     digest: u64,
@@ -43,14 +48,14 @@ impl Spilled {
             epoch_n: stamp.epoch.n,
             token_view: stamp.token.view.0,
             token_counter: stamp.token.counter,
-            version: stamp.version.0,
+            version: stamp.version.0 | u64::from(state.bits() >> u16::BITS) << VERSION_BITS,
             digest,
             due_at: due_at.unwrap_or(Instant::NEVER),
             from_n: from.n,
             home: stamp.epoch.site,
             origin,
             from_site: from.site,
-            facts: u16::try_from(state.bits()).unwrap_or(u16::MAX),
+            facts: state.bits() as u16,
         }
     }
 
@@ -76,11 +81,18 @@ impl Spilled {
     pub(crate) fn stamp(&self) -> Stamp {
         let epoch = Epoch { n: self.epoch_n, site: self.home };
         let token = LockToken { view: ViewNumber(self.token_view), counter: self.token_counter };
-        Stamp { epoch, token, version: Version(self.version) }
+        Stamp { epoch, token, version: Version(self.version & ((1 << VERSION_BITS) - 1)) }
     }
 
     pub(crate) fn state(&self) -> CopiedState {
-        CopiedState::of_bits(u32::from(self.facts))
+        let above = (self.version >> VERSION_BITS) as u32;
+        CopiedState::of_bits(above << u16::BITS | u32::from(self.facts))
+    }
+
+    /// What it counts as; `None` unless it lives here.
+    pub(crate) fn counts_as(&self) -> Option<Phase> {
+        let state = self.state();
+        (!state.is_dormant).then(|| counts_as(state.phase, state.has_ended))
     }
 
     pub(crate) fn due_at(&self) -> Option<Instant> {
@@ -108,9 +120,14 @@ pub(crate) struct Table {
     places: BTreeMap<Place, BTreeMap<CallKey, Spilled>>,
     due: BTreeSet<(Instant, CallKey)>,
     len: usize,
+    census: Census,
 }
 
 impl Table {
+    pub(crate) fn census(&self) -> Census {
+        self.census
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.len
     }
@@ -126,6 +143,7 @@ impl Table {
         }
         self.places.entry(spilled.place(here)).or_default().insert(key, spilled);
         self.len += 1;
+        self.census.replace(None, spilled.counts_as());
     }
 
     pub(crate) fn remove(&mut self, key: CallKey) -> Option<Spilled> {
@@ -138,6 +156,7 @@ impl Table {
         }
         self.due.remove(&(spilled.due_at, key));
         self.len -= 1;
+        self.census.replace(spilled.counts_as(), None);
         Some(spilled)
     }
 

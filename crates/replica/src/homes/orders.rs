@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tier_protocol::{Progress, Return, Standing, Steering};
 use vocab::SiteId;
 
-use crate::calls::Calls;
+use crate::calls::{Calls, census};
 use crate::context::Context;
 use crate::homes::Homes;
 use crate::outbound::Outbound;
@@ -143,7 +143,12 @@ impl Homes {
         });
         let is_waking = calls.is_waking() || is_fetching;
         let standing = &self.steering.standing;
+        let census = census::of(calls);
         Progress {
+            census: Some(census),
+            // Another site that misses the end of a call would wake it.
+            over: census.probes + census.lingering.saturating_sub(outbound.removals_len()),
+            load: Vec::new(),
             active: calls.active_len() as u64,
             moved: some(&mut starts.map(|site| (site, calls.moved_len(site) as u64))),
             refills: self.refill.len() as u64,

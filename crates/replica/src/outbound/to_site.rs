@@ -373,6 +373,10 @@ impl ToSite {
         self.marks.values().any(|mark| mark.is_at_risk() && mark.since <= at)
     }
 
+    pub(super) fn removals_len(&self) -> u64 {
+        self.removals as u64
+    }
+
     pub(super) fn stats(&self, now: Instant) -> OutboundStats {
         let at_risk = self.marks.values().filter(|mark| mark.is_at_risk());
         let oldest = at_risk.map(|mark| mark.since).min();

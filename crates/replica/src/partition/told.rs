@@ -1,10 +1,11 @@
 //! What a replica tells of its calls: numbers, lists, and the story of one call.
 
-use tier_protocol::{Record, SetAside};
+use tier_protocol::{Load, Record, SetAside, Share};
 use vocab::{CallKey, Instant};
 
 use crate::calls::agenda::Kind;
 use crate::calls::call::Call;
+use crate::calls::census;
 use crate::calls::watchers::Watchers;
 use crate::partition::Partition;
 use crate::stats::{CallStory, CallSummary, LockStory, Stats, ViewStats};
@@ -28,6 +29,7 @@ impl<'a> Told<'a> {
         Stats {
             up_for: now.since(cx.began_at),
             active: calls.active_len() as u64,
+            census: census::of(calls),
             dormant: calls.dormant_by_home(),
             stubs: calls.stubs_len() as u64,
             bytes: calls.bytes() as u64,
@@ -51,6 +53,20 @@ impl<'a> Told<'a> {
         }
     }
 
+    /// What the partition holds, without a look at any call.
+    pub(crate) fn load(&self) -> Load {
+        let (calls, limits) = (&self.0.calls, &self.0.cx.config.limits);
+        let share = |used: usize, room: usize| Share { used: used as u64, room: room as u64 };
+        Load {
+            records: share(calls.len(), limits.calls_max),
+            record_bytes: share(calls.bytes(), limits.bytes_max),
+            active: calls.active_len() as u64,
+            dormant: calls.dormant_by_home().into_iter().collect(),
+            census: census::of(calls),
+            ..Load::default()
+        }
+    }
+
     /// A page of the calls held, by rising key, after `cursor`.
     pub(crate) fn summaries(&self, cursor: Option<CallKey>, limit: usize) -> Vec<CallSummary> {
         let page = self.0.calls.keys_after(cursor).take(limit);
@@ -71,6 +87,7 @@ impl<'a> Told<'a> {
                 is_dormant: call.is_dormant(),
                 is_stub: call.is_stub(),
                 is_spilled: false,
+                phase: call.counts_as(),
                 locked_by: call.lock().map(|lock| lock.engine),
                 bytes: call.bytes(),
             });
@@ -83,6 +100,7 @@ impl<'a> Told<'a> {
             is_dormant: spilled.state().is_dormant,
             is_stub: false,
             is_spilled: true,
+            phase: spilled.counts_as(),
             locked_by: None,
             bytes: 0,
         })

@@ -40,6 +40,7 @@ fn numbers(keys: impl Iterator<Item = CallKey>) -> Vec<u8> {
 #[test]
 fn what_is_kept_is_found_again() {
     let state = CopiedState { at_boundary: true, end_told: true, ..CopiedState::default() };
+    let state = CopiedState { phase: Some(Phase::Other), ..state };
     let from = Some(Epoch { n: 7, site: THERE });
     let due_at = Some(Instant(5));
     let full = Parts { due_at, activated_from: from, state, ..parts(HERE, THERE) };

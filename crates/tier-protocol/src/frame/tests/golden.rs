@@ -15,6 +15,7 @@ use vocab::{
 
 use super::*;
 use crate::batch::{self, Entry};
+use crate::census::{Census, Phase, Share};
 use crate::command::{PutFlags, Veto};
 use crate::partition::{Progress, Return, SiteOrder, SiteStatus, Standing, Steering, Sweep};
 use crate::peer::{CopiedCall, CopiedRun, CopiedState, KeyRange, PeerMessage, SpilledCall};
@@ -272,6 +273,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
     let (led_since, slots) = (ViewNumber(7), SlotSet::share(1, 2));
     let half = PartitionView { led_since, slots, ..view.clone() };
     vec![
+        ("load", TierFrame::Load { load: load() }),
         ("view_of_half", TierFrame::View(half)),
         ("hello", hello(0, 0)),
         ("hello_dictionary", hello(1, 0)),
@@ -547,6 +549,33 @@ fn of_keepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
     .collect()
 }
 
+fn load() -> Load {
+    let share = |used| Share { used, room: 1_000 };
+    Load {
+        machine: 1,
+        engines: share(2),
+        primaries: share(3),
+        cpu: share(4),
+        memory: share(5),
+        records: share(6),
+        record_bytes: share(7),
+        active: 8,
+        dormant: vec![(SiteId(2), 9)],
+        calls_per_hour: 10,
+        backup_to: Some(SiteId(2)),
+        census: Census { talking: 1, ringing: 2, registered: 3, lingering: 4, probes: 5 },
+    }
+}
+
+/// An older release reads sixteen bits of a state, and passes over the others.
+#[test]
+fn a_phase_leaves_the_older_bits_of_a_state_alone() {
+    let older = CopiedState { at_boundary: true, veto: Some(Veto::NoAck), ..Default::default() };
+    let newer = CopiedState { phase: Some(Phase::Other), ..older };
+    assert_eq!(newer.bits(), older.bits() | 6 << 16);
+    assert_eq!(CopiedState::of_bits(newer.bits()), newer);
+}
+
 fn map() -> SiteMap {
     let view = PartitionView {
         slots: SlotSet::share(0, 2),
@@ -587,6 +616,7 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         ("batch_stored", SiteMessage::BatchStored { id, partition }),
         ("batch_refused", SiteMessage::BatchRefused { id, partition }),
         ("superseded", SiteMessage::Superseded(vec![Superseded { key, epoch: EPOCH }])),
+        ("load", SiteMessage::Load { load: load() }),
         ("keyset_ask", SiteMessage::KeysetAsk { cursor: Some(key) }),
         ("keyset_page", SiteMessage::KeysetPage { entries, next: Some(key), ask_later: true }),
         ("pull", SiteMessage::Pull { key, ask }),

@@ -1,0 +1,84 @@
+//! `GET /v1/calls?number=`: asks the owner for one step of a search after another, so that calls
+//! get their turns between the steps.
+
+use std::time::{Duration, Instant};
+
+use admin_api::CallsReply;
+use vocab::CallKey;
+
+use super::{Answer, Ask, Body, Owner, Refusal, answer_to, key};
+
+/// After this time a search answers with what it has, and with where it goes on.
+const SEARCH_FOR: Duration = Duration::from_secs(2);
+const NUMBER_BYTES_MAX: usize = 256;
+
+pub(super) async fn search(
+    owner: &Owner,
+    mut cursor: Option<CallKey>,
+    limit: usize,
+    number: &str,
+) -> Answer {
+    let number = as_dialled(number)?;
+    let (began, mut all) = (Instant::now(), CallsReply::default());
+    loop {
+        let (limit, number) = (limit - all.calls.len(), Some(number.clone()));
+        let ask = Ask::Calls { cursor, limit, marked: false, number };
+        let step: CallsReply = answer_to(owner, ask).await?.read()?;
+        let is_full = step.calls.len() >= limit;
+        all.calls.extend(step.calls);
+        all.not_searched += step.not_searched;
+        (all.next, all.partitions) = (step.next, step.partitions);
+        cursor = all.next.as_deref().map(key).transpose()?;
+        if cursor.is_none() || is_full || began.elapsed() >= SEARCH_FOR {
+            return Body::json(&all);
+        }
+    }
+}
+
+/// A phone number without what people write between its digits; any other text as it is.
+fn as_dialled(number: &str) -> Result<String, Refusal> {
+    let is_spacing = |c: char| " -/()".contains(c);
+    let number = match number.chars().all(|c| c.is_ascii_digit() || c == '+' || is_spacing(c)) {
+        true => number.replace(is_spacing, ""),
+        false => number.trim().to_owned(),
+    };
+    if number.is_empty() || number.len() > NUMBER_BYTES_MAX {
+        let wanted = format!("1 to {NUMBER_BYTES_MAX} bytes of a number, a user or a Call-ID");
+        return Err(Refusal::bad(format!("`number` wants {wanted}, as in `number=4711`")));
+    }
+    Ok(number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_is_sought_without_its_spacing() {
+        let sought = |text: &str| as_dialled(text).ok();
+        assert_eq!(sought("+49 (30) 47-11").as_deref(), Some("+49304711"));
+        assert_eq!(sought(" front-desk ").as_deref(), Some("front-desk"));
+        assert_eq!([sought(" - "), sought(&"1".repeat(257))], [None, None]);
+    }
+
+    /// The owner has a call in every second step, and one record in the database in each.
+    #[tokio::test(flavor = "current_thread")]
+    async fn steps_go_on_until_the_page_is_full_or_nothing_is_left() {
+        let (owner, mut events) = crate::event::channel();
+        tokio::spawn(async move {
+            while let Some(crate::event::Event::Admin(ask, answer)) = events.recv().await {
+                let Ask::Calls { cursor, .. } = ask else { panic!("{ask:?}") };
+                let step = cursor.map_or(1, |key| key.0[0] + 1);
+                let calls = vec![admin_api::CallLine::default(); usize::from(step % 2 == 0)];
+                let next = (step < 7).then(|| CallKey([step; 16]).to_string());
+                let reply = CallsReply { calls, next, not_searched: 1, partitions: 1 };
+                answer.send(Body::json(&reply)).unwrap();
+            }
+        });
+        for (limit, calls, steps, has_next) in [(2, 2, 4, true), (100, 3, 7, false)] {
+            let all: CallsReply = search(&owner, None, limit, "1").await.unwrap().read().unwrap();
+            assert_eq!((all.calls.len(), all.not_searched), (calls, steps));
+            assert_eq!(all.next.is_some(), has_next);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Adds to a balancer's view of the sites what only they know: who talks there, and whether each
+//! could carry the other. They are asked through their admin API, where that is configured.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use admin_api::{HealthState, SitesReply};
+use bytes::Bytes;
+use futures_util::future::join_all;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::client::conn::http1;
+use hyper::{Request, header};
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+use tokio::sync::oneshot;
+
+use super::{ANSWER_BYTES_MAX, Orders};
+use crate::admin::{Answer, Body};
+
+/// Who asks in a disaster must not wait for these numbers.
+const ANSWER_WITHIN: Duration = Duration::from_millis(500);
+
+impl Orders {
+    /// Answers with `said` and the numbers of the healthy sites that answer in time.
+    pub(crate) fn add_overview(&self, said: Answer, answer: oneshot::Sender<Answer>) {
+        let sites = self.sites.clone();
+        let completed = async move {
+            let mut all: SitesReply = said?.read()?;
+            let is_healthy = |site: u16| {
+                all.health.get(&site).is_some_and(|health| health.state == HealthState::Healthy)
+            };
+            // Of the processes of a site, only the gatekeeper answers.
+            let asked =
+                sites.iter().filter(|(site, _)| is_healthy(site.0)).flat_map(|(_, whom)| {
+                    let ask = |address: &SocketAddr| get(*address, whom.token.as_deref());
+                    whom.addresses
+                        .iter()
+                        .map(move |at| tokio::time::timeout(ANSWER_WITHIN, ask(at)))
+                });
+            let asked: Vec<_> = asked.collect();
+            for told in join_all(asked).await.into_iter().flatten().flatten() {
+                all.census.extend(told.census.get(&told.here).map(|own| (told.here, *own)));
+                all.takeovers.extend(told.takeovers.into_iter().filter(|it| it.by == told.here));
+            }
+            all.takeovers.sort_by_key(|takeover| takeover.home);
+            Body::json(&all)
+        };
+        // A client that went away needs no answer.
+        tokio::spawn(async move { drop(answer.send(completed.await)) });
+    }
+}
+
+async fn get(address: SocketAddr, token: Option<&str>) -> Option<SitesReply> {
+    let stream = TcpStream::connect(address).await.ok()?;
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.ok()?;
+    // Its errors come out at the request, too; it ends with the sender.
+    tokio::spawn(async move { drop(connection.await) });
+    let mut request = Request::get("/v1/sites").header(header::HOST, address.to_string());
+    if let Some(token) = token {
+        request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+    }
+    let response = sender.send_request(request.body(Empty::<Bytes>::new()).ok()?).await.ok()?;
+    let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await.ok()?;
+    serde_json::from_slice(&body.to_bytes()).ok()
+}

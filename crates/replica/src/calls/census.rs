@@ -1,0 +1,59 @@
+//! What each record that lives here counts as. Engines say it with each put; what an older engine
+//! has put is judged by its header.
+
+use tier_protocol::{Census, Phase, RecordHeader, Veto};
+
+use crate::calls::Calls;
+use crate::calls::call::Call;
+
+/// The records that live here, in memory and in the database.
+pub(crate) fn of(calls: &Calls) -> Census {
+    calls.census.plus(calls.spilled.census())
+}
+
+impl Call {
+    /// Takes what a put says of the record. Only the turn that begins a probe knows it for one.
+    pub(super) fn hear_phase(&mut self, said: Option<Phase>) {
+        let is_left_over = matches!(said, None | Some(Phase::Lingering | Phase::Other));
+        if self.phase != Some(Phase::Probe) || !is_left_over {
+            self.phase = said;
+        }
+    }
+
+    /// Fills in what nobody has said, while the header is at hand.
+    pub(super) fn settle_phase(&mut self) {
+        if self.phase.is_none() && self.is_active() && !self.is_hollow() {
+            self.phase = self.header().map(|header| self.phase_by(header));
+        }
+    }
+
+    fn phase_by(&self, header: &RecordHeader) -> Phase {
+        if self.has_ended() {
+            Phase::Lingering
+        } else if header.topic().is_some() {
+            Phase::Other
+        } else if header.has_hint_of(RecordHeader::REGISTRAR) {
+            Phase::Registered
+        } else if self.was_at_boundary() || self.veto == Some(Veto::NoAck) {
+            Phase::Talking
+        } else {
+            Phase::Ringing
+        }
+    }
+
+    /// What it counts as; `None` unless it lives here.
+    pub(crate) fn counts_as(&self) -> Option<Phase> {
+        self.is_active().then(|| counts_as(self.phase, self.has_ended()))
+    }
+}
+
+/// What a record that lives here counts as. Of one in the database that an older replica has told
+/// of, nothing is known but that it is steady: it is taken for a call.
+pub(super) fn counts_as(phase: Option<Phase>, has_ended: bool) -> Phase {
+    match phase {
+        Some(Phase::Probe) => Phase::Probe,
+        Some(_) | None if has_ended => Phase::Lingering,
+        Some(phase) => phase,
+        None => Phase::Talking,
+    }
+}

@@ -1,0 +1,49 @@
+# What the rules that combine several series do: `promtool test rules alerts.test.yml`.
+rule_files:
+  - alerts.yml
+evaluation_interval: 15s
+
+tests:
+  - name: calls at risk are an alarm of their own only while the other site answers
+    interval: 1m
+    input_series:
+      - series: rehome_at_risk_oldest_seconds{instance="state:8080", own_site="2", site="1"}
+        values: 60x10
+      - series: rehome_peer_alive{instance="gatekeeper:8080", own_site="2", site="1"}
+        values: 0x4 1x5
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="RehomePeerAway"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{alertname="RehomeCallsAtRisk"}', value: 1}]
+
+  - name: failures count, but neither busy callees nor the few calls of a quiet site
+    interval: 1m
+    input_series:
+      - {series: 'rehome_call_answers_total{own_site="1", status="200"}', values: 0+90x15}
+      - {series: 'rehome_call_answers_total{own_site="1", status="503"}', values: 0+10x15}
+      - {series: 'rehome_call_answers_total{own_site="2", status="200"}', values: 0+50x15}
+      - {series: 'rehome_call_answers_total{own_site="2", status="486"}', values: 0+50x15}
+      - {series: 'rehome_call_answers_total{own_site="3", status="408"}', values: 0+1x15}
+    promql_expr_test:
+      - expr: count by (alertname, own_site) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples: [{labels: '{alertname="RehomeCallsFail", own_site="1"}', value: 1}]
+
+  - name: a takeover that would not fit is told after five minutes, with the command
+    interval: 1m
+    input_series:
+      - series: rehome_takeover_fits{instance="10.2.0.1:8080", home="1", by="2"}
+        values: 1 0x10
+    alert_rule_test:
+      - {alertname: RehomeTakeoverWouldNotFit, eval_time: 5m, exp_alerts: []}
+      - alertname: RehomeTakeoverWouldNotFit
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "10.2.0.1:8080", home: "1", by: "2"}
+            exp_annotations:
+              summary: Site 2 could not carry the load of site 1
+              description: >-
+                `rehome sites --admin http://10.2.0.1:8080` says what it is short of.
