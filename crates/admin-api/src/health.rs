@@ -29,8 +29,28 @@ pub struct SiteHealth {
     pub observers: Vec<Observation>,
     /// What was done about it, or should be; absent when there is nothing to do.
     pub advice: Option<String>,
-    /// The commands that do it, in their order.
+    /// The commands of `steps`.
     pub commands: Vec<String>,
+    /// What is still to be done, in order.
+    pub steps: Vec<Step>,
+}
+
+/// An order that a balancer recommends.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Step {
+    /// A few words, as for a button.
+    pub title: String,
+    /// A sentence that says what will change.
+    pub effect: String,
+    /// The site whose admin address takes the order; absent for the balancer itself.
+    pub site: Option<u16>,
+    /// The path to post to.
+    pub path: String,
+    /// The JSON to post.
+    pub body: String,
+    /// The same order as a command that can be pasted.
+    pub command: String,
 }
 
 /// What one observer says of a site.

@@ -35,7 +35,7 @@ pub use call::{CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDe
 pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
 pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
-pub use health::{HealthState, Observation, ProbedSite, SiteHealth, WitnessStatus};
+pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
 pub use next_hop::{HopState, NextHop};
 pub use numbers::{Census, Need, Process, Takeover};
 pub use partitions::{

@@ -69,6 +69,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("WitnessStatus", &WitnessStatus::default());
     check("ProbedSite", &ProbedSite::default());
     check("SiteHealth", &SiteHealth::default());
+    check("Step", &Step::default());
     check("Observation", &Observation::default());
     check("SitesReply", &SitesReply::default());
     check("CallLine", &CallLine::default());

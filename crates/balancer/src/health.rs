@@ -25,7 +25,7 @@ use std::time::Duration;
 use vocab::{Instant, SiteId};
 
 use crate::Policy;
-pub use advice::Advice;
+pub use advice::{Advice, Step};
 use evidence::{Evidence, Observers};
 pub use evidence::{Kind, Observed, Observer};
 
@@ -185,6 +185,10 @@ pub struct Judge {
     config: Config,
     sites: BTreeMap<SiteId, Site>,
     policy: Policy,
+    /// The shares in new calls at the start, which are those of the configuration.
+    first_weights: BTreeMap<SiteId, u32>,
+    /// Sites whose calls were routed away, until they have them and their new calls again.
+    away: BTreeSet<SiteId>,
     acted: Option<FailOver>,
     outputs: VecDeque<Output>,
     /// The moment of the last input.
@@ -206,7 +210,18 @@ impl Judge {
             observers: Observers::default(),
         };
         let sites = sites.into_iter().map(|site| (site, begun())).collect();
-        Self { config, sites, policy, acted: None, outputs: VecDeque::new(), judged_at: now }
+        let mut judge = Self {
+            config,
+            sites,
+            policy: Policy::default(),
+            first_weights: policy.weights.clone(),
+            away: BTreeSet::new(),
+            acted: None,
+            outputs: VecDeque::new(),
+            judged_at: now,
+        };
+        judge.follow(policy);
+        judge
     }
 
     /// The door in.
@@ -217,7 +232,7 @@ impl Judge {
                     site.observers.note(now, observer, answers, valid_for);
                 }
             }
-            Input::Policy(policy) => self.policy = policy,
+            Input::Policy(policy) => self.follow(policy),
             Input::Activation { home, answer } => self.note_answer(now, home, answer),
             Input::Wake => {}
         }
@@ -265,6 +280,13 @@ impl Judge {
         self.sites.get(&site).map(Site::standing)
     }
 
+    fn follow(&mut self, policy: Policy) {
+        self.policy = policy;
+        let routed = self.policy.serves.iter().filter(|(home, by)| home != by);
+        let all = routed.map(|(home, _)| home).chain(&self.away).copied();
+        self.away = all.filter(|home| !advice::is_back(self, *home)).collect();
+    }
+
     fn act(&mut self, now: Instant) {
         if let Some(acted) = &self.acted
             && self.standing(acted.home) == Some(Standing::Healthy)
@@ -290,7 +312,7 @@ impl Judge {
         });
         let Some((home, to)) = dead else { return };
         let weights = self.policy.weights.clone();
-        self.policy = without(&self.policy, home, to);
+        self.follow(without(&self.policy, home, to));
         self.outputs.push_back(Output::SetPolicy(self.policy.clone()));
         let order = match self.config.orderable.contains(&to) {
             true => {

@@ -150,10 +150,15 @@ impl Client {
             Some(status) => {
                 let said = serde_json::from_str::<admin_api::ErrorReply>(body);
                 let error = said.map_or_else(|_| body.trim().to_owned(), |reply| reply.error);
-                Err(ClientError::Refused { status, error })
+                Err(ClientError::Refused { status, error: self.completed(&error) })
             }
             None => Err(ClientError::Unreadable("it is no HTTP".into())),
         }
+    }
+
+    /// Names this node in the commands that `text` recommends.
+    pub(crate) fn completed(&self, text: &str) -> String {
+        crate::address::completed(text, &self.host)
     }
 
     fn exchange(&self, method: &str, path: &str, body: &str) -> std::io::Result<String> {

@@ -35,8 +35,10 @@ use tell::TellArguments;
 /// Which node, and for whom to print.
 #[derive(Clone, Debug, Args)]
 pub struct Target {
-    /// The node's admin address.
-    #[arg(long, default_value = "http://127.0.0.1:8080", value_name = "URL")]
+    /// The node's admin address; REHOME_ADMIN when absent.
+    // The last one counts, as a script may add its own to a command that a balancer recommends.
+    #[arg(long, default_value = crate::address::first_by_default(), value_name = "URL")]
+    #[arg(overrides_with = "admin")]
     pub admin: String,
     /// The node's token; REHOME_TOKEN when absent.
     #[arg(long)]
@@ -261,6 +263,11 @@ impl Target {
         self.print(&answer, print)
     }
 
+    /// Completes the commands that a text for people recommends.
+    fn with_hints(&self, text: String) -> Result<String, ClientError> {
+        Ok(if self.json { text } else { self.client()?.completed(&text) })
+    }
+
     fn print<T: Serialize>(
         &self,
         answer: &T,
@@ -278,7 +285,9 @@ impl Target {
 /// Asks and returns what is to be printed.
 pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
     match command {
-        Command::Status(target) => target.get::<StatusReply>("/v1/status", print::status),
+        Command::Status(target) => {
+            target.with_hints(target.get::<StatusReply>("/v1/status", print::status)?)
+        }
         Command::Partitions(arguments) => partitions::run(arguments),
         Command::Sites(target) => target.get::<SitesReply>("/v1/sites", print::sites),
         Command::Statistics(arguments) => statistics::run(arguments),
@@ -305,7 +314,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Backup(BackupCommand::Activate { site, force, stop, wait, target }) => {
             match stop {
                 true => steer::stop_activating(*site, target),
-                false => steer::activate(*site, *force, *wait, target),
+                false => target.with_hints(steer::activate(*site, *force, *wait, target)?),
             }
         }
         Command::Backup(BackupCommand::Delete { site, force, wait, target }) => {

@@ -3,6 +3,7 @@
 //! Each command asks one process and prints the answer for people or, with `--json`, for programs.
 //! It fails when the process refused. It keeps no state and knows no call.
 
+mod address;
 pub mod client;
 mod command;
 pub mod demo;

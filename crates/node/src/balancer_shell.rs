@@ -14,6 +14,7 @@ use crate::clock::Clock;
 use crate::event::Event;
 use crate::order::Orders;
 use crate::refusals::RefusalLog;
+use crate::runbook::Runbook;
 use crate::status;
 use crate::streams::Sockets;
 use crate::udp::Udp;
@@ -25,6 +26,7 @@ pub(crate) struct BalancerShell {
     inner: Udp,
     sockets: Sockets,
     orders: Orders,
+    runbook: Runbook,
     wake_at: Instant,
     /// What was logged last: of each site, and of the policy.
     told: BTreeMap<SiteId, Standing>,
@@ -38,7 +40,7 @@ impl BalancerShell {
         core: Balancer,
         clock: Clock,
         (outer, inner, sockets): (Udp, Udp, Sockets),
-        orders: Orders,
+        (orders, runbook): (Orders, Runbook),
     ) -> Self {
         let told_version = core.policy().version;
         let (wake_at, told) = (Instant(0), BTreeMap::new());
@@ -50,6 +52,7 @@ impl BalancerShell {
             inner,
             sockets,
             orders,
+            runbook,
             wake_at,
             told,
             told_version,
@@ -123,17 +126,23 @@ impl BalancerShell {
 
     /// Says in the log how sites are judged when that has changed.
     fn log(&mut self, now: Instant) {
-        for one in self.core.health(now) {
+        let picture = self.core.health(now);
+        self.runbook.follow(now, &picture, &self.orders);
+        for one in picture {
             let (site, standing) = (one.site.0, one.standing);
             if self.told.insert(one.site, standing) == Some(standing) {
                 continue;
             }
-            let advice = one.advice.map(|advice| advice.what).unwrap_or_default();
+            // A field that is `None` is left out of the line.
+            let advice = one.advice.as_ref().map(|advice| advice.what.as_str());
+            let commands = self.runbook.steps(&one).into_iter().map(|step| step.command);
+            let commands = commands.reduce(|first, next| format!("{first} && {next}"));
+            let run = commands.as_deref();
             match standing {
-                Standing::Dead => tracing::error!(site, advice, "the site is dead"),
-                Standing::Suspected | Standing::Recovering | Standing::Healthy => {
-                    tracing::info!(site, ?standing, advice, "the site is judged anew");
-                }
+                Standing::Dead => tracing::error!(site, advice, run, "the site is dead"),
+                Standing::Suspected => tracing::info!(site, advice, "the site is suspected"),
+                Standing::Recovering => tracing::info!(site, advice, "the site answers again"),
+                Standing::Healthy => tracing::info!(site, advice, run, "the site is healthy"),
             }
         }
         let version = self.core.policy().version;
@@ -213,12 +222,18 @@ impl BalancerShell {
     }
 
     fn health(&self, now: Instant) -> BTreeMap<u16, SiteHealth> {
-        status::health::by_site(&self.core.health(now))
+        let picture = self.core.health(now);
+        let mut health = status::health::by_site(&picture);
+        self.runbook.fill(&picture, &mut health);
+        health
     }
 
     fn status(&self, now: Instant) -> admin_api::StatusReply {
         let (stats, picture) = (self.core.stats(), self.core.health(now));
         let mut status = status::of_balancer(&stats, &picture, self.clock.uptime());
+        if let Some(balancer) = &mut status.balancer {
+            self.runbook.fill(&picture, &mut balancer.health);
+        }
         let dropped = self.outer.dropped() + self.inner.dropped();
         status.counters.extend(crate::tap::counters::all());
         status.counters.insert("udp_send_dropped".into(), dropped);

@@ -55,6 +55,7 @@ mod refusals;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/rtp.rs"]
 mod rtp;
+mod runbook;
 mod schema_file;
 #[cfg(test)]
 mod scratch;

@@ -1,4 +1,4 @@
-//! Gives a balancer's order to a site through the site's admin API, as an operator would.
+//! Takes a balancer's orders and questions to a site through its admin API, as an operator would.
 
 mod overview;
 
@@ -7,14 +7,15 @@ use std::fmt::Display;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use admin_api::{ActivateOrder, ErrorReply, OrderReply};
+use admin_api::{ActivateOrder, BackupReply, DormantOfSite, ErrorReply, OrderReply};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1;
-use hyper::{Request, header};
+use hyper::{Method, Request, header};
 use hyper_util::rt::TokioIo;
+use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use vocab::SiteId;
 
 use crate::config::file::Balancer;
@@ -24,6 +25,9 @@ use crate::event::Event;
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 /// A process answers within this, or the next one is asked.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+/// The admin address of a site's gatekeeper, and what it keeps for another site.
+pub(crate) type Kept = (SocketAddr, DormantOfSite);
 
 /// Where each site takes orders.
 pub(crate) struct Orders {
@@ -61,18 +65,43 @@ impl Orders {
             drop(events.send(Event::Ordered { home, answer }).await);
         });
     }
+
+    /// Asks `at` what it keeps for `home`; `None` comes when it does not say that of all its calls.
+    pub(crate) fn kept(&self, home: SiteId, at: SiteId) -> oneshot::Receiver<Option<Kept>> {
+        let (sender, answer) = oneshot::channel();
+        if let Some(whom) = self.sites.get(&at).cloned() {
+            tokio::spawn(async move {
+                let said = whom.ask::<BackupReply>(Method::GET, "/v1/backup", Bytes::new()).await;
+                let whole = said.ok().filter(|(_, it)| it.partitions_told >= it.partitions);
+                let kept = whole.and_then(|(from, mut it)| Some((from, it.kept.remove(&home.0)?)));
+                // Nobody waits for the answer when the site is back.
+                drop(sender.send(kept));
+            });
+        }
+        answer
+    }
 }
 
 impl Whom {
     async fn activate(&self, home: SiteId) -> Result<u64, String> {
         let order = ActivateOrder { site: home.0, force: false };
         let body = serde_json::to_vec(&order).map_err(|error| error.to_string())?;
-        let body = Bytes::from(body);
+        let said = self.ask::<OrderReply>(Method::POST, "/v1/backup/activate", body.into()).await;
+        said.map(|(_, reply)| reply.calls)
+    }
+
+    /// The answer of the first process that does not refuse, with its address.
+    async fn ask<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+    ) -> Result<(SocketAddr, T), String> {
         let mut refusals = Vec::new();
         for address in &self.addresses {
-            let asked = post(*address, self.token.as_deref(), body.clone());
-            match tokio::time::timeout(ANSWER_WITHIN, asked).await {
-                Ok(Ok(calls)) => return Ok(calls),
+            let (token, what) = (self.token.as_deref(), (method.clone(), path, body.clone()));
+            match tokio::time::timeout(ANSWER_WITHIN, exchange(*address, token, what)).await {
+                Ok(Ok(reply)) => return Ok((*address, reply)),
                 Ok(Err(why)) => refusals.push(format!("{address}: {why}")),
                 Err(_) => refusals.push(format!("{address}: no answer")),
             }
@@ -81,7 +110,11 @@ impl Whom {
     }
 }
 
-async fn post(address: SocketAddr, token: Option<&str>, body: Bytes) -> Result<u64, String> {
+async fn exchange<T: DeserializeOwned>(
+    address: SocketAddr,
+    token: Option<&str>,
+    (method, path, body): (Method, &str, Bytes),
+) -> Result<T, String> {
     fn said(error: impl Display) -> String {
         error.to_string()
     }
@@ -89,7 +122,9 @@ async fn post(address: SocketAddr, token: Option<&str>, body: Bytes) -> Result<u
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(said)?;
     // Its errors come out at the request, too; it ends with the sender.
     tokio::spawn(async move { drop(connection.await) });
-    let mut request = Request::post("/v1/backup/activate")
+    let mut request = Request::builder()
+        .method(method)
+        .uri(path)
         .header(header::HOST, address.to_string())
         .header(header::CONTENT_TYPE, "application/json");
     if let Some(token) = token {
@@ -101,7 +136,7 @@ async fn post(address: SocketAddr, token: Option<&str>, body: Bytes) -> Result<u
     let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
     let body = body.map_err(said)?.to_bytes();
     if is_taken {
-        return serde_json::from_slice::<OrderReply>(&body).map(|reply| reply.calls).map_err(said);
+        return serde_json::from_slice(&body).map_err(said);
     }
     let refusal = serde_json::from_slice::<ErrorReply>(&body);
     Err(refusal.map_or_else(|_| "it refuses".to_owned(), |refusal| refusal.error))

@@ -34,6 +34,7 @@ use crate::order::Orders;
 use crate::own_edge::OwnEdge;
 use crate::ports::Ports;
 use crate::queue::{self, Queue};
+use crate::runbook::Runbook;
 use crate::schema_file::SchemaFile;
 use crate::sip_door::SipDoor;
 use crate::site::{
@@ -300,7 +301,7 @@ async fn serve_balancer(config: Config) -> Result<(), StartError> {
         Sockets::open(&config, balancer.listen.ip()).named(|| "[[listener]]".into())?;
     let setting = balancer::Config { edge, ..setting::balancer(&config, balancer) };
     let core = balancer::Balancer::new(clock.now(), setting);
-    let orders = Orders::new(balancer, sender.clone());
+    let orders = (Orders::new(balancer, sender.clone()), Runbook::new(&config, balancer));
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
     run(&mut BalancerShell::new(core, clock, (outer, inner, sockets), orders), clock, events).await
 }

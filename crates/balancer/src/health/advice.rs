@@ -1,18 +1,40 @@
-//! What an operator should do about a site, as text.
+//! What an operator should do about a site: a sentence, and the steps that are still due.
+//!
+//! Deliberately absent: addresses and commands, which only the node knows.
 
 use std::collections::BTreeMap;
 
 use vocab::SiteId;
 
 use super::{FailOver, Judge, Order, Standing, without};
+use crate::Policy;
 
 /// What is done about a site, or should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advice {
     /// In a sentence.
     pub what: String,
-    /// The commands, in their order; none when there is nothing to order now.
-    pub commands: Vec<String>,
+    /// In their order; none when there is nothing to order now.
+    pub steps: Vec<Step>,
+}
+
+/// An order that an operator should give.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Change the policy of the balancer.
+    Route {
+        /// The homes that are meant, each with the site that is to serve its calls.
+        serves: BTreeMap<SiteId, SiteId>,
+        /// The shares of all sites in new calls.
+        weights: BTreeMap<SiteId, u32>,
+    },
+    /// Order `at` to wake the calls of `home`. Only `at` knows whether an operator has done that.
+    Activate {
+        /// The dead site.
+        home: SiteId,
+        /// Who keeps its copies.
+        at: SiteId,
+    },
 }
 
 pub(super) fn of(judge: &Judge, site: SiteId) -> Option<Advice> {
@@ -24,24 +46,26 @@ pub(super) fn of(judge: &Judge, site: SiteId) -> Option<Advice> {
     {
         return Some(done(acted));
     }
+    let (number, by) = (site.0, served_by.0);
     match standing {
         Standing::Dead if served_by == site => Some(fail_over(judge, site)),
+        Standing::Dead => {
+            let keeper = judge.config.backups.get(&site);
+            Some(Advice {
+                what: format!("site {number} is dead; its calls are served by site {by}"),
+                steps: keeper.map(|&at| Step::Activate { home: site, at }).into_iter().collect(),
+            })
+        }
         Standing::Recovering if served_by != site => Some(Advice {
             what: format!(
-                "site {site} answers again, and its calls are served by site {served_by}: wait \
-                 until it is healthy",
-                site = site.0,
-                served_by = served_by.0
+                "site {number} answers again, and its calls are served by site {by}: wait until it \
+                 is healthy"
             ),
-            commands: Vec::new(),
+            steps: Vec::new(),
         }),
-        Standing::Healthy if served_by != site => Some(fail_back(judge, site, served_by)),
-        Standing::Healthy | Standing::Suspected | Standing::Recovering | Standing::Dead => None,
+        Standing::Healthy if judge.away.contains(&site) => Some(fail_back(judge, site, served_by)),
+        Standing::Healthy | Standing::Suspected | Standing::Recovering => None,
     }
-}
-
-fn activate(site: SiteId) -> String {
-    format!("rehome backup activate --site {}", site.0)
 }
 
 fn fail_over(judge: &Judge, site: SiteId) -> Advice {
@@ -51,7 +75,7 @@ fn fail_over(judge: &Judge, site: SiteId) -> Advice {
             "site {number} is dead, and no `backup` in its [[balancer.site]] says who keeps its \
              copies"
         );
-        return Advice { what, commands: Vec::new() };
+        return Advice { what, steps: Vec::new() };
     };
     let mut what = format!("site {number} is dead");
     if judge.standing(to) != Some(Standing::Healthy) {
@@ -63,47 +87,62 @@ fn fail_over(judge: &Judge, site: SiteId) -> Advice {
             false => format!(", after site {}: no second one is given up by itself", home.0),
         };
     }
-    let policy = without(&judge.policy, site, to);
-    let commands = vec![route(site, to, Some(&policy.weights)), activate(site)];
-    Advice { what, commands }
-}
-
-fn route(home: SiteId, by: SiteId, weights: Option<&BTreeMap<SiteId, u32>>) -> String {
-    let shares = weights.map_or_else(String::new, |weights| {
-        let pair = |(site, share): (&SiteId, &u32)| format!("{}={share}", site.0);
-        let pairs: Vec<String> = weights.iter().map(pair).collect();
-        format!(" --weights {}", pairs.join(","))
-    });
-    format!("rehome route set {}={}{shares}", home.0, by.0)
+    let Policy { mut serves, weights, .. } = without(&judge.policy, site, to);
+    serves.retain(|home, by| judge.policy.serves(*home) != *by);
+    let steps = vec![Step::Route { serves, weights }, Step::Activate { home: site, at: to }];
+    Advice { what, steps }
 }
 
 fn done(acted: &FailOver) -> Advice {
     let FailOver { home, to, weights: _, order } = acted;
-    let (home_number, to_number) = (home.0, to.0);
-    let moved = format!("site {home_number} is dead; its calls were sent to site {to_number}");
-    let (more, commands) = match order {
+    let moved = format!("site {} is dead; its calls were sent to site {}", home.0, to.0);
+    let activate = || vec![Step::Activate { home: *home, at: *to }];
+    let (more, steps) = match order {
         Order::Impossible => {
-            ("they wake with their first message, or by order".to_owned(), vec![activate(*home)])
+            ("they wake with their first message, or by order".to_owned(), activate())
         }
         Order::Asked { .. } => ("waking them is being ordered".to_owned(), Vec::new()),
         Order::Again { why, .. } => (format!("waking them is ordered again: {why}"), Vec::new()),
         Order::Taken { calls } => (format!("waking them was ordered ({calls} calls)"), Vec::new()),
-        Order::Failed { why } => {
-            (format!("waking them could not be ordered: {why}"), vec![activate(*home)])
-        }
+        Order::Failed { why } => (format!("waking them could not be ordered: {why}"), activate()),
     };
-    Advice { what: format!("{moved}, {more}"), commands }
+    Advice { what: format!("{moved}, {more}"), steps }
 }
 
 fn fail_back(judge: &Judge, home: SiteId, by: SiteId) -> Advice {
-    let acted = judge.acted.as_ref().filter(|acted| acted.home == home);
-    let (site, by) = (home.0, by.0);
-    Advice {
-        what: format!(
-            "site {site} is healthy and its calls are served by site {by}: send them back, and \
-             new calls as before, when `rehome sites` at site {site} says that nothing is left to \
-             come home"
+    let site = home.0;
+    let what = match by == home {
+        true => format!("site {site} is healthy and has its calls back, but it gets no new ones"),
+        false => format!(
+            "site {site} is healthy and its calls are served by site {}: send them back, and new \
+             calls as before",
+            by.0
         ),
-        commands: vec![route(home, home, acted.map(|acted| &acted.weights))],
+    };
+    let (serves, weights) = ([(home, home)].into(), weights_with(judge, home));
+    Advice { what, steps: vec![Step::Route { serves, weights }] }
+}
+
+/// The shares in new calls once `home` is back. A site that is still away gets none.
+fn weights_with(judge: &Judge, home: SiteId) -> BTreeMap<SiteId, u32> {
+    let acted = judge.acted.as_ref().filter(|acted| acted.home == home);
+    let weights = acted.map_or(&judge.first_weights, |acted| &acted.weights).clone();
+    let away = judge.policy.serves.iter().filter(|(other, by)| **other != home && other != by);
+    let mut usual = Policy { weights, ..Policy::default() };
+    for (other, by) in away {
+        if has_share(&usual.weights, *other) {
+            usual = without(&usual, *other, *by);
+        }
     }
+    usual.weights
+}
+
+/// Whether `home` has its own calls, and new ones if it usually gets any.
+pub(super) fn is_back(judge: &Judge, home: SiteId) -> bool {
+    judge.policy.serves(home) == home
+        && (has_share(&judge.policy.weights, home) || !has_share(&weights_with(judge, home), home))
+}
+
+fn has_share(weights: &BTreeMap<SiteId, u32>, site: SiteId) -> bool {
+    weights.get(&site).is_some_and(|share| *share > 0)
 }

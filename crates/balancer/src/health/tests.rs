@@ -33,6 +33,13 @@ fn own(sites: &[SiteId]) -> Policy {
     Policy::own_calls(sites.iter().copied())
 }
 
+fn route(serves: &[(SiteId, SiteId)], weights: &[u32]) -> Step {
+    let weights = [S1, S2, S3].into_iter().zip(weights.iter().copied()).collect();
+    Step::Route { serves: serves.iter().copied().collect(), weights }
+}
+
+const ACTIVATE: Step = Step::Activate { home: S1, at: S2 };
+
 impl World {
     /// Two sites that back each other up, healthy.
     fn new(auto_failover: bool) -> Self {
@@ -140,10 +147,7 @@ fn a_site_that_all_miss_is_dead_after_a_while_and_only_told() {
     assert_eq!(world.standing(S2), Standing::Healthy);
     let advice = world.advice(S1).expect("something is to be done");
     assert_eq!(advice.what, "site 1 is dead");
-    assert_eq!(
-        advice.commands,
-        ["rehome route set 1=2 --weights 1=0,2=2", "rehome backup activate --site 1"]
-    );
+    assert_eq!(advice.steps, [route(&[(S1, S2)], &[0, 2]), ACTIVATE]);
     world.pass(60 * SECOND);
     assert_eq!(world.acts, []);
 }
@@ -254,14 +258,14 @@ fn a_death_is_acted_upon_once() {
     world.input(Input::Activation { home: S1, answer: Ok(7) });
     let advice = world.advice(S1).expect("it is told");
     assert!(advice.what.ends_with("waking them was ordered (7 calls)"), "{}", advice.what);
-    assert!(advice.commands.is_empty());
+    assert!(advice.steps.is_empty());
     // It comes back, dies again, comes back: its calls are the operator's.
     for _ in 0..3 {
         world.revive(S1);
         world.pass(40 * SECOND);
         assert_eq!(world.standing(S1), Standing::Healthy);
         let advice = world.advice(S1).expect("it is to be sent home");
-        assert_eq!(advice.commands, ["rehome route set 1=1 --weights 1=1,2=1"]);
+        assert_eq!(advice.steps, [route(&[(S1, S1)], &[1, 1])]);
         world.kill(S1);
         world.pass(10 * SECOND);
         assert_eq!(world.standing(S1), Standing::Dead);
@@ -309,6 +313,35 @@ fn calls_that_were_sent_away_by_order_are_left_there() {
 }
 
 #[test]
+fn each_step_by_hand_is_recommended_until_it_is_taken() {
+    let mut world = World::new(false);
+    let set = |world: &mut World, by, weights: [u32; 2]| {
+        let weights = [S1, S2].into_iter().zip(weights).collect();
+        world.input(Input::Policy(Policy { version: 2, serves: [(S1, by)].into(), weights }));
+        world.advice(S1).map(|advice| advice.steps)
+    };
+    assert_eq!(set(&mut world, S1, [0, 1]), None, "new calls go elsewhere for maintenance");
+    world.kill(S1);
+    world.pass(8 * SECOND);
+    assert_eq!(set(&mut world, S2, [0, 1]), Some(vec![ACTIVATE]));
+    world.revive(S1);
+    world.pass(40 * SECOND);
+    let home = Some(vec![route(&[(S1, S1)], &[1, 1])]);
+    assert_eq!(set(&mut world, S2, [0, 1]), home);
+    assert_eq!(set(&mut world, S1, [0, 1]), home, "it gets no new calls yet");
+    assert_eq!(set(&mut world, S1, [3, 1]), None);
+}
+
+#[test]
+fn the_way_home_gives_no_new_calls_to_a_site_that_is_still_away() {
+    let mut world = World::of(&[S1, S2, S3], [(S1, S3), (S2, S3)].into(), false);
+    let (serves, weights) = ([(S1, S3), (S2, S3)].into(), [(S3, 1)].into());
+    world.input(Input::Policy(Policy { version: 2, serves, weights }));
+    let advice = world.advice(S1).expect("it is healthy");
+    assert_eq!(advice.steps, [route(&[(S1, S1)], &[1, 0, 2])]);
+}
+
+#[test]
 fn the_last_living_site_is_never_given_up() {
     let mut world = World::new(true);
     world.kill(S1);
@@ -335,8 +368,7 @@ fn one_after_the_other_the_first_alone_is_given_up() {
     assert_eq!(world.acts.len(), 2, "{:?}", world.acts);
     let advice = world.advice(S2).expect("it is told");
     assert_eq!(advice.what, "site 2 is dead, after site 1: no second one is given up by itself");
-    let route = "rehome route set 2=3 --weights 1=0,2=0,3=3";
-    assert_eq!(advice.commands.first().map(String::as_str), Some(route));
+    assert_eq!(advice.steps.first(), Some(&route(&[(S1, S3), (S2, S3)], &[0, 0, 3])));
 }
 
 #[test]
@@ -356,7 +388,7 @@ fn an_order_that_is_refused_is_given_again_while_the_site_is_dead() {
     assert_eq!(world.acts.len(), 13, "{:?}", world.acts);
     let advice = world.advice(S1).expect("the operator is to order it");
     assert!(advice.what.ends_with("could not be ordered: site 1 answers"), "{}", advice.what);
-    assert_eq!(advice.commands, ["rehome backup activate --site 1"]);
+    assert_eq!(advice.steps, [ACTIVATE]);
 }
 
 #[test]

@@ -14,9 +14,10 @@ use crate::print;
 #[derive(Clone, Debug, Args)]
 pub struct ApplicationsArguments {
     /// The admin addresses of engines of any site, several with commas between them.
+    /// REHOME_ADMIN when absent.
     #[arg(
         long,
-        default_value = "http://127.0.0.1:8080",
+        default_value = crate::address::all_by_default(),
         value_name = "URL,...",
         value_delimiter = ','
     )]

@@ -195,7 +195,7 @@ fn wait_for(
                     good_at = Instant::now();
                 }
                 Seen::NotBegun if good_at.elapsed() > PATIENCE => {
-                    return Err(ClientError::Declined(not_begun(has_begun)));
+                    return Err(ClientError::Declined(client.completed(&not_begun(has_begun))));
                 }
                 Seen::NotBegun => {}
             },
@@ -227,7 +227,7 @@ fn refound(yes: bool, target: &Target) -> Result<String, ClientError> {
         let reply: PartitionsReply = client.get("/v1/partitions")?;
         let status: StatusReply = client.get("/v1/status")?;
         let number = status.view.map(|view| view.partition).unwrap_or_default();
-        return Err(ClientError::Declined(print::refounding(number, &reply)));
+        return Err(ClientError::Declined(client.completed(&print::refounding(number, &reply))));
     }
     let accepted: OrderReply = client.post("/v1/partitions/refound", &())?;
     target.print(&accepted, print::accepted)

@@ -13,9 +13,10 @@ use crate::print::registered::{Registered, table};
 #[derive(Clone, Debug, Args)]
 pub struct RegisteredArguments {
     /// The node's admin address; in a larger site, that of one state process of each partition.
+    /// REHOME_ADMIN when absent.
     #[arg(
         long,
-        default_value = "http://127.0.0.1:8080",
+        default_value = crate::address::all_by_default(),
         value_name = "URL,...",
         value_delimiter = ','
     )]

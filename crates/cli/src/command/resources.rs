@@ -30,9 +30,10 @@ pub struct ResourcesArguments {
     #[arg(long, default_value_t = 100)]
     pub limit: usize,
     /// The node's admin address; in a larger site, that of one state process of each partition.
+    /// REHOME_ADMIN when absent.
     #[arg(
         long,
-        default_value = "http://127.0.0.1:8080",
+        default_value = crate::address::all_by_default(),
         value_name = "URL,...",
         value_delimiter = ','
     )]

@@ -11,9 +11,10 @@ use crate::print;
 #[derive(Clone, Debug, Args)]
 pub struct StatisticsArguments {
     /// The admin addresses of the site's state processes, several with commas between them.
+    /// REHOME_ADMIN when absent.
     #[arg(
         long,
-        default_value = "http://127.0.0.1:8080",
+        default_value = crate::address::all_by_default(),
         value_name = "URL,...",
         value_delimiter = ','
     )]

@@ -25,7 +25,8 @@ fn of(one: &balancer::SiteHealth) -> SiteHealth {
         for_ms: ms(one.since),
         observers: one.observers.iter().map(observation).collect(),
         advice: one.advice.as_ref().map(|advice| advice.what.clone()),
-        commands: one.advice.as_ref().map_or_else(Vec::new, |advice| advice.commands.clone()),
+        // The runbook, which knows the addresses, writes the steps and their commands.
+        ..SiteHealth::default()
     }
 }
 

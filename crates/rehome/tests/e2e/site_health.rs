@@ -60,7 +60,11 @@ fn a_dead_site_is_given_up_by_itself_where_that_is_allowed() {
     let balancer = back.balancer.expect("it is one");
     assert_eq!(balancer.policy_version, 2);
     let commands = balancer.health[&1].commands.clone();
-    assert_eq!(commands, ["rehome route set 1=1 --weights 1=1,2=0"]);
+    let admin = judged.sites.balancer.admin().address;
+    assert_eq!(
+        commands,
+        [format!("rehome route set 1=1 --weights 1=1,2=0 --admin http://{admin}")]
+    );
     stage.say(&format!(
         "{calls} calls held; site 1 killed, dead to all three observers after {dead_after:.1?}, {} \
          calls awake after {awake_after:.1?}, {} BYEs answered; back, and nothing sent home",
@@ -149,7 +153,8 @@ fn by_default_what_should_be_done_is_told_and_works() {
         assert!(told.contains(line), "{line:?} is not in\n{told}");
     }
     let told = run("rehome route show", balancer);
-    assert!(told.contains("recommended        rehome route set 1=2 --weights 1=0,2=1\n"), "{told}");
+    let route = format!("rehome route set 1=2 --weights 1=0,2=1 --admin http://{balancer}");
+    assert!(told.contains(&format!("recommended        {route}\n")), "{told}");
     let told: SitesReply =
         serde_json::from_str(&run("rehome sites --json", balancer)).expect("JSON");
     assert_eq!(told.health[&1].commands.len(), 2);
@@ -157,9 +162,13 @@ fn by_default_what_should_be_done_is_told_and_works() {
     assert!(seen.contains("MISSED for ") && seen.contains("answers in "), "{seen}");
 
     // What is recommended is what helps.
-    let [route, activate] = &health[0].commands[..] else { panic!("{:?}", health[0]) };
-    run(route, balancer);
-    run(activate, judged.sites.two.admin().address);
+    let [route, activate] = &health[0].steps[..] else { panic!("{:?}", health[0]) };
+    assert_eq!((route.site, activate.site), (None, Some(2)));
+    run(&route.command, balancer);
+    assert_eq!(judged.look().0[0].steps, std::slice::from_ref(activate), "it is still due");
+    let taken = judged.sites.two.admin().exchange("POST", &activate.path, &activate.body);
+    assert!(taken.expect("it lives").starts_with(b"HTTP/1.1 200"));
+    judged.wait_health("nothing is left to do", |health| health[0].steps.is_empty());
     judged
         .sites
         .two

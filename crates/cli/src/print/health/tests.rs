@@ -19,6 +19,7 @@ fn a_dead_site_is_told_with_who_says_so_and_what_to_do() {
         ],
         advice: Some("site 1 is dead".into()),
         commands: vec!["rehome route set 1=2".into(), "rehome backup activate --site 1".into()],
+        steps: Vec::new(),
     };
     let mut lines = Lines(String::new());
     add(&mut lines, &[(1, dead)].into());

@@ -1,0 +1,44 @@
+//! Which node a command asks when it names none, and how a hint at another command names it.
+
+use std::sync::LazyLock;
+
+/// Commands that answers recommend for the node that was asked.
+const HINTS: [&str; 6] = [
+    "rehome applications",
+    "rehome partitions",
+    "rehome quarantine list",
+    "rehome return start",
+    "rehome sites",
+    "rehome status",
+];
+
+/// The default of `--admin` for a command that asks several nodes.
+pub(crate) fn all_by_default() -> &'static str {
+    static NAMED: LazyLock<Option<String>> =
+        LazyLock::new(|| std::env::var("REHOME_ADMIN").ok().filter(|named| !named.is_empty()));
+    NAMED.as_deref().unwrap_or("http://127.0.0.1:8080")
+}
+
+/// The default of `--admin` for a command that asks one node.
+pub(crate) fn first_by_default() -> &'static str {
+    all_by_default().split(',').next().unwrap_or_default()
+}
+
+/// Adds `--admin` to the commands that `text` recommends, unless they are meant for another node.
+pub(crate) fn completed(text: &str, host: &str) -> String {
+    // A shell takes the bare brackets of an IPv6 address for a pattern.
+    let quote = if host.contains('[') { "'" } else { "" };
+    let mut pieces = text.split('`').peekable();
+    let mut whole = Vec::new();
+    while let Some(piece) = pieces.next() {
+        let is_meant_here = pieces.peek().is_some_and(|next| !next.starts_with(" at "));
+        whole.push(match HINTS.contains(&piece) && is_meant_here && !whole.is_empty() {
+            true => format!("{piece} --admin {quote}http://{host}{quote}"),
+            false => piece.to_owned(),
+        });
+    }
+    whole.join("`")
+}
+
+#[cfg(test)]
+mod tests;
