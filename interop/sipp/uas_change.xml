@@ -50,6 +50,8 @@ a=rtpmap:8 PCMA/8000
     ]]>
   </send>
 
+  <!-- The INVITE is repeated when both answers were lost, as at a balancer that restarts. -->
+  <recv request="INVITE" optional="true"/>
   <recv request="ACK"/>
   <!-- The change. -->
   <recv request="INVITE"/>

@@ -9,7 +9,8 @@
 //! ```
 //! Deliberately absent: any table that must be right. Whatever depends on an earlier message is
 //! found in the token of a later one, or computed from what a CANCEL and a retransmission repeat.
-//! One table ([`Copies`]) recognises retransmissions, and may forget them.
+//! One table ([`Copies`]) recognises retransmissions, and may forget them; so may another
+//! ([`Waiting`]) that saves phones a retransmission when their site is given up.
 
 mod connections;
 
@@ -33,6 +34,7 @@ use crate::policy::Policy;
 use crate::probe;
 use crate::stats::{Drops, Stats};
 use crate::stream_frame::StreamFrame;
+use crate::waiting::Waiting;
 
 /// A site's judgement of another is worth something for so long; it comes with each pong.
 const PEER_MESSAGE_VALID_FOR: Duration = Duration::from_secs(2);
@@ -183,6 +185,9 @@ pub struct Balancer {
     policy: Policy,
     before: Option<Before>,
     ping_at: Instant,
+    /// When this balancer last went on after standing still, so that its engines seemed silent.
+    resumed_at: Option<Instant>,
+    waiting: Waiting,
     not_sip: Window,
     judge: Judge,
     judge_at: Instant,
@@ -200,6 +205,7 @@ pub struct Balancer {
     bounced: u64,
     refused: u64,
     probes: u64,
+    rerouted: u64,
     drops: Drops,
 }
 
@@ -233,10 +239,12 @@ impl Balancer {
     #[must_use]
     pub fn new(now: Instant, config: Config) -> Self {
         let mut balancer = Self {
-            engines: Engines::new(&config.sites, config.down_after),
+            engines: Engines::new(now, &config.sites, config.down_after),
             policy: config.policy.clone(),
             before: None,
             ping_at: now,
+            resumed_at: None,
+            waiting: Waiting::default(),
             not_sip: Window { opened_at: now, count: 0 },
             judge: Judge::new(
                 now,
@@ -258,6 +266,7 @@ impl Balancer {
             bounced: 0,
             refused: 0,
             probes: 0,
+            rerouted: 0,
             drops: Drops::default(),
             config,
         };
@@ -326,6 +335,7 @@ impl Balancer {
             bounced: self.bounced,
             refused: self.refused,
             probes: self.probes,
+            rerouted: self.rerouted,
             drops: self.drops,
             sites: self.engines.stats(),
         }
@@ -338,6 +348,11 @@ impl Balancer {
             self.before = None;
         }
         if now >= self.ping_at {
+            if now.since(self.ping_at) >= self.config.ping_every {
+                self.resumed_at = Some(now);
+            }
+            // A site that is back gets the repetitions of the phones.
+            drop(self.waiting.take(now, |home| self.engines.is_healthy(self.policy.serves(home))));
             self.ping_at = now + self.config.ping_every;
             for (site, addr) in self.engines.addrs() {
                 // The nonce is the moment of sending: the answer proves the engine alive since.
@@ -375,6 +390,15 @@ impl Balancer {
         self.before = Some(Before { policy: before, forget_at });
         self.pins = Pins::default();
         self.edge.hurry(now);
+        let is_served = |home| self.engines.is_healthy(self.policy.serves(home));
+        for datagram in self.waiting.take(now, is_served) {
+            let (source, bytes) = (datagram.source, datagram.bytes);
+            let scan = Scan::of(&bytes);
+            let call = self.call_of(&scan, scan.token(&self.config.secret), &bytes);
+            self.rerouted += 1;
+            let message = Message { source, bytes: bytes.clone(), call, copy: 0 };
+            self.send_to_site(self.policy.serves(datagram.home), None, message);
+        }
     }
 
     fn take_outside(&mut self, now: Instant, source: Remote, bytes: Bytes) {
@@ -419,9 +443,20 @@ impl Balancer {
         let message = Message { source, bytes: bytes.clone(), call, copy };
         match (probed, token) {
             (Some(site), _) => self.send_probe(site, message),
-            (None, Some(token)) => self.send_to_site(self.policy.serves(token.site), None, message),
+            (None, Some(token)) => self.send_home(now, token.site, message),
             (None, None) => self.begin(now, message, &scan),
         }
+    }
+
+    /// To the site that serves the calls of `home`.
+    fn send_home(&mut self, now: Instant, home: SiteId, message: Message) {
+        let site = self.policy.serves(home);
+        // The edge repeats what came over a connection.
+        let may_wait = self.config.health.auto_failover && !message.source.transport.is_stream();
+        if may_wait && !self.engines.is_healthy(site) {
+            self.waiting.keep(now, home, message.source, &message.bytes);
+        }
+        self.send_to_site(site, None, message);
     }
 
     /// What decides which engine of a site gets a message.
@@ -453,6 +488,11 @@ impl Balancer {
             return self.send_to_site(site, offered_by, message);
         }
         let sites = sites_of_request(&self.policy, source.addr.ip(), scan);
+        // Its first copy may have begun a call there, through this balancer's earlier life.
+        if sites.first().is_some_and(|&site| self.engines.is_first_pong_due(now, site)) {
+            self.drops.no_engine += 1;
+            return;
+        }
         let healthy = |engines: &Engines, sites: &[SiteId]| {
             sites.iter().copied().find(|&site| engines.takes(site, over))
         };
@@ -462,26 +502,7 @@ impl Balancer {
             self.engines.sites().find(|&site| self.engines.takes(site, over))
         });
         let Some(chosen) = chosen else {
-            // The phones of a dead edge come just when the other site is busiest. After a 503 they
-            // may stay away for longer than their calls wait, so the edge repeats the request.
-            let registers = matches!(scan.kind, Kind::Request { method: b"REGISTER", .. });
-            if registers && over.is_stream() && self.engines.may_be_stalled(now) {
-                self.drops.no_engine += 1;
-                return;
-            }
-            match refusal::answer(Refusal::NoEngine, source.addr, &message.bytes, scan) {
-                Some((_, bytes)) if over.is_stream() => {
-                    self.refused += 1;
-                    self.send_by_edge(now, source, bytes);
-                }
-                Some((to, bytes)) => {
-                    self.refused += 1;
-                    self.outside_out += 1;
-                    self.outputs.push_back(Output::Refuse { to, bytes });
-                }
-                None => self.drops.no_engine += 1,
-            }
-            return;
+            return self.refuse(now, &message, scan);
         };
         let before = self.before.as_ref().filter(|before| now < before.forget_at);
         let earlier = before.and_then(|before| {
@@ -500,6 +521,31 @@ impl Balancer {
             self.pins.set(now, message.call, (site, offered_by));
         }
         self.send_to_site(site, offered_by, message);
+    }
+
+    /// No engine is known to serve. A request that is dropped is repeated, and a 503 is final.
+    fn refuse(&mut self, now: Instant, message: &Message, scan: &Scan<'_>) {
+        let source = message.source;
+        let is_stream = source.transport.is_stream();
+        // The phones of a dead edge come just when the other site is busiest. After a 503 they
+        // may stay away for longer than their calls wait, so the edge repeats the request.
+        let registers = matches!(scan.kind, Kind::Request { method: b"REGISTER", .. });
+        let is_too_soon = (registers && is_stream && self.engines.may_be_stalled(now))
+            || self.engines.may_answer_yet(now)
+            || self.resumed_at.is_some_and(|at| now.since(at) < self.config.down_after);
+        let answer = refusal::answer(Refusal::NoEngine, source.addr, &message.bytes, scan);
+        match answer.filter(|_| !is_too_soon) {
+            Some((_, bytes)) if is_stream => {
+                self.refused += 1;
+                self.send_by_edge(now, source, bytes);
+            }
+            Some((to, bytes)) => {
+                self.refused += 1;
+                self.outside_out += 1;
+                self.outputs.push_back(Output::Refuse { to, bytes });
+            }
+            None => self.drops.no_engine += 1,
+        }
     }
 
     fn send_to_site(&mut self, site: SiteId, offered_by: Option<SiteId>, message: Message) {

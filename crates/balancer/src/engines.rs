@@ -66,17 +66,23 @@ pub(crate) struct Engines {
     by_site: BTreeMap<SiteId, Vec<usize>>,
     by_addr: BTreeMap<SocketAddr, usize>,
     down_after: Duration,
+    started_at: Instant,
     /// When any of them last said that it serves connections.
     served_at: Option<Instant>,
 }
 
 impl Engines {
-    pub(crate) fn new(sites: &BTreeMap<SiteId, Vec<SocketAddr>>, down_after: Duration) -> Self {
+    pub(crate) fn new(
+        now: Instant,
+        sites: &BTreeMap<SiteId, Vec<SocketAddr>>,
+        down_after: Duration,
+    ) -> Self {
         let mut engines = Self {
             table: Vec::new(),
             by_site: BTreeMap::new(),
             by_addr: BTreeMap::new(),
             down_after,
+            started_at: now,
             served_at: None,
         };
         for (&site, addrs) in sites {
@@ -193,6 +199,19 @@ impl Engines {
     /// Whether an engine has served connections so lately that it may do so again in a moment.
     pub(crate) fn may_be_stalled(&self, now: Instant) -> bool {
         self.served_at.is_some_and(|at| now.since(at) < STALL_MAX)
+    }
+
+    /// Whether this balancer is so new that an engine which has not answered may just be busy.
+    pub(crate) fn may_answer_yet(&self, now: Instant) -> bool {
+        now.since(self.started_at) < STALL_MAX
+            && self.table.iter().any(|engine| engine.state == State::Unknown)
+    }
+
+    /// Whether nobody knows yet if `site` serves, as the first pings have not had their time.
+    pub(crate) fn is_first_pong_due(&self, now: Instant, site: SiteId) -> bool {
+        now.since(self.started_at) < self.down_after
+            && !self.is_healthy(site)
+            && self.table.iter().any(|engine| engine.site == site && engine.state == State::Unknown)
     }
 
     /// The operating system says that nobody listens there.

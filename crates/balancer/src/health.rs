@@ -229,6 +229,9 @@ impl Judge {
         match input {
             Input::Observed { observer, site, answers, valid_for } => {
                 if let Some(site) = self.sites.get_mut(&site) {
+                    // A report that has run out meanwhile breaks the agreement, even if it is now
+                    // renewed: a balancer that stood still has not missed the site all that time.
+                    site.judge(now, &self.config);
                     site.observers.note(now, observer, answers, valid_for);
                 }
             }
@@ -276,7 +279,7 @@ impl Judge {
         self.sites.iter().map(of).collect()
     }
 
-    fn standing(&self, site: SiteId) -> Option<Standing> {
+    pub(crate) fn standing(&self, site: SiteId) -> Option<Standing> {
         self.sites.get(&site).map(Site::standing)
     }
 

@@ -22,6 +22,7 @@ mod policy;
 mod probe;
 mod stats;
 mod stream_frame;
+mod waiting;
 pub mod witness;
 
 pub use balancer::{Balancer, Config, Input, Output, Reason};

@@ -27,6 +27,8 @@ pub struct Stats {
     pub refused: u64,
     /// Probes of witnesses that were passed on.
     pub probes: u64,
+    /// Datagrams that had found no engine, and were sent when the route changed.
+    pub rerouted: u64,
     /// What was dropped, by cause.
     pub drops: Drops,
     /// By rising site.

@@ -123,8 +123,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
         }
         lines.add("without engine", balancer.dropped);
         health::add(&mut lines, &balancer.health);
-        let acts = if balancer.auto_failover { "acted upon, once" } else { "only told" };
-        lines.add("a site's death is", acts);
+        lines.add("automatic failover", if balancer.auto_failover { "on" } else { "off" });
     }
     if let Some(witness) = &status.witness {
         health::witness(&mut lines, witness);

@@ -87,7 +87,7 @@ pub(crate) type Answer = Result<Body, Refusal>;
 #[derive(Debug)]
 pub(crate) struct Body {
     content_type: &'static str,
-    text: String,
+    pub(crate) text: String,
 }
 
 impl Body {

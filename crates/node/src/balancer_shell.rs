@@ -14,6 +14,7 @@ use crate::clock::Clock;
 use crate::event::Event;
 use crate::order::Orders;
 use crate::refusals::RefusalLog;
+use crate::route_file::{Route, RouteFile};
 use crate::runbook::Runbook;
 use crate::status;
 use crate::streams::Sockets;
@@ -27,6 +28,7 @@ pub(crate) struct BalancerShell {
     sockets: Sockets,
     orders: Orders,
     runbook: Runbook,
+    route_file: Option<RouteFile>,
     wake_at: Instant,
     /// What was logged last: of each site, and of the policy.
     told: BTreeMap<SiteId, Standing>,
@@ -53,11 +55,28 @@ impl BalancerShell {
             sockets,
             orders,
             runbook,
+            route_file: None,
             wake_at,
             told,
             told_version,
             refusals,
             refusal_log,
+        }
+    }
+
+    /// Puts the policy of this file in force, and writes each later one there.
+    pub(crate) fn keep_policy_in(&mut self, file: RouteFile) {
+        if let Some(policy) = file.read() {
+            self.core.handle_input(self.clock.now(), Input::SetPolicy(policy));
+            self.told_version = self.core.policy().version;
+        }
+        self.route_file = Some(file);
+    }
+
+    fn keep_policy(&mut self) {
+        self.told_version = self.core.policy().version;
+        if let Some(file) = &self.route_file {
+            file.keep(self.core.policy());
         }
     }
 
@@ -147,7 +166,7 @@ impl BalancerShell {
         }
         let version = self.core.policy().version;
         if version != self.told_version {
-            self.told_version = version;
+            self.keep_policy();
             tracing::warn!(version, "the routing policy was changed, as a site is dead");
         }
     }
@@ -245,13 +264,8 @@ impl BalancerShell {
     }
 
     fn route(&self, now: Instant) -> RouteReply {
-        let policy = self.core.policy();
-        RouteReply {
-            version: policy.version,
-            serves: policy.serves.iter().map(|(home, by)| (home.0, by.0)).collect(),
-            weights: policy.weights.iter().map(|(site, weight)| (site.0, *weight)).collect(),
-            health: self.health(now),
-        }
+        let Route { version, serves, weights } = self.core.policy().into();
+        RouteReply { version, serves, weights, health: self.health(now) }
     }
 
     fn set_route(&mut self, now: Instant, order: RouteOrder) -> Answer {
@@ -274,7 +288,7 @@ impl BalancerShell {
         }
         self.core.handle_input(now, Input::SetPolicy(Policy { version, serves, weights }));
         tracing::info!(version, "the routing policy changed");
-        self.told_version = version;
+        self.keep_policy();
         Body::json(&self.route(now))
     }
 }

@@ -45,6 +45,7 @@ mod names;
 mod ng;
 mod notices;
 mod order;
+mod other_balancers;
 mod own_edge;
 mod own_secret;
 mod place;
@@ -52,6 +53,7 @@ pub mod ports;
 mod process;
 mod queue;
 mod refusals;
+mod route_file;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/rtp.rs"]
 mod rtp;

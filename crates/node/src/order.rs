@@ -35,11 +35,12 @@ pub(crate) struct Orders {
     sites: BTreeMap<SiteId, Whom>,
 }
 
+/// A site, or another balancer.
 #[derive(Clone)]
-struct Whom {
+pub(crate) struct Whom {
     /// Of all its processes: who keeps the site's gate takes the order.
-    addresses: Vec<SocketAddr>,
-    token: Option<String>,
+    pub(crate) addresses: Vec<SocketAddr>,
+    pub(crate) token: Option<String>,
 }
 
 impl Orders {
@@ -91,7 +92,7 @@ impl Whom {
     }
 
     /// The answer of the first process that does not refuse, with its address.
-    async fn ask<T: DeserializeOwned>(
+    pub(crate) async fn ask<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,

@@ -34,6 +34,7 @@ use crate::order::Orders;
 use crate::own_edge::OwnEdge;
 use crate::ports::Ports;
 use crate::queue::{self, Queue};
+use crate::route_file::RouteFile;
 use crate::runbook::Runbook;
 use crate::schema_file::SchemaFile;
 use crate::sip_door::SipDoor;
@@ -302,8 +303,13 @@ async fn serve_balancer(config: Config) -> Result<(), StartError> {
     let setting = balancer::Config { edge, ..setting::balancer(&config, balancer) };
     let core = balancer::Balancer::new(clock.now(), setting);
     let orders = (Orders::new(balancer, sender.clone()), Runbook::new(&config, balancer));
+    let mut shell = BalancerShell::new(core, clock, (outer, inner, sockets), orders);
+    if let Some(folder) = &config.site.data_dir {
+        shell.keep_policy_in(RouteFile::new(folder, balancer.listen, &setting::policy(balancer)));
+    }
+    crate::other_balancers::follow(balancer, &sender);
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
-    run(&mut BalancerShell::new(core, clock, (outer, inner, sockets), orders), clock, events).await
+    run(&mut shell, clock, events).await
 }
 
 async fn serve_witness(config: Config) -> Result<(), StartError> {

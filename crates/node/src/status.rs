@@ -483,7 +483,7 @@ pub(crate) fn of_balancer(
     };
     let map = &mut status.counters;
     counters!(map, "balancer", stats, outside_in, repeated, outside_out);
-    counters!(map, "balancer", stats, offered, bounced, refused, probes);
+    counters!(map, "balancer", stats, offered, bounced, refused, probes, rerouted);
     counters!(
         map,
         "balancer",

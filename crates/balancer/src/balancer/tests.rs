@@ -1,6 +1,8 @@
 //! Where datagrams go: by token, by policy, by health.
 
 mod connections;
+mod patience;
+mod weather;
 
 use vocab::{CallKey, EngineId, Token, TokenKind};
 

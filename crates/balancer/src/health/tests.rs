@@ -233,6 +233,18 @@ fn one_who_misses_it_kills_no_site() {
 }
 
 #[test]
+fn the_time_in_which_the_balancer_stood_still_does_not_count() {
+    let mut world = World::new(true);
+    world.kill(S1);
+    world.pass(4 * SECOND);
+    world.now = world.now + Duration::from_millis(1_500);
+    world.say();
+    assert_eq!(world.standing(S1), Standing::Suspected);
+    world.pass(5 * SECOND);
+    assert_eq!(world.standing(S1), Standing::Dead);
+}
+
+#[test]
 fn two_witnesses_are_not_enough_without_the_balancer() {
     let mut world = World::new(true);
     world.says.remove(&S1);

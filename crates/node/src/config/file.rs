@@ -644,6 +644,11 @@ pub struct Balancer {
     /// Home of a call -> the site that serves it; each serves itself when absent.
     #[serde(default)]
     pub serves: BTreeMap<String, u16>,
+    /// The admin addresses of other balancers, whose policy is taken when it is newer.
+    #[serde(default)]
+    pub peers: Addresses,
+    /// Their token.
+    pub peer_token: Option<Secret>,
 }
 
 fn ping_ms() -> u64 {

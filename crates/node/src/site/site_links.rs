@@ -17,6 +17,7 @@ use vocab::SiteId;
 use super::CoreInput;
 use crate::config::Config;
 use crate::link::{Dialling, LinkId, LinkMessage, Links, Outbox};
+use crate::seldom::Seldom;
 
 /// A link that another site dialled.
 struct From {
@@ -46,6 +47,11 @@ pub(crate) struct SiteLinks {
     states: BTreeMap<SiteId, SiteState>,
     /// Links of sites that their certificate does not name.
     misnamed: u64,
+    /// Links of a site that has the id of this one.
+    same_id: u64,
+    /// That was logged, and no proper site has linked since. Links come and go all the time then.
+    has_twin: bool,
+    unknown_lines: Seldom,
 }
 
 impl SiteLinks {
@@ -63,6 +69,9 @@ impl SiteLinks {
             from: BTreeMap::new(),
             states: BTreeMap::new(),
             misnamed: 0,
+            same_id: 0,
+            has_twin: false,
+            unknown_lines: Seldom::default(),
         }
     }
 
@@ -104,7 +113,7 @@ impl SiteLinks {
     /// Links that did not come to stand, by the names of their counters.
     pub(crate) fn counters(&self) -> Vec<(&'static str, u64)> {
         let counts = self.links.iter().flat_map(|links| links.doors.counters());
-        counts.chain([("links_misnamed", self.misnamed)]).collect()
+        counts.chain([("links_misnamed", self.misnamed), ("links_same_id", self.same_id)]).collect()
     }
 
     pub(crate) fn send(&mut self, site: SiteId, message: SiteMessage) {
@@ -182,7 +191,9 @@ impl SiteLinks {
         messages: &mut VecDeque<CoreInput>,
     ) {
         self.to.insert(site, (index, outbox));
-        tracing::info!(site = site.0, "linked to a site");
+        if !self.may_be_twin(site) {
+            tracing::info!(site = site.0, "linked to a site");
+        }
         messages.push_back(CoreInput::Gate(GateInput::LinkUp { site }));
     }
 
@@ -211,15 +222,15 @@ impl SiteLinks {
         if let (None, SiteMessage::Hello { site, .. }) = (known.site, &message) {
             let is_named = known.outbox.may_be(*site);
             known.site = Some(*site).filter(|site| is_named && self.peers.contains_key(site));
+            self.has_twin &= known.site.is_none();
             if !is_named {
                 tracing::warn!(link, site = site.0, "a site's certificate does not name it");
                 self.misnamed += 1;
             }
         }
         let Some(site) = known.site else {
-            tracing::warn!(link, "a link of an unknown site is closed");
             self.from.remove(&link);
-            return;
+            return self.log_unknown(&message);
         };
         if let SiteMessage::Hello { state, .. } = &message {
             self.states.insert(site, *state);
@@ -227,9 +238,40 @@ impl SiteLinks {
         messages.push_back(CoreInput::Gate(GateInput::FromSite { site, message }));
     }
 
+    /// Says why a link that began with `message` was closed.
+    fn log_unknown(&mut self, message: &SiteMessage) {
+        let SiteMessage::Hello { site, .. } = message else {
+            if let Some(left_out) = self.unknown_lines.admit() {
+                tracing::warn!(left_out, "a link is closed, because it began without a greeting");
+            }
+            return;
+        };
+        if *site == self.here {
+            self.same_id += 1;
+            if !std::mem::replace(&mut self.has_twin, true) {
+                tracing::error!(
+                    "two sites have one `site.id`: another process says that it is site {}, as \
+                     this one does, so no call is copied between them. Give each site its own id, \
+                     name the other one in `sites.backup_to` and [[sites.peer]], and restart it",
+                    site.0
+                );
+            }
+        } else if let Some(left_out) = self.unknown_lines.admit() {
+            let site = site.0;
+            tracing::warn!(site, left_out, "a link is closed: its site is not a proven peer");
+        }
+    }
+
+    /// Whether the address of `site` may be that of a site with this one's id.
+    fn may_be_twin(&self, site: SiteId) -> bool {
+        self.has_twin && !self.states.contains_key(&site)
+    }
+
     fn lose(&mut self, site: SiteId, messages: &mut VecDeque<CoreInput>) {
         if self.to.remove(&site).is_some() {
-            tracing::warn!(site = site.0, "the link to a site is lost");
+            if !self.may_be_twin(site) {
+                tracing::warn!(site = site.0, "the link to a site is lost");
+            }
             messages.push_back(CoreInput::Gate(GateInput::LinkDown { site }));
         }
     }

@@ -26,6 +26,7 @@ fn a_balancer_tells_why_it_dropped() {
         bounced: 0,
         refused: 0,
         probes: 0,
+        rerouted: 0,
         drops,
         sites: Vec::new(),
     };

@@ -24,6 +24,7 @@ mod harness;
 mod many_sites;
 mod nat;
 mod next_hops;
+mod night;
 mod no_affinity;
 mod numbers;
 mod order;

@@ -49,7 +49,11 @@ fn start(stage: &Stage) -> (TwoSites, SocketAddr) {
     let [balancer, one, two] = nodes.map(|(name, host, more)| {
         let text = read(&format!("docs/operating/examples/{name}.toml")) + more;
         let part = |it: &str| match it {
-            "secret.hex" | "data/site1" | "data/site2" => stage.path(it).display().to_string(),
+            _ if it == "secret.hex" || it.starts_with("data/") => {
+                stage.path(it).display().to_string()
+            }
+            // The peer that may call.
+            "127.0.7.1" => "127.0.0.1".into(),
             _ if it.starts_with("127.") => free(it).to_string(),
             _ => it.into(),
         };
@@ -87,7 +91,6 @@ fn the_time_limit_holds_after_the_site_has_died() {
     alice.ask(&ack);
     sites.wait_crossed(1);
     sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
 
     let bye = |it: &Heard| it.request(&Method::Bye).map(|_| it.at - answered_at);
     let talked = hear(&mut alice, &mut bob, bye).max(hear(&mut bob, &mut alice, bye));

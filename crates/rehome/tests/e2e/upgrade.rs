@@ -17,14 +17,17 @@ use crate::harness::two_sites::TwoSites;
 use crate::harness::{let_pass, sized, try_wait_for};
 use crate::registrar::{self, INSTANCE, phone::Phone};
 
-const PER_SECOND: u32 = 50;
+const PER_SECOND: u32 = 100;
 /// Longer than it takes to replace two processes, so that calls meet both versions.
-const HOLD: Duration = Duration::from_secs(8);
+const HOLD: Duration = Duration::from_secs(5);
 
-/// Engines one by one, then state processes one by one, as `docs/operating/upgrade.md` says; which
-/// says by what signal engines end, too.
+/// The balancer, engines one by one, then state processes one by one, as
+/// `docs/operating/upgrade.md` says; which says by what signal engines end, too.
 fn roll(many: &mut Many, to: &Path, signal: &str) -> Duration {
     let began = Instant::now();
+    // The balancer is always of this version.
+    many.balancer.replace(Path::new(PROGRAM), "-TERM");
+    many.wait_engines(2);
     for index in 0..many.engines.len() {
         many.engines[index].replace(to, signal);
         wait_linked(&mut many.engines[index]);
@@ -48,7 +51,7 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     let ends_old = if older.is_some() { "-KILL" } else { "-TERM" };
     let (old, name) = older.unwrap_or_else(|| (new.clone(), "this version again".into()));
     ["e", "s"].into_iter().for_each(|names| stage.run_as(names, &old));
-    let calls = sized(1_500, 10_000);
+    let calls = sized(2_500, 20_000);
     let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
     let shape = Shape { partitions: 1, ..Shape::default() };
     let mut many = Many::start(&stage, callee_at, shape);
@@ -70,10 +73,10 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
         told.map(|status| status.counters.get(counter).copied().unwrap_or_default()).sum::<u64>()
     });
     stage.say(&format!(
-        "{calls} calls at {PER_SECOND}/s, each changed and hung up after {} s; 2 engines and 3 \
-         replicas replaced one by one, {name} to this version in {:.1} s, and back in {:.1} s, \
-         {placed} calls placed by then; {} succeeded, {} failed, {} messages repeated by SIPp; {} \
-         records could not be read",
+        "{calls} calls at {PER_SECOND}/s, each changed and hung up after {} s; the balancer, 2 \
+         engines and 3 replicas replaced one by one, {name} to this version in {:.1} s, and back \
+         in {:.1} s, {placed} calls placed by then; {} succeeded, {} failed, {} messages repeated \
+         by SIPp; {} records could not be read",
         HOLD.as_secs(),
         up.as_secs_f64(),
         back.as_secs_f64(),

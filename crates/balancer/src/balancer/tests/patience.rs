@@ -1,0 +1,81 @@
+//! A balancer that cannot know yet refuses nothing, and a new route is found without a repetition.
+
+use super::*;
+
+fn invite(world: &mut World) -> Vec<Sent> {
+    world.outside(&request("INVITE", 1, None))
+}
+
+/// A balancer that has just started, and whose first pings these sites leave unanswered.
+fn started(silent: &[SiteId]) -> World {
+    let mut world = World::new();
+    world.balancer = Balancer::new(world.now, world.balancer.config.clone());
+    world.dead = silent.iter().flat_map(|site| [engine(*site, 0), engine(*site, 1)]).collect();
+    world.drain();
+    world
+}
+
+fn is_refusal(sent: &[Sent]) -> bool {
+    matches!(sent, [Sent::Out(_, text)] if text.starts_with("SIP/2.0 503 "))
+}
+
+#[test]
+fn a_balancer_that_starts_refuses_nothing_while_its_engines_may_still_answer() {
+    let mut world = started(&[SITE1, SITE2]);
+    for _ in 0..10 {
+        assert_eq!(invite(&mut world), []);
+        world.pass(500);
+    }
+    assert!(is_refusal(&invite(&mut world)), "after 5 s they count as down");
+
+    let mut world = started(&[SITE1, SITE2]);
+    world.pass(400);
+    for addr in world.dead.clone() {
+        world.input(Input::EngineUnreachable { addr });
+    }
+    assert!(is_refusal(&invite(&mut world)), "nobody listens at their ports");
+}
+
+#[test]
+fn the_site_whose_pong_comes_first_does_not_get_the_calls_of_the_other() {
+    let mut world = started(&[SITE1]);
+    assert_eq!(invite(&mut world), [], "its first copy may have begun a call at site 1");
+    world.pass(400);
+    assert_eq!(invite(&mut world), [Sent::In(SITE2, None)]);
+}
+
+#[test]
+fn a_balancer_that_stood_still_does_not_blame_its_engines() {
+    let mut world = World::new();
+    world.pass(10_000);
+    world.now = world.now + Duration::from_secs(1);
+    world.balancer.handle_input(world.now, Input::Wake);
+    assert_eq!(invite(&mut world), [], "it comes before the answers to the new pings");
+    assert_eq!(invite(&mut world), [Sent::In(SITE1, None)]);
+}
+
+#[test]
+fn what_came_for_a_missing_site_follows_the_route_once() {
+    let mut world = World::with(acting());
+    let bye = |call| request("BYE", call, Some(&token(SITE1)));
+    world.kill(SITE1);
+    world.outside(&bye(0));
+    world.pass(8_000);
+    for call in [1, 2, 1, 1] {
+        assert_eq!(world.outside(&bye(call)), []);
+    }
+    let sent = world.input(Input::SetPolicy(all_to(2, SITE2)));
+    assert_eq!(sent, [Sent::In(SITE2, None), Sent::In(SITE2, None)]);
+
+    // A site that was back meanwhile has had the repetitions.
+    world.set(own(3));
+    world.outside(&bye(3));
+    world.start(SITE1);
+    world.set(all_to(4, SITE2));
+
+    world.set(own(5));
+    world.kill(SITE1);
+    (0..2_000).for_each(|call| assert_eq!(world.outside(&bye(call)), []));
+    assert_eq!(world.input(Input::SetPolicy(all_to(6, SITE2))).len(), 1_024);
+    assert_eq!(world.balancer.stats().rerouted, 2 + 1_024);
+}
