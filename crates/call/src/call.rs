@@ -48,6 +48,12 @@ impl Call {
         self.crossing.is_empty() && self.local.is_quiet()
     }
 
+    /// Whether somebody rings or talks in it, which is not so in a registration or a subscription.
+    #[must_use]
+    pub fn has_parties(&self) -> bool {
+        !self.crossing.legs.is_empty() || !self.crossing.proxied.is_empty()
+    }
+
     /// Whether it has no dialog and waits only for the timers of a servlet, as a registration does;
     /// or is a subscription or a resource at rest.
     #[must_use]

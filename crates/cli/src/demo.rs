@@ -129,7 +129,10 @@ impl Directory {
                 (std::env::temp_dir().join(name), true)
             }
         };
-        std::fs::create_dir_all(&path).map_err(Problem::during(path.display()))?;
+        // The configurations in it have the secret.
+        let mut folder = std::fs::DirBuilder::new();
+        std::os::unix::fs::DirBuilderExt::mode(folder.recursive(true), 0o700);
+        folder.create(&path).map_err(Problem::during(path.display()))?;
         let mut entries = std::fs::read_dir(&path).map_err(Problem::during(path.display()))?;
         if entries.next().is_some() {
             // The data of an earlier demo would be taken for the sites' own.

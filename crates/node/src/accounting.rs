@@ -9,7 +9,7 @@
 //! it is, and all lines of that write go into a new one. A line may then exist twice; its id shows
 //! that.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -150,10 +150,17 @@ impl Writer {
         Ok(())
     }
 
-    /// Another file, in the place of the one that is there.
+    /// Another file, in the place of the one that is there. It gets the mode of that one, by which
+    /// an operator may have let a billing program in.
     fn begin(&self) -> io::Result<File> {
+        let before = self.path.metadata().ok().filter(std::fs::Metadata::is_file);
         self.turn()?;
-        open(&self.path)
+        let file = open(&self.path)?;
+        if let Some(before) = before {
+            // Records matter more than their mode, which some file systems cannot change.
+            drop(file.set_permissions(before.permissions()));
+        }
+        Ok(file)
     }
 
     /// Gives the file a name by the moment, so that a new one takes its place.
@@ -175,7 +182,7 @@ impl Writer {
 
 /// The file, with a line that a crash cut off ended: it stands alone, and is no JSON.
 fn open(path: &Path) -> io::Result<File> {
-    let mut file = OpenOptions::new().create(true).append(true).read(true).open(path)?;
+    let mut file = crate::private::options().create(true).append(true).read(true).open(path)?;
     let length = file.metadata()?.len();
     if length > 0 {
         use std::os::unix::fs::FileExt as _;

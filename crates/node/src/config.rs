@@ -20,10 +20,12 @@ pub mod next_hops;
 pub mod notifier;
 mod prompts;
 pub mod queue;
+mod reading;
 pub mod registrar;
 mod resolve;
 pub mod ring;
 pub mod services;
+pub mod source;
 pub mod spill;
 pub mod storage;
 pub mod tap;
@@ -43,9 +45,8 @@ use applications::Compiled;
 pub use check::Warning;
 pub use file::{Config, Role};
 pub use mistake::Mistake;
-
-/// Bytes of a configuration file; a larger one is refused unread.
-const FILE_BYTES_MAX: u64 = 1024 * 1024;
+use reading::Reading;
+use source::Source;
 
 /// A name that is not found within this is left out of [`examine`], and so are all after it.
 const LOOK_UP_MAX: Duration = Duration::from_secs(3);
@@ -55,8 +56,9 @@ pub type Checked = Result<(Config, Vec<Warning>), Vec<Mistake>>;
 
 /// Reads and checks a configuration file. `role` overrides the one in the file.
 pub fn load(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
-    let (name, text) = read(path)?;
-    let (mut config, warnings) = parse_with(&name, &text, role, compiled)?;
+    let source = Source::read(path).map_err(|mistake| vec![mistake])?;
+    let (mut config, warnings) = parse_with(&source.name(), &source.text.0, role, compiled)?;
+    config.source = source;
     if let Some(users) = &mut config.users {
         users.configuration = path.is_file().then(|| path.into());
     }
@@ -66,8 +68,10 @@ pub fn load(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
 /// The same for a person who asks: names are looked up, too, and a node whose calls would come back
 /// to it is a mistake.
 pub fn examine(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
-    let (name, text) = read(path)?;
-    examine_text(&name, &text, role, compiled, &look_up())
+    let source = Source::read(path).map_err(|mistake| vec![mistake])?;
+    let (config, warnings) =
+        examine_text(&source.name(), &source.text.0, role, compiled, &look_up())?;
+    Ok((Config { source, ..config }, warnings))
 }
 
 fn examine_text(
@@ -111,20 +115,6 @@ fn look_up() -> impl Fn(&str, u16) -> Vec<SocketAddr> {
     }
 }
 
-/// The name of a file in messages, and its text.
-fn read(path: &Path) -> Result<(String, String), Vec<Mistake>> {
-    let name = path.display().to_string();
-    let alone = |text: String, remedy: &str| vec![Mistake::of_file(&name, text, remedy)];
-    let size = std::fs::metadata(path).map(|meta| meta.len()).unwrap_or(0);
-    if size > FILE_BYTES_MAX {
-        return Err(alone(format!("the file has {size} bytes"), "a configuration is under 1 MiB"));
-    }
-    let text = std::fs::read_to_string(path).map_err(|error| {
-        alone(format!("cannot read the file: {error}"), "name an existing file with --config")
-    })?;
-    Ok((name, text))
-}
-
 /// Checks the text of a configuration file that is called `name` in messages.
 pub fn parse(name: &str, text: &str, role: Option<Role>) -> Checked {
     parse_with(name, text, role, &Compiled::default())
@@ -132,16 +122,15 @@ pub fn parse(name: &str, text: &str, role: Option<Role>) -> Checked {
 
 /// The same for a program that was built with applications.
 fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -> Checked {
-    let mut config: Config =
-        toml::from_str(text).map_err(|error| vec![Mistake::of_toml(name, text, &error)])?;
+    let Reading { mut config, table, mistakes, unsure } = reading::read(name, text)?;
     if let Some(role) = role {
         config.role = role;
     }
     if !config.user.is_empty() {
         config.users.get_or_insert_default();
     }
-    let lines = mistake::Lines::new(name, text);
-    let mut findings = check::Findings::new(&lines);
+    let lines = mistake::Lines::of_table(name, text, table);
+    let mut findings = check::Findings::new(&lines).after(mistakes, unsure);
     resolve::secret(&mut config, &mut findings);
     resolve::password(&mut config, &mut findings);
     resolve::database_password(&mut config, &mut findings);

@@ -192,7 +192,7 @@ impl Drop for Connection {
     }
 }
 
-fn tls(
+pub(crate) fn tls(
     url: &HttpUrl,
     ca_file: Option<&Path>,
 ) -> Result<(TlsConnector, ServerName<'static>), String> {

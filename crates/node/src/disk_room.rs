@@ -3,7 +3,7 @@
 //! SQLite reports a full disk as such, but a used-up quota as a disk that fails. So after such an
 //! error, a small file is written beside that of SQLite to find out which of the two it is.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
 
@@ -21,7 +21,7 @@ pub(crate) fn lack_of_room(error: &rusqlite::Error, file: &Path) -> Option<io::E
     }
     let probe = file.with_extension("probe");
     let write = || -> io::Result<()> {
-        let mut file = File::create(&probe)?;
+        let mut file = crate::private::create(&probe)?;
         file.write_all(&[0; PROBE_BYTES])?;
         file.sync_data()
     };

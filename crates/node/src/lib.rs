@@ -50,9 +50,12 @@ mod own_edge;
 mod own_secret;
 mod place;
 pub mod ports;
+mod private;
+pub mod probe;
 mod process;
 mod queue;
 mod refusals;
+mod reread;
 mod route_file;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/rtp.rs"]

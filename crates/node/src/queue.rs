@@ -28,6 +28,7 @@ use vocab::SiteId;
 
 use crate::config::Config;
 use crate::setting;
+pub(crate) use nats::log_in;
 
 /// What the gate wants of the queue.
 #[derive(Debug)]

@@ -83,7 +83,7 @@ fn read(path: &Path) -> io::Result<Schemas> {
 fn write(path: &Path, schemas: &Schemas) -> io::Result<()> {
     let by_number: BTreeMap<_, _> = schemas.iter().map(|(site, schema)| (site.0, schema)).collect();
     let fresh = path.with_extension("new");
-    let mut file = File::create(&fresh)?;
+    let mut file = crate::private::create(&fresh)?;
     file.write_all(&serde_json::to_vec(&by_number)?)?;
     file.sync_all()?;
     fs::rename(&fresh, path)?;

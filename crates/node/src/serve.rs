@@ -1,5 +1,9 @@
 //! Starts a process in its role, and runs the owner of its cores until SIGTERM.
 
+mod life;
+mod manager;
+mod signals;
+
 use std::fmt;
 use std::fs::File;
 use std::future::Future;
@@ -13,7 +17,6 @@ use replica::Replica;
 use site_gate::Gate;
 use tier_protocol::frame::{SiteFrame, TierFrame};
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use vocab::{EngineId, Instant};
 
@@ -39,7 +42,7 @@ use crate::runbook::Runbook;
 use crate::schema_file::SchemaFile;
 use crate::sip_door::SipDoor;
 use crate::site::{
-    EngineSeat, Myself, Peers, Shared, Site, SiteLinks, TierSeat, Uplinks, new_replica_id,
+    Census, EngineSeat, Myself, Peers, Shared, Site, SiteLinks, TierSeat, Uplinks, new_replica_id,
 };
 use crate::streams::Sockets;
 use crate::tap;
@@ -48,6 +51,9 @@ use crate::tls::Tls;
 use crate::udp::Udp;
 use crate::witness_shell::WitnessShell;
 use crate::{admin, setting, start_count};
+use life::Life;
+
+pub use signals::survive_signals;
 
 /// Events taken in one turn, before datagrams get theirs.
 const EVENTS_PER_TURN: usize = 256;
@@ -90,7 +96,7 @@ impl<T> Named<T> for io::Result<T> {
     }
 }
 
-/// Runs a node until SIGTERM or SIGINT.
+/// Runs a node until SIGTERM or SIGINT, and logs the reason for its end.
 ///
 /// # Errors
 /// When an address, a file or a directory of the configuration cannot be used.
@@ -105,12 +111,13 @@ pub fn serve(mut config: Config) -> Result<(), StartError> {
         .build()
         .named(|| "the runtime cannot be made".into())?;
     runtime.block_on(async {
+        let life = Life::begin(&config).named(|| "signals cannot be watched".into())?;
         tap::start(&config).named(|| "[tap] cannot be used".into())?;
         match config.role {
-            Role::Tap => serve_tap(config).await,
-            Role::Balancer => serve_balancer(config).await,
-            Role::Witness => serve_witness(config).await,
-            Role::All | Role::State | Role::Engine => serve_site(config).await,
+            Role::Tap => serve_tap(config, life).await,
+            Role::Balancer => serve_balancer(config, life).await,
+            Role::Witness => serve_witness(config, life).await,
+            Role::All | Role::State | Role::Engine => serve_site(config, life).await,
         }
     })
 }
@@ -127,6 +134,14 @@ trait Owner {
     /// Whether its connections are closed after [`Self::drain`].
     fn has_left(&self) -> bool {
         true
+    }
+    fn is_serving(&self) -> bool {
+        true
+    }
+    /// Only a lone node is told this, and asked [`Self::count_calls`].
+    fn refuse_new_calls(&mut self) {}
+    fn count_calls(&self, _: Instant, _: &mut Census) -> Option<usize> {
+        Some(0)
     }
 }
 
@@ -154,6 +169,15 @@ impl Owner for Site {
     }
     fn has_left(&self) -> bool {
         self.engine.as_ref().and_then(|seat| seat.door.own_edge()).is_none_or(OwnEdge::has_left)
+    }
+    fn is_serving(&self) -> bool {
+        self.was_serving
+    }
+    fn refuse_new_calls(&mut self) {
+        Site::refuse_new_calls(self);
+    }
+    fn count_calls(&self, now: Instant, census: &mut Census) -> Option<usize> {
+        Site::count_calls(self, now, census)
     }
 }
 
@@ -231,13 +255,8 @@ async fn run(
     owner: &mut impl Owner,
     clock: Clock,
     mut events: mpsc::Receiver<Event>,
-) -> Result<(), StartError> {
-    let mut terminate =
-        signal(SignalKind::terminate()).named(|| "SIGTERM cannot be watched".into())?;
-    let mut interrupt =
-        signal(SignalKind::interrupt()).named(|| "SIGINT cannot be watched".into())?;
-    let mut is_told_to_end = false;
-    let mut ends_at: Option<Instant> = None;
+    mut life: Life,
+) {
     let sleep = tokio::time::sleep(Duration::ZERO);
     tokio::pin!(sleep);
     loop {
@@ -257,39 +276,30 @@ async fn run(
             }
         }
         owner.turn(now);
-        if ends_at.is_some() && !owner.has_left() {
-            ends_at = Some(now + DRAIN_FOR);
-        }
-        if ends_at.is_some_and(|ends_at| ends_at <= clock.now()) {
-            tracing::info!("ended");
-            return Ok(());
+        if let Some(reason) = life.step(now, owner) {
+            return tracing::info!(reason, "ended");
         }
         if taken > 0 || owner.has_messages() {
             // Links and sockets get their turn even while there is always more to do.
             tokio::task::yield_now().await;
             continue;
         }
-        let wake_at = owner.wake_at().min(ends_at.unwrap_or(Instant::NEVER));
+        let wake_at = owner.wake_at().min(life.wake_at());
         sleep.as_mut().reset(clock.to_tokio(wake_at));
         tokio::select! {
             biased;
             event = events.recv() => match event {
                 Some(event) => owner.take(clock.now(), event),
-                None => return Ok(()),
+                None => return tracing::error!(reason = "nothing can reach the process", "ended"),
             },
             () = owner.datagrams() => {}
             () = &mut sleep => {}
-            _ = terminate.recv() => is_told_to_end = true,
-            _ = interrupt.recv() => is_told_to_end = true,
-        }
-        if is_told_to_end && ends_at.is_none() {
-            ends_at = Some(clock.now() + DRAIN_FOR);
-            owner.drain();
+            () = life.signalled() => {}
         }
     }
 }
 
-async fn serve_balancer(config: Config) -> Result<(), StartError> {
+async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     let clock = Clock::start();
     let (sender, events) = event::channel();
     let balancer = config.balancer.as_ref().expect("a checked balancer has its section");
@@ -309,10 +319,11 @@ async fn serve_balancer(config: Config) -> Result<(), StartError> {
     }
     crate::other_balancers::follow(balancer, &sender);
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
-    run(&mut shell, clock, events).await
+    run(&mut shell, clock, events, life).await;
+    Ok(())
 }
 
-async fn serve_witness(config: Config) -> Result<(), StartError> {
+async fn serve_witness(config: Config, life: Life) -> Result<(), StartError> {
     let clock = Clock::start();
     let (sender, events) = event::channel();
     let witness = config.witness.as_ref().expect("a checked witness has its section");
@@ -323,19 +334,20 @@ async fn serve_witness(config: Config) -> Result<(), StartError> {
     tracing::info!(role = "witness", listen = %witness.listen, "ready");
     let mut shell = WitnessShell::new(core, witness.name.clone(), clock, udp);
     // Without [admin], too, the channel stays open.
-    let ended = run(&mut shell, clock, events).await;
+    run(&mut shell, clock, events, life).await;
     drop(sender);
-    ended
+    Ok(())
 }
 
-async fn serve_tap(config: Config) -> Result<(), StartError> {
+async fn serve_tap(config: Config, life: Life) -> Result<(), StartError> {
     let (clock, (sender, events)) = (Clock::start(), event::channel());
     start_admin(&config, &sender).await?;
     tracing::info!(role = "tap", "ready");
-    run(&mut TapShell(clock), clock, events).await
+    run(&mut TapShell(clock), clock, events, life).await;
+    Ok(())
 }
 
-async fn serve_site(config: Config) -> Result<(), StartError> {
+async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     let clock = Clock::start();
     let (sender, events) = event::channel();
     let links = links(&config, &sender);
@@ -376,9 +388,9 @@ async fn serve_site(config: Config) -> Result<(), StartError> {
         let opened = KeepFile::open(&path, setting::secret(&site.config));
         site.restore(opened.named(|| format!("`registrar.keep_file` {}", path.display()))?);
     }
-    let ended = run(&mut site, clock, events).await;
+    run(&mut site, clock, events, life).await;
     drop(lock);
-    ended
+    Ok(())
 }
 
 /// What all links of the process share.
@@ -574,3 +586,6 @@ fn bind_udp(key: &str, address: SocketAddr, buffer: usize) -> Result<Udp, StartE
 async fn bind_tcp(key: &str, address: SocketAddr) -> Result<TcpListener, StartError> {
     TcpListener::bind(address).await.named(|| format!("`{key}`: TCP {address} cannot be bound"))
 }
+
+#[cfg(test)]
+mod tests;

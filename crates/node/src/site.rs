@@ -6,6 +6,7 @@
 //! in memory, and those to other processes over links. The owner decides nothing.
 
 mod answers;
+mod census;
 mod database;
 mod load;
 pub(crate) mod partitions;
@@ -48,6 +49,7 @@ use crate::refusals::RefusalLog;
 use crate::sip_door::SipDoor;
 use crate::trunks::Trunks;
 
+pub(crate) use census::Census;
 pub(crate) use peers::{Myself, Peers};
 pub(crate) use shared::{Shared, new_replica_id};
 pub(crate) use site_links::SiteLinks;
@@ -154,7 +156,7 @@ pub(crate) struct Site {
     pub(crate) notices: Notices,
     meter: load::Meter,
     messages: VecDeque<CoreInput>,
-    was_serving: bool,
+    pub(crate) was_serving: bool,
     is_draining: bool,
 }
 

@@ -22,7 +22,7 @@ const SIGN_OF_A_START: &str = "queue.mark";
 /// Keeps a second process out of the directory for as long as it is held.
 pub(crate) fn lock(data_dir: &Path) -> io::Result<File> {
     make_folder(data_dir)?;
-    let file = File::create(data_dir.join("lock"))?;
+    let file = crate::private::create(&data_dir.join("lock"))?;
     file.try_lock().map_err(|error| match error {
         TryLockError::WouldBlock => {
             io::Error::new(io::ErrorKind::AddrInUse, "another process of this site uses it")
@@ -133,7 +133,7 @@ fn check_of(count: u64) -> String {
 
 fn write(data_dir: &Path, name: &str, start: u64) -> io::Result<()> {
     let fresh = data_dir.join("start.new");
-    let mut file = File::create(&fresh)?;
+    let mut file = crate::private::create(&fresh)?;
     file.write_all(text_of(name, start).as_bytes())?;
     file.sync_all()?;
     fs::rename(&fresh, data_dir.join(name))
@@ -144,7 +144,7 @@ fn make_folder(folder: &Path) -> io::Result<()> {
     if folder.is_dir() {
         return Ok(());
     }
-    fs::create_dir_all(folder)?;
+    crate::private::create_folder(folder)?;
     for above in folder.ancestors().skip(1) {
         // One that may not be read was not made here.
         if let Ok(above) = File::open(above) {

@@ -45,7 +45,8 @@ const FILE_BYTES_MAX: u64 = 1024 * 1024;
 pub(crate) const ENDS_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
 
 /// What a file was when it was read: another moment, size or inode means another content.
-type Mark = Option<(i64, i64, u64, u64)>;
+/// The last number counts the orders to read files again.
+type Mark = Option<(i64, i64, u64, u64, u64)>;
 
 /// Which file cannot be used, and why.
 #[derive(Debug)]
@@ -263,7 +264,7 @@ fn read(word: &'static str, path: &Path) -> Result<Vec<u8>, Unusable> {
 /// It takes the moment of the last change of any kind, so that mended permissions count too.
 fn mark(path: &Path) -> Mark {
     let meta = std::fs::metadata(path).ok()?;
-    Some((meta.ctime(), meta.ctime_nsec(), meta.size(), meta.ino()))
+    Some((meta.ctime(), meta.ctime_nsec(), meta.size(), meta.ino(), crate::reread::orders()))
 }
 
 fn marks(files: &TlsFiles) -> [Mark; 3] {

@@ -1,19 +1,24 @@
 //! The command line: a process of any role, the check of its configuration, and the commands
 //! for operators.
 
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use node::config::applications::Compiled;
 use node::config::{self, Role};
 use tracing_subscriber::EnvFilter;
 
-use crate::{test_application, users};
+use crate::{check, test_application, users};
+
+/// The version, and the commit that `build.rs` has found.
+const VERSION: &str =
+    concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("REHOME_BUILT_FROM"), ")");
 
 /// A SIP application server that keeps calls alive when a whole site dies.
 #[derive(Debug, Parser)]
-#[command(name = "rehome", version, max_term_width = 100)]
+#[command(name = "rehome", version = VERSION, max_term_width = 100)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -22,11 +27,15 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Runs a node until it is told to end (SIGTERM) or dies.
+    ///
+    /// After SIGTERM a lone node refuses new calls, and waits up to `limits.drain_s` for the
+    /// others; a second signal ends it at once. SIGHUP reads users and certificates again.
     #[command(after_help = "Examples:\n  rehome serve --config site1.toml\n  \
         rehome serve --config site1.toml --role engine")]
     Serve(ConfigArguments),
     /// Checks a configuration and starts nothing.
     #[command(after_help = "Examples:\n  rehome check --config site1.toml\n  \
+        rehome check --config site1.toml --reach\n  \
         rehome check --config site1.toml --role engine --json")]
     Check(CheckArguments),
     /// Plays calls against an application's server, kills what can die, and says what it misses.
@@ -45,6 +54,19 @@ enum Command {
     },
     #[command(flatten)]
     Operator(cli::Command),
+    /// Prints the script with which a shell completes commands and options.
+    #[command(after_help = "Examples:\n  source <(rehome completions bash)\n  \
+        rehome completions fish > ~/.config/fish/completions/rehome.fish")]
+    Completions {
+        /// Which shell.
+        shell: clap_complete::Shell,
+    },
+    /// Writes a manual page for each command.
+    #[command(hide = true, after_help = "Examples:\n  rehome manual /usr/local/share/man/man1")]
+    Manual {
+        /// Where to; it must exist.
+        folder: PathBuf,
+    },
 }
 
 #[derive(Debug, clap::Args)]
@@ -61,9 +83,8 @@ struct ConfigArguments {
 struct CheckArguments {
     #[command(flatten)]
     configuration: ConfigArguments,
-    /// Prints one JSON object.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    options: check::Options,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -92,7 +113,18 @@ impl From<RoleArgument> for Role {
 pub(crate) fn run(compiled: &Compiled) -> ExitCode {
     match Arguments::parse().command {
         Command::Serve(arguments) => serve(&arguments, compiled),
-        Command::Check(arguments) => check(&arguments, compiled),
+        Command::Check(CheckArguments { configuration, options }) => check::run(
+            &configuration.config,
+            configuration.role.map(Role::from),
+            &options,
+            compiled,
+        ),
+        Command::Completions { shell } => generate(|mut command| {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut command, "rehome", &mut script);
+            std::io::stdout().write_all(&script)
+        }),
+        Command::Manual { folder } => generate(|command| clap_mangen::generate_to(command, folder)),
         Command::TestApplication(arguments) => test_application::run(&arguments),
         Command::Users { command: Some(command), .. } => users::run(&command, compiled),
         Command::Users { command: None, registered } => cli::run(cli::Command::Users(registered)),
@@ -105,71 +137,31 @@ pub(crate) fn run(compiled: &Compiled) -> ExitCode {
     }
 }
 
-fn complain(mistakes: &[config::Mistake]) -> ExitCode {
-    for mistake in mistakes {
-        eprintln!("{mistake}");
-    }
-    eprintln!("{} of the configuration to mend; nothing was started", mistakes.len());
-    ExitCode::FAILURE
-}
-
-fn check(arguments: &CheckArguments, compiled: &Compiled) -> ExitCode {
-    let ConfigArguments { config, role } = &arguments.configuration;
-    let loaded = config::examine(config, role.map(Role::from), compiled);
-    if arguments.json {
-        println!("{}", json_of(&loaded));
-        return if loaded.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
-    }
-    match loaded {
-        Err(mistakes) => complain(&mistakes),
-        Ok((config, warnings)) => {
-            for warning in &warnings {
-                println!("warning: {warning}");
-            }
-            let names = config.installed.taking_calls();
-            if !names.is_empty() {
-                println!("applications, in their order: {}", names.join(", "));
-            }
-            let file = arguments.configuration.config.display();
-            println!("{file}: role `{}` can start", config.role.as_str());
-            ExitCode::SUCCESS
+/// Writes what clap derives from the commands.
+fn generate(write: impl FnOnce(clap::Command) -> std::io::Result<()>) -> ExitCode {
+    match write(Arguments::command()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("error: it cannot be written: {error}");
+            ExitCode::FAILURE
         }
     }
 }
 
-/// `{"can_start", "role", "applications": [..], "warnings": [..],
-/// "mistakes": [{"file", "line", "what", "remedy"}]}`.
-fn json_of(loaded: &config::Checked) -> serde_json::Value {
-    let mistake = |mistake: &config::Mistake| {
-        serde_json::json!({
-            "file": mistake.file,
-            "line": mistake.line,
-            "what": mistake.what,
-            "remedy": mistake.remedy,
-        })
-    };
-    let (role, warnings, mistakes) = match loaded {
-        Ok((config, warnings)) => (Some(config.role.as_str()), warnings.as_slice(), &[][..]),
-        Err(mistakes) => (None, &[][..], mistakes.as_slice()),
-    };
-    let applications = loaded.iter().flat_map(|(config, _)| config.installed.taking_calls());
-    serde_json::json!({
-        "can_start": loaded.is_ok(),
-        "role": role,
-        "applications": applications.collect::<Vec<_>>(),
-        "warnings": warnings.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        "mistakes": mistakes.iter().map(mistake).collect::<Vec<_>>(),
-    })
-}
-
 fn serve(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
-    // An author who has set a subscriber keeps it.
-    drop(tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).try_init());
+    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    // An author who has set a subscriber keeps it. A line that cannot be written, because the
+    // terminal is gone, is dropped: to report that on the same stream would panic.
+    drop(log.log_internal_errors(false).try_init());
+    // If this fails, so does `node::serve`, which then says why.
+    drop(node::serve::survive_signals());
+    let file = std::path::absolute(&arguments.config).unwrap_or_else(|_| arguments.config.clone());
+    tracing::info!(version = VERSION, file = %file.display(), pid = std::process::id(), "starting");
     let (config, warnings) =
         match config::load(&arguments.config, arguments.role.map(Role::from), compiled) {
             Ok(loaded) => loaded,
-            Err(mistakes) => return complain(&mistakes),
+            Err(mistakes) => return check::complain(&mistakes),
         };
     for warning in warnings {
         tracing::warn!("{warning}");
@@ -177,7 +169,7 @@ fn serve(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
     match node::serve(config) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            tracing::error!("{error}");
+            tracing::error!("ended, because it cannot start: {error}");
             ExitCode::FAILURE
         }
     }

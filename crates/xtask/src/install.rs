@@ -39,6 +39,18 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "npm", package: "npm", what_for: "the package for TypeScript" },
 ];
 
+/// What `cargo xtask package` needs.
+pub(crate) const PACKAGE: &[Program] = &[
+    Program { name: "dpkg-deb", package: "dpkg", what_for: "packing" },
+    Program { name: "strip", package: "binutils", what_for: "a smaller program" },
+];
+
+/// What the package is installed with in the full form.
+const DEBIAN: &[Program] = &[
+    Program { name: "debootstrap", package: "debootstrap", what_for: "a clean system" },
+    Program { name: "systemd-nspawn", package: "systemd-container", what_for: "booting it" },
+];
+
 /// The stacks of the other phones, from Python's package index.
 const PHONES: &str = "crates/rehome/tests/phones/drivers/requirements.txt";
 
@@ -176,6 +188,22 @@ pub(crate) fn ensure_rclone(root: &Path) -> Result<(), String> {
     run::finish(command).map_err(|error| {
         format!("{error}\ninstall micromamba, or name an rclone of 1.65 or later in REHOME_RCLONE")
     })
+}
+
+/// Leaves a clean Debian system in `target/tools/debian`, unless `REHOME_DEBIAN` names one.
+pub(crate) fn ensure_debian(root: &Path) -> Result<(), String> {
+    ensure(DEBIAN)?;
+    let folder = root.join("target/tools/debian");
+    if std::env::var_os("REHOME_DEBIAN").is_some() || folder.is_dir() {
+        return Ok(());
+    }
+    println!("installing: Debian 12 into {}", folder.display());
+    let fresh = folder.with_extension("new");
+    let mut command = Command::new("debootstrap");
+    command.args(["--variant=minbase", "--include=systemd,adduser,dbus", "bookworm"]).arg(&fresh);
+    run::capture(command)?;
+    // Last, so that what is at its place is whole.
+    fs::rename(&fresh, folder).map_err(|error| format!("{}: {error}", fresh.display()))
 }
 
 /// Leaves the stacks of the phones in `target/tools/phones`, unless just these are there.

@@ -1,10 +1,11 @@
 //! Every chore of the project is `cargo xtask ...`: test, tidy, sim, bench, load, dictionary, wan,
-//! install.
+//! package, install.
 
 mod bench;
 mod dictionary;
 mod install;
 mod load;
+mod package;
 mod run;
 mod sdk;
 mod test;
@@ -65,6 +66,8 @@ enum Chore {
     Dictionary(dictionary::Options),
     /// Joins network namespaces by a network with delay, loss and cuts, for end-to-end tests; root.
     Wan(wan::Options),
+    /// Makes a Debian package and its checksum.
+    Package(package::Options),
     /// Installs the programs that the tests need.
     Install,
 }
@@ -81,6 +84,7 @@ fn main() -> ExitCode {
         Chore::Load(options) => load::run(&options),
         Chore::Dictionary(options) => dictionary(&root, &options),
         Chore::Wan(options) => wan::run(&options),
+        Chore::Package(options) => package::run(&root, &options),
         Chore::Install => {
             install::ensure(install::TEST).and_then(|()| install::ensure(install::BENCH))
         }

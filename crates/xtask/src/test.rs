@@ -64,6 +64,7 @@ const FIRST: &[(&str, usize)] = &[
 /// names, and the variable that may name such a program for the short form.
 const FULL_ONLY: &[(&str, &str)] = &[
     ("storage::tests::a_bucket_conforms", "REHOME_RCLONE"),
+    ("package::installed::", "REHOME_DEBIAN"),
     ("bounds::older_replicas", "REHOME_OLDER"),
     ("upgrade::d44_sites_of_two_versions", "REHOME_OLDER"),
 ];
@@ -179,9 +180,11 @@ fn report(root: &Path, is_report: bool, outcomes: &[(&str, bool, Duration)]) -> 
 
 fn install_step(root: &Path, full: bool) -> Result<(), String> {
     install::ensure(install::TEST)?;
+    install::ensure(install::PACKAGE)?;
     install::ensure_nats(root)?;
     if full {
         install::ensure_rclone(root)?;
+        install::ensure_debian(root)?;
     }
     install::ensure_phones(root)?;
     sdk::ensure_tools(root)

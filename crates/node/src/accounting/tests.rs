@@ -71,6 +71,21 @@ fn a_line_says_who_when_and_why() {
     assert!(read["answered_ms"].is_null());
 }
 
+#[test]
+fn the_next_file_gets_the_mode_that_an_operator_gave_the_last_one() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let scratch = Scratch::new("accounting_mode");
+    let path = scratch.path().join("calls.jsonl");
+    std::fs::write(&path, "{}\n").expect("the folder is ours");
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).expect("it is ours");
+    let ledger = Ledger::open(&path, 1).expect("it opens");
+    ledger.write(&account(1), EPOCH, NOW);
+    drop(ledger);
+    let files = std::fs::read_dir(scratch.path()).expect("a folder").flatten();
+    let modes = files.map(|file| file.metadata().expect("a file").permissions().mode() & 0o777);
+    assert_eq!(modes.collect::<Vec<_>>(), [0o640; 2]);
+}
+
 /// The leg numbers on the disk, over all files of the folder.
 fn legs(folder: &Path) -> Vec<u64> {
     let mut legs = Vec::new();

@@ -5,7 +5,7 @@ mod coordination;
 mod health;
 mod replicas;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -41,14 +41,24 @@ pub struct Findings<'a> {
     lines: &'a Lines<'a>,
     mistakes: Vec<Mistake>,
     warnings: Vec<Warning>,
+    /// Sections that could not be read as they were meant: nothing more is said of them.
+    unsure: BTreeSet<String>,
 }
 
 impl<'a> Findings<'a> {
     pub(super) fn new(lines: &'a Lines<'a>) -> Self {
-        Self { lines, mistakes: Vec::new(), warnings: Vec::new() }
+        Self { lines, mistakes: Vec::new(), warnings: Vec::new(), unsure: BTreeSet::new() }
+    }
+
+    /// Begins with what the reading of the file has found.
+    pub(super) fn after(self, mistakes: Vec<Mistake>, unsure: BTreeSet<String>) -> Self {
+        Self { mistakes, unsure, ..self }
     }
 
     pub(super) fn mistake(&mut self, path: &[&str], what: String, remedy: &str) {
+        if path.first().is_some_and(|section| self.unsure.contains(*section)) {
+            return;
+        }
         // What is missing altogether is told where the role that needs it is named, or at the top.
         let line = match self.lines.of(path) {
             0 => self.lines.of(&["role"]).max(1),
@@ -407,8 +417,8 @@ fn admin(config: &Config, findings: &mut Findings<'_>) {
     }
 }
 
-/// Two sockets of one process cannot share an address and a transport.
-fn addresses(config: &Config, findings: &mut Findings<'_>) {
+/// What the process binds for UDP and for TCP, each address with its key: `listener.0.listen`.
+pub(crate) fn bound_addresses(config: &Config) -> [Vec<(String, SocketAddr)>; 2] {
     let indexes: Vec<String> = (0..config.listener.len()).map(|at| at.to_string()).collect();
     let listeners: Vec<_> = indexes.iter().map(|at| ["listener", at, "listen"]).collect();
     let mut udp: Vec<(&[&str], SocketAddr)> = Vec::new();
@@ -436,13 +446,18 @@ fn addresses(config: &Config, findings: &mut Findings<'_>) {
     let storage = config.storage.as_ref().and_then(|storage| storage.listen);
     tcp.extend(storage.map(|listen| (["storage", "listen"].as_slice(), listen)));
     tcp.extend(listeners.iter().zip(&config.listener).map(|(path, it)| (&path[..], it.listen)));
-    for list in [udp, tcp] {
+    [udp, tcp].map(|list| list.into_iter().map(|(path, at)| (path.join("."), at)).collect())
+}
+
+/// Two sockets of one process cannot share an address and a transport.
+fn addresses(config: &Config, findings: &mut Findings<'_>) {
+    for list in bound_addresses(config) {
         for (index, (path, address)) in list.iter().enumerate() {
             let before = list[..index].iter().find(|(_, other)| overlap(*other, *address));
             if let Some((other, _)) = before.filter(|_| address.port() != 0) {
                 findings.mistake(
-                    path,
-                    format!("{address} is used by `{}` already", other.join(".")),
+                    &path.split('.').collect::<Vec<_>>(),
+                    format!("{address} is used by `{other}` already"),
                     "give each its own port",
                 );
             }

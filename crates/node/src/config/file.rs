@@ -182,6 +182,9 @@ pub struct Config {
     /// The rooms of the built-in application.
     #[serde(default)]
     pub conference: Vec<applications::conference::Room>,
+    /// The file that all this was read from.
+    #[serde(skip)]
+    pub source: super::source::Source,
     /// Faults that tests may ask for.
     #[serde(default)]
     pub test: Test,
@@ -597,6 +600,8 @@ pub struct Limits {
     pub message_bytes_max: Option<usize>,
     /// Header lines of one SIP message.
     pub headers_max: Option<usize>,
+    /// For how long a lone node waits for its calls after SIGTERM.
+    pub drain_s: Option<u32>,
     /// Engines that may be linked to a state process.
     pub engines_max: Option<usize>,
     /// Bytes that may wait for a slow link before it is broken.

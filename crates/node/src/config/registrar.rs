@@ -75,6 +75,11 @@ fn stands_alone(config: &Config) -> bool {
 }
 
 impl Config {
+    /// Whether no other process could go on with the calls of this one.
+    pub(crate) fn stands_alone(&self) -> bool {
+        stands_alone(self)
+    }
+
     /// The file of registrations, if this process has one.
     #[must_use]
     pub fn keep_file(&self) -> Option<PathBuf> {

@@ -5,6 +5,7 @@ mod applications;
 mod listeners;
 mod media;
 mod next_hops;
+mod reading;
 mod trunk;
 mod voice;
 

@@ -95,7 +95,7 @@ where
     let refused = |error: &dyn std::error::Error| {
         OpenError::Refused(format!("{} cannot be used: {error}", file.display()))
     };
-    let mut connection = Connection::open(file).map_err(|error| refused(&error))?;
+    let mut connection = crate::private::open_sqlite(file).map_err(|error| refused(&error))?;
     connection.busy_timeout(timeout).map_err(|error| refused(&error))?;
     match migrate(&mut connection) {
         Ok(outcome) => outcome?,

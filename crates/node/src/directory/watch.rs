@@ -42,11 +42,12 @@ fn repeat(
     thread.map(drop).map_err(|error| format!("no thread can be started: {error}"))
 }
 
-/// What changes when a file is written or replaced; `None` if it is not there.
-type Stamp = Option<(u64, u64, i64, i64)>;
+/// What changes when a file is written or replaced, or at SIGHUP; `None` if it is not there.
+type Stamp = Option<(u64, u64, i64, i64, u64)>;
 
 fn stamp(path: &Path) -> Stamp {
-    path.metadata().ok().map(|file| (file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
+    let file = path.metadata().ok()?;
+    Some((file.ino(), file.len(), file.ctime(), file.ctime_nsec(), crate::reread::orders()))
 }
 
 struct FileWatch {

@@ -44,6 +44,7 @@ use crate::config;
 use crate::config::file::Secret;
 use message::Key;
 use others::{ASK_EVERY, Ledger};
+pub(crate) use session::log_in;
 use session::{Failure, Found, Life, Look, Session, Streams};
 
 /// Orders whose answers are waited for at a time, and payload bytes of them. A server that syncs

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
 use std::ops::Bound;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
@@ -47,8 +46,8 @@ struct Index {
 
 impl Folder {
     pub(super) fn open(root: &Path, has_mirror: bool) -> io::Result<Self> {
-        fs::DirBuilder::new().recursive(true).mode(0o750).create(root.join(DELETED))?;
-        let lock = File::create(root.join(".lock"))?;
+        crate::private::create_folder(&root.join(DELETED))?;
+        let lock = crate::private::create(&root.join(".lock"))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => io::Error::other(
                 "another process keeps it: name the `listen` of that one in `storage.servers` here",
@@ -92,11 +91,11 @@ impl Folder {
     /// Returns when the version would survive a loss of power.
     pub(super) fn write(&self, key: &str, version: Version, content: &[u8]) -> io::Result<()> {
         let (path, fresh) = (self.path(key, version), self.root.join(".fresh"));
-        let mut file = File::create(&fresh)?;
+        let mut file = crate::private::create(&fresh)?;
         file.write_all(content)?;
         file.set_modified(UNIX_EPOCH + Duration::from_millis(version.ms))?;
         file.sync_all()?;
-        fs::create_dir_all(path.parent().unwrap_or(&self.root))?;
+        crate::private::create_folder(path.parent().unwrap_or(&self.root))?;
         fs::rename(&fresh, &path)?;
         for parent in path.ancestors().skip(1).take_while(|it| it.starts_with(&self.root)) {
             File::open(parent)?.sync_all()?;

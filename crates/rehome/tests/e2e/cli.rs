@@ -50,7 +50,7 @@ fn mistakes_are_told_with_line_and_remedy() {
     let cases: [(String, &str, &str, &str); 6] = [
         (format!("{good}[sip]\nadvertize = \"x:1\"\n"), ":6", "advertize", "advertise"),
         (format!("{good}{sip}[admin]\nlisten = \"0.0.0.0:80\"\n"), ":9", "token", "127.0.0.1"),
-        (format!("{good}{sip}[timers]\nt1_ms = \"x\"\n"), ":9", "invalid type", "kind"),
+        (format!("{good}{sip}[timers]\nt1_ms = \"x\"\n"), ":9", "invalid type", "t1_ms = 500"),
         (
             format!("{good}{sip}[sites]\nlisten = \"127.0.0.1:1\"\nbackup_to = 2\n"),
             ":10",

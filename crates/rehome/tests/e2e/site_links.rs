@@ -1,8 +1,11 @@
 //! Two sites whose links are encrypted: calls cross, a site dies, every call is hung up.
 
+use std::process::Command;
 use std::time::Duration;
 
+use crate::harness::certificates::Authority;
 use crate::harness::mesh::{Links, Mesh};
+use crate::harness::process::PROGRAM;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::sized;
 use crate::harness::stage::Stage;
@@ -19,6 +22,7 @@ fn calls_cross_inside_tls_and_outlive_their_site() {
         let left = status.certificate_ends_in_s.expect("it has a certificate");
         assert!((360 * 86_400..=365 * 86_400).contains(&left), "{left}");
     }
+    the_check_tries_the_certificates_of_both_ends(&stage);
     let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
     let hold = Duration::from_secs(u64::from(calls / 100) + 10);
     let load = Load { calls, per_second: 100, hold };
@@ -35,4 +39,20 @@ fn calls_cross_inside_tls_and_outlive_their_site() {
     assert_eq!(heard.successful, u64::from(calls), "a BYE of the caller was not answered");
     assert_eq!(reached.successful, u64::from(calls), "a BYE did not reach the callee");
     assert_eq!(heard.failed + reached.failed, 0);
+}
+
+fn the_check_tries_the_certificates_of_both_ends(stage: &Stage) {
+    let says = |file: &std::path::Path, part: &str| {
+        let output = Command::new(PROGRAM).args(["check", "--reach", "-c"]).arg(file).output();
+        let said = String::from_utf8(output.expect("cargo built it").stdout).expect("text");
+        assert!(said.contains(part), "no `{part}` in:\n{said}");
+    };
+    let file = stage.path("site1.toml");
+    says(&file, "has a good certificate, and accepts ours");
+    let text = std::fs::read_to_string(file).expect("the mesh wrote it");
+    Authority::new("strangers").issue(stage.folder(), "stranger");
+    let shown = text.replace("site1.rehome.pem", "stranger.pem");
+    let shown = shown.replace("site1.rehome.key", "stranger.key");
+    says(&stage.write("shown.toml", &shown), "does not accept our certificate");
+    says(&stage.write("trusted.toml", &text.replace("site1.rehome.", "stranger.")), "TLS fails");
 }

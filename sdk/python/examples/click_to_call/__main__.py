@@ -19,6 +19,7 @@ CONFIGURATION = """
 site = {{ id = 1, data_dir = "data", secret = "{secret}" }}
 sip = {{ listen = "{sip}", advertise = "{sip}" }}
 admin = {{ listen = "{admin}" }}
+limits = {{ drain_s = 0 }}
 
 [application.click]
 url = "{application}"

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use super::User;
 use super::account::{Accounts, Unfit};
 use crate::config::mistake::{Lines, Mistake};
+use crate::config::source;
 
 /// Bytes of a file of users, which is about 200,000 of them.
 const FILE_BYTES_MAX: usize = 32 << 20;
@@ -46,13 +47,14 @@ impl UsersFile {
     }
 
     pub(crate) fn text(&self) -> Result<String, Vec<Mistake>> {
-        let mut text = String::new();
+        let mut bytes = Vec::new();
         let read = std::fs::File::open(&self.path)
-            .and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_string(&mut text));
-        read.map(|_| text).map_err(|error| {
-            let remedy = "save it as UTF-8, and make it readable for this user";
+            .and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes));
+        read.map_err(|error| {
+            let remedy = "make it readable for this user";
             self.mistake(format!("cannot read the file: {error}"), remedy)
-        })
+        })?;
+        source::decode(&self.path.display().to_string(), bytes).map_err(|mistake| vec![mistake])
     }
 
     pub(crate) fn entries(&self, text: &str) -> Result<Vec<User>, Vec<Mistake>> {

@@ -162,6 +162,11 @@ fn told(error: &(dyn Error + 'static)) -> String {
     text
 }
 
+/// Logs in to one of the servers of `[queue]`, and changes nothing there.
+pub(crate) async fn log_in(queue: &crate::config::queue::Queue, url: &str) -> Result<(), String> {
+    connect(&Server { urls: vec![url.into()], ..Server::of(queue) }).await.map(drop)
+}
+
 async fn connect(server: &Server) -> Result<(Client, watch::Receiver<Signs>), String> {
     let (tell, signs) = watch::channel(Signs::default());
     let options = ConnectOptions::new()

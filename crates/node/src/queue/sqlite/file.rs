@@ -200,7 +200,7 @@ fn bytes_of(change: &Change) -> usize {
 
 /// Opens a file for use: durable with each commit.
 pub(super) fn connect(path: &Path) -> rusqlite::Result<Connection> {
-    let connection = Connection::open(path)?;
+    let connection = crate::private::open_sqlite(path)?;
     connection.busy_timeout(Duration::from_secs(5))?;
     // With a write-ahead log a commit is one sync, of the log; `FULL` is that each one is synced.
     // Nobody else uses the file, so the index of the log needs no room on the disk.
@@ -289,7 +289,7 @@ fn write_fresh(
         }
     }
     let write = || -> rusqlite::Result<Connection> {
-        let mut connection = Connection::open(fresh)?;
+        let mut connection = crate::private::open_sqlite(fresh)?;
         connection.execute_batch("PRAGMA journal_mode = DELETE; PRAGMA synchronous = FULL;")?;
         let transaction = connection.transaction()?;
         make_tables(&transaction)?;

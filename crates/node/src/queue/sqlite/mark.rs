@@ -22,7 +22,12 @@ pub(super) struct Mark {
 impl Mark {
     /// The mark and what it says; 0 when it says nothing.
     pub(super) fn open(path: &Path) -> (Self, u64) {
-        let file = File::options().read(true).write(true).create(true).truncate(false).open(path);
+        let file = crate::private::options()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(path);
         let file = match file {
             Ok(file) => file,
             Err(error) => {

@@ -1,0 +1,94 @@
+//! `rehome check`: what it prints of a configuration, and its exit status.
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use node::config::applications::Compiled;
+use node::config::{self, Checked, Mistake, Role, Warning};
+use node::probe::{self, Probed};
+use serde_json::json;
+
+/// What to do beyond reading the file.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// Also connects to other sites, databases, the queue and HTTP servers, and fails if one of
+    /// them, a port or a folder cannot be used.
+    #[arg(long)]
+    reach: bool,
+    /// Prints one JSON object.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) fn complain(mistakes: &[Mistake]) -> ExitCode {
+    for mistake in mistakes {
+        eprintln!("{mistake}");
+    }
+    let plural = if mistakes.len() == 1 { "" } else { "s" };
+    eprintln!("{} mistake{plural}; nothing was started", mistakes.len());
+    ExitCode::FAILURE
+}
+
+pub(crate) fn run(
+    file: &Path,
+    role: Option<Role>,
+    options: &Options,
+    compiled: &Compiled,
+) -> ExitCode {
+    let mut checked = config::examine(file, role, compiled);
+    let mut probed = Probed::default();
+    if let Ok((config, warnings)) = &mut checked {
+        probed = probe::probe(config, options.reach);
+        warnings.append(&mut probed.warnings);
+    }
+    // A file is often checked on another machine, or by another user, than it is meant for.
+    let passes = checked.is_ok() && (probed.obstacles.is_empty() || !options.reach);
+    match &checked {
+        _ if options.json => println!("{}", json_of(&checked, &probed)),
+        Ok((config, warnings)) => print(file, config, warnings, &probed),
+        Err(mistakes) => return complain(mistakes),
+    }
+    if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn print(file: &Path, config: &config::Config, warnings: &[Warning], probed: &Probed) {
+    warnings.iter().for_each(|warning| println!("warning: {warning}"));
+    probed.obstacles.iter().for_each(|obstacle| println!("warning: {obstacle}"));
+    probed.reached.iter().for_each(|server| println!("reached: {server}"));
+    let names = config.installed.taking_calls();
+    if !names.is_empty() {
+        println!("applications, in their order: {}", names.join(", "));
+    }
+    let (file, role) = (file.display(), config.role.as_str());
+    if probed.obstacles.is_empty() {
+        println!("{file}: role `{role}` can start");
+    } else {
+        println!("{file}: role `{role}` can start, but only once the remedies above are applied");
+    }
+}
+
+/// `{"can_start", "role", "applications": [..], "warnings": [..], "reached": [..],
+/// "mistakes": [{"file", "line", "what", "remedy"}], "obstacles": [the same]}`.
+fn json_of(checked: &Checked, probed: &Probed) -> serde_json::Value {
+    let list = |mistakes: &[Mistake]| {
+        let one = |mistake: &Mistake| {
+            let Mistake { file, line, what, remedy } = mistake;
+            json!({ "file": file, "line": line, "what": what, "remedy": remedy })
+        };
+        mistakes.iter().map(one).collect::<Vec<_>>()
+    };
+    let (role, warnings, mistakes) = match checked {
+        Ok((config, warnings)) => (Some(config.role.as_str()), warnings.as_slice(), &[][..]),
+        Err(mistakes) => (None, &[][..], mistakes.as_slice()),
+    };
+    let applications = checked.iter().flat_map(|(config, _)| config.installed.taking_calls());
+    json!({
+        "can_start": checked.is_ok(),
+        "role": role,
+        "applications": applications.collect::<Vec<_>>(),
+        "warnings": warnings.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "mistakes": list(mistakes),
+        "obstacles": list(&probed.obstacles),
+        "reached": probed.reached,
+    })
+}

@@ -1,0 +1,97 @@
+//! What `cargo xtask package` makes, and the other files of `deploy/`.
+
+mod installed;
+mod system;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::harness::netns;
+use crate::harness::process::PROGRAM;
+use crate::harness::stage::Stage;
+
+fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// What a command prints; it must succeed.
+fn output(command: &mut Command) -> String {
+    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    let [out, err] = [output.stdout, output.stderr].map(String::from_utf8);
+    let (out, err) = (out.expect("text"), err.expect("text"));
+    assert!(output.status.success(), "{command:?}: {}\n{out}{err}", output.status);
+    out
+}
+
+/// Packs a program into a folder, and returns the file.
+fn pack(program: &Path, folder: &Path, more: &[&str]) -> PathBuf {
+    let mut command = Command::new(netns::program());
+    command.args(["package", "--program"]).arg(program).arg("--out").arg(folder).args(more);
+    output(&mut command).trim().into()
+}
+
+#[test]
+fn the_package_has_its_parts_and_a_closed_configuration() {
+    let stage = Stage::new("package_parts");
+    let package = pack(PROGRAM.as_ref(), stage.folder(), &[]);
+    let shell = |line: &str| {
+        let mut command = Command::new("sh");
+        output(command.args(["-ec", line]).env("DEB", &package).current_dir(stage.folder()))
+    };
+    shell("sha256sum --check SHA256SUMS; dpkg-deb --raw-extract \"$DEB\" x");
+    shell("cd x; md5sum --check --quiet DEBIAN/md5sums");
+    for (line, part) in [
+        ("cat x/DEBIAN/control", "Depends: adduser, libc6 (>= 2."),
+        ("cat x/DEBIAN/conffiles", "/etc/rehome/rehome.toml"),
+        ("stat -c %a x/DEBIAN/postinst x/DEBIAN/prerm x/DEBIAN/postrm", "755\n755\n755"),
+        ("cat x/lib/systemd/system/rehome.service", "--config /etc/rehome/rehome.toml"),
+        ("cat x/lib/systemd/system/rehome@.service", "--config /etc/rehome/%i.toml"),
+        ("zcat x/usr/share/man/man1/rehome.1.gz", "rehome\\-serve(1)"),
+        ("zcat x/usr/share/man/man1/rehome-check.1.gz", "\\-\\-reach"),
+        ("bash -ec '. x/usr/share/bash-completion/completions/rehome; complete -p'", "rehome"),
+        ("cat x/usr/share/zsh/vendor-completions/_rehome", "evacuate"),
+        ("cat x/usr/share/doc/rehome/operating/install.md", "systemctl"),
+    ] {
+        assert!(shell(line).contains(part), "`{line}` does not print `{part}`");
+    }
+    assert!(!shell("readelf --sections x/usr/bin/rehome").contains(".symtab"), "it is stripped");
+    // Sources without their history name no commit.
+    if repository().join(".git").exists() {
+        let version = shell("x/usr/bin/rehome --version");
+        let commit = version.rsplit(' ').next().expect("a word").trim_end_matches([')', '\n']);
+        let mut git = Command::new("git");
+        assert_eq!(
+            output(git.args(["cat-file", "-t", commit]).current_dir(repository())),
+            "commit\n"
+        );
+    }
+
+    // The files of a server that is installed on this machine are none of the test's business.
+    let text = shell("sed s,/var/lib/rehome,$PWD, x/etc/rehome/rehome.toml");
+    let (config, _) = node::config::parse("rehome.toml", &text, None).expect("it is sound");
+    let sip = config.sip.and_then(|sip| sip.listen).expect("it listens");
+    assert!(sip.ip().is_loopback() && config.admin.is_some_and(|it| it.listen.ip().is_loopback()));
+    assert!(config.users.is_some() && config.user.is_empty() && config.b2bua.is_none());
+}
+
+#[test]
+fn the_pods_have_sound_configurations_and_time_to_drain() {
+    let stage = Stage::new("package_pods");
+    stage.write("secret.hex", crate::harness::config::SECRET);
+    for name in ["alone", "site"] {
+        let file = repository().join(format!("deploy/kubernetes/{name}.yaml"));
+        let manifest = std::fs::read_to_string(file).expect("it is there");
+        let between = |from: &str, to: &str| {
+            let rest = manifest.split_once(from).expect("it has this key").1;
+            rest.split_once(to).expect("something follows").0
+        };
+        let folder = stage.folder().display().to_string();
+        let text = between("rehome.toml: |", "---").replace("/etc/rehome", &folder);
+        let text = text.replace("/var/lib/rehome", &folder);
+        let (config, _) = node::config::parse(name, &text, None).expect("it is sound");
+        assert!(config.users.is_some() || config.admission.is_some(), "{name} is an open relay");
+        let grace: u32 =
+            between("terminationGracePeriodSeconds: ", "\n").parse().expect("a number");
+        assert!(grace > config.limits.drain_s.unwrap_or(60) + 10, "{name}");
+    }
+}
