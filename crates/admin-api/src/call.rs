@@ -89,6 +89,26 @@ pub struct CallStory {
     pub summary: Vec<String>,
     /// Further lines that the store knows of this call.
     pub notes: Vec<String>,
+    /// The legs of `summary`, as fields.
+    pub legs: Vec<CallLeg>,
+}
+
+/// One leg of a call.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CallLeg {
+    /// Who is at its other end: `caller` or `callee`.
+    pub side: String,
+    /// It begins with `opening`, `confirmed` or `leaving`.
+    pub state: String,
+    /// Our address in it.
+    pub local: String,
+    /// The peer's address.
+    pub remote: String,
+    /// Where requests to the peer go.
+    pub target: String,
+    /// Time since the call began.
+    pub age_s: u64,
 }
 
 /// What an application last said of a call.

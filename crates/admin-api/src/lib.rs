@@ -14,6 +14,7 @@ pub mod directory;
 pub mod health;
 pub mod next_hop;
 mod numbers;
+pub mod overview;
 pub mod partitions;
 pub mod port;
 pub mod quarantine;
@@ -26,18 +27,22 @@ pub mod status;
 pub mod steer;
 pub mod storage;
 pub mod trunk;
+pub mod user;
 
 pub use application::{Application, ApplicationState, ApplicationsReply, Callbacks, ToldReply};
 pub use backup::{
     ActivateOrder, BackupOrder, BackupReply, DormantOfSite, OrderReply, ReplicationOrder, StopOrder,
 };
-pub use call::{CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDecision, HintLine};
+pub use call::{
+    CallLeg, CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDecision, HintLine,
+};
 pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
 pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
 pub use next_hop::{HopState, NextHop};
 pub use numbers::{Census, Need, Process, Takeover};
+pub use overview::{Finding, Level, Overview, ProcessOverview, SiteNumbers, SiteOverview, Work};
 pub use partitions::{
     CancelOrder, Move, MoveOrder, Partition, PartitionsReply, Replica, ViewStatus,
 };
@@ -58,6 +63,7 @@ pub use steer::{
 };
 pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};
 pub use trunk::{TrunkState, TrunkStatus};
+pub use user::{UserLine, UserOrder, UserSettings, UsersReply};
 
 use serde::{Deserialize, Serialize};
 
@@ -68,6 +74,15 @@ pub const OPENAPI: &str = include_str!("../openapi.json");
 pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/status"),
     ("get", "/v1/sites"),
+    ("get", "/v1/overview"),
+    ("get", "/v1/sites/{site}/{process}/v1/{route}"),
+    ("post", "/v1/sites/{site}/{process}/v1/{route}"),
+    ("put", "/v1/sites/{site}/{process}/v1/{route}"),
+    ("delete", "/v1/sites/{site}/{process}/v1/{route}"),
+    ("get", "/v1/users"),
+    ("get", "/v1/users/{user}"),
+    ("put", "/v1/users/{user}"),
+    ("delete", "/v1/users/{user}"),
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
     ("get", "/v1/registrations"),

@@ -136,6 +136,21 @@ fn the_schemas_of_numbers_have_the_fields_of_the_types() {
 }
 
 #[test]
+fn the_schemas_of_the_console_have_the_fields_of_the_types() {
+    check("Overview", &Overview::default());
+    check("Finding", &Finding::default());
+    check("Work", &Work::default());
+    check("SiteOverview", &SiteOverview::default());
+    check("SiteNumbers", &SiteNumbers::default());
+    check("ProcessOverview", &ProcessOverview::default());
+    check("CallLeg", &CallLeg::default());
+    check("UsersReply", &UsersReply::default());
+    check("UserLine", &UserLine::default());
+    check("UserSettings", &UserSettings::default());
+    check("UserOrder", &UserOrder::default());
+}
+
+#[test]
 fn a_map_by_site_survives_json() {
     let mut status = StatusReply::default();
     status.calls_dormant.insert(2, 10);

@@ -9,6 +9,7 @@ mod search;
 mod statistics;
 pub(crate) mod steer;
 mod tell;
+mod watch;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -31,6 +32,7 @@ use resources::ResourcesArguments;
 use statistics::StatisticsArguments;
 use steer::{EvacuateArguments, ReplicationCommand, ReturnCommand};
 use tell::TellArguments;
+use watch::WatchArguments;
 
 /// Which node, and for whom to print.
 #[derive(Clone, Debug, Args)]
@@ -55,6 +57,10 @@ pub enum Command {
     #[command(after_help = "Examples:\n  rehome status\n  \
         rehome status --admin http://10.0.0.5:8080 --json")]
     Status(Target),
+    /// All sites on one screen, with the alarm and the next command; with --json, a line a second.
+    #[command(after_help = "Examples:\n  rehome watch --admin http://127.0.9.1:8080\n  \
+        rehome watch --once --json")]
+    Watch(WatchArguments),
     /// Who serves which calls, where a site has several state processes.
     Partitions(PartitionsArguments),
     /// Other sites, and the calls that are at risk; of a balancer, how it judges the sites.
@@ -288,6 +294,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Status(target) => {
             target.with_hints(target.get::<StatusReply>("/v1/status", print::status)?)
         }
+        Command::Watch(arguments) => watch::run(arguments),
         Command::Partitions(arguments) => partitions::run(arguments),
         Command::Sites(target) => target.get::<SitesReply>("/v1/sites", print::sites),
         Command::Statistics(arguments) => statistics::run(arguments),

@@ -5,6 +5,7 @@ mod connections;
 mod health;
 mod next_hops;
 pub(crate) mod numbers;
+pub(crate) mod overview;
 pub(crate) mod partitions;
 pub(crate) mod registered;
 mod relays;

@@ -6,12 +6,18 @@
 
 mod bounded;
 pub(crate) mod metrics;
+mod origin;
+mod overview;
+mod page;
+mod remote;
 pub(crate) mod resources;
 mod search;
 mod tell;
 mod tokens;
+mod users;
 mod voicemail;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +38,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use vocab::{CallKey, SiteId};
 
+use crate::config::{Config, Role};
 use crate::event::Event;
 pub(crate) use tell::{Posted, Tell};
 pub(crate) use tokens::Tokens;
@@ -144,15 +151,24 @@ impl IntoResponse for Refusal {
 
 type Owner = mpsc::Sender<Event>;
 
+/// The routes that the console adds to the API, for a process that is reached at `address`.
+pub(crate) fn console(config: &Config, address: SocketAddr, owner: &Owner) -> Router<Owner> {
+    let is_balancer = config.role == Role::Balancer;
+    let remotes = Arc::new(if is_balancer { remote::of(config) } else { remote::Remotes::new() });
+    overview::routes(owner, address, remotes.clone())
+        .merge(remote::routes(remotes))
+        .merge(users::routes(users::Users::of(config)))
+}
+
 /// Serves the admin API on `listener` for ever.
 pub(crate) fn start(
     listener: TcpListener,
     owner: Owner,
-    conferences: Router<Owner>,
+    more: Router<Owner>,
     boxes: Option<Boxes>,
     tokens: Tokens,
 ) {
-    let router = router(owner, conferences, boxes, Arc::new(tokens));
+    let router = router(owner, more, boxes, Arc::new(tokens));
     tokio::spawn(async move {
         if let Err(error) = axum::serve(bounded::Bounded::new(listener), router).await {
             tracing::error!(%error, "the admin server ended");
@@ -160,12 +176,7 @@ pub(crate) fn start(
     });
 }
 
-fn router(
-    owner: Owner,
-    conferences: Router<Owner>,
-    boxes: Option<Boxes>,
-    tokens: Arc<Tokens>,
-) -> Router {
+fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<Tokens>) -> Router {
     Router::new()
         .route("/v1/status", get(status))
         .route("/v1/sites", get(sites))
@@ -176,7 +187,7 @@ fn router(
         .route("/v1/quarantine", get(quarantine).delete(drop_all_quarantined))
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
         .merge(resources::routes())
-        .merge(conferences)
+        .merge(more)
         .merge(voicemail::routes(boxes, &owner))
         .route("/v1/statistics", get(statistics))
         .route("/v1/backup", get(backup))
@@ -199,6 +210,7 @@ fn router(
         .fallback(unknown)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(middleware::from_fn_with_state(tokens.clone(), tokens::want_operator))
+        .merge(page::routes())
         // The layers above do not hold for this route, which checks tokens and sizes itself.
         .route(
             "/v1/applications/{name}/{key}",

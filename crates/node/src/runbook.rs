@@ -182,7 +182,7 @@ fn is_missing(one: &health::SiteHealth) -> bool {
 }
 
 /// A server that listens on every address is named by one that other machines know it by.
-fn reachable(admin: SocketAddr, inner: SocketAddr) -> SocketAddr {
+pub(crate) fn reachable(admin: SocketAddr, inner: SocketAddr) -> SocketAddr {
     let ip = [admin.ip(), inner.ip()].into_iter().find(|ip| !ip.is_unspecified());
     SocketAddr::new(ip.unwrap_or(Ipv4Addr::LOCALHOST.into()), admin.port())
 }

@@ -575,7 +575,10 @@ async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<()
     let rooms = rooms.named(|| "[[media.mixers]] cannot be used".into())?;
     let boxes = admin::Boxes::of(config).map_err(io::Error::other);
     let boxes = boxes.named(|| "[storage] cannot be used".into())?;
-    admin::start(listener, sender.clone(), rooms, boxes, admin::Tokens::of(config));
+    let inner = config.balancer.as_ref().map_or(admin.listen, |balancer| balancer.inner);
+    let address = crate::runbook::reachable(admin.listen, inner);
+    let more = rooms.merge(admin::console(config, address, sender));
+    admin::start(listener, sender.clone(), more, boxes, admin::Tokens::of(config));
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 mod applications;
 pub(crate) mod health;
 mod hint;
+mod legs;
 mod next_hops;
 mod numbers;
 pub(crate) mod quarantine;
@@ -566,6 +567,7 @@ pub(crate) fn call_story(
         waiters: story.waiters.len() as u64,
         summary: record.filter(|_| decodes).map_or_else(Vec::new, |record| decoded(now, record)),
         notes: notes(story),
+        legs: record.filter(|_| decodes).map_or_else(Vec::new, |record| legs::of(now, record)),
     }
 }
 

@@ -77,6 +77,8 @@ fn check_python(root: &Path, installed: &Path) -> Result<(), String> {
 
 fn check_typescript(package: &Path, installed: &Path) -> Result<(), String> {
     run::finish(command(package, "npm run --silent lint"))?;
+    // The console's page has no tools of its own.
+    run::finish(command(package, "npm run --silent console"))?;
     run::finish(command(package, "npm test --silent"))?;
     let mut pack = command(package, "npm pack --silent --pack-destination");
     pack.arg(installed);

@@ -2,16 +2,9 @@
 // and hangs up when a line comes on standard input. Prints each status that it has waited for.
 
 import { once } from "node:events";
-import { existsSync } from "node:fs";
-import { delimiter, join } from "node:path";
-import { chromium } from "playwright-core";
+import { launch } from "./chromium.mjs";
 
-const places = process.env.PATH.split(delimiter).map((folder) => join(folder, "chromium"));
-const executablePath = places.find(existsSync);
-if (!executablePath) throw new Error("no chromium: run `cargo xtask test --only install`");
-// The browser looks up no names, so it reaches nothing but the page.
-const args = ["--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
-const browser = await chromium.launch({ executablePath, args });
+const browser = await launch();
 try {
   const page = await browser.newPage({ viewport: { width: 720, height: 480 } });
   page.setDefaultTimeout(120_000);

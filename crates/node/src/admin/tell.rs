@@ -9,7 +9,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use call::REPLY_BYTES_MAX;
 
-use super::{ANSWER_WITHIN, Ask, Owner, Refusal, Tokens, ask};
+use super::{ANSWER_WITHIN, Ask, Owner, Refusal, Tokens, ask, origin};
 
 /// Bytes of a key, and of an idempotency key.
 const KEY_BYTES_MAX: usize = 255;
@@ -37,7 +37,10 @@ pub(super) async fn tell(
 ) -> Result<Response, Refusal> {
     let Path((application, key)) = path.map_err(|error| Refusal::bad(error.body_text()))?;
     tokens.admit(request.headers(), Some(&application))?;
-    let posted = read(key, request).await;
+    // A web server may pass on its browser's `Origin`; a token shows that it is meant.
+    let has_token = tokens.operator.is_some() || tokens.by_application.contains_key(&application);
+    let own = if has_token { Ok(()) } else { origin::admit(request.headers(), false) };
+    let posted = read(key, request).await.and_then(|posted| own.map(|()| posted));
     let mut response = ask(&owner, Ask::Tell(Box::new(Tell { application, posted }))).await;
     match response.status() {
         StatusCode::OK => *response.status_mut() = StatusCode::ACCEPTED,

@@ -1,5 +1,7 @@
 //! The routes are those of the OpenAPI document, and only the token opens them.
 
+mod guards;
+
 use super::*;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -12,10 +14,11 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let (owner, mut events) = crate::event::channel();
     let site = format!("[site]\nsecret = {:?}", "5a".repeat(32));
     let mixers = crate::tap::Mixers::of(&toml::from_str(&site).unwrap()).unwrap();
+    let console = console(&toml::from_str(&site).unwrap(), address, &owner);
     start(
         listener,
         owner,
-        crate::tap::conferences::routes(mixers),
+        crate::tap::conferences::routes(mixers).merge(console),
         None,
         Tokens { operator: token.map(str::to_owned), ..Tokens::default() },
     );
@@ -26,6 +29,10 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
                     json!({ "version": "1", "body": interface::Body::new("text/plain", "a") });
                 let reply = match ask {
                     Ask::Resource(_) => json!({ "call": state.to_string(), "repeated": false }),
+                    Ask::Tell(tell) if tell.posted.is_err() => {
+                        answer.send(Err(tell.posted.unwrap_err())).unwrap();
+                        continue;
+                    }
                     _ => json!({}),
                 };
                 answer.send(Body::json(&reply)).unwrap();
@@ -60,7 +67,10 @@ async fn ask_http(
 async fn every_route_of_the_document_is_served() {
     let address = server(None).await;
     // Those of voicemail need messages, which real phones leave in their own test.
-    for (method, path) in admin_api::ROUTES.iter().filter(|it| !it.1.contains("voicemail")) {
+    // Those of users and of other sites need both, which the test of the console has.
+    let needs_more =
+        |path: &str| ["voicemail", "users", "{site}"].iter().any(|it| path.contains(it));
+    for (method, path) in admin_api::ROUTES.iter().filter(|it| !needs_more(it.1)) {
         let success = if path.contains("applications/{name}") { 202 } else { 200 };
         let path =
             path.replace("{name}", "click").replace("{key}", "000102030405060708090a0b0c0d0e0f");

@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, header};
 use axum::middleware::Next;
 use axum::response::Response;
 
-use super::Refusal;
+use super::{Refusal, origin};
 use crate::config::Config;
 
 /// The bearer tokens of a process.
@@ -54,6 +54,9 @@ pub(super) async fn want_operator(
     next: Next,
 ) -> Result<Response, Refusal> {
     tokens.admit(request.headers(), None)?;
+    if !request.method().is_safe() {
+        origin::admit(request.headers(), tokens.operator.is_some())?;
+    }
     Ok(next.run(request).await)
 }
 

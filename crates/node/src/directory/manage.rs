@@ -152,6 +152,15 @@ impl Manager {
         Ok(listing)
     }
 
+    /// One user, as [`Listing::users`] has it.
+    pub(crate) fn find(&mut self, user: &str) -> Result<Option<Value>, String> {
+        let who = self.change_of(Verb::Update, user);
+        let mut listing = self.list()?;
+        let found = listing.users.remove_entry(&account::address(&who.name, &who.domain));
+        listing.users = found.into_iter().collect();
+        Ok(listing.users().next())
+    }
+
     /// Whether `user` has a hash, and every hash is that of this password.
     pub fn has_password(&mut self, user: &str, password: &str) -> Result<bool, String> {
         let who = self.change_of(Verb::Update, user);

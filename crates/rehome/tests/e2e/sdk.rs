@@ -4,5 +4,5 @@ mod away;
 mod click_to_call;
 mod examples;
 mod mid_call;
-mod script;
+pub(crate) mod script;
 mod site;

@@ -11,27 +11,27 @@ use crate::harness::stage::Stage;
 use crate::harness::{try_wait_for, wait_for};
 
 /// Enough for an interpreter or a browser to start on a very busy machine.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A path under `sdk/`.
-pub(super) fn sdk(path: &str) -> PathBuf {
+pub(crate) fn sdk(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../sdk").join(path)
 }
 
 /// Runs a file with the Python package of the checkout.
-pub(super) fn python(file: &Path) -> Command {
+pub(crate) fn python(file: &Path) -> Command {
     let mut command = Command::new("python3");
     command.arg("-u").arg(file).env("PYTHONPATH", sdk("python/src"));
     command
 }
 
 /// Runs one of the examples in Python.
-pub(super) fn example(name: &str) -> Command {
+pub(crate) fn example(name: &str) -> Command {
     python(&sdk("python/examples").join(name))
 }
 
 /// Runs a file of the TypeScript package's folder.
-pub(super) fn node(file: &str) -> Command {
+pub(crate) fn node(file: &str) -> Command {
     let has_tools = sdk("typescript/node_modules").is_dir();
     assert!(has_tools, "no tools for TypeScript: run `cargo xtask test --only install`");
     let mut command = Command::new("node");
@@ -40,13 +40,13 @@ pub(super) fn node(file: &str) -> Command {
 }
 
 /// One process, which is ended when this is dropped.
-pub(super) struct Script {
+pub(crate) struct Script {
     child: Child,
     log: PathBuf,
 }
 
 impl Script {
-    pub(super) fn start(stage: &Stage, name: &str, command: &mut Command) -> Self {
+    pub(crate) fn start(stage: &Stage, name: &str, command: &mut Command) -> Self {
         let log = stage.path(&format!("{name}.log"));
         let open = || File::options().create(true).append(true).open(&log).expect("it is writable");
         command.current_dir(stage.folder()).stdin(Stdio::piped()).stdout(open()).stderr(open());
@@ -54,7 +54,7 @@ impl Script {
     }
 
     /// Starts a server, and returns when it listens at `at`.
-    pub(super) fn serve(stage: &Stage, name: &str, command: &mut Command, at: SocketAddr) -> Self {
+    pub(crate) fn serve(stage: &Stage, name: &str, command: &mut Command, at: SocketAddr) -> Self {
         let mut script = Self::start(stage, name, command.env("PORT", at.port().to_string()));
         wait_for(name, PATIENCE, || {
             assert!(script.runs(), "{name} has ended");
@@ -64,24 +64,24 @@ impl Script {
     }
 
     /// How often it has printed this.
-    pub(super) fn count(&self, text: &str) -> usize {
+    pub(crate) fn count(&self, text: &str) -> usize {
         let log = std::fs::read(&self.log).expect("it was made at the start");
         String::from_utf8_lossy(&log).matches(text).count()
     }
 
     /// Whether it has printed this; fails when it has ended without that.
-    pub(super) fn has_said(&mut self, text: &str) -> bool {
+    pub(crate) fn has_said(&mut self, text: &str) -> bool {
         let (runs, has_said) = (self.runs(), self.count(text) > 0);
         assert!(runs || has_said, "{} ends without `{text}`", self.log.display());
         has_said
     }
 
-    pub(super) fn press_enter(&mut self) {
+    pub(crate) fn press_enter(&mut self) {
         writeln!(self.child.stdin.as_mut().expect("it is piped")).expect("it reads its input");
     }
 
     /// SIGKILL.
-    pub(super) fn kill(&mut self) {
+    pub(crate) fn kill(&mut self) {
         self.child.kill().expect("it is our child");
         self.child.wait().expect("it is our child");
     }

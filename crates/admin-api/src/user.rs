@@ -1,0 +1,61 @@
+//! Users and what they may do: `/v1/users`. No answer contains a password or a hash.
+
+use serde::{Deserialize, Serialize};
+
+/// Answer to `GET /v1/users`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UsersReply {
+    /// The first users that fit the search, by name.
+    pub users: Vec<UserLine>,
+    /// How many fit it.
+    pub total: u64,
+    /// What is wrong with entries that do not count.
+    pub mistakes: Vec<String>,
+    /// Why this process changes no user; absent if it does.
+    pub read_only: Option<String>,
+}
+
+/// One user.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UserLine {
+    /// `name@domain`.
+    pub user: String,
+    /// The file or the database that has the user.
+    pub source: String,
+    /// Whether a phone can log in as this user.
+    pub has_password: bool,
+    /// What the user may do.
+    pub settings: UserSettings,
+}
+
+/// The keys of a `[[user]]`. For one that is absent or empty, the default counts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UserSettings {
+    /// Beginnings of the numbers that the user may dial beside `home_prefixes`.
+    pub dial: Vec<String>,
+    /// Calls at once.
+    pub calls_max: Option<u32>,
+    /// Calls a minute.
+    pub calls_per_minute: Option<u32>,
+    /// Users, numbers or URIs that are tried in turn when no phone takes a call.
+    pub forward: Vec<String>,
+    /// How several phones ring: `all` or `in_order`.
+    pub ring: Option<String>,
+    /// For how long the phones ring.
+    pub ring_s: Option<u32>,
+    /// When the sound goes through a relay: `never`, `nat` or `always`.
+    pub relay: Option<String>,
+}
+
+/// Body of `PUT /v1/users/{user}`, which adds the user or replaces the user's settings.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UserOrder {
+    /// All settings.
+    pub settings: UserSettings,
+    /// A new password, of which only hashes are stored. When absent, the present one stays.
+    pub password: Option<String>,
+}

@@ -1,0 +1,102 @@
+// Asks the admin API at the page's own address. The token is kept until the tab is closed.
+
+/** @import { Overview, Process } from "./types.js" */
+import { reason } from "./dom.js";
+
+const TOKEN = "rehome-token";
+/** Longer than a balancer waits for a site, so that its own answer arrives. */
+const WAIT_MS = 10_000;
+
+/** An answer that is no success; status 0 if none came. */
+export class Refused extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** @type {(error: unknown, status: number) => boolean} */
+export const isRefusal = (error, status) => error instanceof Refused && error.status === status;
+
+export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
+/** @param {string} token */
+export const setToken = (token) => sessionStorage.setItem(TOKEN, token);
+export const forgetToken = () => sessionStorage.removeItem(TOKEN);
+
+/**
+ * @template T
+ * @param {string} path
+ * @param {string} [method]
+ * @param {unknown} [body]
+ * @returns {Promise<T>}
+ */
+export async function ask(path, method = "GET", body = undefined) {
+  const headers = new Headers({ "Content-Type": "application/json" });
+  if (hasToken()) {
+    // A header holds bytes, so a pasted character beyond Latin-1 would throw before it is refused.
+    const bytes = new TextEncoder().encode(sessionStorage.getItem(TOKEN) ?? "");
+    headers.set("Authorization", `Bearer ${String.fromCharCode(...bytes)}`);
+  }
+  const signal = AbortSignal.timeout(WAIT_MS);
+  const sent = fetch(`.${path}`, {
+    method,
+    headers,
+    signal,
+    cache: "no-store",
+    body: JSON.stringify(body),
+  });
+  const response = await sent.catch(() => {
+    const doubt = method === "GET" ? "" : " The order may have arrived all the same.";
+    throw new Refused(0, `No answer came from ${location.host}.${doubt}`);
+  });
+  if (response.ok) return response.status === 204 ? /** @type {T} */ (null) : response.json();
+  const said = await response.json().catch(() => null);
+  throw new Refused(response.status, said?.error ?? `The answer has status ${response.status}.`);
+}
+
+/** @typedef {Process & { site: number }} Source */
+
+/** @type {(overview: Overview) => Source[]} */
+export const processes = (overview) =>
+  overview.sites.flatMap(({ site, processes }) => processes.map((it) => ({ ...it, site })));
+
+/**
+ * The processes that together hold every record once for each site.
+ * @param {Overview} overview
+ */
+export const primaries = (overview) =>
+  processes(overview).filter((it) => it.status?.view?.role === "primary");
+
+/**
+ * One sentence for each process that is missing from a list because it does not answer.
+ * @param {Overview} overview
+ */
+export const absent = (overview) =>
+  processes(overview)
+    .filter((it) => it.error)
+    .map((it) => `Site ${it.site} at ${it.address} is left out: ${it.error}.`);
+
+/**
+ * Asks several processes. One that fails costs only its own answer.
+ * @template T
+ * @template {Source} [S=Source]
+ * @param {S[]} sources
+ * @param {(source: S) => Promise<T>} question
+ */
+export async function askAll(sources, question) {
+  /** @type {{ source: S, answer: T }[]} */
+  const answers = [];
+  /** @type {string[]} */
+  const errors = [];
+  const settled = await Promise.allSettled(sources.map(question));
+  sources.forEach((source, place) => {
+    const result = settled[place];
+    if (result?.status === "fulfilled") answers.push({ source, answer: result.value });
+    else errors.push(`Site ${source.site} at ${source.address}: ${reason(result?.reason)}`);
+  });
+  return { answers, errors };
+}

@@ -1,0 +1,51 @@
+// The dialog in which every change is previewed and confirmed, and the line that reports it.
+
+/** @import { Child } from "./dom.js" */
+import { button, form, h, reason } from "./dom.js";
+
+let fading = 0;
+
+/** @param {string} text */
+function say(text) {
+  const line = document.getElementById("said");
+  line?.replaceChildren(text);
+  clearTimeout(fading);
+  fading = setTimeout(() => line?.replaceChildren(), 6000);
+}
+
+/**
+ * Nothing happens until the button named `verb` is pressed. A refusal keeps the dialog open.
+ * @param {string} title
+ * @param {Child[]} content
+ * @param {string} verb
+ * @param {() => Promise<string>} act Says what was done.
+ */
+export function confirm(title, content, verb, act) {
+  const error = h("p", { class: "strip alarm", role: "alert" });
+  const cancel = button("Cancel", () => dialog.close());
+  const go = h("button", { class: "primary" }, verb);
+  const submit = async () => {
+    go.disabled = true;
+    error.replaceChildren();
+    try {
+      say(await act());
+      dialog.close();
+    } catch (refusal) {
+      error.replaceChildren(reason(refusal));
+      // Escape may have closed the dialog meanwhile, and a failure must not go unseen.
+      if (!dialog.open) say(reason(refusal));
+    }
+    go.disabled = false;
+  };
+  const footer = h("footer", {}, cancel, go);
+  /** @type {HTMLDialogElement} */
+  const dialog = h(
+    "dialog",
+    { "aria-label": title, onclose: () => dialog.remove() },
+    form("", submit, h("h2", {}, title), content, error, footer),
+  );
+  document.body.append(dialog);
+  dialog.showModal();
+  // A second press of Enter must not give the order unread.
+  if (!dialog.querySelector("input, select")) cancel.focus();
+}

@@ -1,0 +1,177 @@
+// The first screen: what is wrong, what to do next, and how each site is.
+
+/** @import { Observer, Overview, Page, Route, Site } from "./types.js" */
+import { charts } from "./charts.js";
+import { badge, button, count, counted, h, note, show, span } from "./dom.js";
+import { editRoute, orders, propose, share } from "./orders.js";
+
+/** Work that is done stays on the page for so long, since most is over between two looks. */
+const DONE_FOR_MS = 10_000;
+
+/** @type {Map<string, { most: number, left: number, seenAt: number }>} */
+const work = new Map();
+
+/** @param {Overview} overview */
+function verdict(overview) {
+  const [worst, ...others] = overview.findings;
+  const steps = overview.steps.map((step, place) =>
+    h(
+      "li",
+      {},
+      h("small", {}, place === 0 ? "Next" : "Then"),
+      button(step.title, () => propose(overview, step), place === 0 ? "primary" : ""),
+      h("p", {}, step.effect),
+    ),
+  );
+  const more = others.map((it) =>
+    h("li", { class: it.level }, h("b", {}, `${it.title}. `), it.detail),
+  );
+  return h(
+    "section",
+    { class: `verdict ${overview.level}`, "aria-label": "Verdict" },
+    h("div", { "aria-live": "assertive" }, h("h1", {}, overview.headline)),
+    h("p", {}, worst ? worst.detail : allWell(overview)),
+    h("ol", { class: "steps" }, steps),
+    h("ul", { class: "findings" }, more),
+  );
+}
+
+/** @param {Overview} overview */
+function allWell({ sites }) {
+  const alone = sites.filter((it) => !it.sites?.backup_to).map((it) => `site ${it.site}`);
+  if (alone.length === 0) return "Answered calls are copied to a second site.";
+  return `No second site keeps copies of the calls of ${alone.join(", ")}.`;
+}
+
+/** @param {Overview} overview */
+function progress(overview) {
+  const now = Date.now();
+  for (const [title, it] of work) {
+    if (now - it.seenAt > DONE_FOR_MS) work.delete(title);
+    else if (!overview.work.some((open) => open.title === title)) it.left = 0;
+  }
+  for (const { title, left } of overview.work) {
+    work.set(title, { most: Math.max(left, work.get(title)?.most ?? 0), left, seenAt: now });
+  }
+  const rows = [...work].map(([title, { most, left }]) =>
+    h(
+      "li",
+      {},
+      h("b", {}, title),
+      h("span", {}, left === 0 ? "over" : `${count(left)} left`),
+      h("progress", { max: most, value: most - left, "aria-label": title }),
+    ),
+  );
+  return h("ul", { class: "card work", "aria-label": "Under way" }, rows);
+}
+
+/** @param {Observer} observer */
+function observed({ kind, name, answers, silent }) {
+  const who = kind === "witness" ? `witness ${name}` : name;
+  if (silent) return badge("", `no word from ${who}`);
+  return answers ? badge("", `✓ ${who}`) : badge("alarm", `✕ ${who}`);
+}
+
+/** @type {(name: string, value: number | null | undefined, kind?: string) => HTMLElement} */
+const figure = (name, value, kind = "") =>
+  h("div", { class: kind }, h("dt", {}, name), h("dd", {}, count(value)));
+
+/** @type {(route: Route, of: Site, all: Site[]) => string} */
+function traffic(route, { site }, all) {
+  const by = route.serves[site] ?? site;
+  // New calls go only to sites that have an engine, whatever the shares say.
+  const living = all.filter((it) => it.engines.some((engine) => engine.health === "up"));
+  const weights = Object.fromEntries(living.map((it) => [it.site, route.weights[it.site] ?? 0]));
+  let fresh = `${share(weights, site)} of new calls`;
+  if (!(site in weights)) fresh = "takes no new calls";
+  else if (!Object.values(weights).some(Boolean)) fresh = "stands in for new calls";
+  return by === site ? fresh : `${fresh}; its own go to site ${by}`;
+}
+
+/** @type {(overview: Overview, of: Site) => HTMLElement[]} */
+function facts({ route, sites: all }, of) {
+  const { site, numbers, engines, sites } = of;
+  const up = engines.filter((it) => it.health === "up").length;
+  const copies = all.flatMap((it) => {
+    const kept = it.backup?.kept[site]?.calls;
+    return kept ? [`${count(kept)} asleep at site ${it.site}`] : [];
+  });
+  const elsewhere = !route && sites?.backup_to && `are sent to site ${sites.backup_to}`;
+  const risk = numbers?.at_risk
+    ? h(
+        "a",
+        { href: "#calls/at-risk" },
+        `${counted(numbers.at_risk, "call")}, oldest ${span(numbers.at_risk_oldest_ms)}`,
+      )
+    : numbers && "none";
+  const rows = {
+    "At risk": sites?.backup_to ? risk : undefined,
+    Copies: copies.join(", ") || elsewhere,
+    Keeps: !route && numbers?.dormant && `${counted(numbers.dormant, "copy", "copies")} for others`,
+    Traffic: route && traffic(route, of, all),
+    Engines: engines.length > 0 && `${up} of ${engines.length} up`,
+    "Heard by": route?.health[site]?.observers.map(observed),
+  };
+  return Object.entries(rows).flatMap(([name, value]) =>
+    value ? [h("dt", {}, name), h("dd", {}, value)] : [],
+  );
+}
+
+/** @type {(overview: Overview, site: Site) => HTMLElement} */
+function siteCard(overview, site) {
+  const { numbers, state } = site;
+  const since = overview.route?.health[site.site]?.for_ms;
+  const level = state === "dead" ? "alarm" : /healthy|serving/.test(state) ? "good" : "warning";
+  const buttons = orders(overview, site).map((step) =>
+    button(step.title, () => propose(overview, step)),
+  );
+  const figures =
+    numbers?.talking === null
+      ? [figure("Active records", numbers.active)]
+      : [
+          figure("Talking", numbers?.talking),
+          figure("Ringing", numbers?.ringing),
+          figure("Registered", numbers?.registered),
+        ];
+  return h(
+    "section",
+    { class: `card site ${level}`, "aria-label": `Site ${site.site}` },
+    h(
+      "div",
+      { class: "title" },
+      h("h2", {}, `Site ${site.site}`),
+      badge(level, since === undefined ? state : `${state} for ${span(since)}`),
+    ),
+    h("dl", { class: numbers ? "figures" : "figures unknown" }, figures),
+    h("dl", { class: "facts" }, facts(overview, site)),
+    h(
+      "details",
+      { hidden: buttons.length === 0 },
+      h("summary", {}, "Orders"),
+      h("div", { class: "buttons" }, buttons),
+    ),
+  );
+}
+
+/** @type {Page} */
+export const overview = (root) => (seen) => {
+  const { route } = seen;
+  show(
+    root,
+    verdict(seen),
+    progress(seen),
+    h(
+      "div",
+      { class: "sites" },
+      seen.sites.map((site) => siteCard(seen, site)),
+    ),
+    route &&
+      h(
+        "div",
+        { class: "title" },
+        note(`Automatic failover is ${seen.auto_failover ? "on" : "off"}.`),
+        button("Change the routing", () => editRoute(seen, route)),
+      ),
+    charts(seen),
+  );
+};

@@ -1,0 +1,179 @@
+// The fields of the admin API that the console reads. `openapi.json` of `admin-api` explains them.
+
+export type BySite<T> = Record<string, T>;
+export type Level = "good" | "warning" | "alarm";
+
+export interface Overview {
+  role: string;
+  address: string;
+  now_ms: number;
+  level: Level;
+  headline: string;
+  findings: { level: Level; site: number; title: string; detail: string }[];
+  steps: Step[];
+  work: { title: string; left: number }[];
+  auto_failover: boolean | null;
+  route: Route | null;
+  sites: Site[];
+}
+
+export interface Step {
+  title: string;
+  effect: string;
+  site: number | null;
+  path: string;
+  body: string;
+  command: string;
+}
+
+export interface Policy {
+  serves: BySite<number>;
+  weights: BySite<number>;
+}
+
+export interface Route extends Policy {
+  version: number;
+  health: BySite<{ for_ms: number; observers: Observer[] }>;
+}
+
+export interface Observer {
+  kind: string;
+  name: string;
+  answers: boolean;
+  silent: boolean;
+}
+
+export interface Site {
+  site: number;
+  state: string;
+  level: Level;
+  numbers: Numbers | null;
+  engines: { address: string; health: string; datagrams_to: number; datagrams_from: number }[];
+  processes: Process[];
+  sites: {
+    backup_to: number | null;
+    peers: BySite<{ alive: boolean }>;
+    at_risk: BySite<{ stopped: boolean }>;
+    evacuation: { to: number } | null;
+    returning: { state: string };
+  } | null;
+  backup: { kept: BySite<{ calls: number; alive: boolean; activating: boolean }> } | null;
+  partitions: {
+    partitions: { partition: number; slots: string; members: Replica[]; joining: Replica[] }[];
+    waiting: Replica[];
+  } | null;
+}
+
+export interface Replica {
+  replica: number;
+  name: string;
+  address: string;
+  heard: boolean | null;
+}
+
+export interface Numbers {
+  active: number;
+  talking: number | null;
+  ringing: number | null;
+  registered: number | null;
+  dormant: number;
+  at_risk: number;
+  at_risk_oldest_ms: number;
+  queue_batches: number;
+  crossed: number;
+  crossed_ms: number;
+}
+
+export interface Process {
+  address: string;
+  prefix: string;
+  keeps_gate: boolean;
+  error: string | null;
+  status: {
+    role: string;
+    version: string;
+    state: string;
+    uptime_ms: number;
+    view: { partition: number; role: string } | null;
+    process?: { resident_bytes: number } | null;
+    directory: unknown[];
+    trunks: Trunk[];
+    next_hops: { group: string; hop: string; state: string; for_ms: number }[];
+  } | null;
+}
+
+export interface Trunk {
+  name: string;
+  state: string;
+  expires_in_s: number | null;
+  problem: string | null;
+  addresses: string[];
+}
+
+export interface CallLine {
+  key: string;
+  home: number;
+  origin: number;
+  dormant: boolean;
+  age_ms: number;
+  at_risk: boolean;
+  in_set_up: boolean;
+  phase?: string | null;
+  from?: string | null;
+  to?: string | null;
+}
+
+export interface Leg {
+  side: string;
+  state: string;
+  remote: string;
+  target: string;
+  age_s: number;
+}
+
+export interface Story {
+  call: CallLine;
+  stamp: string;
+  crossed: { site: number; newest: boolean }[];
+  decisions: { site: number; words: string }[];
+  summary: string[];
+  notes: string[];
+  legs?: Leg[];
+}
+
+export interface Phone {
+  user: string | null;
+  contact: string;
+  source: string | null;
+  transport?: string;
+  agent: string;
+  silent: boolean;
+  expires_in_s: number;
+  key: string;
+}
+
+export interface Settings {
+  dial: string[];
+  calls_max: number | null;
+  calls_per_minute: number | null;
+  forward: string[];
+  ring: string | null;
+  ring_s: number | null;
+  relay: string | null;
+}
+
+export interface User {
+  user: string;
+  has_password: boolean;
+  settings: Settings;
+}
+
+export interface Users {
+  users: User[];
+  total: number;
+  mistakes: string[];
+  read_only: string | null;
+}
+
+/** A page is made when it is opened, and is then told each new overview. */
+export type Page = (root: HTMLElement, argument: string) => (overview: Overview) => void;

@@ -1,0 +1,193 @@
+//! `GET /v1/overview`: gathers what the processes say, for the console and `rehome watch`.
+//!
+//! A balancer asks its sites only while somebody looks, and at most twice a second for all who do.
+//! It keeps no history.
+
+mod findings;
+mod numbers;
+mod work;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use admin_api::{
+    HealthState, Overview, ProcessOverview, RouteReply, SiteNumbers, SiteOverview, StatusReply,
+};
+use axum::Router;
+use axum::extract::{Json, State};
+use axum::http::Method;
+use axum::routing::get;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use serde::de::DeserializeOwned;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+use super::remote::{self, Remote, Remotes};
+use super::{Ask, Owner, Refusal, answer_to};
+use numbers::{Last, primaries, sum};
+
+/// A process that takes longer for an answer is shown without numbers.
+const GATHER_WITHIN: Duration = Duration::from_millis(1_500);
+/// What the sites said is used again for so long.
+const FRESH_FOR: Duration = Duration::from_millis(500);
+
+struct Gatherer {
+    owner: Owner,
+    address: SocketAddr,
+    remotes: Arc<Remotes>,
+    gathered: Mutex<Gathered>,
+}
+
+#[derive(Default)]
+struct Gathered {
+    at: Option<Instant>,
+    sites: Vec<SiteOverview>,
+    /// The last numbers of each site that has ever answered, and when it did.
+    last: BTreeMap<u16, (SiteNumbers, Instant)>,
+}
+
+pub(super) fn routes<S>(owner: &Owner, address: SocketAddr, remotes: Arc<Remotes>) -> Router<S> {
+    let gatherer = Gatherer { owner: owner.clone(), address, remotes, gathered: Mutex::default() };
+    Router::new().route("/v1/overview", get(overview)).with_state(Arc::new(gatherer))
+}
+
+async fn overview(State(gatherer): State<Arc<Gatherer>>) -> Result<Json<Overview>, Refusal> {
+    let away = |error| Refusal { status: 503, error };
+    let own = Source::Own(&gatherer.owner, gatherer.address);
+    // The sites come first, since they may take their time and the judgement should be new.
+    let (mut sites, last) = gatherer.sites().await;
+    let status: StatusReply = own.get("/v1/status", Ask::Status).await.map_err(away)?;
+    let mut route = None;
+    match (status.role.as_str(), &status.balancer) {
+        ("witness" | "tap", _) => {
+            return Err(Refusal::wrong_role("this process knows no calls: ask a balancer"));
+        }
+        (_, Some(balancer)) => {
+            let policy: RouteReply = own.get("/v1/route", Ask::Route).await.map_err(away)?;
+            for site in &mut sites {
+                site.state = word(policy.health.get(&site.site).map(|it| it.state)).into();
+                site.engines.clone_from(&balancer.engines);
+                site.engines.retain(|engine| engine.site == site.site);
+            }
+            route = Some(policy);
+        }
+        (_, None) => {
+            let site = gather(status.site, &[own]).await;
+            sites = vec![SiteOverview { state: status.state.clone(), ..site }];
+        }
+    }
+    let mut overview = Overview {
+        role: status.role,
+        address: gatherer.address.to_string(),
+        now_ms: crate::clock::wall_time().0,
+        auto_failover: status.balancer.map(|balancer| balancer.auto_failover),
+        route,
+        sites,
+        ..Overview::default()
+    };
+    findings::add(&mut overview, &last);
+    let judged = overview.route.iter().flat_map(|route| route.health.values());
+    overview.steps = judged.flat_map(|health| health.steps.clone()).collect();
+    overview.work = overview.sites.iter().flat_map(work::of).collect();
+    Ok(Json(overview))
+}
+
+fn word(state: Option<HealthState>) -> &'static str {
+    match state.unwrap_or_default() {
+        HealthState::Healthy => "healthy",
+        HealthState::Suspected => "suspected",
+        HealthState::Dead => "dead",
+        HealthState::Recovering => "recovering",
+    }
+}
+
+impl Gatherer {
+    async fn sites(&self) -> (Vec<SiteOverview>, Last) {
+        let mut gathered = self.gathered.lock().await;
+        if gathered.at.is_none_or(|at| at.elapsed() >= FRESH_FOR) {
+            let mut asked = Vec::new();
+            for (site, remotes) in self.remotes.iter() {
+                let sources: Vec<_> = remotes.iter().map(Source::Remote).collect();
+                asked.push(async move { gather(*site, &sources).await });
+            }
+            let (sites, now) = (join_all(asked).await, Instant::now());
+            gathered.last.extend(sites.iter().filter_map(|it| Some((it.site, (it.numbers?, now)))));
+            (gathered.at, gathered.sites) = (Some(now), sites);
+        }
+        let last = gathered.last.iter().map(|(site, (it, at))| (*site, (*it, at.elapsed())));
+        (gathered.sites.clone(), last.collect())
+    }
+}
+
+/// A process that can be asked.
+#[derive(Clone, Copy)]
+enum Source<'a> {
+    Own(&'a Owner, SocketAddr),
+    Remote(&'a Remote),
+}
+
+impl Source<'_> {
+    /// `path` and `ask` are the same question in the two forms.
+    async fn get<T: DeserializeOwned>(self, path: &str, ask: Ask) -> Result<T, String> {
+        let bytes = match self {
+            Self::Own(owner, _) => answer_to(owner, ask).await.map_err(|it| it.error)?.text.into(),
+            Self::Remote(remote) => {
+                let answer = timeout(GATHER_WITHIN, remote.ask(Method::GET, path, Bytes::new()));
+                match answer.await.map_err(|_| "no answer in time")?? {
+                    (status, bytes) if status.is_success() => bytes,
+                    (status, _) => return Err(format!("it answers {status}")),
+                }
+            }
+        };
+        serde_json::from_slice(&bytes).map_err(|error| format!("its answer is unreadable: {error}"))
+    }
+
+    async fn look(self, site: u16, place: usize) -> ProcessOverview {
+        let (address, prefix) = match self {
+            Self::Own(_, address) => (address, String::new()),
+            Self::Remote(remote) => (remote.address, remote::prefix(site, place)),
+        };
+        let (address, mut error) = (address.to_string(), None);
+        let status = match self.get::<StatusReply>("/v1/status", Ask::Status).await {
+            Ok(status) if status.site == site => {
+                Some(StatusReply { counters: BTreeMap::new(), ..status })
+            }
+            Ok(status) => {
+                error = Some(format!("it belongs to site {}", status.site));
+                None
+            }
+            Err(why) => {
+                error = Some(why);
+                None
+            }
+        };
+        let keeps_gate = status.as_ref().is_some_and(|status| !status.return_state.is_empty());
+        ProcessOverview { address, prefix, keeps_gate, status, error }
+    }
+}
+
+async fn gather(site: u16, sources: &[Source<'_>]) -> SiteOverview {
+    let mut looks = Vec::new();
+    for (place, source) in sources.iter().enumerate() {
+        looks.push(source.look(site, place));
+    }
+    let processes = join_all(looks).await;
+    let keeper = processes.iter().position(|process| process.keeps_gate);
+    let mut site = SiteOverview { site, processes, ..SiteOverview::default() };
+    site.numbers = sum(&primaries(&site));
+    if let Some(keeper) = keeper.map(|place| sources[place]) {
+        let (sites, backup, partitions) = tokio::join!(
+            keeper.get("/v1/sites", Ask::Sites),
+            keeper.get("/v1/backup", Ask::Backup),
+            keeper.get("/v1/partitions", Ask::Partitions),
+        );
+        (site.sites, site.backup, site.partitions) = (sites.ok(), backup.ok(), partitions.ok());
+    }
+    site
+}
+
+#[cfg(test)]
+mod tests;

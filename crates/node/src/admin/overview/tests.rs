@@ -1,0 +1,51 @@
+//! Sums and findings in the cases that the test in a browser does not reach.
+
+use admin_api::{AtRisk, Level, SitesReply, ViewStatus};
+
+use super::*;
+
+fn process(partition: u16, number: u64, role: &str, calls_active: u64) -> ProcessOverview {
+    let view = Some(ViewStatus { partition, number, role: role.into(), ..Default::default() });
+    let risk = AtRisk { calls: 1, oldest_ms: calls_active, ..Default::default() };
+    let at_risk = [(2, risk)].into();
+    let status = Some(StatusReply { view, calls_active, at_risk, ..Default::default() });
+    ProcessOverview { status, ..Default::default() }
+}
+
+fn judged(processes: Vec<ProcessOverview>, partitions: u64) -> Overview {
+    let sites = Some(SitesReply { partitions, ..Default::default() });
+    let mut site = SiteOverview { site: 1, processes, sites, ..Default::default() };
+    site.numbers = sum(&primaries(&site));
+    let mut overview = Overview { sites: vec![site], ..Default::default() };
+    findings::add(&mut overview, &Last::new());
+    overview
+}
+
+#[test]
+fn each_partition_is_counted_once_by_its_newest_primary() {
+    let processes = vec![
+        process(0, 1, "primary", 999),
+        process(0, 2, "primary", 10),
+        process(0, 2, "member", 10),
+        process(1, 1, "primary", 5),
+    ];
+    let overview = judged(processes, 2);
+    let numbers = overview.sites[0].numbers.unwrap();
+    assert_eq!((numbers.active, numbers.at_risk, numbers.at_risk_oldest_ms), (15, 2, 10));
+    assert_eq!(numbers.talking, None, "an older process does not count them");
+    assert_eq!((overview.level, overview.headline.as_str()), (Level::Good, "All is well"));
+}
+
+#[test]
+fn a_site_that_is_seen_in_part_is_not_called_well() {
+    for processes in [vec![], vec![process(0, 1, "primary", 1), process(1, 1, "member", 1)]] {
+        assert_eq!(judged(processes, 2).headline, "Site 1 is not seen in full");
+    }
+}
+
+#[test]
+fn an_alarm_comes_before_a_warning() {
+    let overview = judged(vec![process(0, 1, "primary", 5_001)], 2);
+    assert_eq!(overview.headline, "Site 1 has calls without a copy");
+    assert_eq!((overview.sites[0].level, overview.findings.len()), (Level::Alarm, 2));
+}

@@ -1,0 +1,49 @@
+//! The files of the console, which are part of the program.
+//!
+//! They hold no data, so they need no token. The page asks for one when the API does.
+
+use axum::Router;
+use axum::http::header;
+use axum::routing::get;
+
+/// The page runs only its own files, speaks only to its own address, and stands in no frame.
+/// Trusted Types make the browser refuse every assignment of text as HTML.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
+    connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
+    require-trusted-types-for 'script'; trusted-types 'none'";
+
+macro_rules! files {
+    ($($kind:literal: $($name:literal)+;)+) => {
+        &[
+            ("/", "text/html; charset=utf-8", include_str!("../../console/index.html")),
+            $($(
+                (
+                    concat!("/console/", $name),
+                    $kind,
+                    include_str!(concat!("../../console/", $name)),
+                ),
+            )+)+
+        ]
+    };
+}
+
+/// Path, media type and content.
+const FILES: &[(&str, &str, &str)] = files! {
+    "image/svg+xml": "icon.svg";
+    "text/css; charset=utf-8": "console.css";
+    "text/javascript; charset=utf-8": "api.js" "calls.js" "charts.js" "dialog.js" "dom.js"
+        "machines.js" "main.js" "orders.js" "overview.js" "story.js" "trunks.js" "users.js";
+};
+
+pub(super) fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
+    FILES.iter().fold(Router::new(), |router, &(path, kind, content)| {
+        let headers = [
+            (header::CONTENT_TYPE, kind),
+            (header::CONTENT_SECURITY_POLICY, POLICY),
+            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+            // After an upgrade, no browser may mix files of two versions.
+            (header::CACHE_CONTROL, "no-cache"),
+        ];
+        router.route(path, get(move || std::future::ready((headers.clone(), content))))
+    })
+}

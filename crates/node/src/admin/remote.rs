@@ -1,0 +1,168 @@
+//! The admin APIs of a balancer's sites, as the console reaches them through the balancer.
+//!
+//! A request names a process by its place in the configuration and never by an address, so nothing
+//! else can be reached. Only the routes that the console uses are passed on, and none of the
+//! caller's headers.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, Request, State};
+use axum::http::{Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::{ANSWER_WITHIN, BODY_BYTES_MAX, Refusal};
+use crate::config::Config;
+
+/// Bytes of an answer of a site.
+const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// Longer than a site waits for its owner, so that its own refusal arrives.
+const PASSED_WITHIN: Duration = Duration::from_secs(8);
+
+/// Routes that are passed on, without `/v1/`. A `*` stands for one segment.
+const PASSED: &[(&str, &str)] = &[
+    ("GET", "calls"),
+    ("GET", "calls/*"),
+    ("GET", "registrations"),
+    ("GET", "users"),
+    ("GET", "users/*"),
+    ("PUT", "users/*"),
+    ("DELETE", "users/*"),
+    ("POST", "backup/activate"),
+    ("POST", "backup/activate/stop"),
+    ("POST", "replication"),
+    ("POST", "replication/sweep"),
+    ("POST", "evacuate"),
+    ("POST", "return"),
+];
+
+/// The processes of each site. A process that is no balancer knows none.
+pub(super) type Remotes = BTreeMap<u16, Vec<Remote>>;
+
+/// One process of a site.
+pub(super) struct Remote {
+    pub(super) address: SocketAddr,
+    pub(super) token: Option<String>,
+}
+
+/// A balancer that asks nobody for a token does not use those of its sites on anybody's behalf.
+pub(super) fn of(config: &Config) -> Remotes {
+    let is_guarded = config.admin.as_ref().is_some_and(|admin| admin.token.is_some());
+    let sites = config.balancer.iter().flat_map(|balancer| &balancer.site).map(|site| {
+        let token = site.admin_token.as_ref().filter(|_| is_guarded).map(|token| &token.0);
+        let remote = |address: &SocketAddr| Remote { address: *address, token: token.cloned() };
+        (site.id, site.admin.0.iter().map(remote).collect())
+    });
+    sites.collect()
+}
+
+/// What stands before a route to reach a process through the balancer.
+pub(super) fn prefix(site: u16, process: usize) -> String {
+    format!("/v1/sites/{site}/{process}")
+}
+
+impl Remote {
+    /// One request on a connection of its own, which ends when the future is dropped.
+    pub(super) async fn ask(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+    ) -> Result<(StatusCode, Bytes), String> {
+        fn said(error: impl Display) -> String {
+            error.to_string()
+        }
+        let mut request = hyper::Request::builder()
+            .method(method)
+            .uri(path)
+            .header(header::HOST, self.address.to_string())
+            .header(header::CONTENT_TYPE, "application/json");
+        if let Some(token) = &self.token {
+            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let request = request.body(Full::new(body)).map_err(said)?;
+        let stream = TcpStream::connect(self.address).await.map_err(|it| said(it.kind()))?;
+        let (mut sender, connection) =
+            http1::handshake(TokioIo::new(stream)).await.map_err(said)?;
+        let exchange = async move {
+            let (head, body) = sender.send_request(request).await.map_err(said)?.into_parts();
+            let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(said)?;
+            Ok::<_, String>((head.status, body.to_bytes()))
+        };
+        let driven = async {
+            // Its errors come out of the exchange, too.
+            drop(connection.await);
+            std::future::pending().await
+        };
+        let answer = tokio::select! {
+            answer = exchange => answer,
+            never = driven => never,
+        };
+        match answer? {
+            (StatusCode::UNAUTHORIZED, _) => {
+                Err("it wants its token: in the balancer's file, set \
+                `admin_token` of this site, and `admin.token`"
+                    .into())
+            }
+            answer => Ok(answer),
+        }
+    }
+}
+
+pub(super) fn routes<S>(remotes: Arc<Remotes>) -> Router<S> {
+    Router::new().route("/v1/sites/{site}/{process}/v1/{*route}", any(pass)).with_state(remotes)
+}
+
+fn is_passed(method: &Method, route: &str) -> bool {
+    let route = match route.split_once('/') {
+        Some((first @ ("calls" | "users"), one)) if !one.contains('/') => format!("{first}/*"),
+        _ => route.to_owned(),
+    };
+    PASSED.contains(&(method.as_str(), route.as_str()))
+}
+
+async fn pass(
+    State(remotes): State<Arc<Remotes>>,
+    path: Result<Path<(u16, usize, String)>, PathRejection>,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let Path((site, process, _)) = path.map_err(|error| Refusal::bad(error.body_text()))?;
+    let remote = remotes.get(&site).and_then(|all| all.get(process)).ok_or_else(|| Refusal {
+        status: 404,
+        error: format!("`admin` in [[balancer.site]] names no process {process} of site {site}"),
+    })?;
+    let (head, body) = request.into_parts();
+    // The route is judged and sent as it was written, so both ends read the same.
+    let written = head.uri.path().splitn(7, '/').nth(6).unwrap_or_default();
+    if !is_passed(&head.method, written) {
+        let error = format!("a balancer does not pass this request on: ask {}", remote.address);
+        return Err(Refusal { status: 403, error });
+    }
+    let body = timeout(ANSWER_WITHIN, axum::body::to_bytes(body, BODY_BYTES_MAX)).await;
+    let body = body.ok().and_then(Result::ok).ok_or_else(|| {
+        Refusal::bad(format!("the body is late, or has more than {BODY_BYTES_MAX} bytes"))
+    })?;
+    let query = head.uri.query().map_or_else(String::new, |query| format!("?{query}"));
+    let path = format!("/v1/{written}{query}");
+    let answer = timeout(PASSED_WITHIN, remote.ask(head.method.clone(), &path, body)).await;
+    let answer = answer.unwrap_or_else(|_| Err("no answer in time".into()));
+    let (status, body) = answer.map_err(|why| Refusal {
+        status: 502,
+        error: format!("site {site} at {}: {why}", remote.address),
+    })?;
+    let headers =
+        [(header::CONTENT_TYPE, "application/json"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
+    Ok((status, headers, body).into_response())
+}

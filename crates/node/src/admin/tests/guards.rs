@@ -1,0 +1,76 @@
+//! What guards the console: its policy, the origin of orders, and whose tokens are used.
+
+use super::*;
+
+async fn exchange(address: SocketAddr, line: &str, headers: &str) -> String {
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let body = "Content-Type: application/json\r\nContent-Length: 2\r\n\r\n{}";
+    stream.write_all(format!("{line} HTTP/1.0\r\n{headers}{body}").as_bytes()).await.unwrap();
+    let mut reply = String::new();
+    stream.read_to_string(&mut reply).await.unwrap();
+    reply
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn every_file_of_the_page_is_served_without_a_token_and_with_its_policy() {
+    let address = server(Some("open sesame")).await;
+    let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/console")).unwrap();
+    let names = folder.map(|file| file.unwrap().file_name().into_string().unwrap());
+    let names = names.filter(|name| [".js", ".css", ".svg"].iter().any(|end| name.ends_with(end)));
+    for path in names.map(|name| format!("/console/{name}")).chain(["/".into()]) {
+        let reply = exchange(address, &format!("GET {path}"), "").await;
+        assert!(reply.contains("content-security-policy: default-src 'none';"), "{path}");
+    }
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn no_route_takes_an_order_from_a_foreign_page() {
+    let address = server(None).await;
+    let foreign = "Host: 127.0.0.1:8080\r\nOrigin: http://127.0.0.1:3000\r\n";
+    for (method, path) in admin_api::ROUTES.iter().filter(|it| it.0 != "get") {
+        let line = format!("{} {}", method.to_uppercase(), path.replace(['{', '}'], ""));
+        assert!(exchange(address, &line, foreign).await.starts_with("HTTP/1.0 403"), "{line}");
+    }
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn the_own_page_may_give_orders_and_under_a_name_only_with_a_token() {
+    let (open, guarded) = (server(None).await, server(Some("t")).await);
+    for (address, host, from, status) in [
+        (open, "127.0.0.1:80", "Origin: http://127.0.0.1:80", 200),
+        (open, "[::1]:80", "Origin: http://[::1]:80", 200),
+        (open, "localhost", "Sec-Fetch-Site: same-origin", 200),
+        (open, "localhost", "Sec-Fetch-Site: same-site", 403),
+        (open, "localhost", "Origin: null", 403),
+        (open, "ops.example", "Origin: http://ops.example", 403),
+        (guarded, "ops.example", "Origin: https://ops.example", 200),
+        (guarded, "ops.example", "Origin: https://other.example", 403),
+    ] {
+        let headers = format!("Host: {host}\r\n{from}\r\nAuthorization: Bearer t\r\n");
+        let reply = exchange(address, "POST /v1/partitions/refound", &headers).await;
+        assert!(reply.starts_with(&format!("HTTP/1.0 {status}")), "{host} {from}: {reply}");
+    }
+}
+
+#[test]
+fn a_balancer_without_a_token_does_not_use_those_of_its_sites() {
+    let text = "[site]\n[balancer]\nlisten = '127.0.0.1:1'\ninner = '127.0.0.1:2'\n\
+        [[balancer.site]]\nid = 1\nengines = []\nadmin = '127.0.0.1:3'\nadmin_token = 's'\n\
+        [admin]\nlisten = '127.0.0.1:4'\n";
+    let token = |text: &str| remote::of(&toml::from_str(text).unwrap())[&1][0].token.clone();
+    assert_eq!((token(text), token(&format!("{text}token = 'b'"))), (None, Some("s".into())));
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn a_process_without_a_token_changes_no_user() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, (owner, _events)) = (listener.local_addr().unwrap(), crate::event::channel());
+    let config = toml::from_str("[site]\n[registrar]\ndomains = ['a.example']\n[users]").unwrap();
+    let routes = console(&config, address, &owner);
+    start(listener, owner, routes, None, Tokens::default());
+    assert_eq!(ask_http(address, "GET", "/v1/users", None, "").await, 200);
+    for method in ["PUT", "DELETE"] {
+        let status = ask_http(address, method, "/v1/users/ann", None, r#"{"settings":{}}"#).await;
+        assert_eq!(status, 403);
+    }
+}

@@ -1,0 +1,166 @@
+//! `/v1/users`: lists and changes users in the same files and database as `rehome users`.
+//!
+//! Changes need `admin.token`. Without one, every account on the machine may use the admin API, and
+//! could make itself a user who calls at the operator's cost.
+
+use std::sync::Arc;
+
+use admin_api::{UserLine, UserOrder, UserSettings, UsersReply};
+use axum::Router;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Json, Path, Query, State};
+use axum::http::StatusCode;
+use axum::routing::get;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+
+use super::{ANSWER_WITHIN, Given, PAGE, PAGE_MAX, Refusal, given};
+use crate::config::Config;
+use crate::directory::{Manager, Password};
+
+const PASSWORD_BYTES_MAX: usize = 256;
+const READ_ONLY: &str = "users are changed here only when this process has `admin.token`; \
+    `rehome users add` works without";
+
+/// Where the users of this process are kept.
+pub(super) struct Users {
+    /// Its lock lets one request at a time read or write them.
+    config: Arc<Mutex<Config>>,
+    may_change: bool,
+}
+
+impl Users {
+    pub(super) fn of(config: &Config) -> Option<Self> {
+        let may_change = config.admin.as_ref().is_some_and(|admin| admin.token.is_some());
+        (config.role.has_engine() && config.users.is_some())
+            .then(|| Self { config: Arc::new(Mutex::new(config.clone())), may_change })
+    }
+
+    /// Runs `job` on a thread of its own, since disks and databases block.
+    async fn with<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut Manager) -> Result<T, Refusal> + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let done = timeout(ANSWER_WITHIN, async {
+            let config = self.config.clone().lock_owned().await;
+            let run = move || job(&mut Manager::of(&config).map_err(Refusal::conflict)?);
+            tokio::task::spawn_blocking(run).await
+        });
+        let error = "the file or database of the users is slow; a change may still be made";
+        let done = done.await.map_err(|_| Refusal { status: 503, error: error.into() })?;
+        done.map_err(|error| Refusal { status: 500, error: error.to_string() })?
+    }
+}
+
+type Shared = State<Option<Arc<Users>>>;
+
+pub(super) fn routes<S>(users: Option<Users>) -> Router<S> {
+    Router::new()
+        .route("/v1/users", get(list))
+        .route("/v1/users/{user}", get(one).put(set).delete(remove))
+        .with_state(users.map(Arc::new))
+}
+
+fn readable(State(users): Shared) -> Result<Arc<Users>, Refusal> {
+    users.ok_or_else(|| Refusal::wrong_role("only an engine with [users] knows users"))
+}
+
+fn writable(users: Shared) -> Result<Arc<Users>, Refusal> {
+    let users = Some(readable(users)?).filter(|users| users.may_change);
+    users.ok_or_else(|| Refusal { status: 403, error: READ_ONLY.into() })
+}
+
+#[derive(Deserialize)]
+struct Search {
+    #[serde(default)]
+    search: String,
+    limit: Option<usize>,
+}
+
+async fn list(
+    users: Shared,
+    query: Result<Query<Search>, QueryRejection>,
+) -> Result<Json<UsersReply>, Refusal> {
+    let Query(Search { search, limit }) = query.map_err(|it| Refusal::bad(it.body_text()))?;
+    let (users, search) = (readable(users)?, search.to_lowercase());
+    let limit = limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
+    let read_only = (!users.may_change).then(|| READ_ONLY.to_owned());
+    let listed = users.with(move |manager| {
+        let listing = manager.list().map_err(Refusal::conflict)?;
+        let mut reply = UsersReply { read_only, ..UsersReply::default() };
+        for user in listing.users().map(line).filter(|it| it.user.to_lowercase().contains(&search))
+        {
+            reply.total += 1;
+            if reply.users.len() < limit {
+                reply.users.push(user);
+            }
+        }
+        reply.mistakes = listing.mistakes;
+        Ok(reply)
+    });
+    listed.await.map(Json)
+}
+
+async fn one(users: Shared, Path(user): Path<String>) -> Result<Json<UserLine>, Refusal> {
+    let users = readable(users)?;
+    let found = users.with(move |manager| {
+        let found = manager.find(&user).map_err(Refusal::conflict)?;
+        found.ok_or_else(|| Refusal { status: 404, error: format!("there is no user `{user}`") })
+    });
+    found.await.map(line).map(Json)
+}
+
+fn line(user: Value) -> UserLine {
+    let text = |key: &str| user[key].as_str().unwrap_or_default().to_owned();
+    UserLine {
+        user: text("user"),
+        source: text("source"),
+        has_password: user["algorithms"].as_array().is_some_and(|all| !all.is_empty()),
+        settings: UserSettings::deserialize(&user).unwrap_or_default(),
+    }
+}
+
+/// The fields of an entry. A default is a null, which takes its key out of the entry.
+fn fields(settings: &UserSettings) -> Map<String, Value> {
+    let mut fields = json!(settings).as_object().cloned().unwrap_or_default();
+    for (key, value) in &mut fields {
+        if value.as_array().is_some_and(Vec::is_empty) || (key == "ring" && *value == "all") {
+            *value = Value::Null;
+        }
+    }
+    fields
+}
+
+async fn set(
+    users: Shared,
+    Path(user): Path<String>,
+    body: Given<UserOrder>,
+) -> Result<StatusCode, Refusal> {
+    let (users, UserOrder { settings, password }) = (writable(users)?, given(body)?);
+    if password.as_ref().is_some_and(|it| !(1..=PASSWORD_BYTES_MAX).contains(&it.len())) {
+        return Err(Refusal::bad(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")));
+    }
+    let written = users.with(move |manager| {
+        let exists = manager.find(&user).map_err(Refusal::conflict)?.is_some();
+        let password = || Ok(password.map_or(Password::Keep, Password::Set));
+        manager.put(&user, exists, fields(&settings), password).map_err(Refusal::bad)
+    });
+    let source = written.await?.source;
+    tracing::info!(source, "a user was added or changed through the admin API");
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// A user who is not there counts as removed: several engines may share one database.
+async fn remove(users: Shared, Path(user): Path<String>) -> Result<StatusCode, Refusal> {
+    let users = writable(users)?;
+    let removed = users.with(move |manager| {
+        if manager.find(&user).map_err(Refusal::conflict)?.is_some() {
+            let source = manager.remove(&user).map_err(Refusal::conflict)?.source;
+            tracing::info!(source, "a user was removed through the admin API");
+        }
+        Ok(StatusCode::NO_CONTENT)
+    });
+    removed.await
+}

@@ -1,0 +1,162 @@
+//! An operator's whole night in the console, in a real browser, with real calls. The operator is
+//! `sdk/typescript/test/console.mjs`; this side is the phones and the disaster.
+
+use std::net::SocketAddr;
+use std::process::Command;
+
+use admin_api::{Level, Overview};
+use cli::{Client, ClientError};
+use serde_json::{Value, json};
+use sip_message::{Bytes, Method, NameAddr};
+use user_agent::Dialog;
+
+use crate::harness::config::{self, Door};
+use crate::harness::judged::{DEAD_AFTER, HEALTHY_AFTER};
+use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::process::{Node, PROGRAM};
+use crate::harness::stage::Stage;
+use crate::harness::wait_for;
+use crate::sdk::script::{PATIENCE, Script, node};
+
+const TOKEN: &str = "of-the-balancer";
+const SITE_TOKEN: &str = "of-the-sites";
+
+fn guarded(text: &str, token: &str) -> String {
+    text.replace("[admin]\n", &format!("[admin]\ntoken = {token:?}\n"))
+}
+
+/// The balancer and two sites, each with a token. Only an order wakes calls, one a second.
+fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
+    let [front, inner] = [(); 2].map(|()| stage.address());
+    let [engines, admins, links] = [(); 3].map(|()| [stage.address(), stage.address()]);
+    let text =
+        config::balancer(front, edge, inner, &[(1, &engines[..1], 1), (2, &engines[1..], 0)]);
+    let named = [(1, &admins[..1]), (2, &admins[1..])];
+    let text = config::judging(&text, false, [2 * DEAD_AFTER, HEALTHY_AFTER], &named)
+        .replace("[balancer]\n", "[balancer]\ndown_after_ms = 1500\n")
+        .replace("\nadmin = ", &format!("\nadmin_token = {SITE_TOKEN:?}\nadmin = "));
+    let site = |id: u16| {
+        let (own, other) = (usize::from(id) - 1, 2 - usize::from(id));
+        let door = Door::Edge { listen: engines[own], balancer: inner };
+        let text = config::head("all", id, Some(&stage.path(&format!("data{id}"))), admins[own])
+            + &config::sip(edge, &door, pair.callee.local, 500)
+            + &config::sites_waking(links[own], 3 - id, links[other], "operator")
+                .replace("silent_after_ms = 800", "silent_after_ms = 4000")
+            + "[crossing]\nactivate_per_s = 1\n[registrar]\ndomains = ['office.example']\n"
+            + &format!("[users]\nfile = {:?}\n", stage.path(&format!("users{id}.toml")))
+            + &format!("[[peer]]\nname = 'pbx'\naddress = '{}'\n", pair.caller.local.ip())
+            + "dial = ['*']\n";
+        Node::start(stage, &format!("site{id}"), &guarded(&text, SITE_TOKEN), admins[own])
+    };
+    [Node::start(stage, "balancer", &guarded(&text, TOKEN), front), site(1), site(2)]
+}
+
+/// A call from somebody whose name is markup.
+fn call(pair: &mut Pair) -> Talk {
+    let from = format!("sip:caller@{}", pair.caller.local);
+    let to = format!("sip:+4930555@{}", pair.caller.edges[0]);
+    let mut dialog = Dialog::outgoing(&mut pair.caller, &from, &to);
+    let from = Bytes::from(format!("\"<img src=x>\" <{from}>"));
+    dialog.local = NameAddr::parse(&from).expect("it is an address").with_tag(&pair.caller.tag());
+    let invite = dialog.request(&mut pair.caller, Method::Invite);
+    pair.caller.ask(&invite);
+    let there = pair.request(End::Callee, &Method::Invite).expect("the callee is called");
+    pair.answer(dialog, &there).expect("the call is answered")
+}
+
+/// What `rehome` prints, which must succeed.
+fn rehome(words: &str) -> String {
+    let output = Command::new(PROGRAM).args(words.split(' ')).output().expect("it was built");
+    assert!(output.status.success(), "{words}: {output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+fn only_what_the_console_needs_is_passed_on(front: &str, balancer: &Client) {
+    let stranger = Client::new(front, None).expect("it is an address");
+    for (client, method, path, expected) in [
+        (&stranger, "GET", "/v1/overview", 401),
+        (&stranger, "GET", "/v1/sites/1/0/v1/calls", 401),
+        (balancer, "GET", "/v1/sites/1/1/v1/calls", 404),
+        (balancer, "GET", "/v1/sites/3/0/v1/calls", 404),
+        (balancer, "POST", "/v1/sites/1/0/v1/partitions/refound", 403),
+        (balancer, "GET", "/v1/sites/1/0/v1/calls/../quarantine", 403),
+        (balancer, "GET", "/v1/sites/1/0/v1/overview", 403),
+        (balancer, "GET", "/v1/sites/1/0/v1/calls/xyz", 400),
+    ] {
+        let refusal = client.text(method, path, "").expect_err(path);
+        let is_so = matches!(refusal, ClientError::Refused { status, .. } if status == expected);
+        assert!(is_so, "{path}: {refusal}");
+    }
+}
+
+fn both_sites_have_the_changed_users(stage: &Stage) {
+    for site in ["site1.toml", "site2.toml"] {
+        let file = stage.path(site).display().to_string();
+        let listed = rehome(&format!("users list --json --config {file}"));
+        let users = serde_json::from_str::<Value>(&listed).expect("it is JSON")["users"].take();
+        assert_eq!(
+            json!([users[0]["user"], users[0]["forward"], users[0]["ring_s"], users[1]]),
+            json!(["ann@office.example", ["+4930123", "carol"], 9, null])
+        );
+        let password = std::fs::File::open(stage.write("password", "second"));
+        let mut check = Command::new(PROGRAM);
+        check.args(["users", "check", "ann", "--password-stdin", "--config", &file]);
+        let checked = check.stdin(password.expect("it was written")).output().expect("it runs");
+        assert!(checked.status.success(), "{checked:?}");
+    }
+}
+
+#[test]
+fn the_whole_disaster_is_handled_in_the_console() {
+    let stage = Stage::new("console");
+    let edge = stage.address();
+    let mut pair = Pair::new(&stage, stage.address(), edge, std::time::Duration::from_millis(500));
+    let [mut balancer, mut one, two] = start(&stage, edge, &pair);
+    let front = format!("http://{}", balancer.admin().address);
+    let client = Client::new(&front, Some(TOKEN.into())).expect("it is an address");
+    let look = || client.get::<Overview>("/v1/overview").ok();
+    wait_for("two healthy sites", PATIENCE, || look().filter(|it| it.level == Level::Good));
+    only_what_the_console_needs_is_passed_on(&front, &client);
+    let mut talks: Vec<Talk> = (0..3).map(|_| call(&mut pair)).collect();
+    let kept = |calls: u64| {
+        let is_kept = |it: &Overview| it.sites[1].numbers.is_some_and(|it| it.dormant == calls);
+        wait_for("the copies", PATIENCE, || look().filter(is_kept));
+    };
+    kept(3);
+
+    let own = format!("http://{}", two.admin().address);
+    let mut command = node("test/console.mjs");
+    let mut browser =
+        Script::start(&stage, "browser", command.args([&front, TOKEN, &own, SITE_TOKEN]));
+    let mut when_asked = |what: &str, act: &mut dyn FnMut()| {
+        wait_for(what, PATIENCE, || browser.has_said(&format!("please {what}")).then_some(()));
+        act();
+        browser.press_enter();
+    };
+    when_asked("place a call", &mut || talks.push(call(&mut pair)));
+    when_asked("kill site 1", &mut || {
+        kept(4);
+        one.kill();
+    });
+    when_asked("see that nothing has changed", &mut || {
+        let overview = look().expect("the balancer answers");
+        assert_eq!(overview.route.expect("it is a balancer").version, 1);
+        let screen = rehome(&format!("watch --once --admin {front} --token {TOKEN}"));
+        assert!(screen.contains("ALARM    Site 1 is dead\n"), "{screen}");
+        let has = |step: &admin_api::Step| screen.contains(&step.command);
+        assert!(overview.steps.len() == 2 && overview.steps.iter().all(has), "{screen}");
+    });
+    when_asked("start site 1", &mut || {
+        pair.re_invite(&mut talks[3], End::Caller).expect("the call lives at site 2");
+        one.start_again();
+    });
+    when_asked("hang up, and kill the balancer", &mut || {
+        pair.hang_up_all(&mut talks);
+        balancer.kill();
+    });
+    wait_for("the end", PATIENCE, || browser.has_said("the night is over").then_some(()));
+    both_sites_have_the_changed_users(&stage);
+    let seen = rehome(&format!("watch --once --json --admin {own} --token {SITE_TOKEN}"));
+    let seen: Overview = serde_json::from_str(&seen).expect("it is an overview");
+    assert_eq!((seen.sites.len(), seen.sites[0].site), (1, 2));
+}

@@ -1,0 +1,183 @@
+// An operator at the console, for the end-to-end tests. Its arguments are URL and token of a
+// balancer, and of site 2.
+// A line that begins with "please" asks the test for something, which answers with an empty line.
+
+import assert from "node:assert/strict";
+import { createInterface } from "node:readline";
+import { launch } from "./chromium.mjs";
+
+const [url, token, siteUrl, siteToken] = process.argv.slice(2);
+const answers = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const browser = await launch();
+const page = await browser.newPage({ viewport: { width: 1200, height: 800 } });
+page.setDefaultTimeout(60_000);
+const faults = [];
+page.on("pageerror", (error) => faults.push(error));
+page.on("console", (line) => /Policy|Trusted/.test(line.text()) && faults.push(line.text()));
+
+const region = (name) => page.getByRole("region", { name, exact: true });
+const dialog = page.getByRole("dialog");
+const see = (where, text) => where.getByText(text).first().waitFor();
+const verdict = (name) => page.getByRole("heading", { level: 1, name }).waitFor();
+const press = (where, name) => where.getByRole("button", { name }).first().click();
+const go = (name) => page.getByRole("navigation").getByRole("link", { name }).click();
+const rows = (text) => page.getByRole("row").filter({ hasText: text });
+
+async function please(what) {
+  console.log(`please ${what}`);
+  await answers.next();
+}
+
+async function confirm(verb = "Confirm") {
+  await press(dialog, verb);
+  await dialog.waitFor({ state: "detached" });
+}
+
+async function order(site, name) {
+  const card = region(`Site ${site}`);
+  if (!(await card.locator("details[open]").count())) await card.getByText("Orders").click();
+  await press(card, name);
+  await confirm();
+}
+
+async function signIn() {
+  await page.goto(url);
+  await page.getByLabel("Token").fill("wrong €");
+  await press(page, "Sign in");
+  await see(page, "That token is wrong.");
+  await page.getByLabel("Token").fill(token);
+  await press(page, "Sign in");
+  await verdict("All is well");
+  await see(region("Site 1"), /^Talking3$/);
+}
+
+async function aCallIsAtRisk() {
+  await order(1, "Stop sending copies to site 2");
+  await please("place a call");
+  await region("Site 1").getByRole("link", { name: "1 call, oldest" }).click();
+  await rows("at risk").waitFor();
+  await rows("at risk").getByRole("link").click();
+  await page.getByRole("img", { name: "Site 1 to Site 2: no copy yet" }).waitFor();
+  // The caller's display name is markup, and must be shown as it came.
+  await see(region("Site 1 has the call"), "<img src=x>");
+  await go("overview");
+  await order(1, "Send copies to site 2 again");
+  await verdict("All is well");
+}
+
+async function theSiteDies() {
+  await please("kill site 1");
+  await verdict("Site 1 is dead");
+  await see(region("Verdict"), /0 calls had no copy/);
+  const colour = await region("Site 1").evaluate((it) => getComputedStyle(it).borderTopColor);
+  const [red, green, blue] = colour.match(/\d+/g).map(Number);
+  assert(red > 2 * Math.max(green, blue), colour);
+
+  const next = region("Verdict").getByRole("button");
+  await next.first().click();
+  await see(dialog, /^Calls of site 1 go tosite 1site 2$/);
+  await press(dialog, "Cancel");
+  await please("see that nothing has changed");
+  await next.first().click();
+  await confirm();
+  await next.nth(1).waitFor({ state: "detached" });
+  await next.click();
+  await see(dialog, /^Copies asleep at site 240$/);
+  await confirm();
+  await see(page.getByRole("list", { name: "Under way" }), "Site 2 wakes the calls of site 1");
+  await see(region("Site 2"), /^Talking4$/);
+  await next.waitFor({ state: "detached" });
+
+  await region("Site 2").getByRole("link", { name: "4 calls, oldest" }).click();
+  await rows("site 2, from site 1").nth(3).getByRole("link").click();
+  await page.getByRole("img", { name: "Site 1 to Site 2: moved" }).waitFor();
+  await go("machines");
+  await see(region("Site 1"), "cannot be asked");
+  await see(region("Site 2"), "primary of partition 0");
+  await go("overview");
+}
+
+async function itComesHome() {
+  await please("start site 1");
+  await verdict("Site 1 is healthy");
+  await see(region("Site 1"), /^Talking4$/);
+  await region("Verdict").getByRole("button").click();
+  await see(dialog, /^New calls to site 10%100%$/);
+  await confirm();
+  await verdict("All is well");
+}
+
+async function maintenance() {
+  await order(1, "Drain site 1");
+  await see(region("Site 2"), "100% of new calls");
+  await order(1, "Evacuate to site 2");
+  await see(region("Site 2"), /^Talking4$/);
+  await order(1, "End the evacuation");
+  await see(region("Site 1"), /^Talking4$/);
+  await press(page, "Change the routing");
+  await dialog.getByLabel("Share of site 1").fill("3");
+  await confirm();
+  await see(region("Site 1"), "75% of new calls");
+
+  await go("calls");
+  await page.getByRole("searchbox").fill("nobody");
+  await press(page, "Search");
+  await see(page, "No call is found.");
+  await page.getByRole("searchbox").fill("caller");
+  await press(page, "Search");
+  await rows("copied").nth(3).waitFor();
+}
+
+async function users() {
+  await go("users");
+  const add = async (name) => {
+    await press(page, "Add a user");
+    await dialog.getByLabel("Name").fill(name);
+    await dialog.getByLabel("Password").fill("first");
+  };
+  for (const name of ["ann", "bob"]) {
+    await add(name);
+    await confirm("Save");
+  }
+  await add("ann");
+  await press(dialog, "Save");
+  await see(dialog, "ann exists already.");
+  await press(dialog, "Cancel");
+  await press(rows("ann@"), "Change");
+  await dialog.getByLabel("Seconds of ringing").fill("99999");
+  await press(dialog, "Save");
+  await see(dialog.getByRole("alert"), "ring_s");
+  await dialog.getByLabel("Seconds of ringing").fill("9");
+  await dialog.getByLabel("Forward to").fill("+4930123, carol");
+  await dialog.getByLabel("Password").fill("second");
+  await confirm("Save");
+  await see(rows("ann@"), "+4930123, carol");
+  await press(rows("bob@"), "Remove");
+  await confirm("Remove");
+  await rows("bob@").waitFor({ state: "detached" });
+}
+
+async function aNodeShowsItsOwnSite() {
+  await page.goto(siteUrl);
+  await page.getByLabel("Token").fill(siteToken);
+  await press(page, "Sign in");
+  await order(2, "Pause the way home");
+  await verdict("Site 2 lets no calls go home");
+  assert.equal(await region("Site 1").count(), 0);
+}
+
+try {
+  for (const act of [signIn, aCallIsAtRisk, theSiteDies, itComesHome, maintenance, users])
+    await act();
+  await please("hang up, and kill the balancer");
+  await see(page, /No answer came from .* old/);
+  await aNodeShowsItsOwnSite();
+  assert.deepEqual(faults, []);
+  console.log("the night is over");
+} catch (error) {
+  console.log(await page.locator("body").innerText(), faults);
+  throw error;
+} finally {
+  await browser.close();
+  process.stdin.destroy();
+}
