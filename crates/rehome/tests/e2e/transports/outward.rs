@@ -115,16 +115,16 @@ fn outlive_the_connection(
     (phone, near): (&mut Agent, &mut Dialog),
     (carrier, far): (&mut Agent, &mut Dialog),
 ) {
-    let server = TcpListener::bind((HERE, 7001)).unwrap();
+    let server = TcpListener::bind((HERE, 7001)).expect("the port is free");
     let info = far.request(carrier, Method::Info);
     carrier.ask(&info);
     let info = rig::request(phone, &Method::Info);
-    carrier.stream().socket.shutdown(Shutdown::Both).unwrap();
+    carrier.stream().socket.shutdown(Shutdown::Both).expect("it is open");
     rig.wait_closed("peer", 1);
     phone.respond(&info, 200);
     *carrier.stream() = accept_tls(&server, files).expect("the response finds the carrier");
     rig::response(carrier, &Method::Info);
-    carrier.stream().socket.shutdown(Shutdown::Both).unwrap();
+    carrier.stream().socket.shutdown(Shutdown::Both).expect("it is open");
     rig.wait_closed("peer", 2);
     let bye = near.request(phone, Method::Bye);
     phone.ask(&bye);
