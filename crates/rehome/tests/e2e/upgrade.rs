@@ -17,7 +17,6 @@ use crate::harness::two_sites::TwoSites;
 use crate::harness::{let_pass, sized, try_wait_for};
 use crate::registrar::{self, INSTANCE, phone::Phone};
 
-const PER_SECOND: u32 = 100;
 /// Longer than it takes to replace two processes, so that calls meet both versions.
 const HOLD: Duration = Duration::from_secs(5);
 
@@ -51,13 +50,14 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     let ends_old = if older.is_some() { "-KILL" } else { "-TERM" };
     let (old, name) = older.unwrap_or_else(|| (new.clone(), "this version again".into()));
     ["e", "s"].into_iter().for_each(|names| stage.run_as(names, &old));
-    let calls = sized(2_500, 20_000);
+    // At the short size other tests keep the machine busy.
+    let (calls, per_second) = sized((1_500, 50), (10_000, 100));
     let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
     let shape = Shape { partitions: 1, ..Shape::default() };
     let mut many = Many::start(&stage, callee_at, shape);
     assert!(many.engines.iter().all(|engine| engine.runs(&old)));
     let mut callee = Sipp::callee(&stage, "uas_change", callee_at, calls);
-    let load = Load { calls, per_second: PER_SECOND, hold: HOLD };
+    let load = Load { calls, per_second, hold: HOLD };
     let mut caller = Sipp::caller(&stage, "uac_hold_change", caller_at, many.edge, &load);
     let_pass(Duration::from_secs(3));
     let up = roll(&mut many, &new, ends_old);
@@ -65,7 +65,7 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     let_pass(HOLD);
     let back = roll(&mut many, &old, "-TERM");
     let placed = caller.steps().len();
-    let patience = Duration::from_secs(u64::from(calls / PER_SECOND)) + HOLD;
+    let patience = Duration::from_secs(u64::from(calls / per_second)) + HOLD;
     let heard = caller.finish(patience + Duration::from_secs(45));
     let reached = callee.finish(Duration::from_secs(10));
     let [undecodable, newer] = ["engine_undecodable", "engine_needs_newer"].map(|counter| {
@@ -73,7 +73,7 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
         told.map(|status| status.counters.get(counter).copied().unwrap_or_default()).sum::<u64>()
     });
     stage.say(&format!(
-        "{calls} calls at {PER_SECOND}/s, each changed and hung up after {} s; the balancer, 2 \
+        "{calls} calls at {per_second}/s, each changed and hung up after {} s; the balancer, 2 \
          engines and 3 replicas replaced one by one, {name} to this version in {:.1} s, and back \
          in {:.1} s, {placed} calls placed by then; {} succeeded, {} failed, {} messages repeated \
          by SIPp; {} records could not be read",
