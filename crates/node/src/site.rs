@@ -271,11 +271,12 @@ impl Site {
             self.messages.extend(inquiries.into_iter().map(CoreInput::Engine));
         }
         self.pass_routes_on();
-        self.measure(now);
         if let Some(seat) = &self.tier {
             seat.wake(now, &mut self.messages);
         }
         self.run(now);
+        // After the gate has spoken: a site closes a link that begins without its greeting.
+        self.measure(now);
         self.flush(now);
         self.tell_serving();
     }

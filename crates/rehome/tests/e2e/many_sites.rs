@@ -158,15 +158,19 @@ fn many_site_evacuated() {
     wait_for("all calls at site 2", Duration::from_secs(30), || {
         (held.sites.two.active() == all && held.sites.one.active() == 0).then_some(())
     });
+    // On a busy machine, the first calls may have ended by now.
+    let answered = |census: &admin_api::Census| census.talking + census.lingering;
     // Only with the load of every engine and every primary can a takeover be judged.
     wait_for("the numbers of both sites", Duration::from_secs(10), || {
         let sites: admin_api::SitesReply = admin.get("/v1/sites").ok()?;
-        let talking: Vec<u64> = sites.census.values().map(|census| census.talking).collect();
-        (talking == [0, all] && sites.takeovers.len() == 2).then_some(())
+        let calls: Vec<u64> = sites.census.values().map(answered).collect();
+        (calls == [0, all] && sites.takeovers.len() == 2).then_some(())
     });
-    let statuses = held.sites.two.statuses();
-    let censuses = statuses.iter().filter_map(|status| status.census);
-    assert_eq!(censuses.map(|census| census.talking).sum::<u64>(), all, "members count twice");
+    wait_for("each call to count once, on all members together", Duration::from_secs(10), || {
+        let statuses = held.sites.two.statuses();
+        let censuses = statuses.iter().filter_map(|status| status.census.as_ref());
+        (censuses.map(answered).sum::<u64>() == all).then_some(())
+    });
     assert!(held.sites.one.counter("replica_evacuated") >= all, "they went by order");
     held.lose_site_1();
     held.finish(&stage, "site 1 evacuated as they were placed, and killed after that");

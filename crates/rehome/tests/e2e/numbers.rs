@@ -230,7 +230,7 @@ fn kamailio_reads_what_is_captured_and_calls_go_on_without_it() {
         "[capture]\nto = \"{at}\"\npassword = \"open\"\nskip_methods = [\"ACK\"]\n\
          [accounting]\nfile = {:?}\n{}",
         stage.path("calls.jsonl"),
-        registrar::section(""),
+        registrar::section("keep_file = \"kept\""),
     );
     let sip = config::sip(edge, &Door::Listen(edge), callee_at, 500);
     let mut site = whole_site(&stage, 1, admin, &sip, &more);

@@ -58,7 +58,7 @@ fn whole_page() -> String {
         next_hops: vec![NextHop { state: HopState::Alive, ..Default::default() }],
         trunks: one(),
         directory: one(),
-        relays: one(),
+        relays: vec![admin_api::RelayStatus { state: HopState::Alive, ..Default::default() }],
         applications: vec![admin_api::Application { errors: by(), ..Default::default() }],
         balancer: Some(BalancerStatus {
             engines: one(),
