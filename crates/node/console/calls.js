@@ -49,7 +49,9 @@ async function readOn({ site, prefix, status, cursor }, { query, wanted }) {
     const asked = status?.role === "all" ? ask(`${prefix}/v1/calls/${line.key}`) : null;
     return { site, line, story: /** @type {Story | null} */ (await asked?.catch(() => null)) };
   });
-  return { rows: await Promise.all(rows), cursor, passed };
+  // A copy has no phase, so only its lack of legs tells that it is a registration or the like.
+  const isCall = (/** @type {Row} */ it) => !it.line.dormant || it.story?.legs?.length !== 0;
+  return { rows: (await Promise.all(rows)).filter(isCall), cursor, passed };
 }
 
 /** @param {Row} row */

@@ -138,7 +138,7 @@ export const counted = (value, one, many = `${one}s`) =>
 
 /** @param {number} ms */
 export function span(ms) {
-  if (ms < 1000) return `${Math.round(ms)} ms`;
+  if (ms > 0 && ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 120_000) return `${Math.floor(ms / 1000)} s`;
   if (ms < 7_200_000) return `${Math.floor(ms / 60_000)} min`;
   if (ms < 172_800_000) return `${Math.floor(ms / 3_600_000)} h`;

@@ -59,7 +59,8 @@ const admin = (address) =>
 /** @param {string} command */
 const asCommand = (command) => h("div", {}, note("The same in a terminal:"), h("pre", {}, command));
 
-const everyBalancer = () => note("If you have several balancers, give this order at each of them.");
+const everyBalancer = () =>
+  note("Give this order at your other balancers, too, unless they share the route with this one.");
 
 /**
  * Shows what a step will do, and gives its order once that is confirmed.
@@ -147,7 +148,8 @@ export function editRoute(overview, route) {
 /** @type {(overview: Overview, site: number) => Step[]} */
 function atBalancer(overview, site) {
   const { route } = overview;
-  if (!route) return [];
+  // To drain a dead site would look like help, and would save none of its calls.
+  if (!route || overview.sites.some((it) => it.site === site && it.state === "dead")) return [];
   /** @type {(title: string, effect: string, order: Policy) => Step} */
   const step = (title, effect, order) => {
     const command = routeCommand(overview, order);

@@ -110,7 +110,7 @@ function facts({ route, sites: all }, of) {
     Keeps: !route && numbers?.dormant && `${counted(numbers.dormant, "copy", "copies")} for others`,
     Traffic: route && traffic(route, of, all),
     Engines: engines.length > 0 && `${up} of ${engines.length} up`,
-    "Heard by": route?.health[site]?.observers.map(observed),
+    Observers: route?.health[site]?.observers.map(observed),
   };
   return Object.entries(rows).flatMap(([name, value]) =>
     value ? [h("dt", {}, name), h("dd", {}, value)] : [],

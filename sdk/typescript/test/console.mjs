@@ -84,7 +84,6 @@ async function theSiteDies() {
   await next.click();
   await see(dialog, /^Copies asleep at site 240$/);
   await confirm();
-  await see(page.getByRole("list", { name: "Under way" }), "Site 2 wakes the calls of site 1");
   await see(region("Site 2"), /^Talking4$/);
   await next.waitFor({ state: "detached" });
 
@@ -108,12 +107,17 @@ async function itComesHome() {
 }
 
 async function maintenance() {
+  // A call that rings cannot move, so the evacuation is under way until it is answered.
+  await please("let a phone ring");
+  await see(region("Site 1"), /^Ringing1$/);
   await order(1, "Drain site 1");
   await see(region("Site 2"), "100% of new calls");
   await order(1, "Evacuate to site 2");
-  await see(region("Site 2"), /^Talking4$/);
+  await see(page.getByRole("list", { name: "Under way" }), /moves its calls to site 21 left$/);
+  await please("answer it");
+  await see(region("Site 2"), /^Talking5$/);
   await order(1, "End the evacuation");
-  await see(region("Site 1"), /^Talking4$/);
+  await see(region("Site 1"), /^Talking5$/);
   await press(page, "Change the routing");
   await dialog.getByLabel("Share of site 1").fill("3");
   await confirm();
@@ -124,8 +128,16 @@ async function maintenance() {
   await press(page, "Search");
   await see(page, "No call is found.");
   await page.getByRole("searchbox").fill("caller");
-  await press(page, "Search");
-  await rows("copied").nth(3).waitFor();
+  // The list stands still, and the calls that have just come back may not be copied yet.
+  const until = Date.now() + 60_000;
+  while ((await rows("copied").count()) !== 5) {
+    assert(Date.now() < until, "five calls are copied");
+    await press(page, "Search");
+    await rows("copied")
+      .nth(4)
+      .waitFor({ timeout: 5000 })
+      .catch(() => {});
+  }
 }
 
 async function users() {

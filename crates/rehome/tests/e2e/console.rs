@@ -7,7 +7,7 @@ use std::process::Command;
 use admin_api::{Level, Overview};
 use cli::{Client, ClientError};
 use serde_json::{Value, json};
-use sip_message::{Bytes, Method, NameAddr};
+use sip_message::{Bytes, Method, NameAddr, Request};
 use user_agent::Dialog;
 
 use crate::harness::config::{self, Door};
@@ -25,7 +25,7 @@ fn guarded(text: &str, token: &str) -> String {
     text.replace("[admin]\n", &format!("[admin]\ntoken = {token:?}\n"))
 }
 
-/// The balancer and two sites, each with a token. Only an order wakes calls, one a second.
+/// The balancer and two sites, each with a token. Only an order wakes calls.
 fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
     let [front, inner] = [(); 2].map(|()| stage.address());
     let [engines, admins, links] = [(); 3].map(|()| [stage.address(), stage.address()]);
@@ -42,7 +42,7 @@ fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
             + &config::sip(edge, &door, pair.callee.local, 500)
             + &config::sites_waking(links[own], 3 - id, links[other], "operator")
                 .replace("silent_after_ms = 800", "silent_after_ms = 4000")
-            + "[crossing]\nactivate_per_s = 1\n[registrar]\ndomains = ['office.example']\n"
+            + "[registrar]\ndomains = ['office.example']\n"
             + &format!("[users]\nfile = {:?}\n", stage.path(&format!("users{id}.toml")))
             + &format!("[[peer]]\nname = 'pbx'\naddress = '{}'\n", pair.caller.local.ip())
             + "dial = ['*']\n";
@@ -51,8 +51,8 @@ fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
     [Node::start(stage, "balancer", &guarded(&text, TOKEN), front), site(1), site(2)]
 }
 
-/// A call from somebody whose name is markup.
-fn call(pair: &mut Pair) -> Talk {
+/// A ringing call from somebody whose name is markup.
+fn ring(pair: &mut Pair) -> (Dialog, Request) {
     let from = format!("sip:caller@{}", pair.caller.local);
     let to = format!("sip:+4930555@{}", pair.caller.edges[0]);
     let mut dialog = Dialog::outgoing(&mut pair.caller, &from, &to);
@@ -61,6 +61,12 @@ fn call(pair: &mut Pair) -> Talk {
     let invite = dialog.request(&mut pair.caller, Method::Invite);
     pair.caller.ask(&invite);
     let there = pair.request(End::Callee, &Method::Invite).expect("the callee is called");
+    pair.callee.respond(&there, 180);
+    (dialog, there)
+}
+
+fn call(pair: &mut Pair) -> Talk {
+    let (dialog, there) = ring(pair);
     pair.answer(dialog, &there).expect("the call is answered")
 }
 
@@ -119,7 +125,11 @@ fn the_whole_disaster_is_handled_in_the_console() {
     only_what_the_console_needs_is_passed_on(&front, &client);
     let mut talks: Vec<Talk> = (0..3).map(|_| call(&mut pair)).collect();
     let kept = |calls: u64| {
-        let is_kept = |it: &Overview| it.sites[1].numbers.is_some_and(|it| it.dormant == calls);
+        // Site 1 learns of a copy a moment after site 2 has it.
+        let is_kept = |it: &Overview| {
+            let [one, two] = [0, 1].map(|site| it.sites[site].numbers);
+            one.zip(two).is_some_and(|(one, two)| one.at_risk == 0 && two.dormant == calls)
+        };
         wait_for("the copies", PATIENCE, || look().filter(is_kept));
     };
     kept(3);
@@ -149,6 +159,12 @@ fn the_whole_disaster_is_handled_in_the_console() {
     when_asked("start site 1", &mut || {
         pair.re_invite(&mut talks[3], End::Caller).expect("the call lives at site 2");
         one.start_again();
+    });
+    let mut ringing = None;
+    when_asked("let a phone ring", &mut || ringing = Some(ring(&mut pair)));
+    when_asked("answer it", &mut || {
+        let (dialog, there) = ringing.take().expect("it rings");
+        talks.push(pair.answer(dialog, &there).expect("the call is answered"));
     });
     when_asked("hang up, and kill the balancer", &mut || {
         pair.hang_up_all(&mut talks);

@@ -1,6 +1,6 @@
 //! Sums and findings in the cases that the test in a browser does not reach.
 
-use admin_api::{AtRisk, Level, SitesReply, ViewStatus};
+use admin_api::{AtRisk, BackupReply, DormantOfSite, Level, SitesReply, ViewStatus, Work};
 
 use super::*;
 
@@ -48,4 +48,14 @@ fn an_alarm_comes_before_a_warning() {
     let overview = judged(vec![process(0, 1, "primary", 5_001)], 2);
     assert_eq!(overview.headline, "Site 1 has calls without a copy");
     assert_eq!((overview.sites[0].level, overview.findings.len()), (Level::Alarm, 2));
+}
+
+#[test]
+fn copies_are_work_only_while_they_are_being_woken() {
+    let kept = |activating| DormantOfSite { calls: 7, activating, ..Default::default() };
+    let kept = [(1, kept(true)), (3, kept(false))].into();
+    let backup = Some(BackupReply { kept, ..Default::default() });
+    let site = SiteOverview { site: 2, backup, ..Default::default() };
+    let title = "Site 2 wakes the calls of site 1".into();
+    assert_eq!(work::of(&site), [Work { title, left: 7 }]);
 }
