@@ -98,8 +98,8 @@ impl RouteFile {
         let content = Content { configured: self.configured.clone(), in_force: policy.into() };
         let fresh = self.path.with_extension("new");
         let folder = self.path.parent().unwrap_or(Path::new("."));
-        fs::create_dir_all(folder)?;
-        let mut file = File::create(&fresh)?;
+        crate::private::create_folder(folder)?;
+        let mut file = crate::private::create(&fresh)?;
         file.write_all(&serde_json::to_vec(&content)?)?;
         file.sync_all()?;
         fs::rename(&fresh, &self.path)?;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use super::Notes;
-use crate::config::Config;
+use crate::config::{Config, Role};
 use crate::private;
 
 pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
@@ -15,7 +15,8 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
             notes.obstacle(key, what, "make its folder, and give it to the server's user".into());
         }
     };
-    let data_dir = config.site.data_dir.as_deref().filter(|_| config.role.has_tier());
+    let keeps_files = config.role.has_tier() || config.role == Role::Balancer;
+    let data_dir = config.site.data_dir.as_deref().filter(|_| keeps_files);
     if let Some(folder) = data_dir {
         note("site.data_dir", folder, try_to_make(folder));
     }

@@ -12,8 +12,17 @@ use crate::config::Config;
 use crate::config::services::{self, Place};
 
 /// Keys whose value is a secret. With `_file` behind them, they name a file that holds one.
-const SECRETS: [&str; 8] =
-    ["secret", "token", "admin_token", "password", "md5", "sha256", "credentials", "secret_key"];
+const SECRETS: [&str; 9] = [
+    "secret",
+    "token",
+    "admin_token",
+    "peer_token",
+    "password",
+    "md5",
+    "sha256",
+    "credentials",
+    "secret_key",
+];
 const OTHERS_READ: u32 = 0o004;
 const OTHERS_ENTER: u32 = 0o001;
 

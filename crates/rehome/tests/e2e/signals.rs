@@ -85,13 +85,13 @@ impl Lone {
     }
 
     /// The status of the first final answer to a request of a new phone.
-    fn answer_to(&self, method: &str) -> String {
+    fn answer_to(&self, method: &str, domain: &str) -> String {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("loopback has ports");
         socket.set_read_timeout(Some(PATIENCE)).expect("it is not zero");
         let at = socket.local_addr().expect("it is bound");
         let request = format!(
-            "{method} sip:example.com SIP/2.0\r\nVia: SIP/2.0/UDP {at};branch=z9hG4bK{method}\r\n\
-             From: <sip:ann@example.com>;tag=1\r\nTo: <sip:ann@example.com>\r\n\
+            "{method} sip:{domain} SIP/2.0\r\nVia: SIP/2.0/UDP {at};branch=z9hG4bK{method}\r\n\
+             From: <sip:ann@example.com>;tag=1\r\nTo: <sip:ann@{domain}>\r\n\
              Call-ID: {method}\r\nCSeq: 1 {method}\r\nContact: <sip:ann@{at}>\r\n\
              Max-Forwards: 70\r\nContent-Length: 0\r\n\r\n"
         );
@@ -115,13 +115,13 @@ impl Drop for Lone {
 fn a_lone_node_waits_for_its_calls_but_not_for_registrations() {
     let stage = Stage::new("signals_drain");
     let (mut lone, mut call) = Lone::start(&stage, "", true);
-    assert_eq!(lone.answer_to("REGISTER"), "200");
+    assert_eq!(lone.answer_to("REGISTER", "example.com"), "200");
     call.set_up();
     lone.signal("-TERM");
     for line in ["STOPPING=1", "EXTEND_TIMEOUT_USEC=70000000", "STATUS=draining, calls left: 1"] {
         lone.tells(line);
     }
-    assert_eq!(lone.answer_to("INVITE"), "503");
+    assert_eq!(lone.answer_to("INVITE", "example.org"), "503");
     call.say_something();
     call.hang_up();
     lone.wait_ended("SIGTERM, and no call is left");
