@@ -8,7 +8,7 @@ use tier_protocol::Phase;
 use vocab::SiteId;
 
 use crate::basic::{Answered, answered};
-use crate::ua::{Ua, requests, responses};
+use crate::ua::{Ua, names, requests, responses};
 use crate::world::{ALICE, BOB, World};
 
 /// Final responses by status, and set-ups by the end of their range of time.
@@ -65,10 +65,10 @@ fn requests_within_a_call_and_other_methods_are_no_calls() {
     assert_eq!(world.flags.phase, Some(Phase::Talking));
     world.deliver(1, BOB, bob.answer(&again, 488));
     world.take(BOB);
+    world.deliver(1, ALICE, alice.request("BYE"));
+    assert_eq!(world.flags.phase, Some(Phase::Other), "Bob has not answered the BYE");
+    world.take(ALICE);
     world.deliver(1, ALICE, Ua::caller("alice", ALICE, "text").request("MESSAGE"));
-    let text = requests(world.take(BOB)).pop().expect("Bob gets the text");
-    assert_eq!(world.flags.phase, Some(Phase::Other));
-    world.deliver(1, BOB, Ua::callee("bob", BOB, &text).answer(&text, 200));
-    assert_eq!(world.flags.phase, Some(Phase::Lingering));
+    assert_eq!(names(&world.take(ALICE)), ["405"]);
     assert_eq!(answers(&world).0, [(200, 1)]);
 }

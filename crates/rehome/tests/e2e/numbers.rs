@@ -171,8 +171,10 @@ fn a_backup_site_that_is_too_small_is_told_of() {
     wait_fits(0);
     let short = "site 2 COULD NOT carry both: 4 calls, and `limits.calls_max` allows 3";
     wait_for("the same at site 1", SOON, || printed(&sites.one.admin(), &["sites"]).find(short));
-    let log = fs::read_to_string(stage.path("site2.log")).expect("it logs");
-    assert_has(&log, &["the backup site could not carry the load"]);
+    wait_for("the warning, which comes with the next measurement", SOON, || {
+        let log = fs::read_to_string(stage.path("site2.log")).ok()?;
+        log.find("the backup site could not carry the load")
+    });
     stage.say("4 calls at site 1, room for 3 at site 2: both sites say so");
 }
 
