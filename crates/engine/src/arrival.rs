@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use call::{Destination, Peer, Replied, Told};
+use interface::identity::Identity;
 use sip_message::{Message, Method, Request};
 use vocab::{CallKey, Instant, Mark, SiteId, TokenSecret};
 
@@ -134,6 +135,11 @@ impl Arrival {
             Content::Told(told) => Some(told),
             Content::Sip(..) | Content::Replied(_) => None,
         }
+    }
+
+    pub(crate) fn is_emergency(&self) -> bool {
+        let identity = self.request().and_then(|request| Identity::of(&request.headers));
+        identity.is_some_and(|identity| identity.is_emergency)
     }
 
     pub(crate) fn is_reply(&self) -> bool {

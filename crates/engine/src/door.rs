@@ -69,6 +69,9 @@ pub enum Input {
     Clock(WallTime),
     /// Takes no calls that begin while `true`.
     Drain(bool),
+    /// Takes no calls that begin but emergency calls, until the next [`Input::Drain`]. It is for a
+    /// process that drains for long, and that no other one stands in for.
+    TakeOnlyEmergencies,
     /// The instant of the last `WakeAt` has come.
     Wake,
 }

@@ -38,6 +38,14 @@ use crate::{forward, receipt};
 /// Hears which call is about to be stepped and under which lock, and `None` when the step is over.
 pub type OnStep = Box<dyn Fn(Option<(CallKey, vocab::LockToken)>) + Send + Sync>;
 
+/// Which new calls an engine takes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Takes {
+    All,
+    Emergencies,
+    Nothing,
+}
+
 /// One engine. After each [`handle_input`](Self::handle_input) its outputs are drained with
 /// [`poll_output`](Self::poll_output) until [`Output::WakeAt`].
 pub struct Engine {
@@ -57,7 +65,7 @@ pub struct Engine {
     /// A pace of their own, so that a storm of boxes keeps no phone from registering.
     pub(crate) subscriptions: Registrations,
     pub(crate) newsstand: Newsstand,
-    pub(crate) draining: bool,
+    pub(crate) takes: Takes,
     pub(crate) on_step: Option<OnStep>,
     pub(crate) planted: Option<Planted>,
 }
@@ -81,7 +89,7 @@ impl Engine {
             registrations: Registrations::new(config.limits.registrations_per_s),
             subscriptions: Registrations::new(config.limits.subscriptions_per_s),
             newsstand: Newsstand::default(),
-            draining: false,
+            takes: Takes::All,
             on_step: None,
             planted: None,
             config,
@@ -127,7 +135,9 @@ impl Engine {
                 }
             }
             Input::Clock(wall) => self.config.setting.wall = (now, wall),
-            Input::Drain(draining) => self.draining = draining,
+            Input::Drain(true) => self.takes = Takes::Nothing,
+            Input::Drain(false) => self.takes = Takes::All,
+            Input::TakeOnlyEmergencies => self.takes = Takes::Emergencies,
             Input::Wake => self.on_wake(now),
         }
         self.serve_lookups(now);
@@ -309,7 +319,7 @@ impl Engine {
 
     /// Whether calls may begin here.
     pub(crate) fn is_open(&self) -> bool {
-        self.sites.is_serving() && !self.draining
+        self.sites.is_serving() && self.takes == Takes::All
     }
 
     /// Lets the inbox work batches of other sites.

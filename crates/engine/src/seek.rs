@@ -13,7 +13,7 @@ use sip_message::StatusCode;
 
 use crate::arrival::{Arrival, Content, Kind};
 use crate::door::Output;
-use crate::engine::Engine;
+use crate::engine::{Engine, Takes};
 use crate::forward;
 use crate::homing::is_stub;
 use crate::step;
@@ -55,7 +55,13 @@ impl Engine {
 
     /// Whether a call may begin with this message, here and at this moment.
     pub(crate) fn may_begin(&self, arrival: &Arrival) -> bool {
-        arrival.begins() && arrival.bounces_to().is_none() && self.is_open()
+        let is_taken = match self.takes {
+            Takes::All => true,
+            // Only admission removes the identity that a stranger has made up.
+            Takes::Emergencies => self.entrance.is_some() && arrival.is_emergency(),
+            Takes::Nothing => false,
+        };
+        arrival.begins() && arrival.bounces_to().is_none() && self.sites.is_serving() && is_taken
     }
 
     /// The other sites' best answer.

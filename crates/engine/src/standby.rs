@@ -35,7 +35,8 @@ impl Standby {
             | Input::TierDown { .. }
             | Input::NewView(_)
             | Input::Clock(_)
-            | Input::Drain(_) => true,
+            | Input::Drain(_)
+            | Input::TakeOnlyEmergencies => true,
             Input::Gate(message) => matches!(message, GateMessage::Sites { .. }),
             Input::Reply { reply, .. } => matches!(reply, Reply::StaleView { .. }),
             Input::Datagram { .. }
@@ -62,12 +63,11 @@ impl Standby {
     ) -> Engine {
         let mut config = self.0.config.clone();
         config.setting.watch = Some(watch);
-        let (tier, sites, draining) =
-            (self.0.tier.split_off(), self.0.sites.clone(), self.0.draining);
+        let (tier, sites, takes) = (self.0.tier.split_off(), self.0.sites.clone(), self.0.takes);
         Engine {
             tier,
             sites,
-            draining,
+            takes,
             stats,
             refusals,
             on_step: Some(on_step),

@@ -102,6 +102,22 @@ fn h47_a_stranger_costs_one_answer_and_no_put() {
 }
 
 #[test]
+fn a_lone_node_that_drains_still_takes_emergency_calls() {
+    let mut world = world(1);
+    let mut dial = |engine, input: Input, name: &str, more: &str| {
+        world.input(engine, input);
+        let request = changed(&register(name, 1, 600), "REGISTER sip:", "INVITE sip:112@");
+        let request = changed(&request, "REGISTER", "INVITE");
+        world.deliver(engine, ALICE, changed(&request, "Expires: 600\r\n", more));
+        (statuses(&mut world, ALICE), world.take(BOB).len())
+    };
+    assert_eq!(dial(GUARDED, Input::TakeOnlyEmergencies, "a", ""), (vec![100], 1));
+    assert_eq!(dial(GUARDED, Input::Drain(true), "b", ""), (vec![503], 0));
+    let claimed = "Rehome-Identity: emergency\r\n";
+    assert_eq!(dial(1, Input::TakeOnlyEmergencies, "c", claimed), (vec![503], 0));
+}
+
+#[test]
 fn a_token_in_a_new_request_is_no_login() {
     let mut world = world(1);
     tell_of_alice(&mut world);

@@ -34,9 +34,9 @@ impl Census {
 }
 
 impl Site {
-    /// From now on, calls that begin get 503. Connections stay open for the others.
+    /// From now on, calls that begin get 503, but for emergency calls. Connections stay open.
     pub(crate) fn refuse_new_calls(&mut self) {
-        self.messages.push_back(CoreInput::Engine(engine::Input::Drain(true)));
+        self.messages.push_back(CoreInput::Engine(engine::Input::TakeOnlyEmergencies));
     }
 
     /// Goes on with the count; gives its result when it is complete, and plans the next one.

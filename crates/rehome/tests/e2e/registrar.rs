@@ -92,7 +92,8 @@ fn h15_h17_contacts_that_name_rehome_itself_are_refused_at_their_first_return() 
     let (mut node, edge) = alone(&stage, &keys);
     let [mut al, mut trunk] = ["al", "caller"].map(|user| Phone::new(&stage, user, edge));
     al.registers(&format!("<sip:al@{edge};p=whack>, <sip:al@{edge};p=thud>"));
-    for (method, status) in [("INVITE", "480 Not Reachable"), ("MESSAGE", "482 Loop Detected")] {
+    // A MESSAGE that comes back gets 503, which a proxy passes on as 500.
+    for (method, status) in [("INVITE", "480 Not Reachable"), ("MESSAGE", "500")] {
         let answer = trunk.ask(method, "al", &format!("Contact: <sip:{}>\r\n", trunk.at));
         assert!(answer.starts_with(&format!("SIP/2.0 {status}")), "{answer}");
     }
