@@ -59,6 +59,11 @@ const FIRST: &[(&str, usize)] = &[
     ("tier_network::", 2),
     ("wan_sites::d30", 3),
     ("wan_sites::", 2),
+    ("night::the_shipped", 1),
+    // A browser.
+    ("console::", 2),
+    // It strips and packs the program.
+    ("package::the_", 2),
 ];
 /// Tests that need a program which only the full form builds or installs, by the beginning of their
 /// names, and the variable that may name such a program for the short form.

@@ -103,7 +103,9 @@ fn h47_a_stranger_costs_one_answer_and_no_put() {
 
 #[test]
 fn a_lone_node_that_drains_still_takes_emergency_calls() {
-    let mut world = world(1);
+    let mut world = World::of_site(SiteId(1), Limits::default(), vec![b2bua()]);
+    world.guard(admission::Config { domains: vec!["home.test".into()], ..Default::default() });
+    world.add_engine(GUARDED);
     let mut dial = |engine, input: Input, name: &str, more: &str| {
         world.input(engine, input);
         let request = changed(&register(name, 1, 600), "REGISTER sip:", "INVITE sip:112@");
