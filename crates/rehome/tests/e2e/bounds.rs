@@ -153,6 +153,12 @@ fn older_replicas_count_nothing_and_keep_the_labels_for_their_successors() {
         println!("nothing was tested: it needs the full size, or REHOME_OLDER");
     }
     for (old, name) in programs {
+        // Labels came with users.
+        let help = std::process::Command::new(&old).args(["users", "--help"]).output();
+        if help.expect("it runs").status.success() {
+            println!("nothing was tested with {name}: its replicas count calls already");
+            continue;
+        }
         let mut stage = Stage::new("bounds_older");
         stage.run_as("s", &old);
         let (callee, engines) = (stage.address(), "[admission]\nsource_calls_max = 1\n".into());

@@ -21,14 +21,14 @@ use crate::registrar::{self, INSTANCE, phone::Phone};
 const HOLD: Duration = Duration::from_secs(5);
 
 /// The balancer, engines one by one, then state processes one by one, as
-/// `docs/operating/upgrade.md` says; which says by what signal engines end, too.
-fn roll(many: &mut Many, to: &Path, signal: &str) -> Duration {
+/// `docs/operating/upgrade.md` says.
+fn roll(many: &mut Many, to: &Path) -> Duration {
     let began = Instant::now();
     // The balancer is always of this version.
     many.balancer.replace(Path::new(PROGRAM), "-TERM");
     many.wait_engines(2);
     for index in 0..many.engines.len() {
-        many.engines[index].replace(to, signal);
+        many.engines[index].replace(to, "-TERM");
         wait_linked(&mut many.engines[index]);
         many.wait_engines(2);
     }
@@ -46,8 +46,6 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     let mut stage = Stage::new("d42");
     let new = PathBuf::from(PROGRAM);
     let older = older::program();
-    // An older engine that is told to end refuses the calls that it is still sent.
-    let ends_old = if older.is_some() { "-KILL" } else { "-TERM" };
     let (old, name) = older.unwrap_or_else(|| (new.clone(), "this version again".into()));
     ["e", "s"].into_iter().for_each(|names| stage.run_as(names, &old));
     // At the short size other tests keep the machine busy.
@@ -60,10 +58,10 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     let load = Load { calls, per_second, hold: HOLD };
     let mut caller = Sipp::caller(&stage, "uac_hold_change", caller_at, many.edge, &load);
     let_pass(Duration::from_secs(3));
-    let up = roll(&mut many, &new, ends_old);
+    let up = roll(&mut many, &new);
     // As long as a call stands: some have met nothing but the new version.
     let_pass(HOLD);
-    let back = roll(&mut many, &old, "-TERM");
+    let back = roll(&mut many, &old);
     let placed = caller.steps().len();
     let patience = Duration::from_secs(u64::from(calls / per_second)) + HOLD;
     let heard = caller.finish(patience + Duration::from_secs(45));
