@@ -40,7 +40,8 @@ const PLACES_BY_CPU: usize = 4;
 const FIRST: &[(&str, usize)] = &[
     // Two dozen phones.
     ("real_phones", 3),
-    ("relayed::", 2),
+    // It judges gaps in the sound, and a phone that waits for a processor makes one of its own.
+    ("relayed::", 8),
     // A browser and ten phones make sound in real time.
     ("connected::", 8),
     ("boxes::", 2),

@@ -22,14 +22,14 @@ const SOON: Duration = Duration::from_secs(30);
 const GAP_MAX: Duration = Duration::from_secs(1);
 /// A phone's own packets are up to this far apart.
 const NO_GAP: Duration = Duration::from_millis(100);
-/// At the short size a relay may be silent for this long: the machine is busy.
+/// At the short size a relay may be silent for this long: the machine may be busy.
 const PATIENCE: Duration = Duration::from_secs(4);
 /// The relays, by their places in the configuration.
 const EDGE: usize = 0;
 const AT_1: usize = 1;
 const AT_2: usize = 2;
 
-/// At the short size other tests run beside this one.
+/// At the short size the program is not optimised, and the machine may be a slow one.
 pub(crate) fn is_full() -> bool {
     std::env::var("REHOME_TEST_SIZE").as_deref() == Ok("full")
 }
@@ -46,23 +46,11 @@ struct Scene<'a> {
 #[test]
 fn real_phones_hear_each_other_when_relays_and_sites_die() {
     office::test("relayed_phones", |stage| {
-        go_first();
         let mut scene = Scene::new(stage);
         scene.relays_die().expect("sound through the deaths of relays");
         scene.sites_die().expect("sound through the deaths of a site");
         scene.srtp().expect("sound between SRTP and RTP");
     });
-}
-
-/// Gives this thread, and all that it starts, the processors before other tests. Phones and relays
-/// need little of them, but a phone that waits for one would make a gap of its own.
-fn go_first() {
-    let link = std::fs::read_link("/proc/thread-self").expect("Linux has it");
-    let thread = link.file_name().expect("it ends with the id");
-    let done = Command::new("renice").args(["--priority", "-15", "--pid"]).arg(thread).output();
-    if !done.is_ok_and(|it| it.status.success()) {
-        println!("`renice` has failed, so other tests may cause gaps in the sound");
-    }
 }
 
 impl<'a> Scene<'a> {
