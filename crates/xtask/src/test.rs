@@ -34,7 +34,7 @@ const PROPERTY_SEED: &str = "10000";
 const STORMS_FULL: &str = "1";
 /// Places of the machine for the end-to-end tests of the short form, by processor: most of them
 /// wait most of the time. The full form measures, one test at a time.
-const PLACES_BY_CPU: usize = 4;
+const PLACES_BY_CPU: usize = 3;
 /// End-to-end tests that begin before the others, as they take longest or load the machine most, by
 /// the beginning of their names, and the places that each takes.
 const FIRST: &[(&str, usize)] = &[
