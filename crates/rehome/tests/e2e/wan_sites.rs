@@ -349,9 +349,10 @@ fn d36_a_site_is_killed_again_while_its_calls_come_home() {
     let (home, ended) = wait_for("the middle of coming home", SOON, || {
         let home = ground.sites.one.active();
         let ended = count(&caller.steps(), |step| step.ended.is_some());
-        let is_half_way = home >= wanted || ended * 2 > load.calls as usize;
+        let is_half_way = home >= wanted || ended * 3 > load.calls as usize;
         (is_half_way && home > 0 && ended > 0).then_some((home, ended))
     });
+    let keys = caller.keys();
     // In this order: nothing goes from site 1 to site 2 now.
     let (at_one, at_two) = (ground.sites.one.living(), ground.sites.two.living());
     let both: Vec<&String> = at_one.intersection(&at_two).collect();
@@ -377,7 +378,9 @@ fn d36_a_site_is_killed_again_while_its_calls_come_home() {
         new.calls,
         heard.repeated + others.repeated,
     ));
-    assert!(home + (ended as u64) < u64::from(load.calls), "none was still at site 2");
+    for (site, there) in [(1, at_one), (2, at_two)] {
+        assert!(keys.values().any(|key| there.contains(key)), "no held call was at site {site}");
+    }
     assert_eq!([heard.successful, heard.failed], [u64::from(load.calls), 0]);
     assert_eq!([others.successful, others.failed], [u64::from(new.calls), 0]);
     assert_eq!(reached, u64::from(all), "a BYE did not reach the callee");
