@@ -137,7 +137,7 @@ pub(crate) fn assert(headers: &mut Headers, identity: &mut Identity) {
         remove(headers, &PERSONAL);
     }
     if let Some(user) = &identity.user {
-        headers.set(HeaderName::PAssertedIdentity, format!("<{user}>"));
+        headers.set(HeaderName::PAssertedIdentity, ["<", user, ">"].concat());
     }
     identity.write(headers);
 }

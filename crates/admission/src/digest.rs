@@ -49,11 +49,12 @@ impl Algorithm {
     }
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    let mut text = String::with_capacity(2 * bytes.len());
-    text.extend(digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])));
-    text
+/// Two lower-case hexadecimal digits for each byte.
+#[must_use]
+pub fn hex(bytes: &[u8]) -> String {
+    let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
+    let pairs: Vec<[u8; 2]> = bytes.iter().map(|it| [digit(it >> 4), digit(it & 15)]).collect();
+    String::from_utf8(pairs.into_flattened()).expect("digits are ASCII")
 }
 
 /// The parameters of a challenge or of credentials. Those that are absent are empty.
@@ -90,20 +91,23 @@ impl<'a> Fields<'a> {
     }
 
     fn field(&mut self, name: &str) -> Option<&mut Cow<'a, str>> {
-        let all = [
-            ("username", &mut self.username),
-            ("realm", &mut self.realm),
-            ("nonce", &mut self.nonce),
-            ("uri", &mut self.uri),
-            ("response", &mut self.response),
-            ("nc", &mut self.nc),
-            ("cnonce", &mut self.cnonce),
-            ("qop", &mut self.qop),
-            ("algorithm", &mut self.algorithm),
-            ("opaque", &mut self.opaque),
-            ("stale", &mut self.stale),
-        ];
-        all.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, field)| field)
+        let mut lower = [0; "algorithm".len()];
+        let lower = lower.get_mut(..name.len())?;
+        lower.iter_mut().zip(name.bytes()).for_each(|(to, byte)| *to = byte.to_ascii_lowercase());
+        Some(match &*lower {
+            b"username" => &mut self.username,
+            b"realm" => &mut self.realm,
+            b"nonce" => &mut self.nonce,
+            b"uri" => &mut self.uri,
+            b"response" => &mut self.response,
+            b"nc" => &mut self.nc,
+            b"cnonce" => &mut self.cnonce,
+            b"qop" => &mut self.qop,
+            b"algorithm" => &mut self.algorithm,
+            b"opaque" => &mut self.opaque,
+            b"stale" => &mut self.stale,
+            _ => return None,
+        })
     }
 
     /// RFC 7616 §3.3: without the parameter, it is MD5.
@@ -143,9 +147,9 @@ fn value_of(text: &str) -> Option<(Cow<'_, str>, &str)> {
         let (token, rest) = cut(text, b',').unwrap_or((text, ""));
         return Some((token.trim_ascii().into(), rest));
     };
-    let (plain, rest) = cut(quoted, b'"')?;
-    if !plain.contains('\\') {
-        return Some((plain.into(), rest));
+    let end = memchr::memchr2(b'"', b'\\', quoted.as_bytes())?;
+    if let Some(rest) = quoted[end..].strip_prefix('"') {
+        return Some((quoted[..end].into(), rest));
     }
     let (mut value, mut chars) = (String::new(), quoted.chars());
     loop {

@@ -88,7 +88,7 @@ impl Login {
         if !self.is_for(&fields.uri, &request.uri) {
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "Digest Is For Another URI").into());
         }
-        let (guesser, wait) = self.guesser(arrived, (&name, sender), known, stats)?;
+        let (guesser, wait) = self.guesser(arrived, (&name, sender, source), known, stats)?;
         let user = known.user(arrived, &name, stats)?;
         let hash = user.as_ref().and_then(|user| user.hashes.by(algorithm));
         let stand_in = if algorithm == Algorithm::Md5 { &NO_HASH[..32] } else { NO_HASH };
@@ -131,13 +131,21 @@ impl Login {
                 fields,
             })
         });
-        all.max_by_key(|offered| (offered.nonce.made_s, offered.algorithm))
+        let rank = |offered: &Offered<'_>| (offered.nonce.made_s, offered.algorithm);
+        let mut best = None;
+        for offered in all {
+            if best.as_ref().is_none_or(|best| rank(best) <= rank(&offered)) {
+                best = Some(offered);
+            }
+        }
+        best
     }
 
     /// Equal for repetitions of a request, but not for a copy that asks for something else.
     fn content(&self, request: &Request, arrived: &Arrived) -> u64 {
         let id = arrived.id.to_be_bytes();
-        let mut parts = vec![&b"content"[..], &id, request.uri.as_bytes(), &request.body];
+        let mut parts = Vec::with_capacity(8);
+        parts.extend([&b"content"[..], &id, request.uri.as_bytes(), &request.body]);
         let asking = request.headers.iter().filter(|(name, _)| {
             matches!(name, HeaderName::Contact | HeaderName::Expires | HeaderName::ReferTo)
         });
@@ -164,15 +172,17 @@ impl Login {
     fn guesser(
         &self,
         arrived: &Arrived,
-        (name, sender): (&Name, SocketAddr),
+        (name, sender, host): (&Name, SocketAddr, u64),
         known: &mut Known,
         stats: &mut Stats,
     ) -> Result<(u64, Option<Refusal>), Stop> {
-        let (host, user) = (known.host_key(sender.ip()), known.key(name).to_be_bytes());
-        let with_user = |more: &[u8]| self.secret.authenticate(&[&host.to_be_bytes(), &user, more]);
+        let with_user = |known: &Known, more: &[u8]| {
+            self.secret.authenticate(&[&host.to_be_bytes(), &known.key(name).to_be_bytes(), more])
+        };
         let is_peer = self.config.peers.at(arrived.source).is_some();
         // A peer that hides its phones' addresses is one source for each user.
-        let source = if is_peer && sender == arrived.source { with_user(b"peer") } else { host };
+        let source =
+            if is_peer && sender == arrived.source { with_user(known, b"peer") } else { host };
         let Some(wait) = self.guesses.wait_of(arrived.now, source) else {
             return Ok((source, None));
         };
@@ -183,8 +193,8 @@ impl Login {
         };
         let refusal = Refusal::new(status, "Too Many Wrong Passwords").retry_after(wait);
         let spared = match known.nearness(arrived, name, sender, false, stats)? {
-            Nearness::SamePort => Some(with_user(&sender.port().to_be_bytes())),
-            Nearness::SameHost => Some(with_user(b"host")),
+            Nearness::SamePort => Some(with_user(known, &sender.port().to_be_bytes())),
+            Nearness::SameHost => Some(with_user(known, b"host")),
             Nearness::Elsewhere => None,
         };
         match spared.filter(|phone| self.guesses.wait_of(arrived.now, *phone).is_none()) {

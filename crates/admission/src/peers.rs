@@ -139,7 +139,7 @@ impl Peers {
             let is_named = |name: &&[u8]| {
                 line.get(..name.len()).is_some_and(|it| it.eq_ignore_ascii_case(name))
             };
-            if ASSERTING.iter().any(is_named) {
+            if matches!(line, [b'P' | b'p' | b'R' | b'r', ..]) && ASSERTING.iter().any(is_named) {
                 shown.push(&message[copied..start]);
                 copied = end + 1;
             }

@@ -208,10 +208,10 @@ impl Admission {
     ) -> Result<Admitted, Stop> {
         let (name, user) = self.prove(request, arrived, stats)?;
         let config = &*self.config;
-        let to = request.headers.to().ok().map(|to| to.uri);
-        if to.as_ref().and_then(|to| config.name_of(to)).as_ref() != Some(&name) {
+        let to = request.headers.parsed_to().map(|to| &to.uri);
+        if to.and_then(|to| config.name_of(to)).as_ref() != Some(&name) {
             stats.wrong_from += 1;
-            return Err(forbidden(match to.and_then(|to| config.domain_of(&to)) {
+            return Err(forbidden(match to.and_then(|to| config.domain_of(to)) {
                 Some(_) => "To Is Not The User",
                 None => "Domain Is Not Served Here",
             }));
@@ -414,7 +414,7 @@ fn registers_for(headers: &Headers) -> Option<Duration> {
         return Some(Duration::ZERO);
     }
     let for_all = headers.expires().ok().flatten();
-    let times = headers.contacts().ok()?.into_iter().map(|contact| {
+    let times = headers.parsed_contacts()?.iter().map(|contact| {
         let own = contact.params.value("expires");
         let own = own.and_then(|text| str::from_utf8(text).ok()?.parse().ok());
         own.or(for_all).unwrap_or(REGISTERED_S_MAX).min(REGISTERED_S_MAX)

@@ -17,7 +17,7 @@
 use std::time::Duration;
 
 use servlet::{Application, Cx, Decision, KeyView, Phone, Reply};
-use sip_message::{Bytes, HeaderName, Headers, Method, Request, StatusCode, Uri};
+use sip_message::{Bytes, HeaderName, Headers, Host, Method, Request, StatusCode, Uri};
 
 mod binding;
 mod outbound;
@@ -112,13 +112,13 @@ impl Registrar {
     fn registered(&self, cx: &mut Cx<'_>, request: &Request) -> Result<Vec<Binding>, Reply> {
         let refusal = |status| Err(Reply::new(status));
         let headers = &request.headers;
-        let Ok(to) = headers.to().map(|to| to.uri) else {
+        let Some(to) = headers.parsed_to().map(|to| &to.uri) else {
             return refusal(StatusCode::BAD_REQUEST);
         };
         // §10.2: "The 'userinfo' and '@' components of the SIP URI MUST NOT be present." Phones
         // that write their own address of record there mean its domain. Another user's would have
         // led to that user's call.
-        if request.uri.user().is_some() && address_of_record(&request.uri) != address_of_record(&to)
+        if request.uri.user().is_some() && address_of_record(&request.uri) != address_of_record(to)
         {
             let mut reply = Reply::new(StatusCode::BAD_REQUEST);
             reply.reason = Some(Bytes::from_static(b"Request-URI And To Name Two Users"));
@@ -155,7 +155,7 @@ impl Registrar {
             }
             Self::updated(&before, wanted, call_id, cseq.number)?
         };
-        self.commit(cx, &before, after, &phone::described(headers, &to, self.config.has_path)?)
+        self.commit(cx, &before, after, &phone::described(headers, to, self.config.has_path)?)
     }
 
     /// "the binding updates MUST be committed … if and only if all … succeed". Returns the bindings
@@ -196,12 +196,12 @@ impl Registrar {
     /// Step 7, "the registrar now processes each contact address in the Contact header field in
     /// turn": what each of them asks for.
     fn wanted(&self, headers: &Headers) -> Result<Vec<Wanted>, Reply> {
-        let Ok(contacts) = headers.contacts() else {
+        let Some(contacts) = headers.parsed_contacts() else {
             return Err(Reply::new(StatusCode::BAD_REQUEST));
         };
         let for_all = headers.expires().ok().flatten();
-        let wanted = contacts.into_iter().map(|contact| {
-            let (instance, uri, params) = (phone::instance(&contact), contact.uri, contact.params);
+        let wanted = contacts.iter().map(|contact| {
+            let (instance, params) = (phone::instance(contact), &contact.params);
             // "malformed values SHOULD be treated as equivalent to 3600" (§20.10).
             let own = params.get("expires").map(|value| value.and_then(seconds).unwrap_or(3_600));
             let expires = own.or(for_all).unwrap_or(self.config.expires_default);
@@ -215,7 +215,7 @@ impl Registrar {
             }
             let expires = expires.min(self.config.expires_max);
             let q = params.value("q").and_then(binding::thousandths);
-            Ok(Wanted { uri, q, expires, instance })
+            Ok(Wanted { uri: contact.uri.clone(), q, expires, instance })
         });
         wanted.collect()
     }
@@ -282,8 +282,9 @@ impl Application for Registrar {
         if let Some(record) = address_of_record(target) {
             return Some(record);
         }
-        let to = request.to().map(|to| to.uri).filter(|to| self.is_ours(to));
-        if let Some(record) = to.and_then(|to| address_of_record(&to)) {
+        if let Some(record) =
+            request.to_uri().filter(|to| self.is_ours(to)).and_then(address_of_record)
+        {
             return Some(record);
         }
         let from = request.from().and_then(|from| from.tag().cloned()).unwrap_or_default();
@@ -363,8 +364,16 @@ fn too_many() -> Reply {
 }
 
 fn address_of_record(uri: &Uri) -> Option<Bytes> {
-    let (user, host) = (uri.user_unescaped()?, uri.host()?.to_string().to_ascii_lowercase());
-    Some([host.as_bytes(), b"@", &user[..]].concat().into())
+    let user = uri.decoded_user()?;
+    let (host, mut record) = match uri.host()? {
+        Host::Name(name) => (name.len(), [name, &b"@"[..], &user].concat()),
+        address @ Host::Ip(_) => {
+            let address = address.to_string();
+            (address.len(), [address.as_bytes(), b"@", &user].concat())
+        }
+    };
+    record[..host].make_ascii_lowercase();
+    Some(record.into())
 }
 
 /// `delta-seconds`; one that does not fit counts as the largest.

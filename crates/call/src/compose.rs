@@ -509,7 +509,7 @@ pub(crate) fn reply_peer(request: &Request, source: Peer) -> Peer {
     if source.transport.is_stream() {
         return source;
     }
-    let Ok(Some(via)) = request.headers.via_top() else { return source };
+    let Some(via) = request.headers.parsed_via() else { return source };
     let port = via.port.unwrap_or(5060);
     let ip = via.received().or_else(|| via.host.ip()).unwrap_or_else(|| source.addr.ip());
     let port = via.rport().flatten().unwrap_or(port);

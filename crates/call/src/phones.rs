@@ -182,7 +182,7 @@ fn is_at_source(phone: &Phone, request: &Request, source: SocketAddr, setting: &
         Some(_) if is_believed => false,
         Some(Destination::Peer(named)) if named.addr.ip().to_canonical() == host => {
             // A phone that has learned its public address still has the private one in its Via.
-            let via = request.headers.via_top().ok().flatten().and_then(|via| via.host.ip());
+            let via = request.headers.parsed_via().and_then(|via| via.host.ip());
             via.is_some_and(|ip| ip.to_canonical() != host)
                 || setting.nat == Nat::Always && named.addr.port() != source.port()
         }

@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use bytes::{Bytes, BytesMut};
 use call::{Destination, Peer};
-use sip_message::{HeaderName, Headers, Host, Message, Request, Response, Via, parse_datagram};
+use sip_message::{Headers, Host, Message, Request, Response, Via, parse_datagram};
 use vocab::{CallKey, Mark, TokenSecret};
 
 use crate::arrival::{Arrival, Content, Origin, kind_of};
@@ -94,18 +94,15 @@ fn take_request(
     setting: &call::Setting,
 ) -> Ingress {
     let mut is_admitted = false;
-    let via = match origin {
+    match origin {
         Origin::Outside | Origin::Offered(_) => note_source(&mut request.headers, source.addr),
         // The forwarder noted the source, below its own Via.
-        Origin::Forwarded(_) => {
-            is_admitted = forward::take_hop_off(&mut request, &setting.secret);
-            request.headers.via_top().ok().flatten()
-        }
-    };
+        Origin::Forwarded(_) => is_admitted = forward::take_hop_off(&mut request, &setting.secret),
+    }
     if !is_admitted {
         request.headers.remove(&interface::identity::HEADER);
     }
-    let identity = identify(&request, via.as_ref(), &setting.secret);
+    let identity = identify(&request, &setting.secret);
     Ingress::Request(Incoming {
         request,
         source,
@@ -143,24 +140,23 @@ fn take_response(
 }
 
 /// RFC 3261 §18.2.1 and RFC 3581 §4: what the sender says of its own address is replaced by what
-/// is seen, before anything is stored. Returns the top Via as it is then.
-fn note_source(headers: &mut Headers, source: SocketAddr) -> Option<Via> {
-    let mut via = headers.via_top().ok()??;
-    let wants_port = via.rport().is_some() || via.params.contains("rport");
+/// is seen, before anything is stored.
+fn note_source(headers: &mut Headers, source: SocketAddr) {
+    let Some(via) = headers.parsed_via() else { return };
+    let wants_port = via.params.contains("rport");
     let differs = match &via.host {
         Host::Name(_) => true,
         Host::Ip(ip) => plain(*ip) != plain(source.ip()),
     };
     if !wants_port && !differs && !via.params.contains("received") {
-        return Some(via);
+        return;
     }
+    let mut via = via.clone();
     via.params.set_bytes("received", Some(printed(plain(source.ip()))));
     if wants_port {
         via.set_param("rport", Some(&source.port().to_string()));
     }
-    headers.pop_via();
-    headers.push_front(HeaderName::Via, via.print());
-    Some(via)
+    headers.replace_top_via(via);
 }
 
 /// An address without brackets.
@@ -182,23 +178,24 @@ fn plain(ip: IpAddr) -> IpAddr {
 
 /// What makes two requests the same message: RFC 3261 §17.2.3, and the identifiers of §8.2.2.2 so
 /// that a branch chosen twice by different clients tells them apart.
-fn identify(request: &Request, via: Option<&Via>, secret: &TokenSecret) -> u64 {
+fn identify(request: &Request, secret: &TokenSecret) -> u64 {
     let headers = &request.headers;
-    let branch = via.and_then(|via| via.branch().cloned()).unwrap_or_default();
+    let via = headers.parsed_via();
+    let branch = via.and_then(Via::branch).map_or(&[][..], |branch| branch);
     let mut sent_by = BytesMut::with_capacity(64);
     if let Some(via) = via {
         via.host.print_with_port(via.port, &mut sent_by);
     }
     let cseq = headers.cseq().map(|cseq| cseq.number).unwrap_or_default();
-    let call_id = headers.call_id().cloned().unwrap_or_default();
+    let call_id = headers.call_id().map_or(&[][..], |call_id| call_id);
     let from_tag = headers.from_tag().ok().flatten().unwrap_or_default();
     secret.authenticate(&[
         b"request",
-        &branch,
+        branch,
         &sent_by,
         request.method.as_bytes(),
         &cseq.to_be_bytes(),
-        &call_id,
+        call_id,
         &from_tag,
     ])
 }

@@ -48,9 +48,9 @@ pub(crate) fn answer(
     for (name, value) in answer.headers.iter() {
         response.headers.push(name.clone(), value.clone());
     }
-    let to = match request.headers.via_top() {
-        Ok(Some(via)) => return_path(&via, Some(source)),
-        Ok(None) | Err(_) => Destination::Peer(source),
+    let to = match request.headers.parsed_via() {
+        Some(via) => return_path(via, Some(source)),
+        None => Destination::Peer(source),
     };
     (to, response.print())
 }
@@ -95,7 +95,7 @@ fn add_to_tag(response: &mut Response, request: &Request, secret: &TokenSecret) 
 
 /// The To tag of such an answer, by which its ACK is known.
 pub(crate) fn tag(request: &Request, secret: &TokenSecret) -> String {
-    format!("{:016x}", secret.authenticate(&[b"refusal", &identity(request)]))
+    admission::hex(&secret.authenticate(&[b"refusal", &identity(request)]).to_be_bytes())
 }
 
 /// Whole seconds of this range, by the request's identity: refused callers come back apart.

@@ -35,6 +35,12 @@ impl<'a> KeyView<'a> {
         self.request.headers.to().ok()
     }
 
+    /// The URI of the To header, if that is well formed.
+    #[must_use]
+    pub fn to_uri(&self) -> Option<&'a Uri> {
+        self.request.headers.parsed_to().map(|to| &to.uri)
+    }
+
     /// The Call-ID.
     #[must_use]
     pub fn call_id(&self) -> Option<&'a Bytes> {

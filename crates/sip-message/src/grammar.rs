@@ -208,6 +208,8 @@ impl<'a> Iterator for CommaSplit<'a> {
 
 /// Where the first comma outside quotes and angle brackets is.
 pub(crate) fn top_level_comma(value: &[u8]) -> Option<usize> {
+    // Most values have none, and one search tells that.
+    memchr::memchr(b',', value)?;
     let mut from = 0;
     loop {
         let index = from + memchr::memchr3(b',', b'"', b'<', value.get(from..)?)?;

@@ -9,6 +9,7 @@ mod lines;
 mod name;
 mod name_addr;
 mod params;
+mod parsed;
 mod session_expires;
 mod typed;
 mod via;

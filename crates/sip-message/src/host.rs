@@ -70,7 +70,7 @@ impl Host {
     #[must_use]
     pub fn is_written(&self, text: &str) -> bool {
         match self {
-            Host::Name(name) => name.eq_ignore_ascii_case(text.as_bytes()),
+            Host::Name(name) => name == text || name.eq_ignore_ascii_case(text.as_bytes()),
             Host::Ip(IpAddr::V4(ip)) => text.parse() == Ok(*ip),
             Host::Ip(IpAddr::V6(_)) => self.to_string().eq_ignore_ascii_case(text),
         }

@@ -69,8 +69,8 @@ impl Binding {
     /// Preference, CSeq, Call-ID and URI, a line each: none of them can hold a line's end.
     fn written(&self) -> Bytes {
         let q = self.q.map(|q| q.to_string()).unwrap_or_default();
-        let numbers = format!("{q}\n{}\n", self.cseq);
-        [numbers.as_bytes(), &self.call_id, b"\n", self.uri.as_bytes()].concat().into()
+        let cseq = self.cseq.to_string();
+        [q.as_bytes(), cseq.as_bytes(), &self.call_id, self.uri.as_bytes()].join(&b'\n').into()
     }
 
     fn read(slot: usize, value: &Bytes, left: Duration) -> Option<Self> {

@@ -54,10 +54,10 @@ impl ServerKey {
     /// The key of the transaction that `request` begins or repeats; `None` when its headers do not
     /// parse. For an ACK or a CANCEL see [`Self::acknowledged_by`] and [`Self::cancelled_by`].
     pub(crate) fn of(request: &Request) -> Option<Self> {
-        let via = request.headers.via_top().ok()??;
+        let via = request.headers.parsed_via()?;
         let id = match via.branch() {
             Some(branch) if branch.starts_with(MAGIC) => {
-                ServerId::Branch { branch: branch.clone(), sent_by: sent_by(&via) }
+                ServerId::Branch { branch: branch.clone(), sent_by: sent_by(via) }
             }
             Some(_) | None => ServerId::Rfc2543 {
                 uri: Bytes::copy_from_slice(request.uri.as_bytes()),

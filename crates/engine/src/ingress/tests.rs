@@ -23,7 +23,8 @@ fn an_ipv4_peer_of_a_dual_stack_socket_has_an_ipv4_address() {
     let via = "SIP/2.0/UDP 10.0.0.7;rport;branch=z9hG4bK1";
     let mut headers = sip_message::Headers::default();
     headers.push(sip_message::HeaderName::Via, via);
-    let noted = super::note_source(&mut headers, mapped).expect("there is a Via").print();
+    super::note_source(&mut headers, mapped);
+    let noted = headers.parsed_via().expect("there is a Via").print();
     let noted = String::from_utf8_lossy(&noted).into_owned();
     assert!(noted.contains("received=203.0.113.9") && noted.contains("rport=5062"), "{noted}");
 }

@@ -93,7 +93,10 @@ impl<'a> Refusal<'a> {
     }
 
     fn lines(&self) -> impl Iterator<Item = &'a [u8]> {
-        let lines = self.bytes.split(|&byte| byte == b'\n').map(<[u8]>::trim_ascii_end);
+        let (bytes, mut start) = (self.bytes, 0);
+        let ends = memchr::memchr_iter(b'\n', bytes).chain([bytes.len()]);
+        let lines = ends
+            .map(move |end| bytes[std::mem::replace(&mut start, end + 1)..end].trim_ascii_end());
         lines.take_while(|line| !line.is_empty())
     }
 }

@@ -6,6 +6,7 @@
 use bytes::{Bytes, BytesMut};
 
 use super::HeaderName;
+use super::parsed::Parsed;
 use crate::grammar::{self, CommaSplit};
 
 /// Ordered header lines. Cloning shares the bytes.
@@ -19,7 +20,10 @@ use crate::grammar::{self, CommaSplit};
 /// assert_eq!(headers.values(&HeaderName::Route).count(), 3);
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Headers(Vec<Line>);
+pub struct Headers {
+    lines: Vec<Line>,
+    pub(super) parsed: Parsed,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Line {
@@ -29,37 +33,38 @@ struct Line {
 
 impl Headers {
     pub(crate) fn with_capacity(lines: usize) -> Self {
-        Self(Vec::with_capacity(lines))
+        Self { lines: Vec::with_capacity(lines), parsed: Parsed::default() }
     }
 
     /// Adds a line whose value is known to hold no line end.
     pub(crate) fn push_checked(&mut self, name: HeaderName, value: Bytes) {
-        self.0.push(Line { name, value });
+        self.parsed.forget(&name);
+        self.lines.push(Line { name, value });
     }
 
     /// All lines, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&HeaderName, &Bytes)> {
-        self.0.iter().map(|line| (&line.name, &line.value))
+        self.lines.iter().map(|line| (&line.name, &line.value))
     }
 
     /// How many lines there are.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.lines.len()
     }
 
     /// Whether there are no lines.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.lines.is_empty()
     }
 
     /// The value of the first line of this name.
     pub fn get(&self, name: &HeaderName) -> Option<&Bytes> {
-        self.0.iter().find(|line| line.name == *name).map(|line| &line.value)
+        self.lines.iter().find(|line| line.name == *name).map(|line| &line.value)
     }
 
     /// The value of every line of this name; one line may hold several values.
     pub fn get_all<'a>(&'a self, name: &'a HeaderName) -> impl Iterator<Item = &'a Bytes> {
-        self.0.iter().filter(move |line| line.name == *name).map(|line| &line.value)
+        self.lines.iter().filter(move |line| line.name == *name).map(|line| &line.value)
     }
 
     /// Every value of this name, with lines split at commas outside quotes and brackets.
@@ -82,19 +87,21 @@ impl Headers {
     /// Adds a line before the first of its name, or before all when there is none.
     pub fn push_front(&mut self, name: HeaderName, value: impl Into<Bytes>) {
         let value = one_line(value.into());
-        let at = self.0.iter().position(|line| line.name == name).unwrap_or(0);
-        self.0.insert(at, Line { name, value });
+        let at = self.lines.iter().position(|line| line.name == name).unwrap_or(0);
+        self.parsed.forget(&name);
+        self.lines.insert(at, Line { name, value });
     }
 
     /// Replaces all lines of this name by one, at the place of the first or at the end.
     pub fn set(&mut self, name: HeaderName, value: impl Into<Bytes>) {
         let value = one_line(value.into());
-        match self.0.iter().position(|line| line.name == name) {
-            None => self.0.push(Line { name, value }),
+        self.parsed.forget(&name);
+        match self.lines.iter().position(|line| line.name == name) {
+            None => self.lines.push(Line { name, value }),
             Some(first) => {
-                self.0[first].value = value;
+                self.lines[first].value = value;
                 let mut index = 0;
-                self.0.retain(|line| {
+                self.lines.retain(|line| {
                     index += 1;
                     index <= first + 1 || line.name != name
                 });
@@ -104,14 +111,21 @@ impl Headers {
 
     /// Removes every line of this name; returns how many there were.
     pub fn remove(&mut self, name: &HeaderName) -> usize {
-        let before = self.0.len();
-        self.0.retain(|line| line.name != *name);
-        before - self.0.len()
+        self.parsed.forget(name);
+        let before = self.lines.len();
+        self.lines.retain(|line| line.name != *name);
+        before - self.lines.len()
     }
 
     /// Keeps the lines for which `keep` says so.
     pub fn retain(&mut self, mut keep: impl FnMut(&HeaderName, &Bytes) -> bool) {
-        self.0.retain(|line| keep(&line.name, &line.value));
+        self.lines.retain(|line| {
+            let is_kept = keep(&line.name, &line.value);
+            if !is_kept {
+                self.parsed.forget(&line.name);
+            }
+            is_kept
+        });
     }
 
     /// Replaces the values for which `change` gives another one; whether there were any.
@@ -120,8 +134,9 @@ impl Headers {
         change: impl Fn(&HeaderName, &Bytes) -> Option<Bytes>,
     ) -> bool {
         let mut is_changed = false;
-        for line in &mut self.0 {
+        for line in &mut self.lines {
             if let Some(value) = change(&line.name, &line.value).filter(|new| *new != line.value) {
+                self.parsed.forget(&line.name);
                 line.value = value;
                 is_changed = true;
             }
@@ -140,17 +155,18 @@ impl Headers {
     }
 
     fn pop_value(&mut self, name: &HeaderName) {
-        let Some(at) = self.0.iter().position(|line| line.name == *name) else {
+        let Some(at) = self.lines.iter().position(|line| line.name == *name) else {
             return;
         };
-        let value = &self.0[at].value;
+        self.parsed.forget(name);
+        let value = &self.lines[at].value;
         let rest = grammar::top_level_comma(value)
             .map(|comma| value.slice_ref(grammar::trim(&value[comma + 1..])))
             .filter(|rest| !rest.is_empty());
         match rest {
-            Some(rest) => self.0[at].value = rest,
+            Some(rest) => self.lines[at].value = rest,
             None => {
-                self.0.remove(at);
+                self.lines.remove(at);
             }
         }
     }

@@ -19,6 +19,29 @@ impl Headers {
         self.first(HeaderName::Via, Via::parse)
     }
 
+    /// The topmost Via, parsed only once however often it is read; `None` if absent or broken.
+    pub fn parsed_via(&self) -> Option<&Via> {
+        self.parsed.values().via.get_or_init(|| self.via_top().ok().flatten()).as_ref()
+    }
+
+    /// To, parsed only once; `None` if it is absent or broken.
+    pub fn parsed_to(&self) -> Option<&NameAddr> {
+        let parse = || self.mandatory(HeaderName::To, NameAddr::parse).ok();
+        self.parsed.values().to.get_or_init(parse).as_ref()
+    }
+
+    /// Every Contact, parsed only once; `None` if one is broken or is `*`.
+    pub fn parsed_contacts(&self) -> Option<&[NameAddr]> {
+        self.parsed.values().contacts.get_or_init(|| self.contacts().ok()).as_deref()
+    }
+
+    /// Puts `via` in the place of the topmost Via.
+    pub fn replace_top_via(&mut self, via: Via) {
+        self.pop_via();
+        self.push_front(HeaderName::Via, via.print());
+        self.parsed.values().via.get_or_init(|| Some(via));
+    }
+
     /// The branch of the topmost Via, without making the rest of it: what messages are told
     /// apart by.
     pub fn top_branch(&self) -> Result<Option<Bytes>, HeaderError> {
@@ -41,7 +64,10 @@ impl Headers {
 
     /// To, which is mandatory.
     pub fn to(&self) -> Result<NameAddr, HeaderError> {
-        self.mandatory(HeaderName::To, NameAddr::parse)
+        match self.parsed.to() {
+            Some(to) => Ok(to.clone()),
+            None => self.mandatory(HeaderName::To, NameAddr::parse),
+        }
     }
 
     /// The tag of From, without looking into its URI: what dialogs are told apart by.
@@ -77,6 +103,9 @@ impl Headers {
 
     /// Whether the only Contact is `*` (RFC 3261 section 10.2.2).
     pub fn contact_is_star(&self) -> bool {
+        if self.get(&HeaderName::Contact).is_none_or(|first| first.starts_with(b"<")) {
+            return false;
+        }
         let mut values = self.values(&HeaderName::Contact);
         values.next().as_deref() == Some(b"*") && values.next().is_none()
     }

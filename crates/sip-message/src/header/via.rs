@@ -108,8 +108,10 @@ pub(crate) struct ViaScan<'a> {
 
 impl<'a> ViaScan<'a> {
     pub(crate) fn new(value: &'a [u8]) -> Result<Self, HeaderErrorKind> {
-        let rest = part(value, b"SIP")?;
-        let rest = part(slash(rest)?, b"2.0")?;
+        let rest = match value.strip_prefix(b"SIP/2.0") {
+            Some(rest) => rest,
+            None => part(slash(part(value, b"SIP")?)?, b"2.0")?,
+        };
         let (transport, rest) = grammar::take_token(slash(rest)?);
         let sent_by = grammar::trim_start(rest);
         if transport.is_empty() || sent_by.len() == rest.len() {
