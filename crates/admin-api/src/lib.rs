@@ -9,6 +9,7 @@ pub mod application;
 pub mod backup;
 pub mod call;
 pub mod conference;
+mod config;
 pub mod connections;
 pub mod directory;
 pub mod health;
@@ -37,6 +38,7 @@ pub use call::{
     CallLeg, CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDecision, HintLine,
 };
 pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
+pub use config::{ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket};
 pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
@@ -118,6 +120,9 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("post", "/v1/partitions/move"),
     ("post", "/v1/partitions/move/cancel"),
     ("post", "/v1/partitions/refound"),
+    ("post", "/v1/config/prepare"),
+    ("post", "/v1/config/commit"),
+    ("post", "/v1/config/abort"),
     ("get", "/v1/route"),
     ("post", "/v1/route"),
     ("post", "/v1/test/forget"),

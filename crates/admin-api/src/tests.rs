@@ -108,6 +108,11 @@ fn the_schemas_of_orders_have_the_fields_of_the_types() {
     check("SweepOrder", &SweepOrder::default());
     check("SweepStatus", &SweepStatus::default());
     check("BackupOrder", &BackupOrder { site: 1, force: true });
+    check("ConfigOrder", &ConfigOrder::default());
+    check("ConfigTicket", &ConfigTicket::default());
+    check("ConfigReply", &ConfigReply::default());
+    check("ConfigNote", &ConfigNote::default());
+    check("ConfigDifference", &ConfigDifference::default());
     check("StopOrder", &StopOrder { site: 1 });
     check("ReplicationOrder", &ReplicationOrder { site: 1, on: true });
     check("SubscriptionStatus", &SubscriptionStatus::default());

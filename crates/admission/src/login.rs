@@ -54,6 +54,10 @@ impl Login {
         Self { used: Used::new(config.nonce_life), guesses, config, secret }
     }
 
+    pub(crate) fn change(&mut self, config: Arc<Config>) {
+        self.config = config;
+    }
+
     pub(crate) fn has_credentials(&self, request: &Request) -> bool {
         self.offered(request).is_some()
     }

@@ -47,6 +47,13 @@ impl Admission {
         }
     }
 
+    /// Takes other rules, and remembers nonces, wrong passwords and phones. The life of a nonce and
+    /// the wait after wrong passwords must be as before.
+    pub fn change(&mut self, config: Config) {
+        self.config = Arc::new(config);
+        self.login.change(self.config.clone());
+    }
+
     /// The answer to [`Question::WhoIs`](crate::Question::WhoIs).
     pub fn is(&mut self, now: Instant, name: &Name, user: Option<Arc<User>>) {
         self.known.note_user(now, name, user);

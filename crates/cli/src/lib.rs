@@ -4,6 +4,7 @@
 //! It fails when the process refused. It keeps no state and knows no call.
 
 mod address;
+pub mod apply;
 pub mod client;
 mod command;
 pub mod demo;

@@ -30,6 +30,12 @@ pub struct Config {
     pub limits: Limits,
 }
 
+impl std::fmt::Debug for Config {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Config").field("setting", &self.setting).finish_non_exhaustive()
+    }
+}
+
 /// Every bound of an engine, with the answer that reaching it gives.
 #[derive(Clone, Debug)]
 pub struct Limits {

@@ -72,6 +72,9 @@ pub enum Input {
     /// Takes no calls that begin but emergency calls, until the next [`Input::Drain`]. It is for a
     /// process that drains for long, and that no other one stands in for.
     TakeOnlyEmergencies,
+    /// The setting, the admission and the limits of this configuration count from now on. It must
+    /// have the secret and the applications that calls in progress know.
+    Changed(Box<crate::config::Config>),
     /// The instant of the last `WakeAt` has come.
     Wake,
 }

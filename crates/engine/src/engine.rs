@@ -138,6 +138,7 @@ impl Engine {
             Input::Drain(true) => self.takes = Takes::Nothing,
             Input::Drain(false) => self.takes = Takes::All,
             Input::TakeOnlyEmergencies => self.takes = Takes::Emergencies,
+            Input::Changed(config) => self.change(*config),
             Input::Wake => self.on_wake(now),
         }
         self.serve_lookups(now);
@@ -174,6 +175,24 @@ impl Engine {
     #[must_use]
     pub fn refusals(&self) -> &Refusals {
         &self.refusals
+    }
+
+    fn change(&mut self, Config { mut setting, admission, limits, .. }: Config) {
+        let old = &mut self.config;
+        // The engine has learnt these while it ran.
+        (setting.wall, setting.schema_max) = (old.setting.wall, old.setting.schema_max);
+        setting.watch = old.setting.watch.take();
+        match (&mut self.entrance, admission.clone()) {
+            (Some(entrance), Some(rules)) => entrance.admission.change(rules),
+            (entrance, rules) => *entrance = rules.map(|it| Entrance::new(it, &setting.secret)),
+        }
+        if limits.registrations_per_s != old.limits.registrations_per_s {
+            self.registrations = Registrations::new(limits.registrations_per_s);
+        }
+        if limits.subscriptions_per_s != old.limits.subscriptions_per_s {
+            self.subscriptions = Registrations::new(limits.subscriptions_per_s);
+        }
+        (old.setting, old.admission, old.limits) = (setting, admission, limits);
     }
 
     fn on_gate(&mut self, now: Instant, message: GateMessage) {

@@ -35,6 +35,7 @@ impl Standby {
             | Input::TierDown { .. }
             | Input::NewView(_)
             | Input::Clock(_)
+            | Input::Changed(_)
             | Input::Drain(_)
             | Input::TakeOnlyEmergencies => true,
             Input::Gate(message) => matches!(message, GateMessage::Sites { .. }),

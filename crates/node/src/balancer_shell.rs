@@ -192,6 +192,7 @@ impl BalancerShell {
             Event::Tier(..)
             | Event::Site(..)
             | Event::Coordination(_)
+            | Event::Changed(..)
             | Event::Database(_)
             | Event::Queue(_)
             | Event::Replied { .. }

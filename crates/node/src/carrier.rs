@@ -79,6 +79,12 @@ impl Carrier {
         addresses.drain(..addresses.len().saturating_sub(ADDRESSES_MAX));
     }
 
+    /// Knows the addresses that `before` has found for the same hosts.
+    pub(crate) fn inherit_addresses(&self, before: &Self) {
+        let addresses = before.changing().addresses.clone();
+        self.changing().addresses = addresses;
+    }
+
     pub(crate) fn addresses(&self) -> Vec<String> {
         self.changing().addresses.iter().map(|(address, _)| address.to_string()).collect()
     }

@@ -8,6 +8,7 @@
 
 pub mod admission;
 pub mod applications;
+pub(crate) mod applied;
 pub mod capture;
 pub mod check;
 pub mod database;
@@ -25,6 +26,7 @@ pub mod registrar;
 mod resolve;
 pub mod ring;
 pub mod services;
+pub mod site_file;
 pub mod source;
 pub mod spill;
 pub mod storage;
@@ -54,26 +56,79 @@ const LOOK_UP_MAX: Duration = Duration::from_secs(3);
 /// What a configuration comes to, and what an operator should know of it; or its mistakes.
 pub type Checked = Result<(Config, Vec<Warning>), Vec<Mistake>>;
 
-/// Reads and checks a configuration file. `role` overrides the one in the file.
+/// Reads and checks a configuration for a command that keeps its users. Of a site file, that is the
+/// part of its first engine, and the file itself has the `[[user]]` entries.
 pub fn load(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
-    let source = Source::read(path).map_err(|mistake| vec![mistake])?;
-    let (mut config, warnings) = parse_with(&source.name(), &source.text.0, role, compiled)?;
-    config.source = source;
-    if let Some(users) = &mut config.users {
-        users.configuration = path.is_file().then(|| path.into());
+    let source = Source::open(path, None, role, compiled).map_err(|mistake| vec![mistake])?;
+    if source.names().is_empty() {
+        return load_source(source);
     }
+    let site_file::Outline { processes, mistakes } = source.outline();
+    let engine = processes.iter().find(|it| it.config.role.has_engine()).or(processes.first());
+    let Some(engine) = engine.filter(|_| mistakes.is_empty()) else { return Err(mistakes) };
+    let (mut config, warnings) = parse_source(source.of_process(Some(&engine.name)))?;
+    config.users.iter_mut().for_each(|users| users.configuration = Some(path.into()));
     Ok((config, warnings))
 }
 
-/// The same for a person who asks: names are looked up, too, and a node whose calls would come back
-/// to it is a mistake.
-pub fn examine(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
-    let source = Source::read(path).map_err(|mistake| vec![mistake])?;
+/// Checks what a process starts with: its own file, or what `rehome apply` has sent in its place.
+pub fn load_source(own: Source) -> Checked {
+    let source = applied::Applied::or_own(own).map_err(|mistake| vec![mistake])?;
+    let (mut config, mut warnings) = parse_source(source)?;
+    if config.source.is_applied() {
+        warnings.insert(0, replaced_by(&config.source));
+    }
+    let is_file = config.source.path.is_file();
+    watch_users(&mut config, is_file);
+    Ok((config, warnings))
+}
+
+fn replaced_by(applied: &Source) -> Warning {
+    let (own, copy) = (applied.own.display(), applied.path.display());
+    let what = format!("`rehome apply` has left {copy}, which counts until {own} is changed");
+    Warning { line: 0, what }
+}
+
+/// The `[[user]]` entries of a site file are not watched: they change at all processes or at none.
+fn watch_users(config: &mut Config, is_file: bool) {
+    let Source { path, process, .. } = &config.source;
+    if let Some(users) = &mut config.users {
+        users.configuration = (is_file && process.is_none()).then(|| path.clone());
+    }
+}
+
+fn parse_source(source: Source) -> Checked {
+    let Source { text, role, compiled, .. } = &source;
     let (config, warnings) =
-        examine_text(&source.name(), &source.text.0, role, compiled, &look_up())?;
+        parse_part(&source.name(), &text.0, source.process(), *role, compiled)?;
     Ok((Config { source, ..config }, warnings))
 }
 
+/// Checks a file for a person who asks: names are looked up, too, and a node whose calls would come
+/// back to it is a mistake.
+pub fn examine(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked {
+    examine_source(Source::open(path, None, role, compiled).map_err(|mistake| vec![mistake])?)
+}
+
+/// The same for a file that has been read.
+pub fn examine_source(source: Source) -> Checked {
+    let (name, own) = (source.name(), source.clone());
+    let (config, mut warnings) = examined(parse_source(source)?, &own.lines(&name), &look_up())?;
+    let in_force = Some(own).filter(|own| !own.is_applied()).map(applied::Applied::or_own);
+    warnings.extend(
+        in_force.and_then(Result::ok).filter(Source::is_applied).map(|it| replaced_by(&it)),
+    );
+    Ok((config, warnings))
+}
+
+/// The same for a file that a running process is about to take.
+pub(crate) fn examine_running(source: Source) -> Checked {
+    let (mut config, warnings) = examine_source(source)?;
+    watch_users(&mut config, true);
+    Ok((config, warnings))
+}
+
+#[cfg(test)]
 fn examine_text(
     name: &str,
     text: &str,
@@ -81,10 +136,16 @@ fn examine_text(
     compiled: &Compiled,
     look_up: &dyn Fn(&str, u16) -> Vec<SocketAddr>,
 ) -> Checked {
-    let (config, warnings) = parse_with(name, text, role, compiled)?;
+    examined(parse_with(name, text, role, compiled)?, &mistake::Lines::new(name, text), look_up)
+}
+
+fn examined(
+    (config, warnings): (Config, Vec<Warning>),
+    lines: &mistake::Lines<'_>,
+    look_up: &dyn Fn(&str, u16) -> Vec<SocketAddr>,
+) -> Checked {
     users::check::examine(&config)?;
-    let lines = mistake::Lines::new(name, text);
-    let mut findings = check::Findings::new(&lines);
+    let mut findings = check::Findings::new(lines);
     for own in next_hops::itself(&config, look_up) {
         findings.mistake(&own.path(), own.what.clone(), own.remedy);
     }
@@ -122,7 +183,18 @@ pub fn parse(name: &str, text: &str, role: Option<Role>) -> Checked {
 
 /// The same for a program that was built with applications.
 fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -> Checked {
-    let Reading { mut config, table, mistakes, unsure } = reading::read(name, text)?;
+    parse_part(name, text, None, role, compiled)
+}
+
+/// The same for the part of one `process` of a site file.
+fn parse_part(
+    name: &str,
+    text: &str,
+    process: Option<&str>,
+    role: Option<Role>,
+    compiled: &Compiled,
+) -> Checked {
+    let Reading { mut config, table, mistakes, unsure } = reading::read(name, text, process)?;
     if let Some(role) = role {
         config.role = role;
     }

@@ -64,7 +64,7 @@ impl Directory {
         let domains = registrar.domains.clone();
         let mut sources = Vec::new();
         if section.configuration.is_none() {
-            // The configuration came through a pipe, which cannot be read again.
+            // A pipe cannot be read again, and a site file changes only as a whole.
             let kept = Kept::new("[[user]]".into());
             kept.replace(entries::accounts(config.user.clone(), &domains).unwrap_or_default(), 0);
             sources.push(kept);
@@ -76,6 +76,26 @@ impl Directory {
             sources.push(watch::database(database, domains.clone())?);
         }
         Ok(Self { section: section.clone(), domains, sources, ..Self::default() })
+    }
+
+    /// Takes the `[[user]]` entries and the bounds of a changed configuration. It reads no file.
+    pub(crate) fn change(&mut self, config: &Config) {
+        let (Some(section), Some(first)) = (&config.users, self.sources.first_mut()) else {
+            return;
+        };
+        // The entries were checked when the configuration was.
+        let Ok(accounts) = entries::accounts(config.user.clone(), &self.domains) else { return };
+        if section.configuration != self.section.configuration
+            && let Some(file) = section.files().find(|file| file.is_configuration)
+        {
+            match watch::moved(file, self.domains.clone(), accounts) {
+                Ok(kept) => *first = kept,
+                Err(why) => first.fail(why),
+            }
+        } else {
+            first.replace(accounts, 0);
+        }
+        self.section = section.clone();
     }
 
     fn find(&mut self, name: &str, domain: &str) -> Found {

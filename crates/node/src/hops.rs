@@ -33,6 +33,8 @@ const DOUBTED_FOR: Duration = Duration::from_secs(30);
 const LOOK_UP_EVERY: Duration = Duration::from_secs(1);
 /// A request other than INVITE goes to the next address when it is repeated after so much silence.
 const SILENT_FOR: Duration = Duration::from_secs(3);
+/// A group that is no longer configured is kept for so long, for the calls that ring there.
+const RETIRED_FOR: Duration = Duration::from_secs(3_600);
 /// Addresses of which is known what calls found out.
 const MARKS_MAX: usize = 1_024;
 /// Requests to one address that can be answered when it refuses them.
@@ -132,6 +134,8 @@ struct Mark {
 pub(crate) struct Hops {
     asker: Asker,
     groups: BTreeMap<Bytes, Known>,
+    /// The groups that are no longer configured, each with the moment at which it is forgotten.
+    retired: BTreeMap<Bytes, Instant>,
     watches: BTreeMap<Place, Watch>,
     /// OPTIONS sent, repetitions aside.
     number: u64,
@@ -174,6 +178,7 @@ impl Hops {
         Self {
             asker,
             groups,
+            retired: BTreeMap::new(),
             watches: BTreeMap::new(),
             number: 0,
             marks: BTreeMap::new(),
@@ -183,6 +188,25 @@ impl Hops {
             news: Vec::new(),
             counts: Counts::default(),
         }
+    }
+
+    /// Takes other groups. What is known of addresses stays, and so does where requests went.
+    pub(crate) fn change(&mut self, now: Instant, groups: Vec<Group>) {
+        for (name, known) in &mut self.groups {
+            if groups.iter().all(|group| group.name != *name) {
+                self.retired.entry(name.clone()).or_insert(now + RETIRED_FOR);
+                known.group.watch_every = None;
+            }
+        }
+        for group in groups {
+            self.retired.remove(&group.name);
+            if self.groups.get(&group.name).is_none_or(|known| known.group != group) {
+                let addresses = vec![Vec::new(); group.hops.len()];
+                let known = Known { group, addresses, is_looked_up: true };
+                self.groups.insert(known.group.name.clone(), known);
+            }
+        }
+        (self.look_up_at, self.wake_at) = (now, now);
     }
 
     /// When [`Self::wake`] has something to do.
@@ -421,6 +445,8 @@ impl Hops {
     }
 
     fn look_up(&mut self, now: Instant, mut look_up: impl FnMut(&Query) -> Option<Vec<Server>>) {
+        self.groups.retain(|name, _| self.retired.get(name).is_none_or(|until| now < *until));
+        self.retired.retain(|_, until| now < *until);
         let mut has_names = false;
         let mut watched: BTreeMap<Place, (String, Duration)> = BTreeMap::new();
         for Known { group, addresses, is_looked_up } in self.groups.values_mut() {
@@ -442,7 +468,8 @@ impl Hops {
         for (address, (label, every)) in watched {
             self.watches.entry(address).or_insert_with(|| Watch::new(now, label, every));
         }
-        self.look_up_at = if has_names { now + LOOK_UP_EVERY } else { Instant::NEVER };
+        let forget_at = self.retired.values().copied().min().unwrap_or(Instant::NEVER);
+        self.look_up_at = if has_names { now + LOOK_UP_EVERY } else { forget_at };
     }
 
     /// What was judged anew since the last time.
@@ -453,7 +480,9 @@ impl Hops {
     /// Every next hop of every group, by group.
     pub(crate) fn picture(&self, now: Instant) -> Vec<Seen> {
         let mut all = Vec::new();
-        for Known { group, addresses, is_looked_up: _ } in self.groups.values() {
+        let configured =
+            self.groups.values().filter(|it| !self.retired.contains_key(&it.group.name));
+        for Known { group, addresses, is_looked_up: _ } in configured {
             for (hop, addresses) in group.hops.iter().zip(addresses) {
                 let seen = |address: Option<Place>| {
                     let watch = address.and_then(|address| self.watches.get(&address));

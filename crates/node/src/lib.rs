@@ -22,6 +22,7 @@ mod carrier;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/certificates.rs"]
 mod certificates;
+mod change;
 mod clock;
 pub mod config;
 mod connections;

@@ -27,7 +27,7 @@ pub struct Probed {
 #[must_use]
 pub fn probe(config: &Config, reach: bool) -> Probed {
     let file = config.source.name();
-    let lines = Lines::new(&file, &config.source.text.0);
+    let lines = config.source.lines(&file);
     let mut notes = Notes { file: &file, lines, probed: Probed::default() };
     ports::try_all(config, &mut notes);
     folders::try_all(config, &mut notes);

@@ -5,10 +5,24 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use tokio::sync::Notify;
+
 static ORDERS: AtomicU64 = AtomicU64::new(0);
+static ORDERED: Notify = Notify::const_new();
+
+/// Has the configuration read again, and every watched file.
+pub(crate) fn order() {
+    look_again();
+    ORDERED.notify_one();
+}
+
+/// Completes after an order, also one that was given before this call. One task waits here.
+pub(crate) async fn ordered() {
+    ORDERED.notified().await;
+}
 
 /// Lets every watched file look changed.
-pub(crate) fn order() {
+pub(crate) fn look_again() {
     ORDERS.fetch_add(1, Ordering::Relaxed);
 }
 

@@ -569,6 +569,7 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 }
 
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
+    let changes = crate::change::start(config, sender);
     let Some(admin) = &config.admin else { return Ok(()) };
     let listener = bind_tcp("admin.listen", admin.listen).await?;
     let rooms = tap::Mixers::of(config).map(tap::conferences::routes).map_err(io::Error::other);
@@ -577,7 +578,7 @@ async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<()
     let boxes = boxes.named(|| "[storage] cannot be used".into())?;
     let inner = config.balancer.as_ref().map_or(admin.listen, |balancer| balancer.inner);
     let address = crate::runbook::reachable(admin.listen, inner);
-    let more = rooms.merge(admin::console(config, address, sender));
+    let more = rooms.merge(admin::console(config, address, sender)).merge(changes);
     admin::start(listener, sender.clone(), more, boxes, admin::Tokens::of(config));
     Ok(())
 }

@@ -7,6 +7,7 @@
 
 mod answers;
 mod census;
+mod change;
 mod database;
 mod load;
 pub(crate) mod partitions;
@@ -406,6 +407,11 @@ impl Site {
             Event::Resolved { name, found } => {
                 let heard = self.engine.as_mut().map(|seat| seat.found(now, &name, found));
                 self.messages.extend(heard.into_iter().flatten().map(CoreInput::Engine));
+            }
+            Event::Changed(config, done) => {
+                self.change(now, *config);
+                // Nobody waits while the process ends.
+                let _ended = done.send(());
             }
             Event::Ordered { .. } => debug_assert!(false, "a site gives no orders"),
             Event::Admin(Ask::Tell(tell), answer) if self.engine.is_some() => {

@@ -29,6 +29,8 @@ const ANEW_MAX: u8 = 3;
 pub(crate) struct Trunks {
     all: Vec<Watched>,
     ask_at: Instant,
+    /// Tickets of earlier lists of trunks, whose late answers must reach no other trunk.
+    tickets_used: u64,
 }
 
 #[derive(Default)]
@@ -48,14 +50,29 @@ struct Watched {
 
 impl Trunks {
     pub(crate) fn start(config: &Config) -> Self {
-        let all = config.trunk.iter().map(|trunk| {
+        let mut trunks = Self::default();
+        trunks.change(config);
+        trunks
+    }
+
+    /// Takes the trunks of `config`. One that is new or has changed registers anew.
+    pub(crate) fn change(&mut self, config: &Config) {
+        let mut before = std::mem::take(&mut self.all);
+        self.tickets_used += before.len() as u64;
+        for trunk in &config.trunk {
+            let old = before.iter().position(|old| old.name == trunk.name);
+            let old = old.map(|index| before.swap_remove(index)).unwrap_or_default();
+            if Arc::ptr_eq(&old.carrier, &trunk.carrier) {
+                self.all.push(old);
+                continue;
+            }
             if let Some(file) = trunk.password_file.clone().filter(|file| file.is_file()) {
                 tokio::spawn(follow_password(Arc::downgrade(&trunk.carrier), file));
             }
             let (name, carrier) = (trunk.name.clone(), trunk.carrier.clone());
-            Watched { name, registers: trunk.register, carrier, ..Watched::default() }
-        });
-        Self { all: all.collect(), ask_at: Instant::default() }
+            let registers = trunk.register;
+            self.all.push(Watched { name, registers, carrier, asked_with: None, ..old });
+        }
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
@@ -80,7 +97,7 @@ impl Trunks {
             return Vec::new();
         }
         self.ask_at = now + EVERY;
-        let all = self.all.iter_mut().zip(FIRST_TICKET..);
+        let all = self.all.iter_mut().zip(FIRST_TICKET + self.tickets_used..);
         let asked =
             all.filter(|(trunk, _)| trunk.registers && is_serving).map(|(trunk, ticket)| {
                 let passwords = trunk.carrier.passwords();
@@ -96,7 +113,9 @@ impl Trunks {
 
     /// Takes the answer to an event. Says whether that was an inquiry.
     pub(crate) fn hears(&mut self, now: Instant, ticket: u64, heard: &Heard) -> bool {
-        let index = ticket.checked_sub(FIRST_TICKET).and_then(|index| usize::try_from(index).ok());
+        let index = ticket
+            .checked_sub(FIRST_TICKET + self.tickets_used)
+            .and_then(|index| usize::try_from(index).ok());
         let Some(trunk) = index.and_then(|index| self.all.get_mut(index)) else { return false };
         match heard {
             Heard::Taken { call, .. } => {

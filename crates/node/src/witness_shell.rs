@@ -62,6 +62,7 @@ impl WitnessShell {
             Event::Tier(..)
             | Event::Site(..)
             | Event::Coordination(_)
+            | Event::Changed(..)
             | Event::Database(_)
             | Event::Queue(_)
             | Event::Ordered { .. }

@@ -1,9 +1,12 @@
 //! `rehome check`: what it prints of a configuration, and its exit status.
 
+mod site;
+
 use std::path::Path;
 use std::process::ExitCode;
 
 use node::config::applications::Compiled;
+use node::config::source::Source;
 use node::config::{self, Checked, Mistake, Role, Warning};
 use node::probe::{self, Probed};
 use serde_json::json;
@@ -31,11 +34,17 @@ pub(crate) fn complain(mistakes: &[Mistake]) -> ExitCode {
 
 pub(crate) fn run(
     file: &Path,
-    role: Option<Role>,
+    (name, role): (Option<&str>, Option<Role>),
     options: &Options,
     compiled: &Compiled,
 ) -> ExitCode {
-    let mut checked = config::examine(file, role, compiled);
+    let mut checked = match Source::open(file, name, role, compiled) {
+        Ok(source) if !source.names().is_empty() && role.is_none() => {
+            return site::run(&file.display().to_string(), &source, options);
+        }
+        Ok(source) => config::examine_source(source),
+        Err(mistake) => Err(vec![mistake]),
+    };
     let mut probed = Probed::default();
     if let Ok((config, warnings)) = &mut checked {
         probed = probe::probe(config, options.reach);
@@ -70,13 +79,6 @@ fn print(file: &Path, config: &config::Config, warnings: &[Warning], probed: &Pr
 /// `{"can_start", "role", "applications": [..], "warnings": [..], "reached": [..],
 /// "mistakes": [{"file", "line", "what", "remedy"}], "obstacles": [the same]}`.
 fn json_of(checked: &Checked, probed: &Probed) -> serde_json::Value {
-    let list = |mistakes: &[Mistake]| {
-        let one = |mistake: &Mistake| {
-            let Mistake { file, line, what, remedy } = mistake;
-            json!({ "file": file, "line": line, "what": what, "remedy": remedy })
-        };
-        mistakes.iter().map(one).collect::<Vec<_>>()
-    };
     let (role, warnings, mistakes) = match checked {
         Ok((config, warnings)) => (Some(config.role.as_str()), warnings.as_slice(), &[][..]),
         Err(mistakes) => (None, &[][..], mistakes.as_slice()),
@@ -91,4 +93,12 @@ fn json_of(checked: &Checked, probed: &Probed) -> serde_json::Value {
         "obstacles": list(&probed.obstacles),
         "reached": probed.reached,
     })
+}
+
+fn list(mistakes: &[Mistake]) -> Vec<serde_json::Value> {
+    let one = |mistake: &Mistake| {
+        let Mistake { file, line, what, remedy } = mistake;
+        json!({ "file": file, "line": line, "what": what, "remedy": remedy })
+    };
+    mistakes.iter().map(one).collect()
 }

@@ -7,10 +7,11 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use node::config::applications::Compiled;
+use node::config::source::Source;
 use node::config::{self, Role};
 use tracing_subscriber::EnvFilter;
 
-use crate::{check, test_application, users};
+use crate::{apply, check, test_application, users};
 
 /// The version, and the commit that `build.rs` has found.
 const VERSION: &str =
@@ -29,15 +30,24 @@ enum Command {
     /// Runs a node until it is told to end (SIGTERM) or dies.
     ///
     /// After SIGTERM a lone node refuses new calls, and waits up to `limits.drain_s` for the
-    /// others; a second signal ends it at once. SIGHUP reads users and certificates again.
+    /// others; a second signal ends it at once. SIGHUP reads the configuration again.
     #[command(after_help = "Examples:\n  rehome serve --config site1.toml\n  \
-        rehome serve --config site1.toml --role engine")]
+        rehome serve --config site1.toml --role engine\n  \
+        rehome serve --config site.toml --name e1")]
     Serve(ConfigArguments),
     /// Checks a configuration and starts nothing.
     #[command(after_help = "Examples:\n  rehome check --config site1.toml\n  \
         rehome check --config site1.toml --reach\n  \
-        rehome check --config site1.toml --role engine --json")]
+        rehome check --config site1.toml --role engine --json\n  \
+        rehome check site.toml\n  rehome check site.toml --name e1 --reach")]
     Check(CheckArguments),
+    /// Changes the running processes of a file: all of them, or none.
+    ///
+    /// Routes, users, trunks, most limits and the certificates of listeners change at once. What
+    /// needs a restart is named. The exit status is 1 if nothing was changed, and 3 if a process
+    /// was lost in the middle: run the command again then.
+    #[command(after_help = apply::EXAMPLES)]
+    Apply(cli::apply::Arguments),
     /// Plays calls against an application's server, kills what can die, and says what it misses.
     #[command(after_help = test_application::EXAMPLES)]
     TestApplication(Box<test_application::Arguments>),
@@ -74,15 +84,30 @@ struct ConfigArguments {
     /// The configuration file (TOML).
     #[arg(long, short)]
     config: PathBuf,
-    /// Overrides the role in the file.
+    #[command(flatten)]
+    part: PartArguments,
+}
+
+#[derive(Debug, clap::Args)]
+struct PartArguments {
+    /// Which process of a site file.
     #[arg(long)]
+    name: Option<String>,
+    /// Overrides the role in the file.
+    #[arg(long, conflicts_with = "name")]
     role: Option<RoleArgument>,
 }
 
 #[derive(Debug, clap::Args)]
 struct CheckArguments {
+    /// The configuration file (TOML).
+    #[arg(required_unless_present = "config", conflicts_with = "config")]
+    file: Option<PathBuf>,
+    /// The same as FILE.
+    #[arg(long, short)]
+    config: Option<PathBuf>,
     #[command(flatten)]
-    configuration: ConfigArguments,
+    part: PartArguments,
     #[command(flatten)]
     options: check::Options,
 }
@@ -113,12 +138,13 @@ impl From<RoleArgument> for Role {
 pub(crate) fn run(compiled: &Compiled) -> ExitCode {
     match Arguments::parse().command {
         Command::Serve(arguments) => serve(&arguments, compiled),
-        Command::Check(CheckArguments { configuration, options }) => check::run(
-            &configuration.config,
-            configuration.role.map(Role::from),
+        Command::Check(CheckArguments { file, config, part, options }) => check::run(
+            &file.or(config).unwrap_or_default(),
+            (part.name.as_deref(), part.role.map(Role::from)),
             &options,
             compiled,
         ),
+        Command::Apply(arguments) => apply::run(&arguments, compiled),
         Command::Completions { shell } => generate(|mut command| {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut command, "rehome", &mut script);
@@ -158,8 +184,10 @@ fn serve(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
     drop(node::serve::survive_signals());
     let file = std::path::absolute(&arguments.config).unwrap_or_else(|_| arguments.config.clone());
     tracing::info!(version = VERSION, file = %file.display(), pid = std::process::id(), "starting");
+    let PartArguments { name, role } = &arguments.part;
+    let source = Source::open(&arguments.config, name.as_deref(), role.map(Role::from), compiled);
     let (config, warnings) =
-        match config::load(&arguments.config, arguments.role.map(Role::from), compiled) {
+        match source.map_err(|mistake| vec![mistake]).and_then(config::load_source) {
             Ok(loaded) => loaded,
             Err(mistakes) => return check::complain(&mistakes),
         };

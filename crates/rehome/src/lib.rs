@@ -34,6 +34,7 @@
 //! derive `Serialize` and `Deserialize`, either depend on `serde`, or take them from
 //! [`rehome::serde`](serde) and add `#[serde(crate = "rehome::serde")]`.
 
+mod apply;
 mod check;
 mod command_line;
 mod program;

@@ -42,6 +42,16 @@ pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
 }
 
 fn carry_out(command: &Command, config: &Config) -> Result<Report, String> {
+    let mut report = carry_out_on(command, config)?;
+    let file = config.users.as_ref().and_then(|users| users.configuration.as_ref());
+    let file = file.map(|file| file.display().to_string()).unwrap_or_default();
+    if config.source.process().is_some() && report.json["source"] == file {
+        report.text += &format!("\nThe processes learn of it by `rehome apply {file}`.");
+    }
+    Ok(report)
+}
+
+fn carry_out_on(command: &Command, config: &Config) -> Result<Report, String> {
     let users = &mut Manager::of(config)?;
     match command {
         Command::Add(arguments) => add(arguments, users),

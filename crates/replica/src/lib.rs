@@ -89,6 +89,13 @@ impl Replica {
         Self { partition, view: View::new(now), copies: Copies::default() }
     }
 
+    /// Takes other bounds on calls, their bytes and their waiters. What is beyond them stays.
+    pub fn set_limits(&mut self, new: Limits) {
+        let limits = &mut self.partition.cx_mut().config.limits;
+        (limits.calls_max, limits.bytes_max) = (new.calls_max, new.bytes_max);
+        limits.waiters_per_call_max = new.waiters_per_call_max;
+    }
+
     /// Puts a bug back, for the simulator's proof of itself.
     #[doc(hidden)]
     pub fn plant(&mut self, planted: Planted) {

@@ -45,7 +45,7 @@ impl Users {
     ) -> Result<T, Refusal> {
         let done = timeout(ANSWER_WITHIN, async {
             let config = self.config.clone().lock_owned().await;
-            let run = move || job(&mut Manager::of(&config).map_err(Refusal::conflict)?);
+            let run = move || job(&mut Manager::of(&config.current()).map_err(Refusal::conflict)?);
             tokio::task::spawn_blocking(run).await
         });
         let error = "the file or database of the users is slow; a change may still be made";

@@ -465,7 +465,7 @@ fn addresses(config: &Config, findings: &mut Findings<'_>) {
     }
 }
 
-fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
+pub(super) fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
     let has_any = one.ip().is_unspecified() || other.ip().is_unspecified();
     one == other || has_any && one.port() == other.port() && one.is_ipv4() == other.is_ipv4()
 }

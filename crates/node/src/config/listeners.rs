@@ -6,16 +6,18 @@ pub(super) mod check;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use rustls::ServerConfig;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use sip_message::Host;
 use vocab::Transport;
 
 use super::check::split_host_port;
-use crate::tls::sip::Files;
 pub use crate::tls::sip::Identity;
+use crate::tls::sip::{Files, Renewed};
 
 /// `[[listener]]`.
 #[derive(Clone, Debug, Deserialize)]
@@ -37,6 +39,9 @@ pub struct Listener {
     pub more_certificates: Vec<Identity>,
     /// Each client must show a certificate that one of these has signed.
     pub client_ca: Option<PathBuf>,
+    /// Shared by all copies of the configuration, so that a changed one reaches the open socket.
+    #[serde(skip)]
+    tls: Arc<OnceLock<Arc<Renewed<ServerConfig>>>>,
 }
 
 fn transport<'de, D: Deserializer<'de>>(from: D) -> Result<Transport, D::Error> {
@@ -54,6 +59,16 @@ impl Listener {
         let first = identity(self.certificate.as_ref(), self.key.as_ref());
         let identities = first.into_iter().chain(self.more_certificates.clone()).collect();
         Files { identities, ca: self.client_ca.clone() }
+    }
+
+    /// What its handshakes are made with.
+    pub(crate) fn tls(&self) -> Arc<Renewed<ServerConfig>> {
+        self.tls.get_or_init(|| Renewed::new(self.files())).clone()
+    }
+
+    /// Has further handshakes made with the files that this copy names.
+    pub(crate) fn renew(&self) {
+        self.tls.get().into_iter().for_each(|tls| tls.replace(self.files()));
     }
 
     /// Of `advertise`. A name alone has the port 0: peers find one in its SRV records (RFC 3263).

@@ -62,7 +62,12 @@ struct Reader<'a> {
 }
 
 /// An error has all mistakes that can be found while the values cannot be checked.
-pub(super) fn read<'a>(file: &'a str, text: &'a str) -> Result<Reading<'a>, Vec<Mistake>> {
+/// `process` names a part of a site file.
+pub(super) fn read<'a>(
+    file: &'a str,
+    text: &'a str,
+    process: Option<&str>,
+) -> Result<Reading<'a>, Vec<Mistake>> {
     let (table, errors) = DeTable::parse_recoverable(text);
     if !errors.is_empty() {
         // After a broken line, keys may land in the wrong table: their types would mislead.
@@ -73,6 +78,7 @@ pub(super) fn read<'a>(file: &'a str, text: &'a str) -> Result<Reading<'a>, Vec<
         mistakes.truncate(MISTAKES_MAX);
         return Err(mistakes);
     }
+    let table = super::site_file::part(file, text, table, process)?;
     let top = Spanned::new(table.span(), DeValue::Table(table.into_inner()));
     let (mistakes, unsure, mended) = Default::default();
     let mut reader = Reader { file, text, top, mistakes, unsure, mended };

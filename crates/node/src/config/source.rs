@@ -1,24 +1,54 @@
-//! The file that a configuration was read from: its text, and what has changed in it since.
+//! The file that a configuration was read from: its text, and how to read it again.
 
-use std::collections::BTreeSet;
+use std::fmt;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 
-use super::file::Secret;
-use super::mistake::Mistake;
+use serde::Deserialize as _;
+use toml::de::{DeTable, Deserializer};
+
+use super::applications::Compiled;
+use super::file::{Config, Role, Secret};
+use super::mistake::{Lines, Mistake};
+use super::site_file;
 
 /// Bytes of a configuration file; a larger one is refused.
-const FILE_BYTES_MAX: u64 = 1024 * 1024;
+pub(super) const FILE_BYTES_MAX: u64 = 1024 * 1024;
 
 /// A configuration file as it was read.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Source {
+    /// The file in force: the own one, or the copy that `rehome apply` has left.
     pub(crate) path: PathBuf,
     /// It may hold secrets.
     pub(crate) text: Secret,
+    /// The file of `--config`.
+    pub(crate) own: PathBuf,
+    /// Whose part is meant, where it is a site file.
+    pub(crate) process: Option<String>,
+    /// What overrides the role in the file.
+    pub(crate) role: Option<Role>,
+    pub(crate) compiled: Compiled,
+    /// Shared by all copies of the configuration that a process was started with.
+    pub(crate) current: Arc<Mutex<Option<Config>>>,
 }
 
 impl Source {
+    /// Reads a file. `process` names a part of a site file, and `role` overrides that of the file.
+    ///
+    /// # Errors
+    /// When it cannot be read, or is not UTF-8.
+    pub fn open(
+        path: &Path,
+        process: Option<&str>,
+        role: Option<Role>,
+        compiled: &Compiled,
+    ) -> Result<Self, Mistake> {
+        let (process, compiled) = (process.map(Into::into), compiled.clone());
+        Ok(Self { process, role, compiled, ..Self::read(path)? })
+    }
+
     pub(crate) fn read(path: &Path) -> Result<Self, Mistake> {
         let name = path.display().to_string();
         let mut bytes = Vec::new();
@@ -35,7 +65,8 @@ impl Source {
             let what = format!("the file has more than {FILE_BYTES_MAX} bytes");
             return Err(Mistake::of_file(&name, what, "a configuration is under 1 MiB"));
         }
-        Ok(Self { path: path.into(), text: Secret(decode(&name, bytes)?) })
+        let text = Secret(decode(&name, bytes)?);
+        Ok(Self { path: path.into(), own: path.into(), text, ..Self::default() })
     }
 
     /// What messages call the file.
@@ -43,20 +74,68 @@ impl Source {
         self.path.display().to_string()
     }
 
-    /// The sections that differ in the file now, other than the users, which need no restart.
-    pub(crate) fn changed_sections(&self) -> Result<Vec<String>, Mistake> {
-        // A pipe cannot be read again.
-        if self.path.metadata().is_ok_and(|meta| !meta.is_file()) {
-            return Ok(Vec::new());
+    /// The same file for another process.
+    pub(super) fn of_process(&self, process: Option<&str>) -> Self {
+        Self { process: process.map(Into::into), current: Arc::default(), ..self.clone() }
+    }
+
+    /// The whole file. It may hold secrets.
+    #[must_use]
+    pub fn whole(&self) -> &str {
+        &self.text.0
+    }
+
+    /// The name of the process, if this is a site file.
+    #[must_use]
+    pub fn process(&self) -> Option<&str> {
+        self.process.as_deref()
+    }
+
+    /// Whether this is the copy that `rehome apply` has left, in place of the own file.
+    pub(crate) fn is_applied(&self) -> bool {
+        self.path != self.own
+    }
+
+    /// The own file as it is now.
+    pub(crate) fn own_again(&self) -> Result<Self, Mistake> {
+        Self::open(&self.own, self.process(), self.role, &self.compiled)
+    }
+
+    fn table(&self) -> Option<site_file::Table<'_>> {
+        let whole = DeTable::parse(&self.text.0).ok()?;
+        site_file::part("", &self.text.0, whole, self.process()).ok()
+    }
+
+    /// The keys of the process: the whole file, or its part of a site file.
+    pub(crate) fn values(&self) -> Option<toml::Table> {
+        toml::Table::deserialize(Deserializer::from(self.table()?)).ok()
+    }
+
+    /// The lines of those keys.
+    pub(crate) fn lines<'a>(&'a self, file: &'a str) -> Lines<'a> {
+        match self.table() {
+            Some(table) => Lines::of_table(file, &self.text.0, table),
+            None => Lines::new(file, &self.text.0),
         }
-        let sections = |Self { text: Secret(text), .. }: &Self| {
-            let sections = text.parse::<toml::Table>();
-            sections.map_err(|error| Mistake::of_toml(&self.name(), text, &error))
-        };
-        let (before, now) = (sections(self)?, sections(&Self::read(&self.path)?)?);
-        let names: BTreeSet<_> = before.keys().chain(now.keys()).collect();
-        let differs = |name: &&String| *name != "user" && before.get(*name) != now.get(*name);
-        Ok(names.into_iter().filter(differs).cloned().collect())
+    }
+
+    /// Makes `config` what [`Config::current`] gives.
+    pub(crate) fn publish(&self, config: Config) {
+        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Some(config);
+    }
+}
+
+impl fmt::Debug for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Source").field("path", &self.path).finish_non_exhaustive()
+    }
+}
+
+impl Config {
+    /// What the process that was started with this configuration runs with now.
+    pub(crate) fn current(&self) -> Self {
+        let current = self.source.current.lock().unwrap_or_else(PoisonError::into_inner);
+        current.as_ref().unwrap_or(self).clone()
     }
 }
 

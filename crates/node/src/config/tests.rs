@@ -399,6 +399,10 @@ fn the_manual_s_examples_can_start() {
         }
         let name = path.display().to_string();
         let text = std::fs::read_to_string(&path).unwrap();
+        if text.contains("[process.") {
+            // The tests of `site_file` check each of its parts.
+            continue;
+        }
         // The files of the certificate and the secret are the reader's to make.
         let text = text.replace("\"sip.pem\"", &format!("{:?}", sip.cert_file));
         let text = text.replace("\"sip.key\"", &format!("{:?}", sip.key_file));

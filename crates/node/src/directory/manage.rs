@@ -14,7 +14,7 @@ use super::{edit, rows};
 use crate::config::ring::slips::Office;
 use crate::config::users::Users;
 use crate::config::users::account::{self, Account, Accounts};
-use crate::config::users::entries::MISTAKES_MAX;
+use crate::config::users::entries::{self, MISTAKES_MAX};
 use crate::config::{self, Config};
 
 /// The users of a configuration. Its methods block, and must not run within an async runtime.
@@ -22,6 +22,8 @@ pub struct Manager {
     section: Users,
     domains: Vec<String>,
     database: Option<Database>,
+    /// The `[[user]]` entries of a configuration that is not changed from here.
+    fixed: Accounts,
 }
 
 /// What becomes of the password of a user.
@@ -125,12 +127,17 @@ impl Manager {
             return Err(format!("the configuration has no users: {remedy}"));
         };
         let (domains, database) = (registrar.domains.clone(), Database::of(section)?);
-        Ok(Self { section: section.clone(), domains, database })
+        let fixed = section.configuration.is_none().then(|| config.user.clone());
+        let fixed = entries::accounts(fixed.unwrap_or_default(), &domains).unwrap_or_default();
+        Ok(Self { section: section.clone(), domains, database, fixed })
     }
 
     /// Reads all users as an engine does.
     pub fn list(&mut self) -> Result<Listing, String> {
         let mut listing = Listing::default();
+        if !self.fixed.is_empty() {
+            listing.extend("[[user]]".into(), self.fixed.clone());
+        }
         for file in self.section.files().filter(|file| !file.is_absent()) {
             listing
                 .extend(file.path.display().to_string(), file.read(&self.domains).map_err(told)?);
@@ -221,10 +228,13 @@ impl Manager {
     }
 
     fn is_inline(&self, change: &Change) -> Result<bool, String> {
+        let address = account::address(&change.name, &change.domain);
+        if self.fixed.contains_key(&address) {
+            return Err(format!("{address} is a [[user]]: change the file, and `rehome apply` it"));
+        }
         let Some(file) = self.section.files().find(|file| file.is_configuration) else {
             return Ok(false);
         };
-        let address = account::address(&change.name, &change.domain);
         Ok(file.read(&self.domains).map_err(told)?.contains_key(&address))
     }
 
@@ -240,7 +250,8 @@ impl Manager {
                 return Ok(Written { user, source: database.name.clone(), was_public: false });
             }
         };
-        let file = file.ok_or("the configuration is no file: add `file` to [users]")?;
+        let file =
+            file.ok_or("this configuration is not changed from here: add `file` to [users]")?;
         let was_public = edit::change(&file, change, &self.domains)?;
         Ok(Written { user, source: file.path.display().to_string(), was_public })
     }

@@ -101,6 +101,19 @@ pub(super) fn file(file: UsersFile, domains: Vec<String>) -> Result<Arc<Kept>, S
     Ok(kept)
 }
 
+/// Watches a file that is known to hold `accounts`.
+pub(super) fn moved(
+    file: UsersFile,
+    domains: Vec<String>,
+    accounts: Accounts,
+) -> Result<Arc<Kept>, String> {
+    let kept = Kept::new(file.path.display().to_string());
+    kept.replace(accounts, 0);
+    let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
+    repeat(&kept, FILE_EVERY, move |kept| watch.look(kept))?;
+    Ok(kept)
+}
+
 /// Watches a database.
 pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<Arc<Kept>, String> {
     let kept = Kept::new(database.name.clone());

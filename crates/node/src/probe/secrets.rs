@@ -31,7 +31,7 @@ type Found = BTreeMap<PathBuf, (String, &'static str)>;
 
 pub(super) fn look_at(config: &Config, notes: &mut Notes<'_>) {
     let mut found = Found::new();
-    if let Ok(table) = config.source.text.0.parse() {
+    if let Some(table) = config.source.values() {
         gather(&Value::Table(table), "", &config.source.path, &mut found);
     }
     let mut add = |file: Option<PathBuf>, key: &str, what| {

@@ -59,7 +59,7 @@ impl Life {
     pub(super) fn begin(config: &Config) -> io::Result<Self> {
         let seconds = config.limits.drain_s.unwrap_or(DRAIN_S);
         let patience = config.stands_alone().then(|| Duration::from_secs(seconds.into()));
-        Ok(Self::new(signals::listen(&config.source)?, Manager::of_environment(), patience))
+        Ok(Self::new(signals::listen()?, Manager::of_environment(), patience))
     }
 
     pub(super) fn new(

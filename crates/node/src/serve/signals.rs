@@ -5,7 +5,6 @@ use std::io;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::config::source::Source;
 use crate::reread;
 
 /// A signal that ends the process.
@@ -47,7 +46,7 @@ const HARMLESS: [(SignalKind, &str); 3] = [
 ];
 
 /// Listens in tasks of its own, so that an owner that never waits still finds the signals.
-pub(super) fn listen(source: &Source) -> io::Result<mpsc::Receiver<Ending>> {
+pub(super) fn listen() -> io::Result<mpsc::Receiver<Ending>> {
     // The second one ends the process at once, so a third one need not be kept.
     let (sender, endings) = mpsc::channel(2);
     for (kind, ending) in
@@ -59,33 +58,17 @@ pub(super) fn listen(source: &Source) -> io::Result<mpsc::Receiver<Ending>> {
         });
     }
     for (kind, name) in HARMLESS {
-        let (mut signals, source) = (signal(kind)?, source.clone());
+        let mut signals = signal(kind)?;
         tokio::spawn(async move {
             while signals.recv().await.is_some() {
-                let source = source.clone();
-                // On a thread of its own, as a slow disk must hold no call up.
-                drop(tokio::task::spawn_blocking(move || read_again(name, &source)).await);
+                tracing::info!(
+                    signal = %name,
+                    "the configuration and users are read again now, and certificates and \
+                     passwords before their next use"
+                );
+                reread::order();
             }
         });
     }
     Ok(endings)
-}
-
-fn read_again(signal: &str, source: &Source) {
-    reread::order();
-    tracing::info!(
-        %signal,
-        "users are read again now, and certificates and passwords before their next use"
-    );
-    match source.changed_sections() {
-        Ok(sections) if sections.is_empty() => {}
-        Ok(sections) => tracing::warn!(
-            sections = sections.join(", "),
-            "the configuration has changes that take effect only after a restart"
-        ),
-        Err(mistake) => tracing::warn!(
-            mistake = mistake.to_string(),
-            "the configuration has a mistake now, and the next start would fail"
-        ),
-    }
 }

@@ -37,7 +37,7 @@ pub(super) struct Listening {
 impl Listening {
     pub(super) fn open(config: &Config, listener: &Listener, waker: Waker) -> io::Result<Self> {
         let Listener { transport, listen, .. } = *listener;
-        let tls = transport.is_secure().then(|| Renewed::new(listener.files()));
+        let tls = transport.is_secure().then(|| listener.tls());
         tls.as_deref().map(Renewed::current).transpose()?;
         let is_twin = |it: &Listener| it.listen.is_ipv4() && it.listen.port() == listen.port();
         let is_only_v6 = config.listener.iter().any(is_twin);

@@ -5,7 +5,7 @@
 //! not resumed, so each connection is judged by the files as they are now.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rustls::pki_types::UnixTime;
 use rustls::server::{
@@ -137,8 +137,14 @@ impl ResolvesServerCert for ByName {
 
 /// One end as its files are now, or were when they last fitted together.
 pub(crate) struct Renewed<T> {
-    files: Files,
+    files: Mutex<Files>,
     held: Mutex<Option<Held<T>>>,
+}
+
+impl<T> std::fmt::Debug for Renewed<T> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Renewed").field("files", &self.files).finish_non_exhaustive()
+    }
 }
 
 struct Held<T> {
@@ -150,7 +156,16 @@ struct Held<T> {
 impl<T: End> Renewed<T> {
     /// Reads nothing yet.
     pub(crate) fn new(files: Files) -> Arc<Self> {
-        Arc::new(Self { files, held: Mutex::new(None) })
+        Arc::new(Self { files: Mutex::new(files), held: Mutex::new(None) })
+    }
+
+    /// Takes other files, which are read before the next handshake.
+    pub(crate) fn replace(&self, files: Files) {
+        *self.files() = files;
+    }
+
+    fn files(&self) -> MutexGuard<'_, Files> {
+        self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn current(&self) -> Result<Arc<T>, Unusable> {
@@ -163,7 +178,7 @@ impl<T: End> Renewed<T> {
     }
 
     fn with<R>(&self, take: impl FnOnce(&Held<T>) -> R) -> Result<R, Unusable> {
-        let marks: Vec<Mark> = self.files.paths().map(mark).collect();
+        let marks: Vec<Mark> = self.files().paths().map(mark).collect();
         let mut guard = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(held) = &mut *guard else { return Ok(take(guard.insert(self.read(marks)?))) };
         if held.marks != marks {
@@ -171,7 +186,7 @@ impl<T: End> Renewed<T> {
             held.marks.clone_from(&marks);
             match self.read(marks) {
                 Ok(new) => {
-                    let files: Vec<_> = self.files.paths().collect();
+                    let files: Vec<_> = self.files().paths().map(Path::to_owned).collect();
                     tracing::info!(?files, "certificates are read again");
                     *held = new;
                 }
@@ -184,9 +199,10 @@ impl<T: End> Renewed<T> {
     }
 
     fn read(&self, marks: Vec<Mark>) -> Result<Held<T>, Unusable> {
-        let own = self.files.identities.iter().map(Identity::read);
+        let files = self.files().clone();
+        let own = files.identities.iter().map(Identity::read);
         let own = own.collect::<Result<Vec<_>, _>>()?;
         let ends_at = own.iter().filter_map(|one| ends_at(one)).min();
-        Ok(Held { marks, config: Arc::new(T::make(own, self.files.ca.as_deref())?), ends_at })
+        Ok(Held { marks, config: Arc::new(T::make(own, files.ca.as_deref())?), ends_at })
     }
 }

@@ -41,6 +41,7 @@ mod sdk;
 mod servers;
 mod set_up_crash;
 mod signals;
+mod site_file;
 mod site_health;
 mod site_killed;
 mod site_killed_ringing;

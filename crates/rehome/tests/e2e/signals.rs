@@ -170,9 +170,11 @@ fn sighup_reads_files_again_and_names_what_needs_a_restart() {
         lone.wait_logged("certificates are read again", index + 1);
     }
     let text = fs::read_to_string(&lone.file).expect("we wrote it");
-    for (more, logged) in
-        [("[limits]\ncalls_max = 9\n", "restart sections=\"limits\""), ("[", "has a mistake now")]
-    {
+    for (more, logged) in [
+        ("[limits]\ncalls_max = 9\n", "has changed sections=\"limits\""),
+        ("[limits]\ndrain_s = 9\n", "restart sections=\"limits\""),
+        ("[", "has a mistake now"),
+    ] {
         fs::write(&lone.file, format!("{text}{more}")).expect("the folder is ours");
         lone.signal("-HUP");
         lone.wait_logged(logged, 1);

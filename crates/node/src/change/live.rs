@@ -1,0 +1,166 @@
+//! Which keys change in a running process, and the configuration that results.
+//!
+//! [`is_live`] and [`merged`] must say the same. A key that neither knows needs a restart.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use crate::config::file::Limits;
+use crate::config::{Config, Role};
+
+/// Sections that only an engine reads.
+const OF_ENGINES: [&str; 15] = [
+    "accounting",
+    "admission",
+    "b2bua",
+    "capture",
+    "conference",
+    "menu",
+    "next_hops",
+    "peer",
+    "ring",
+    "service",
+    "session_timer",
+    "trunk",
+    "user",
+    "users",
+    "voicemail",
+];
+/// Further sections that a balancer, a witness and a tap do not read.
+const OF_SITES: [&str; 12] = [
+    "application",
+    "applications",
+    "coordination",
+    "crossing",
+    "database",
+    "limits",
+    "notifier",
+    "queue",
+    "registrar",
+    "sites",
+    "spill",
+    "tier",
+];
+/// The keys of `[limits]` that change in a running replica, and in a running engine.
+const REPLICA_LIMITS: [&str; 3] = ["calls_max", "record_bytes_max", "waiters_per_call_max"];
+const ENGINE_LIMITS: [&str; 6] = [
+    "headers_max",
+    "message_bytes_max",
+    "registrations_max",
+    "registrations_per_s",
+    "subscriptions_per_s",
+    "turns_max",
+];
+
+/// Whether the key matters to a process that goes from `running` to `new`.
+pub(super) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
+    let role = running.role;
+    match key {
+        // Replicas keep registrations in memory where there are users.
+        ["user" | "users", ..] if role == Role::State => {
+            running.users.is_some() != new.users.is_some()
+        }
+        ["limits", "engines_max"] => role == Role::State,
+        ["timers", ..] => role.has_engine() || role == Role::Balancer,
+        ["limits", name] if REPLICA_LIMITS.contains(name) => role.has_tier(),
+        ["limits", name] if ENGINE_LIMITS.contains(name) => role.has_engine(),
+        [section, ..] if OF_ENGINES.contains(section) => role.has_engine(),
+        [section, ..] if OF_SITES.contains(section) => role.is_of_site(),
+        _ => true,
+    }
+}
+
+/// Whether phones begin or cease to log in, or do so in other domains. That needs a restart, and
+/// the rest of the file may rely on it: a new trunk must not be open to all until then.
+fn changes_login(running: &Config, new: &Config) -> bool {
+    let domains = |config: &Config| {
+        config.users.as_ref().and(config.registrar.as_ref()).map(|it| it.domains.clone())
+    };
+    running.role.has_engine() && domains(running) != domains(new)
+}
+
+/// Whether a change of the key counts without a restart. An entry of a list stands in `key` by its
+/// name, or a listener by its address.
+pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
+    let is_live = match key {
+        // Calls in progress need the application, even if it has no routes.
+        ["b2bua", ..] => new.b2bua.is_some(),
+        ["admission", "nonce_s" | "wrong_passwords_max" | "wait_s"] => false,
+        ["admission" | "next_hops" | "peer" | "ring" | "trunk", ..] | ["limits"] => true,
+        ["user", ..]
+        | ["users"]
+        | ["users", "home_prefixes" | "calls_max" | "calls_per_minute"] => {
+            running.role.has_engine()
+        }
+        ["limits", name] => REPLICA_LIMITS.contains(name) || ENGINE_LIMITS.contains(name),
+        ["listener", listen, "certificate" | "key" | "client_ca" | "more_certificates", ..] => {
+            [running, new].iter().all(|config| {
+                let mut secure = config.listener.iter().filter(|it| it.transport.is_secure());
+                secure.any(|it| listen.parse::<SocketAddr>() == Ok(it.listen))
+            })
+        }
+        _ => false,
+    };
+    is_live && !changes_login(running, new)
+}
+
+/// `running` with the live keys of `new`.
+pub(super) fn merged(running: &Config, new: &Config) -> Config {
+    let mut next = Config { source: new.source.clone(), ..running.clone() };
+    if changes_login(running, new) {
+        return next;
+    }
+    next.b2bua = new.b2bua.clone().or(next.b2bua);
+    next.next_hops.clone_from(&new.next_hops);
+    next.peer.clone_from(&new.peer);
+    next.ring.clone_from(&new.ring);
+    next.user.clone_from(&new.user);
+    next.trunk.clone_from(&new.trunk);
+    for trunk in &mut next.trunk {
+        let Some(old) = running.trunk.iter().find(|old| old.name == trunk.name) else { continue };
+        if format!("{old:?}") == format!("{trunk:?}") {
+            trunk.carrier = Arc::clone(&old.carrier);
+        } else if format!("{:?}", (&old.domain, &old.to))
+            == format!("{:?}", (&trunk.domain, &trunk.to))
+        {
+            trunk.carrier.inherit_addresses(&old.carrier);
+        }
+    }
+    let old = running.admission.clone().unwrap_or_default();
+    next.admission = new.admission.clone().map(|new| crate::config::admission::Admission {
+        nonce_s: old.nonce_s,
+        wrong_passwords_max: old.wrong_passwords_max,
+        wait_s: old.wait_s,
+        ..new
+    });
+    if let Some((users, new)) = next.users.as_mut().zip(new.users.as_ref()) {
+        users.home_prefixes.clone_from(&new.home_prefixes);
+        users.configuration.clone_from(&new.configuration);
+        (users.calls_max, users.calls_per_minute) = (new.calls_max, new.calls_per_minute);
+    }
+    next.limits = limits(&running.limits, &new.limits);
+    for listener in next.listener.iter_mut().filter(|it| it.transport.is_secure()) {
+        let mut secure = new.listener.iter().filter(|it| it.transport.is_secure());
+        let Some(new) = secure.find(|it| it.listen == listener.listen) else { continue };
+        listener.certificate.clone_from(&new.certificate);
+        listener.key.clone_from(&new.key);
+        listener.more_certificates.clone_from(&new.more_certificates);
+        listener.client_ca.clone_from(&new.client_ca);
+    }
+    next
+}
+
+fn limits(running: &Limits, new: &Limits) -> Limits {
+    Limits {
+        calls_max: new.calls_max,
+        record_bytes_max: new.record_bytes_max,
+        waiters_per_call_max: new.waiters_per_call_max,
+        headers_max: new.headers_max,
+        message_bytes_max: new.message_bytes_max,
+        registrations_max: new.registrations_max,
+        registrations_per_s: new.registrations_per_s,
+        subscriptions_per_s: new.subscriptions_per_s,
+        turns_max: new.turns_max,
+        ..running.clone()
+    }
+}

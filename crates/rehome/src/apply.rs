@@ -1,0 +1,31 @@
+//! `rehome apply`: reads the file and finds its processes. [`cli::apply`] speaks with them.
+
+use std::process::ExitCode;
+
+use cli::apply::{Arguments, ConfigNote, Named};
+use node::config::applications::Compiled;
+use node::config::site_file::{Outline, Process};
+use node::config::{Mistake, source::Source};
+
+pub(crate) const EXAMPLES: &str = "Examples:\n  rehome apply site.toml --dry-run\n  \
+    rehome apply site.toml\n  rehome apply site.toml --without e2 --json\n  \
+    rehome apply /etc/rehome/rehome.toml";
+
+pub(crate) fn run(arguments: &Arguments, compiled: &Compiled) -> ExitCode {
+    let note = |Mistake { line, what, remedy, .. }| ConfigNote { line: line as u64, what, remedy };
+    let source = match Source::open(&arguments.file, None, None, compiled) {
+        Ok(source) => source,
+        Err(mistake) => return cli::apply::run(arguments, Err(vec![note(mistake)])),
+    };
+    // The files that the parts name are on the machines of the processes, which check them.
+    let Outline { processes, mistakes } = source.outline();
+    let named = |process: &Process| {
+        let (admin, token) = source.admin_of(process).unzip();
+        Named { name: process.name.clone(), admin, token: token.flatten() }
+    };
+    let file = match mistakes.is_empty() {
+        true => Ok((source.whole(), processes.iter().map(named).collect())),
+        false => Err(mistakes.into_iter().map(note).collect()),
+    };
+    cli::apply::run(arguments, file)
+}
