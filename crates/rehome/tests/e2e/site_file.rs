@@ -23,8 +23,10 @@ fn changed(text: &str, changes: &[(&str, &str)]) -> String {
 
 /// The example with a token, a user and a listener, and with patience for a busy machine.
 fn first_file() -> String {
+    // Where there are users, the routes take from a peer only what it may dial.
+    let example = changed(EXAMPLE, &[("[[peer]]", "[[peer]]\ndial = ['0', '00']")]);
     format!(
-        "{EXAMPLE}balancer.down_after_ms = 30000\nbalancer.dead_after_ms = 30001\n\
+        "{example}balancer.down_after_ms = 30000\nbalancer.dead_after_ms = 30001\n\
          balancer.healthy_after_ms = 30001\n\
          [[process.edge.listener]]\ntransport = 'tls'\nlisten = '127.0.9.1:5061'\n\
          certificate = 'old/{NAME}.pem'\nkey = 'old/{NAME}.key'\n\
