@@ -18,6 +18,7 @@ pub mod overview;
 pub mod partitions;
 pub mod port;
 pub mod quarantine;
+mod region;
 pub mod registration;
 mod relay;
 mod resource;
@@ -48,6 +49,7 @@ pub use partitions::{
 };
 pub use port::{PortAddress, PortStatus};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
+pub use region::RegionStatus;
 pub use registration::{RegisteredPhone, RegistrationsReply};
 pub use relay::RelayStatus;
 pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus};

@@ -31,6 +31,9 @@ pub struct RouteReply {
     /// Each site as this balancer judges it.
     #[serde(default)]
     pub health: BTreeMap<u16, SiteHealth>,
+    /// The regions, and where each goes now.
+    #[serde(default)]
+    pub regions: Vec<crate::RegionStatus>,
 }
 
 /// Body of `POST /v1/route`. What is absent stays as it is.

@@ -335,6 +335,8 @@ pub struct BalancerStatus {
     pub health: BTreeMap<u16, SiteHealth>,
     /// A death is acted upon; else what should be done is told.
     pub auto_failover: bool,
+    /// The regions, and where each goes now.
+    pub regions: Vec<crate::RegionStatus>,
 }
 
 /// One engine, seen from a balancer.

@@ -122,6 +122,7 @@ fn the_schemas_of_orders_have_the_fields_of_the_types() {
     check("MoveOrder", &MoveOrder::default());
     check("ViewStatus", &ViewStatus::default());
     check("RouteReply", &RouteReply::default());
+    check("RegionStatus", &RegionStatus::default());
     check("RouteOrder", &RouteOrder::default());
     check("ErrorReply", &ErrorReply { error: String::new() });
 }

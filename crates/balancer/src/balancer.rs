@@ -5,7 +5,8 @@
 //! outside ─► has a token? ─yes─► serves[site] ─► of its healthy engines the call's
 //!                 │no
 //!                 └─► offered to the site of the previous policy (64*T1 long), which may return it
-//!                     └─► the site that (policy, source, Call-ID) choose, or a stand-in
+//!                     └─► the site of its region, or that of (policy, source, Call-ID),
+//!                         or a stand-in
 //! ```
 //! Deliberately absent: any table that must be right. Whatever depends on an earlier message is
 //! found in the token of a later one, or computed from what a CANCEL and a retransmission repeat.
@@ -13,6 +14,7 @@
 //! ([`Waiting`]) that saves phones a retransmission when their site is given up.
 
 mod connections;
+mod regions;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -24,7 +26,6 @@ use edge::scan::{Kind, Scan};
 use edge::{Edge, Remote, SocketOrder};
 use vocab::{CallKey, Connection, Instant, SiteId, Token, TokenKind, TokenSecret};
 
-use crate::choice::sites_of_request;
 use crate::copies::Copies;
 use crate::edge_frame::{EdgeFrame, MESSAGE_BYTES_MAX, Report};
 use crate::engines::Engines;
@@ -32,6 +33,7 @@ use crate::health::{self, Judge, Observer, SiteHealth};
 use crate::pins::Pins;
 use crate::policy::Policy;
 use crate::probe;
+use crate::regions::{Region, of_request};
 use crate::stats::{Drops, Stats};
 use crate::stream_frame::StreamFrame;
 use crate::waiting::Waiting;
@@ -50,6 +52,8 @@ pub struct Config {
     pub secret: TokenSecret,
     /// The policy at the start.
     pub policy: Policy,
+    /// The regions; [`Input::SetRegions`] replaces them.
+    pub regions: Vec<Region>,
     /// Time between two pings of one engine.
     pub ping_every: Duration,
     /// An engine whose last answered ping is this old is down. Longer than `ping_every`.
@@ -77,6 +81,7 @@ impl Config {
             sites,
             secret,
             policy,
+            regions: Vec::new(),
             ping_every: Duration::from_millis(100),
             down_after: Duration::from_millis(350),
             route_memory: Duration::from_secs(32),
@@ -113,6 +118,8 @@ pub enum Input {
     Edge(edge::Input),
     /// The operator's order. Ignored unless its version is higher than that in force.
     SetPolicy(Policy),
+    /// The regions of a configuration that was read again.
+    SetRegions(Vec<Region>),
     /// What became of [`Output::Activate`]: calls it is about, or why not.
     Activation {
         /// The dead site.
@@ -206,13 +213,16 @@ pub struct Balancer {
     refused: u64,
     probes: u64,
     rerouted: u64,
+    /// By the name of a region: its requests that went home, and those that went elsewhere.
+    by_region: BTreeMap<String, [u64; 2]>,
     drops: Drops,
 }
 
-/// The policy that was in force before.
+/// The policy and the regions that were in force before.
 #[derive(Debug)]
 struct Before {
     policy: Policy,
+    regions: Vec<Region>,
     forget_at: Instant,
 }
 
@@ -267,6 +277,7 @@ impl Balancer {
             refused: 0,
             probes: 0,
             rerouted: 0,
+            by_region: BTreeMap::new(),
             drops: Drops::default(),
             config,
         };
@@ -282,6 +293,7 @@ impl Balancer {
             Input::Engine { from, bytes } => self.take_frame(now, from, &bytes),
             Input::EngineUnreachable { addr } => self.engines.note_unreachable(now, addr),
             Input::SetPolicy(policy) => self.set_policy(now, policy),
+            Input::SetRegions(regions) => self.set_regions(now, regions),
             Input::Activation { home, answer } => {
                 self.judge(now, health::Input::Activation { home, answer });
             }
@@ -387,7 +399,8 @@ impl Balancer {
     fn put_in_force(&mut self, now: Instant, policy: Policy) {
         let before = std::mem::replace(&mut self.policy, policy);
         let forget_at = now + self.config.route_memory;
-        self.before = Some(Before { policy: before, forget_at });
+        self.before =
+            Some(Before { policy: before, regions: self.config.regions.clone(), forget_at });
         self.pins = Pins::default();
         self.edge.hurry(now);
         let is_served = |home| self.engines.is_healthy(self.policy.serves(home));
@@ -487,7 +500,9 @@ impl Balancer {
         {
             return self.send_to_site(site, offered_by, message);
         }
-        let sites = sites_of_request(&self.policy, source.addr.ip(), scan);
+        let ip = source.addr.ip();
+        let region = of_request(&self.config.regions, ip, scan);
+        let sites = self.sites_under(&self.policy, region, ip, scan);
         // Its first copy may have begun a call there, through this balancer's earlier life.
         if sites.first().is_some_and(|&site| self.engines.is_first_pong_due(now, site)) {
             self.drops.no_engine += 1;
@@ -504,9 +519,14 @@ impl Balancer {
         let Some(chosen) = chosen else {
             return self.refuse(now, &message, scan);
         };
+        if let Some(region) = region.filter(|_| message.copy == 0) {
+            let counts = self.by_region.entry(region.name.clone()).or_default();
+            counts[usize::from(chosen != region.home)] += 1;
+        }
         let before = self.before.as_ref().filter(|before| now < before.forget_at);
         let earlier = before.and_then(|before| {
-            let sites = sites_of_request(&before.policy, source.addr.ip(), scan);
+            let region = of_request(&before.regions, ip, scan);
+            let sites = self.sites_under(&before.policy, region, ip, scan);
             healthy(&self.engines, sites.get(..1).unwrap_or_default())
         });
         let (site, offered_by) = match earlier {
@@ -692,7 +712,8 @@ impl Balancer {
             self.send_to_site(to, None, message);
             return;
         }
-        let sites = sites_of_request(&self.policy, source.addr.ip(), &scan);
+        let region = of_request(&self.config.regions, source.addr.ip(), &scan);
+        let sites = self.sites_under(&self.policy, region, source.addr.ip(), &scan);
         match sites.into_iter().find(|&site| self.engines.is_healthy(site)) {
             Some(site) => self.send_to_site(site, None, message),
             None => self.drops.no_engine += 1,

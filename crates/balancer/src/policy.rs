@@ -31,6 +31,11 @@ impl Policy {
         routed.map(|(home, _)| *home).collect()
     }
 
+    /// Whether `site` gets new calls.
+    pub(crate) fn has_share(&self, site: SiteId) -> bool {
+        self.weights.get(&site).is_some_and(|share| *share > 0)
+    }
+
     /// The site that serves the calls of `home`.
     #[must_use]
     pub fn serves(&self, home: SiteId) -> SiteId {

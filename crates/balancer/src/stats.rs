@@ -4,6 +4,8 @@ use std::net::SocketAddr;
 
 use vocab::{EngineId, SiteId};
 
+use crate::Region;
+
 /// A picture of a balancer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stats {
@@ -89,4 +91,30 @@ pub struct EngineStats {
     pub to_engine: u64,
     /// Datagrams that came from it, pongs not counted.
     pub from_engine: u64,
+}
+
+/// One region, as a balancer sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegionStats {
+    /// The region.
+    pub region: Region,
+    /// The site that gets its requests now; `None` if they are spread by the shares.
+    pub site: Option<SiteId>,
+    /// Why that is not its home.
+    pub detour: Option<Detour>,
+    /// Requests that went to its home, without their repetitions.
+    pub at_home: u64,
+    /// Those that went to another site.
+    pub elsewhere: u64,
+}
+
+/// Why a region is not served by its home.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detour {
+    /// The policy has another site serve the calls of its home.
+    Routed,
+    /// The policy gives its home no new calls.
+    NoShare,
+    /// No engine of its home is healthy.
+    Down,
 }

@@ -7,6 +7,7 @@ mod next_hops;
 pub(crate) mod numbers;
 pub(crate) mod overview;
 pub(crate) mod partitions;
+mod regions;
 pub(crate) mod registered;
 mod relays;
 pub(crate) mod resources;
@@ -30,6 +31,16 @@ impl Lines {
         // Writing to a String cannot fail.
         let _ = writeln!(self.0, "{word:<18} {value}");
     }
+}
+
+/// Whether a character of somebody else's text could steer a terminal, or turn the rest of the line
+/// around: the controls, and those of the Unicode property `Bidi_Control`.
+pub(crate) fn steers(letter: char) -> bool {
+    letter.is_control()
+        || matches!(
+            letter,
+            '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
+        )
 }
 
 pub(crate) fn span(ms: u64) -> String {
@@ -410,6 +421,7 @@ pub(crate) fn route(route: &RouteReply) -> String {
     }
     let shares = route.weights.iter().map(|(site, share)| format!("site {site}: {share}"));
     lines.add("new calls", joined(shares));
+    regions::add(&mut lines, &route.regions);
     health::add(&mut lines, &route.health);
     lines.0
 }
@@ -417,6 +429,18 @@ pub(crate) fn route(route: &RouteReply) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_phone_cannot_turn_its_line_around() {
+        let phone = admin_api::RegisteredPhone {
+            user: Some("a\u{202e}b\u{2066}c@\u{5d0}".into()),
+            agent: "d\u{200f}e\u{1b}f".into(),
+            ..Default::default()
+        };
+        let all = registered::Registered { phones: vec![phone], ..Default::default() };
+        let text = registered::table(&all);
+        assert!(text.contains("\na b c@\u{5d0}  ") && text.ends_with("d e f\n"), "{text:?}");
+    }
 
     #[test]
     fn a_status_is_readable() {

@@ -1,8 +1,8 @@
 // The first screen: what is wrong, what to do next, and how each site is.
 
-/** @import { Observer, Overview, Page, Route, Site } from "./types.js" */
+/** @import { Observer, Overview, Page, Region, Route, Site } from "./types.js" */
 import { charts } from "./charts.js";
-import { badge, button, count, counted, h, note, show, span } from "./dom.js";
+import { badge, button, card, count, counted, h, note, show, span, table } from "./dom.js";
 import { editRoute, orders, propose, share } from "./orders.js";
 
 /** Work that is done stays on the page for so long, since most is over between two looks. */
@@ -83,6 +83,7 @@ function traffic(route, { site }, all) {
   const living = all.filter((it) => it.engines.some((engine) => engine.health === "up"));
   const weights = Object.fromEntries(living.map((it) => [it.site, route.weights[it.site] ?? 0]));
   let fresh = `${share(weights, site)} of new calls`;
+  if (route.regions.length > 0) fresh += " outside regions";
   if (!(site in weights)) fresh = "takes no new calls";
   else if (!Object.values(weights).some(Boolean)) fresh = "stands in for new calls";
   return by === site ? fresh : `${fresh}; its own go to site ${by}`;
@@ -153,6 +154,21 @@ function siteCard(overview, site) {
   );
 }
 
+/** @param {Region[]} all */
+function regions(all) {
+  const rows = all.map(({ name, home, members, site, detour, at_home, elsewhere }) => [
+    h("b", {}, name),
+    `site ${home}`,
+    [
+      badge(detour ? "warning" : "good", site === null ? "by the shares" : `site ${site}`),
+      detour && note(detour),
+    ],
+    members.join(", "),
+    `${count(at_home)} home, ${count(elsewhere)} elsewhere`,
+  ]);
+  return card("Regions", table(["Region", "Home", "Goes to", "Members", "Requests"], rows));
+}
+
 /** @type {Page} */
 export const overview = (root) => (seen) => {
   const { route } = seen;
@@ -165,6 +181,7 @@ export const overview = (root) => (seen) => {
       { class: "sites" },
       seen.sites.map((site) => siteCard(seen, site)),
     ),
+    route && route.regions.length > 0 && regions(route.regions),
     route &&
       h(
         "div",

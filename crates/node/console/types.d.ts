@@ -34,6 +34,17 @@ export interface Policy {
 export interface Route extends Policy {
   version: number;
   health: BySite<{ for_ms: number; observers: Observer[] }>;
+  regions: Region[];
+}
+
+export interface Region {
+  name: string;
+  home: number;
+  members: string[];
+  site: number | null;
+  detour: string | null;
+  at_home: number;
+  elsewhere: number;
 }
 
 export interface Observer {
@@ -96,6 +107,7 @@ export interface Process {
     uptime_ms: number;
     view: { partition: number; role: string } | null;
     process?: { resident_bytes: number } | null;
+    engine?: object | null;
     directory: unknown[];
     trunks: Trunk[];
     next_hops: { group: string; hop: string; state: string; for_ms: number }[];
@@ -108,6 +120,24 @@ export interface Trunk {
   expires_in_s: number | null;
   problem: string | null;
   addresses: string[];
+}
+
+export interface TrunkEntry {
+  name: string;
+  has_password: boolean;
+  settings: Record<string, unknown>;
+}
+
+export interface Trunks {
+  trunks: TrunkEntry[];
+  read_only: string | null;
+}
+
+export interface TrunkChange {
+  file: string;
+  changes: { key: string; before: string | null; after: string | null }[];
+  warnings: string[];
+  written: boolean;
 }
 
 export interface CallLine {

@@ -252,6 +252,7 @@ impl BalancerShell {
         let mut status = status::of_balancer(&stats, &picture, self.clock.uptime());
         if let Some(balancer) = &mut status.balancer {
             self.runbook.fill(&picture, &mut balancer.health);
+            balancer.regions = status::regions::of(&self.core);
         }
         let dropped = self.outer.dropped() + self.inner.dropped();
         status.counters.extend(crate::tap::counters::all());
@@ -265,7 +266,8 @@ impl BalancerShell {
 
     fn route(&self, now: Instant) -> RouteReply {
         let Route { version, serves, weights } = self.core.policy().into();
-        RouteReply { version, serves, weights, health: self.health(now) }
+        let regions = status::regions::of(&self.core);
+        RouteReply { version, serves, weights, regions, health: self.health(now) }
     }
 
     fn set_route(&mut self, now: Instant, order: RouteOrder) -> Answer {

@@ -21,6 +21,7 @@ pub mod notifier;
 mod prompts;
 pub mod queue;
 mod reading;
+pub mod regions;
 pub mod registrar;
 mod resolve;
 pub mod ring;
@@ -144,6 +145,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     config.menus = menu::install(&config, &mut findings);
     check::check(&config, &mut findings);
     capture::check(&config, &mut findings);
+    regions::check(&config, &mut findings);
     tap::check(&config, &mut findings);
     listeners::check::check(&config, &mut findings);
     tls::check(&config, &mut findings);

@@ -430,6 +430,7 @@ pub(crate) fn balancer(config: &Config, balancer: &Balancer) -> balancer::Config
     let sites: BTreeMap<SiteId, Vec<SocketAddr>> =
         balancer.site.iter().map(|site| (SiteId(site.id), site.engines.clone())).collect();
     let mut core = balancer::Config::new(sites, secret(config), policy(balancer));
+    core.regions = crate::config::regions::resolved(config);
     core.ping_every = Duration::from_millis(balancer.ping_ms);
     core.down_after = Duration::from_millis(balancer.down_after_ms);
     core.route_memory = Duration::from_millis(64 * config.timers.t1_ms);

@@ -7,6 +7,7 @@ mod legs;
 mod next_hops;
 mod numbers;
 pub(crate) mod quarantine;
+pub(crate) mod regions;
 mod statistics;
 mod subscriptions;
 
@@ -479,6 +480,7 @@ pub(crate) fn of_balancer(
             dropped: stats.drops.no_engine,
             health: health::by_site(picture),
             auto_failover: stats.fails_over,
+            regions: Vec::new(),
         }),
         ..StatusReply::default()
     };

@@ -2,6 +2,7 @@
 
 mod connections;
 mod patience;
+mod regions;
 mod weather;
 
 use vocab::{CallKey, EngineId, Token, TokenKind};

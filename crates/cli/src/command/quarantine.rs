@@ -112,7 +112,7 @@ fn story(story: &QuarantineStory) -> String {
 
 /// What strangers wrote must not move the cursor of whoever looks at it.
 fn printable(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
+    text.chars().map(|c| if crate::print::steers(c) { '\u{fffd}' } else { c }).collect()
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ pub(crate) fn table(all: &[Application]) -> String {
 }
 
 pub(crate) fn versions(one: &Application) -> String {
-    joined(one.versions.iter().map(|version| version.replace(char::is_control, " ")))
+    joined(one.versions.iter().map(|version| version.replace(super::steers, " ")))
 }
 
 fn row(one: &Application) -> [String; 7] {

@@ -9,7 +9,7 @@ const COLUMNS: [&str; 9] =
 
 /// Text without the characters by which a peer could steer the terminal.
 pub(crate) fn plain(text: &str) -> String {
-    text.replace(char::is_control, " ")
+    text.replace(super::steers, " ")
 }
 
 pub(crate) fn screen(overview: &Overview, has_colour: bool) -> String {

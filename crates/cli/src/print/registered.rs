@@ -68,5 +68,5 @@ fn row(phone: &RegisteredPhone, now_ms: u64) -> [String; 7] {
         phone.agent.clone(),
     ];
     // A phone's text could steer a terminal.
-    cells.map(|cell| cell.replace(char::is_control, " "))
+    cells.map(|cell| cell.replace(super::steers, " "))
 }

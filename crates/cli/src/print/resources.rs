@@ -44,7 +44,7 @@ fn row(line: &ResourceLine, now_ms: u64) -> [String; 5] {
     let ago = |at| format!("{} ago", span(now_ms.saturating_sub(at)));
     [
         // A phone's text could steer a terminal.
-        line.name.replace(char::is_control, " "),
+        line.name.replace(super::steers, " "),
         line.changed_ms.map_or("never".into(), ago),
         line.watchers.to_string(),
         line.dormant.to_string(),

@@ -7,6 +7,7 @@ mod directory;
 pub(super) mod forms;
 mod numbers;
 mod ports;
+mod regions;
 mod relays;
 mod storage;
 mod subscriptions;
@@ -81,6 +82,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
             page.sample("edge_engine_up", &labels, u64::from(engine.health == Health::Up));
         }
         health(&mut page, balancer);
+        regions::print(&mut page, &balancer.regions);
     }
     if let Some(witness) = &status.witness {
         self::witness(&mut page, witness);

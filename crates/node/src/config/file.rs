@@ -175,6 +175,9 @@ pub struct Config {
     pub admin: Option<Admin>,
     /// The balancer role.
     pub balancer: Option<Balancer>,
+    /// Who is at home at which site of a balancer.
+    #[serde(default)]
+    pub region: Vec<super::regions::Region>,
     /// The witness role.
     pub witness: Option<Witness>,
     /// This process is the tap of a relay, beside its role.

@@ -21,13 +21,14 @@ const READINGS_MAX: usize = 500;
 const STAND_INS: [&str; 5] = ["\"127.0.0.1:1\"", "1", "[]", "{}", "false"];
 /// Sections on whose values no check of another section depends. A stand-in in any other one could
 /// make a sound section look wrong.
-const SELF_CONTAINED: [&str; 10] = [
+const SELF_CONTAINED: [&str; 11] = [
     "accounting",
     "admin",
     "balancer",
     "crossing",
     "limits",
     "queue",
+    "region",
     "session_timer",
     "test",
     "timers",

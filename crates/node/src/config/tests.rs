@@ -6,6 +6,7 @@ mod listeners;
 mod media;
 mod next_hops;
 mod reading;
+mod regions;
 mod trunk;
 mod voice;
 

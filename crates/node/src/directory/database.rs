@@ -46,6 +46,12 @@ impl Database {
         Ok(Some(Self { name, query: section.statement()?, server }))
     }
 
+    /// Whether it is the built-in table in a file that the first user has yet to make.
+    pub(super) fn is_absent(&self) -> bool {
+        let is_missing = |file: &PathBuf| matches!(file.try_exists(), Ok(false));
+        self.query.is_none() && matches!(&self.server, Server::Sqlite(file) if is_missing(file))
+    }
+
     /// Reads all users, unless their checksum is `last`.
     pub(super) fn read(
         &mut self,

@@ -135,7 +135,7 @@ impl Manager {
             listing
                 .extend(file.path.display().to_string(), file.read(&self.domains).map_err(told)?);
         }
-        if let Some(database) = &mut self.database {
+        if let Some(database) = self.database.as_mut().filter(|it| !it.is_absent()) {
             let source = database.name.clone();
             let read = database.read(None, &self.domains).map_err(|why| {
                 let remedy = "mend `url` or `query` of [users]; the first `rehome users add` makes \

@@ -33,6 +33,7 @@ mod package;
 mod prack;
 mod quarantine;
 mod queue;
+mod regions;
 mod registrar;
 mod registrations;
 mod resources;

@@ -63,6 +63,7 @@ fn whole_page() -> String {
         balancer: Some(BalancerStatus {
             engines: one(),
             health: [(1, health)].into(),
+            regions: one(),
             ..Default::default()
         }),
         witness: Some(WitnessStatus { sites: vec![probed], ..Default::default() }),

@@ -97,7 +97,13 @@ impl Found {
                 let detail = "It has its own calls back.";
                 self.say(Level::Warning, "is healthy, and gets no new calls", detail);
             }
-            (HealthState::Healthy, None) => {}
+            (HealthState::Healthy, None) => {
+                for region in route.regions.iter().filter(|region| region.home == site.site) {
+                    let Some(why) = &region.detour else { continue };
+                    let what = format!("gets no new calls of its region {}", region.name);
+                    self.say(Level::Warning, &what, format!("They go elsewhere, because {why}."));
+                }
+            }
         }
     }
 

@@ -38,6 +38,8 @@ fn reads_an_operators_query(office: &Office, url: &str, run: impl Fn(&str)) {
 #[test]
 fn users_in_sqlite() {
     let office = Office::new("sqlite", "users.url = 'sqlite:FOLDER/users.db'");
+    let listed = office.manager().list().map(|listing| listing.users().len());
+    assert_eq!((listed, office.path("users.db").exists()), (Ok(0), false));
     adds_changes_and_removes(&office, &mut office.open());
     assert_eq!(office.path("users.db").metadata().expect("a file").mode() & 0o777, 0o600);
     let connection = rusqlite::Connection::open(office.path("users.db")).expect("a database");

@@ -1,0 +1,29 @@
+//! The metrics of a balancer's regions.
+
+use admin_api::RegionStatus;
+
+use super::Page;
+
+pub(super) fn print(page: &mut Page, regions: &[RegionStatus]) {
+    if regions.is_empty() {
+        return;
+    }
+    page.family("region_at_home", "gauge", "Whether new calls of a region go to its home site.");
+    for RegionStatus { name, detour, .. } in regions {
+        page.sample(
+            "region_at_home",
+            &format!(r#"{{region="{name}"}}"#),
+            u8::from(detour.is_none()),
+        );
+    }
+    page.family("region_requests", "counter", "Requests outside a call, by region and where to.");
+    for RegionStatus { name, at_home, elsewhere, .. } in regions {
+        for (to, count) in [("home", at_home), ("elsewhere", elsewhere)] {
+            page.sample(
+                "region_requests_total",
+                &format!(r#"{{region="{name}",to="{to}"}}"#),
+                count,
+            );
+        }
+    }
+}
