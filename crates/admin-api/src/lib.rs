@@ -29,6 +29,7 @@ pub mod status;
 pub mod steer;
 pub mod storage;
 pub mod trunk;
+mod trunk_entry;
 pub mod user;
 
 pub use application::{Application, ApplicationState, ApplicationsReply, Callbacks, ToldReply};
@@ -67,6 +68,7 @@ pub use steer::{
 };
 pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};
 pub use trunk::{TrunkState, TrunkStatus};
+pub use trunk_entry::{KeyChange, TrunkChange, TrunkEntry, TrunkOrder, TrunksReply};
 pub use user::{UserLine, UserOrder, UserSettings, UsersReply};
 
 use serde::{Deserialize, Serialize};
@@ -87,6 +89,9 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/users/{user}"),
     ("put", "/v1/users/{user}"),
     ("delete", "/v1/users/{user}"),
+    ("get", "/v1/trunks"),
+    ("put", "/v1/trunks/{name}"),
+    ("delete", "/v1/trunks/{name}"),
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
     ("get", "/v1/registrations"),

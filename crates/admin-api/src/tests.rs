@@ -150,6 +150,11 @@ fn the_schemas_of_the_console_have_the_fields_of_the_types() {
     check("SiteNumbers", &SiteNumbers::default());
     check("ProcessOverview", &ProcessOverview::default());
     check("CallLeg", &CallLeg::default());
+    check("TrunksReply", &TrunksReply::default());
+    check("TrunkEntry", &TrunkEntry::default());
+    check("TrunkOrder", &TrunkOrder::default());
+    check("TrunkChange", &TrunkChange::default());
+    check("KeyChange", &KeyChange::default());
     check("UsersReply", &UsersReply::default());
     check("UserLine", &UserLine::default());
     check("UserSettings", &UserSettings::default());

@@ -18,7 +18,7 @@ function say(text) {
  * @param {string} title
  * @param {Child[]} content
  * @param {string} verb
- * @param {() => Promise<string>} act Says what was done.
+ * @param {() => Promise<string | null>} act Says what was done. Null keeps the dialog open.
  */
 export function confirm(title, content, verb, act) {
   const error = h("p", { class: "strip alarm", role: "alert" });
@@ -28,10 +28,14 @@ export function confirm(title, content, verb, act) {
     go.disabled = true;
     error.replaceChildren();
     try {
-      say(await act());
-      dialog.close();
+      const done = await act();
+      if (done !== null) {
+        say(done);
+        dialog.close();
+      }
     } catch (refusal) {
       error.replaceChildren(reason(refusal));
+      footer.scrollIntoView({ block: "nearest" });
       // Escape may have closed the dialog meanwhile, and a failure must not go unseen.
       if (!dialog.open) say(reason(refusal));
     }
@@ -48,4 +52,5 @@ export function confirm(title, content, verb, act) {
   dialog.showModal();
   // A second press of Enter must not give the order unread.
   if (!dialog.querySelector("input, select")) cancel.focus();
+  return dialog;
 }

@@ -28,7 +28,7 @@ function changes(overview, route, order) {
 }
 
 /** @param {string[][]} rows What, now, and afterwards. */
-function preview(rows) {
+export function preview(rows) {
   const marked = rows.map(([what, now, then]) => [what, now, h("b", {}, then)]);
   return h(
     "div",

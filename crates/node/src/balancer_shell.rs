@@ -182,6 +182,11 @@ impl BalancerShell {
                 // A client that went away needs no answer.
                 drop(answer.send(said));
             }
+            Event::Changed(config, done) => {
+                let regions = crate::config::regions::resolved(&config);
+                self.core.handle_input(now, Input::SetRegions(regions));
+                let _is_awaited = done.send(());
+            }
             Event::Ordered { home, answer } => {
                 match &answer {
                     Ok(calls) => tracing::info!(home = home.0, calls, "the order was taken"),
@@ -192,7 +197,6 @@ impl BalancerShell {
             Event::Tier(..)
             | Event::Site(..)
             | Event::Coordination(_)
-            | Event::Changed(..)
             | Event::Database(_)
             | Event::Queue(_)
             | Event::Replied { .. }

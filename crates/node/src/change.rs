@@ -10,6 +10,7 @@
 //! configuration between two messages.
 
 mod live;
+mod trunks;
 mod values;
 
 use std::collections::BTreeSet;
@@ -82,6 +83,7 @@ where
         .route("/v1/config/commit", route(&changer, Changer::commit))
         .route("/v1/config/abort", route(&changer, Changer::abort))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .merge(trunks::routes(&changer))
 }
 
 fn route<S, T>(
@@ -270,7 +272,7 @@ impl Changer {
         self.running.listener.iter().for_each(config::listeners::Listener::renew);
         let (done, wait) = oneshot::channel();
         // These fail only while the process ends, and its next start takes the same file.
-        if self.running.role.is_of_site()
+        if (self.running.role.is_of_site() || self.running.role == config::Role::Balancer)
             && self
                 .owner
                 .blocking_send(Event::Changed(Box::new(self.running.clone()), done))

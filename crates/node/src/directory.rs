@@ -11,7 +11,7 @@
 
 mod change;
 mod database;
-mod edit;
+pub(crate) mod edit;
 mod kept;
 mod manage;
 mod postgres;

@@ -34,7 +34,7 @@ pub(crate) enum Event {
     Resolved { name: Query, found: Vec<Server> },
     /// What a site said to a balancer's order to wake the calls of `home`.
     Ordered { home: SiteId, answer: Result<u64, String> },
-    /// The configuration that a process of a site runs with from now on, and who waits for that.
+    /// The configuration that a process runs with from now on, and who waits for that.
     Changed(Box<crate::config::Config>, oneshot::Sender<()>),
     /// The admin API asks.
     Admin(Ask, oneshot::Sender<crate::admin::Answer>),

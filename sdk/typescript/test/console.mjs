@@ -28,6 +28,19 @@ async function please(what) {
   await answers.next();
 }
 
+/** Leaves pictures of the page in the folder that REHOME_SCREENSHOTS names, if it names one. */
+async function shoot(name) {
+  const folder = process.env.REHOME_SCREENSHOTS;
+  for (const width of folder ? [390, 1200] : []) {
+    await page.setViewportSize({ width, height: 800 });
+    for (const colorScheme of ["dark", "light"]) {
+      await page.emulateMedia({ colorScheme });
+      const path = `${folder}/${name}-${width}-${colorScheme}.png`;
+      await page.screenshot({ path, fullPage: (await dialog.count()) === 0 });
+    }
+  }
+}
+
 async function confirm(verb = "Confirm") {
   await press(dialog, verb);
   await dialog.waitFor({ state: "detached" });
@@ -49,6 +62,7 @@ async function signIn() {
   await press(page, "Sign in");
   await verdict("All is well");
   await see(region("Site 1"), /^Talking3$/);
+  await see(region("Regions"), "3 home, 0 elsewhere");
 }
 
 async function aCallIsAtRisk() {
@@ -86,6 +100,8 @@ async function theSiteDies() {
   await confirm();
   await see(region("Site 2"), /^Talking4$/);
   await next.waitFor({ state: "detached" });
+  await see(region("Regions"), "the calls of site 1 are routed away");
+  await shoot("regions");
 
   await region("Site 2").getByRole("link", { name: "4 calls, oldest" }).click();
   await rows("site 2, from site 1").nth(3).getByRole("link").click();
@@ -112,6 +128,7 @@ async function maintenance() {
   await see(region("Site 1"), /^Ringing1$/);
   await order(1, "Drain site 1");
   await see(region("Site 2"), "100% of new calls");
+  await see(region("Verdict"), "Site 1 gets no new calls of its region east");
   await order(1, "Evacuate to site 2");
   await see(page.getByRole("list", { name: "Under way" }), /moves its calls to site 21 left$/);
   await please("answer it");
@@ -169,6 +186,57 @@ async function users() {
   await rows("bob@").waitFor({ state: "detached" });
 }
 
+async function trunks() {
+  await go("trunks");
+  const named = (name) => page.getByRole("dialog", { name });
+  const [form, preview] = [named(/Add a trunk|Change trunk/), named(/(Save|Remove) trunk/)];
+  const row = (card, text) => region(card).getByRole("row").filter({ hasText: text });
+  const add = async (name, domain) => {
+    await press(page, "Add a trunk");
+    await form.getByLabel("Name").fill(name);
+    await form.getByLabel("Domain of").fill(domain);
+  };
+  const save = async (verb = "Save") => {
+    await press(preview, verb);
+    await preview.waitFor({ state: "detached" });
+    await form.waitFor({ state: "detached" });
+  };
+  await add("carrier", "sip:127.0.8.1");
+  await form.getByLabel("Account", { exact: true }).fill("acme");
+  await form.getByLabel("Password").fill("for the carrier");
+  await press(form, "Preview");
+  await see(form.getByRole("alert"), /site\d.toml:\d+: `sip:127.0.8.1` is no host/);
+  await shoot("trunk-form");
+  await form.getByLabel("Domain of").fill("127.0.8.1:5060");
+  await press(form, "Preview");
+  await see(preview, /^password–a new one$/);
+  await see(preview, "no route sends calls through this trunk");
+  await shoot("trunk-preview");
+  await save();
+  // Both engines run it, without a restart.
+  await row("Registrations", "carrier").nth(1).waitFor();
+
+  await press(row("Trunks", "carrier"), "Change");
+  assert.equal(await form.getByLabel("Password").inputValue(), "");
+  await form.getByText("More settings").click();
+  await form.getByLabel("Numbers of users").fill("ann = +4930124");
+  await form.getByLabel("Main number").fill("+4930120");
+  await shoot("trunk-more");
+  await press(form, "Preview");
+  await see(preview, /^number–"\+4930120"$/);
+  await save();
+  await see(row("Trunks", "carrier"), "+4930120");
+
+  await add("spare", "127.0.8.2:5060");
+  await press(form, "Preview");
+  await save();
+  await row("Registrations", "spare").nth(1).waitFor();
+  await shoot("trunks");
+  await press(row("Trunks", "spare"), "Remove");
+  await save("Remove");
+  await rows("spare").first().waitFor({ state: "detached" });
+}
+
 async function aNodeShowsItsOwnSite() {
   await page.goto(siteUrl);
   await page.getByLabel("Token").fill(siteToken);
@@ -181,6 +249,7 @@ async function aNodeShowsItsOwnSite() {
 try {
   for (const act of [signIn, aCallIsAtRisk, theSiteDies, itComesHome, maintenance, users])
     await act();
+  await trunks();
   await please("hang up, and kill the balancer");
   await see(page, /No answer came from .* old/);
   await aNodeShowsItsOwnSite();

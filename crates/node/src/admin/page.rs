@@ -32,7 +32,8 @@ const FILES: &[(&str, &str, &str)] = files! {
     "image/svg+xml": "icon.svg";
     "text/css; charset=utf-8": "console.css";
     "text/javascript; charset=utf-8": "api.js" "calls.js" "charts.js" "dialog.js" "dom.js"
-        "machines.js" "main.js" "orders.js" "overview.js" "story.js" "trunks.js" "users.js";
+        "machines.js" "main.js" "orders.js" "overview.js" "story.js" "trunk-editor.js"
+        "trunks.js" "users.js";
 };
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {

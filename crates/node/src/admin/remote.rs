@@ -40,6 +40,9 @@ const PASSED: &[(&str, &str)] = &[
     ("GET", "users/*"),
     ("PUT", "users/*"),
     ("DELETE", "users/*"),
+    ("GET", "trunks"),
+    ("PUT", "trunks/*"),
+    ("DELETE", "trunks/*"),
     ("POST", "backup/activate"),
     ("POST", "backup/activate/stop"),
     ("POST", "replication"),
@@ -127,7 +130,9 @@ pub(super) fn routes<S>(remotes: Arc<Remotes>) -> Router<S> {
 
 fn is_passed(method: &Method, route: &str) -> bool {
     let route = match route.split_once('/') {
-        Some((first @ ("calls" | "users"), one)) if !one.contains('/') => format!("{first}/*"),
+        Some((first @ ("calls" | "trunks" | "users"), one)) if !one.contains('/') => {
+            format!("{first}/*")
+        }
         _ => route.to_owned(),
     };
     PASSED.contains(&(method.as_str(), route.as_str()))

@@ -67,9 +67,9 @@ async fn ask_http(
 async fn every_route_of_the_document_is_served() {
     let address = server(None).await;
     // Those of voicemail need messages, which real phones leave in their own test.
-    // Those of users and of other sites need both, which the test of the console has.
+    // Those of users, trunks and other sites need all three, which the test of the console has.
     let needs_more =
-        |path: &str| ["voicemail", "users", "{site}"].iter().any(|it| path.contains(it));
+        |path: &str| ["voicemail", "users", "trunks", "{site}"].iter().any(|it| path.contains(it));
     for (method, path) in admin_api::ROUTES.iter().filter(|it| !needs_more(it.1)) {
         let success = if path.contains("applications/{name}") { 202 } else { 200 };
         let path =

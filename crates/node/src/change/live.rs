@@ -64,6 +64,7 @@ pub(super) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
         ["timers", ..] => role.has_engine() || role == Role::Balancer,
         ["limits", name] if REPLICA_LIMITS.contains(name) => role.has_tier(),
         ["limits", name] if ENGINE_LIMITS.contains(name) => role.has_engine(),
+        ["region", ..] => role == Role::Balancer,
         [section, ..] if OF_ENGINES.contains(section) => role.has_engine(),
         [section, ..] if OF_SITES.contains(section) => role.is_of_site(),
         _ => true,
@@ -79,6 +80,12 @@ fn changes_login(running: &Config, new: &Config) -> bool {
     running.role.has_engine() && domains(running) != domains(new)
 }
 
+/// A new site needs a restart of the balancer, and so do regions that are at home there.
+fn has_every_home(running: &Config, new: &Config) -> bool {
+    let sites = || running.balancer.iter().flat_map(|balancer| &balancer.site);
+    new.region.iter().all(|region| sites().any(|site| site.id == region.home))
+}
+
 /// Whether a change of the key counts without a restart. An entry of a list stands in `key` by its
 /// name, or a listener by its address.
 pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
@@ -92,6 +99,7 @@ pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         | ["users", "home_prefixes" | "calls_max" | "calls_per_minute"] => {
             running.role.has_engine()
         }
+        ["region", ..] => has_every_home(running, new),
         ["limits", name] => REPLICA_LIMITS.contains(name) || ENGINE_LIMITS.contains(name),
         ["listener", listen, "certificate" | "key" | "client_ca" | "more_certificates", ..] => {
             [running, new].iter().all(|config| {
@@ -113,6 +121,9 @@ pub(super) fn merged(running: &Config, new: &Config) -> Config {
     next.b2bua = new.b2bua.clone().or(next.b2bua);
     next.next_hops.clone_from(&new.next_hops);
     next.peer.clone_from(&new.peer);
+    if has_every_home(running, new) {
+        next.region.clone_from(&new.region);
+    }
     next.ring.clone_from(&new.ring);
     next.user.clone_from(&new.user);
     next.trunk.clone_from(&new.trunk);

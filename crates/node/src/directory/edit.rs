@@ -128,7 +128,7 @@ fn removed(text: &str, index: usize) -> Result<String, TomlError> {
 
 /// Makes a new file that only its owner can read. If root makes it, it goes to the owner of its
 /// folder, who is most likely the one that the server runs as.
-pub(super) fn create_private(path: &Path) -> io::Result<File> {
+pub(crate) fn create_private(path: &Path) -> io::Result<File> {
     let file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
     if let Some(Ok(folder)) = std::path::absolute(path)?.parent().map(Path::metadata) {
         drop(fchown(&file, Some(folder.uid()), None));
@@ -136,7 +136,8 @@ pub(super) fn create_private(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-fn replace(path: &Path, text: &str) -> io::Result<bool> {
+/// Writes a file in one step, for its owner alone. Says whether others could read it before.
+pub(crate) fn replace(path: &Path, text: &str) -> io::Result<bool> {
     let beside = path.with_added_extension("rehome-new");
     // A writer that was killed may have left it.
     drop(fs::remove_file(&beside));

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use admin_api::{Level, Overview};
+use admin_api::{Level, Overview, StatusReply};
 use cli::{Client, ClientError};
 use serde_json::{Value, json};
 use sip_message::{Bytes, Method, NameAddr, Request};
@@ -34,7 +34,8 @@ fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
     let named = [(1, &admins[..1]), (2, &admins[1..])];
     let text = config::judging(&text, false, [2 * DEAD_AFTER, HEALTHY_AFTER], &named)
         .replace("[balancer]\n", "[balancer]\ndown_after_ms = 1500\n")
-        .replace("\nadmin = ", &format!("\nadmin_token = {SITE_TOKEN:?}\nadmin = "));
+        .replace("\nadmin = ", &format!("\nadmin_token = {SITE_TOKEN:?}\nadmin = "))
+        + "[[region]]\nname = 'east'\nhome = 1\nnumbers = ['+4930', '1000-1999']\n";
     let site = |id: u16| {
         let (own, other) = (usize::from(id) - 1, 2 - usize::from(id));
         let door = Door::Edge { listen: engines[own], balancer: inner };
@@ -45,7 +46,7 @@ fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
             + "[registrar]\ndomains = ['office.example']\n"
             + &format!("[users]\nfile = {:?}\n", stage.path(&format!("users{id}.toml")))
             + &format!("[[peer]]\nname = 'pbx'\naddress = '{}'\n", pair.caller.local.ip())
-            + "dial = ['*']\n";
+            + "dial = ['*']  # the PBX checks them\n";
         Node::start(stage, &format!("site{id}"), &guarded(&text, SITE_TOKEN), admins[own])
     };
     [Node::start(stage, "balancer", &guarded(&text, TOKEN), front), site(1), site(2)]
@@ -112,6 +113,26 @@ fn both_sites_have_the_changed_users(stage: &Stage) {
     }
 }
 
+/// Both sites have what the browser saved, and site 1 has it after a restart.
+fn the_changed_trunk_is_kept(stage: &Stage, one: &mut Node) {
+    for site in ["site1.toml", "site2.toml"] {
+        let text = std::fs::read_to_string(stage.path(site)).expect("it is there");
+        assert!(text.contains("# the PBX checks them\n") && !text.contains("spare"), "{text}");
+        let password = std::fs::read_to_string(stage.path(&format!("{site}.carrier.password")));
+        assert_eq!(password.expect("it was written"), "for the carrier\n");
+    }
+    one.kill();
+    one.start_again();
+    let admin = format!("http://{}", one.admin().address);
+    let client = Client::new(&admin, Some(SITE_TOKEN.into())).expect("it is an address");
+    let status: StatusReply = wait_for("site 1", PATIENCE, || client.get("/v1/status").ok());
+    assert!(status.trunks.iter().map(|trunk| &trunk.name).eq(["carrier"]), "{:?}", status.trunks);
+    let listed: Value = client.get("/v1/trunks").expect("it answers");
+    assert_eq!(listed["trunks"][0]["settings"]["numbers"], json!({ "ann": "+4930124" }));
+    let mistyped = client.text("DELETE", "/v1/trunks/carrier?previw=true", "");
+    assert!(matches!(mistyped, Err(ClientError::Refused { status: 400, .. })), "{mistyped:?}");
+}
+
 #[test]
 fn the_whole_disaster_is_handled_in_the_console() {
     let stage = Stage::new("console");
@@ -172,6 +193,7 @@ fn the_whole_disaster_is_handled_in_the_console() {
     });
     wait_for("the end", PATIENCE, || browser.has_said("the night is over").then_some(()));
     both_sites_have_the_changed_users(&stage);
+    the_changed_trunk_is_kept(&stage, &mut one);
     let seen = rehome(&format!("watch --once --json --admin {own} --token {SITE_TOKEN}"));
     let seen: Overview = serde_json::from_str(&seen).expect("it is an overview");
     assert_eq!((seen.sites.len(), seen.sites[0].site), (1, 2));
