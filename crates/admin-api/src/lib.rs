@@ -19,6 +19,7 @@ pub mod overview;
 pub mod partitions;
 pub mod port;
 pub mod quarantine;
+mod region;
 pub mod registration;
 mod relay;
 mod resource;
@@ -28,6 +29,7 @@ pub mod status;
 pub mod steer;
 pub mod storage;
 pub mod trunk;
+mod trunk_entry;
 pub mod user;
 
 pub use application::{Application, ApplicationState, ApplicationsReply, Callbacks, ToldReply};
@@ -50,6 +52,7 @@ pub use partitions::{
 };
 pub use port::{PortAddress, PortStatus};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
+pub use region::RegionStatus;
 pub use registration::{RegisteredPhone, RegistrationsReply};
 pub use relay::RelayStatus;
 pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus};
@@ -65,6 +68,7 @@ pub use steer::{
 };
 pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};
 pub use trunk::{TrunkState, TrunkStatus};
+pub use trunk_entry::{KeyChange, TrunkChange, TrunkEntry, TrunkOrder, TrunksReply};
 pub use user::{UserLine, UserOrder, UserSettings, UsersReply};
 
 use serde::{Deserialize, Serialize};
@@ -85,6 +89,9 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/users/{user}"),
     ("put", "/v1/users/{user}"),
     ("delete", "/v1/users/{user}"),
+    ("get", "/v1/trunks"),
+    ("put", "/v1/trunks/{name}"),
+    ("delete", "/v1/trunks/{name}"),
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
     ("get", "/v1/registrations"),

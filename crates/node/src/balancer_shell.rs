@@ -182,6 +182,11 @@ impl BalancerShell {
                 // A client that went away needs no answer.
                 drop(answer.send(said));
             }
+            Event::Changed(config, done) => {
+                let regions = crate::config::regions::resolved(&config);
+                self.core.handle_input(now, Input::SetRegions(regions));
+                let _is_awaited = done.send(());
+            }
             Event::Ordered { home, answer } => {
                 match &answer {
                     Ok(calls) => tracing::info!(home = home.0, calls, "the order was taken"),
@@ -192,7 +197,6 @@ impl BalancerShell {
             Event::Tier(..)
             | Event::Site(..)
             | Event::Coordination(_)
-            | Event::Changed(..)
             | Event::Database(_)
             | Event::Queue(_)
             | Event::Replied { .. }
@@ -253,6 +257,7 @@ impl BalancerShell {
         let mut status = status::of_balancer(&stats, &picture, self.clock.uptime());
         if let Some(balancer) = &mut status.balancer {
             self.runbook.fill(&picture, &mut balancer.health);
+            balancer.regions = status::regions::of(&self.core);
         }
         let dropped = self.outer.dropped() + self.inner.dropped();
         status.counters.extend(crate::tap::counters::all());
@@ -266,7 +271,8 @@ impl BalancerShell {
 
     fn route(&self, now: Instant) -> RouteReply {
         let Route { version, serves, weights } = self.core.policy().into();
-        RouteReply { version, serves, weights, health: self.health(now) }
+        let regions = status::regions::of(&self.core);
+        RouteReply { version, serves, weights, regions, health: self.health(now) }
     }
 
     fn set_route(&mut self, now: Instant, order: RouteOrder) -> Answer {
