@@ -4,7 +4,8 @@
 # restart, send new calls to site 2 with `rehome route set`, or the pod waits out its whole period.
 #
 #   kubectl label node MACHINE rehome=site1
-#   kubectl create secret generic rehome --from-file=secret.hex
+#   kubectl create secret generic rehome --from-file=secret.hex --from-file=ca.pem \
+#     --from-file=site1.pem --from-file=site1.key   # see docs/operating/certificates.md
 #   kubectl apply --filename site.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -17,6 +18,11 @@ data:
     admission = { peers_only = true }
     peer = [{ name = "carrier", address = "198.51.100.7" }]
     b2bua = { next_hop = "198.51.100.8:5060" }
+
+    [tls]
+    cert_file = "/etc/rehome/site1.pem"
+    key_file = "/etc/rehome/site1.key"
+    ca_file = "/etc/rehome/ca.pem"
 
     [sip]
     advertise = "192.0.2.9:5060"

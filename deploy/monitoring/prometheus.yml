@@ -8,8 +8,11 @@ rule_files:
 
 scrape_configs:
   - job_name: rehome
-    # With `admin.token`:
+    # With tokens, the one of `admin.look_token_file` is enough:
     # authorization: {credentials_file: /etc/prometheus/rehome-token}
+    # With `[tls]`:
+    # scheme: https
+    # tls_config: {ca_file: /etc/prometheus/rehome-ca.pem}
     static_configs:
       # Give all processes of a site its number as `own_site`. In Rehome's own metrics, the label
       # `site` names the site that a number is about.

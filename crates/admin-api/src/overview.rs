@@ -12,6 +12,10 @@ pub struct Overview {
     pub role: String,
     /// Its `admin.listen`.
     pub address: String,
+    /// What the token of this request may do: `look`, `operate` or `administer`.
+    pub token_role: Option<String>,
+    /// The CA that commands name with `--ca`; absent where admin addresses begin with `http://`.
+    pub ca_file: Option<String>,
     /// Its wall clock, in milliseconds since 1970.
     pub now_ms: u64,
     /// The worst level of the findings.

@@ -108,7 +108,7 @@ pub struct StatusReply {
     pub queue: Option<QueueStatus>,
     /// The folder of recordings, if this process keeps one.
     pub storage: Option<StorageStatus>,
-    /// How long the certificate of the links to other sites is valid still; absent without TLS.
+    /// How long the certificate of `[tls]` or `[sites.tls]` is valid still; absent without TLS.
     pub certificate_ends_in_s: Option<u64>,
     /// The listeners and connections of an edge; absent while it has only spoken UDP.
     pub connections: Option<ConnectionsStatus>,

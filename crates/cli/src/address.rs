@@ -1,6 +1,9 @@
 //! Which node a command asks when it names none, and how a hint at another command names it.
 
+use std::path::Path;
 use std::sync::LazyLock;
+
+use admin_api::shell_word;
 
 /// Commands that answers recommend for the node that was asked.
 const HINTS: [&str; 6] = [
@@ -25,15 +28,15 @@ pub(crate) fn first_by_default() -> &'static str {
 }
 
 /// Adds `--admin` to the commands that `text` recommends, unless they are meant for another node.
-pub(crate) fn completed(text: &str, host: &str) -> String {
-    // A shell takes the bare brackets of an IPv6 address for a pattern.
-    let quote = if host.contains('[') { "'" } else { "" };
+pub(crate) fn completed(text: &str, url: &str, ca_file: Option<&Path>) -> String {
+    let ca = ca_file.map(|file| format!(" --ca {}", shell_word(&file.display().to_string())));
+    let (url, ca) = (shell_word(url), ca.unwrap_or_default());
     let mut pieces = text.split('`').peekable();
     let mut whole = Vec::new();
     while let Some(piece) = pieces.next() {
         let is_meant_here = pieces.peek().is_some_and(|next| !next.starts_with(" at "));
         whole.push(match HINTS.contains(&piece) && is_meant_here && !whole.is_empty() {
-            true => format!("{piece} --admin {quote}http://{host}{quote}"),
+            true => format!("{piece} --admin {url}{ca}"),
             false => piece.to_owned(),
         });
     }

@@ -1,12 +1,13 @@
-//! A blocking client of the admin API: HTTP/1.1 over TCP, one connection for each request.
-//!
-//! TLS is deliberately absent, as in the server.
+//! A blocking client of the admin API: HTTP over TCP or TLS, one connection for each request.
 
 use std::fmt;
 use std::io::{Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
+use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -17,6 +18,7 @@ const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
 #[derive(Clone, Debug)]
 pub struct Client {
     host: String,
+    tls: Option<Arc<ClientConfig>>,
     token: Option<String>,
     idempotency_key: Option<String>,
     wait: Duration,
@@ -53,12 +55,13 @@ impl fmt::Display for ClientError {
             Self::BadUrl(url) => {
                 write!(f, "`{url}` is no admin address; write for example http://127.0.0.1:8080")
             }
-            Self::Unreachable { host, error } => {
-                write!(
+            Self::Unreachable { host, error } => match crate::tls::remedy(error) {
+                Some(remedy) => write!(f, "TLS with {host} fails: {error}; {remedy}"),
+                None => write!(
                     f,
                     "no node answers at {host}: {error}; name its `admin.listen` with --admin"
-                )
-            }
+                ),
+            },
             Self::Refused { status: 401, error } => f.write_str(error),
             Self::Refused { status, error } => write!(f, "the node refused ({status}): {error}"),
             Self::Unreadable(why) => write!(f, "the node's answer cannot be read: {why}"),
@@ -70,18 +73,27 @@ impl fmt::Display for ClientError {
 impl std::error::Error for ClientError {}
 
 impl Client {
-    /// A client of the node at `url` (`http://host:port`, or `host:port`).
+    /// A client of the node at `url` (`https://host:port`, `http://host:port`, or `host:port`).
     ///
     /// # Errors
-    /// When the address makes no sense.
+    /// When the address makes no sense, or the files of TLS cannot be read.
     pub fn new(url: &str, token: Option<String>) -> Result<Self, ClientError> {
-        let host = url.strip_prefix("http://").unwrap_or(url).trim_end_matches('/');
+        let secure = url.strip_prefix("https://");
+        let host = secure.or(url.strip_prefix("http://")).unwrap_or(url).trim_end_matches('/');
         let is_bad = host.contains('/')
             || host.rsplit_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_err());
         if is_bad {
             return Err(ClientError::BadUrl(url.into()));
         }
-        Ok(Self { host: host.into(), token, idempotency_key: None, wait: Duration::from_secs(10) })
+        let tls =
+            secure.map(|_| crate::tls::config()).transpose().map_err(ClientError::Declined)?;
+        Ok(Self {
+            host: host.into(),
+            tls,
+            token,
+            idempotency_key: None,
+            wait: Duration::from_secs(10),
+        })
     }
 
     /// The same client that waits this long for a connection and for each part of an answer.
@@ -158,13 +170,15 @@ impl Client {
 
     /// Names this node in the commands that `text` recommends.
     pub(crate) fn completed(&self, text: &str) -> String {
-        crate::address::completed(text, &self.host)
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        let ca_file = crate::tls::given_ca().filter(|_| self.tls.is_some());
+        crate::address::completed(text, &format!("{scheme}://{}", self.host), ca_file)
     }
 
     fn exchange(&self, method: &str, path: &str, body: &str) -> std::io::Result<String> {
         let missing = || std::io::Error::new(std::io::ErrorKind::NotFound, "no such host");
         let address = self.host.to_socket_addrs()?.next().ok_or_else(missing)?;
-        let mut stream = TcpStream::connect_timeout(&address, self.wait)?;
+        let stream = TcpStream::connect_timeout(&address, self.wait)?;
         stream.set_read_timeout(Some(self.wait))?;
         stream.set_write_timeout(Some(self.wait))?;
         let authorization = match &self.token {
@@ -180,11 +194,20 @@ impl Client {
             self.host,
             body.len()
         );
-        stream.write_all(request.as_bytes())?;
-        let mut answer = String::new();
-        stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
-        Ok(answer)
+        let Some(tls) = &self.tls else { return ask(stream, &request) };
+        let name = self.host.rsplit_once(':').map_or("", |(name, _)| name).trim_matches(['[', ']']);
+        let name = ServerName::try_from(name.to_owned()).map_err(std::io::Error::other)?;
+        let connection = ClientConnection::new(tls.clone(), name).map_err(std::io::Error::other)?;
+        stream.set_nodelay(true)?;
+        ask(StreamOwned::new(connection, stream), &request)
     }
+}
+
+fn ask(mut stream: impl Read + Write, request: &str) -> std::io::Result<String> {
+    stream.write_all(request.as_bytes())?;
+    let mut answer = String::new();
+    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
+    Ok(answer)
 }
 
 fn read<T: DeserializeOwned>(text: &str) -> Result<T, ClientError> {

@@ -9,6 +9,7 @@ mod command;
 pub mod demo;
 mod print;
 mod progress;
+mod tls;
 
 use std::process::ExitCode;
 
@@ -22,6 +23,7 @@ pub use command::steer::{
 pub use command::{
     BackupCommand, Command, DemoArguments, RegisteredArguments, RouteCommand, Target,
 };
+pub use tls::trust;
 
 /// Runs an operator's command and prints its outcome.
 #[must_use]

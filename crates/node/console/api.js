@@ -1,6 +1,6 @@
 // Asks the admin API at the page's own address. The token is kept until the tab is closed.
 
-/** @import { Overview, Process } from "./types.js" */
+/** @import { Overview, Process, Role } from "./types.js" */
 import { reason } from "./dom.js";
 
 const TOKEN = "rehome-token";
@@ -57,6 +57,15 @@ export async function ask(path, method = "GET", body = undefined) {
   const said = await response.json().catch(() => null);
   throw new Refused(response.status, said?.error ?? `The answer has status ${response.status}.`);
 }
+
+const ROLES = ["look", "operate", "administer"];
+
+/**
+ * Whether the token has this role, or a higher one.
+ * @type {(overview: Overview, role: Role) => boolean}
+ */
+export const may = (overview, role) =>
+  ROLES.indexOf(overview.token_role ?? "administer") >= ROLES.indexOf(role);
 
 /** @typedef {Process & { site: number }} Source */
 

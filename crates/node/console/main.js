@@ -67,6 +67,7 @@ function frame() {
     part("#where"),
     latest && [
       h("span", {}, `${role} · ${latest.address}`),
+      hasToken() && h("span", {}, `role: ${latest.token_role}`),
       hasToken() && button("Sign out", leave, "quiet"),
     ],
   );
@@ -89,7 +90,7 @@ function signIn() {
     const submit = () => resolve(setToken(input.value.trim()));
     const content = card(
       "Sign in",
-      note("The token is ", h("code", {}, "admin.token"), " in the configuration of this process."),
+      note("Give a token that ", h("code", {}, "[admin]"), " of this process names."),
       field("Token", input),
       wasWrong && h("p", { class: "strip alarm", role: "alert" }, "That token is wrong."),
       h("button", { class: "primary" }, "Sign in"),

@@ -1,7 +1,7 @@
 // The orders that a site can take now, each with a preview of what it changes.
 
 /** @import { Overview, Policy, Route, Site, Step } from "./types.js" */
-import { ask, isRefusal } from "./api.js";
+import { ask, isRefusal, may } from "./api.js";
 import { confirm } from "./dialog.js";
 import { choice, count, field, h, note, show, table } from "./dom.js";
 
@@ -50,11 +50,16 @@ async function setRoute(route, order) {
 }
 
 /**
- * A shell takes the bare brackets of an IPv6 address for a pattern.
- * @param {string} address
+ * A shell would take the brackets of an IPv6 address for a pattern, and split a path at a space.
+ * @param {string} text
  */
-const admin = (address) =>
-  address.startsWith("[") ? `--admin 'http://${address}'` : `--admin http://${address}`;
+const word = (text) => (/^[\w/:.-]*$/.test(text) ? text : `'${text.split("'").join("'\\''")}'`);
+
+/** @type {(overview: Overview, address: string) => string} */
+const admin = ({ ca_file }, address) =>
+  ca_file
+    ? `--admin ${word(`https://${address}`)} --ca ${word(ca_file)}`
+    : `--admin ${word(`http://${address}`)}`;
 
 /** @param {string} command */
 const asCommand = (command) => h("div", {}, note("The same in a terminal:"), h("pre", {}, command));
@@ -111,7 +116,7 @@ export function propose(overview, step) {
 function routeCommand(overview, { serves, weights }) {
   const pairs = (/** @type {object} */ all) => Object.entries(all).map((pair) => pair.join("="));
   const words = [...pairs(serves), "--weights", pairs(weights).join(",")];
-  return `rehome route set ${words.join(" ")} ${admin(overview.address)}`;
+  return `rehome route set ${words.join(" ")} ${admin(overview, overview.address)}`;
 }
 
 /** @type {(overview: Overview, route: Route) => void} */
@@ -169,12 +174,13 @@ function atBalancer(overview, site) {
 
 /** @type {(overview: Overview, of: Site) => Step[]} */
 export function orders(overview, { site, sites, backup, processes }) {
+  if (!may(overview, "operate")) return [];
   const steps = atBalancer(overview, site);
   const keeper = processes.find((it) => it.keeps_gate);
   if (!keeper || !sites || Object.keys(sites.peers).length === 0) return steps;
   /** @type {(title: string, effect: string, path: string, body: object, words: string) => void} */
   const add = (title, effect, path, body, words) => {
-    const command = `rehome ${words} ${admin(keeper.address)}`;
+    const command = `rehome ${words} ${admin(overview, keeper.address)}`;
     steps.push({ title, effect, site, path: `/v1/${path}`, body: JSON.stringify(body), command });
   };
   for (const [number, { alive }] of Object.entries(sites.peers)) {

@@ -1,6 +1,7 @@
 // The first screen: what is wrong, what to do next, and how each site is.
 
 /** @import { Observer, Overview, Page, Route, Site } from "./types.js" */
+import { may } from "./api.js";
 import { charts } from "./charts.js";
 import { badge, button, count, counted, h, note, show, span } from "./dom.js";
 import { editRoute, orders, propose, share } from "./orders.js";
@@ -19,7 +20,9 @@ function verdict(overview) {
       "li",
       {},
       h("small", {}, place === 0 ? "Next" : "Then"),
-      button(step.title, () => propose(overview, step), place === 0 ? "primary" : ""),
+      may(overview, "operate")
+        ? button(step.title, () => propose(overview, step), place === 0 ? "primary" : "")
+        : h("b", {}, `${step.title}. This needs a token with the role operate.`),
       h("p", {}, step.effect),
     ),
   );
@@ -170,7 +173,7 @@ export const overview = (root) => (seen) => {
         "div",
         { class: "title" },
         note(`Automatic failover is ${seen.auto_failover ? "on" : "off"}.`),
-        button("Change the routing", () => editRoute(seen, route)),
+        may(seen, "operate") && button("Change the routing", () => editRoute(seen, route)),
       ),
     charts(seen),
   );

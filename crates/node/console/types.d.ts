@@ -1,11 +1,14 @@
 // The fields of the admin API that the console reads. `openapi.json` of `admin-api` explains them.
 
 export type BySite<T> = Record<string, T>;
+export type Role = "look" | "operate" | "administer";
 export type Level = "good" | "warning" | "alarm";
 
 export interface Overview {
   role: string;
   address: string;
+  token_role: Role | null;
+  ca_file: string | null;
   now_ms: number;
   level: Level;
   headline: string;

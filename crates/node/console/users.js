@@ -3,7 +3,7 @@
 
 /** @import { Overview, Page, Phone, Settings, User, Users } from "./types.js" */
 /** @import { Source } from "./api.js" */
-import { absent, ask, askAll, isRefusal, primaries, processes } from "./api.js";
+import { absent, ask, askAll, isRefusal, may, primaries, processes } from "./api.js";
 import { confirm } from "./dialog.js";
 import {
   badge,
@@ -201,7 +201,9 @@ async function content(now, search, reload) {
     phones.set(user, (phones.get(user) ?? new Map()).set(phone.contact, phone));
   }
   const replies = lists.answers.map((it) => it.answer);
-  const readOnly = replies.find((it) => it.read_only)?.read_only;
+  const readOnly = may(overview, "administer")
+    ? replies.find((it) => it.read_only)?.read_only
+    : "changes need a token with the role administer";
   const mayChange = replies.length > 0 && !readOnly;
   // Without [users] anybody may register, so the registered are all the users there are.
   const names =

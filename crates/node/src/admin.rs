@@ -1,16 +1,17 @@
 //! The admin server: HTTP in front of the events of the owner (see [`crate`]).
 //!
 //! A handler checks the token, reads the request and asks the owner, whose answer is the body. No
-//! state is kept here. TLS is deliberately absent: listen on a loopback address, or on a private
-//! network with a token.
+//! state is kept here. `door` begins TLS, and `roles` says which token a route needs.
 
 mod bounded;
+mod door;
 pub(crate) mod metrics;
 mod origin;
 mod overview;
 mod page;
 mod remote;
 pub(crate) mod resources;
+mod roles;
 mod search;
 mod tell;
 mod tokens;
@@ -155,9 +156,22 @@ type Owner = mpsc::Sender<Event>;
 pub(crate) fn console(config: &Config, address: SocketAddr, owner: &Owner) -> Router<Owner> {
     let is_balancer = config.role == Role::Balancer;
     let remotes = Arc::new(if is_balancer { remote::of(config) } else { remote::Remotes::new() });
-    overview::routes(owner, address, remotes.clone())
+    overview::routes(owner, (address, config.admin_ca_file()), remotes.clone())
         .merge(remote::routes(remotes))
         .merge(users::routes(users::Users::of(config)))
+}
+
+/// Adds what the admin API has refused, and when the certificate of the process ends.
+pub(crate) fn report(status: &mut admin_api::StatusReply) {
+    for (name, count) in [
+        ("admin_refused_tls", &door::REFUSED),
+        ("admin_refused_token", &tokens::REFUSED_TOKEN),
+        ("admin_refused_role", &tokens::REFUSED_ROLE),
+    ] {
+        status.counters.insert(name.into(), count.load(std::sync::atomic::Ordering::Relaxed));
+    }
+    let own = crate::tls::own::get().and_then(crate::tls::own::Own::ends_in_s);
+    status.certificate_ends_in_s = status.certificate_ends_in_s.into_iter().chain(own).min();
 }
 
 /// Serves the admin API on `listener` for ever.

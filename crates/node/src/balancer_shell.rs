@@ -255,6 +255,7 @@ impl BalancerShell {
         }
         let dropped = self.outer.dropped() + self.inner.dropped();
         status.counters.extend(crate::tap::counters::all());
+        crate::admin::report(&mut status);
         status.counters.insert("udp_send_dropped".into(), dropped);
         self.sockets.report(self.core.edge(), &mut status);
         status.refusals = status::by_method(&self.refusals);

@@ -10,6 +10,7 @@ pub mod admission;
 pub mod applications;
 pub mod capture;
 pub mod check;
+pub mod closed;
 pub mod database;
 pub mod file;
 pub mod listeners;
@@ -135,6 +136,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     resolve::password(&mut config, &mut findings);
     resolve::database_password(&mut config, &mut findings);
     resolve::queue_secrets(&mut config, &mut findings);
+    closed::read_tokens(&mut config, &mut findings);
     services::check(&mut config, &mut findings);
     storage::check(&mut config, &mut findings);
     config.application_names = applications::names(&config, compiled);
@@ -147,6 +149,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     tap::check(&config, &mut findings);
     listeners::check::check(&config, &mut findings);
     tls::check(&config, &mut findings);
+    closed::check(&config, &mut findings);
     admission::check(&config, &mut findings);
     trunk::install(&mut config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))

@@ -100,7 +100,7 @@ pub(crate) enum CasOutcome {
 /// How etcd is reached.
 #[derive(Clone, Debug)]
 pub(crate) struct EtcdSetting {
-    /// `http://host:port`, tried in turn.
+    /// `http://host:port` or `https://host:port`, tried in turn.
     pub(crate) endpoints: Vec<String>,
     /// The document's key is `<prefix>/map`.
     pub(crate) prefix: String,

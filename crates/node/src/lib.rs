@@ -28,6 +28,7 @@ mod connections;
 mod coordination;
 mod database;
 pub mod directory;
+mod discreet;
 #[cfg(test)]
 #[path = "../../rehome/tests/e2e/harness/disk.rs"]
 mod disk;

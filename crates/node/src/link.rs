@@ -248,7 +248,14 @@ impl Links {
         prepare(&stream)?;
         let dialled = match &self.tls {
             None => self.dial_plain(stream, link).await,
-            Some(tls) => self.dial_secure(tls, stream, link).await,
+            Some(tls) => match self.dial_secure(tls, stream, link).await {
+                Err(Failed { why: Why::Plain, .. }) if tls.allows_plain => {
+                    let stream = within("the connection", TcpStream::connect(address)).await?;
+                    prepare(&stream)?;
+                    self.dial_plain(stream, link).await
+                }
+                dialled => dialled,
+            },
         };
         match dialled {
             Ok(proven) => Ok(self.run::<F>(proven, link).await),
@@ -336,7 +343,9 @@ impl Links {
 
     async fn admit(&self, mut stream: TcpStream, link: LinkId) -> Result<Proven, Failed> {
         prepare(&stream).map_err(|error| secure::failed(&error))?;
-        if let Some(tls) = &self.tls {
+        if let Some(tls) = &self.tls
+            && (!tls.allows_plain || secure::speaks_first(&stream).await)
+        {
             return self.admit_secure(tls, stream, link).await;
         }
         self.challenge(&mut stream, link).await?;

@@ -151,6 +151,7 @@ impl Media {
             Failure::Rejected(why) => (&self.rejected_log, "is rejected", why),
         };
         if let Some(left_out) = log.admit() {
+            let why = crate::discreet::text(why);
             tracing::warn!(call = %question.call, relay, ?why, left_out, "a media order {what}");
         }
     }

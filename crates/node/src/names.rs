@@ -157,6 +157,9 @@ impl Names {
         let was_found = !found.is_empty();
         let found = self.family.of(found);
         if was_found && found.is_empty() {
+            tracing::debug!(%name, "only addresses of another IP version are found");
+            let host = String::from_utf8_lossy(&name.name);
+            let name = crate::discreet::host(&host);
             tracing::warn!(%name, "a host has no address of the IP version that SIP is sent by");
         }
         let until = now + if found.is_empty() { FAILED_FOR } else { KEPT_FOR };

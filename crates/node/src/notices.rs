@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use call::{Notice, NoticeKind};
 use vocab::Instant;
 
+use crate::discreet;
 use crate::log_budget::LogBudget;
 
 /// Lines in one second, for one application and kind.
@@ -56,17 +57,22 @@ impl Notices {
         if OF_PHONES.contains(&kind) {
             let seen = self.phones.entry(kind).or_default();
             seen.count += 1;
+            // The text names the phone.
+            tracing::debug!(%call, kind = %word(kind), "{}", printable(&text));
             if let Some(left_out) = seen.log.admit(now) {
-                tracing::info!(%call, kind = %word(kind), left_out, "{}", printable(&text));
+                tracing::info!(%call, kind = %word(kind), left_out, "a phone is lost or has moved");
             }
             return;
         }
         let noticed = self.applications.entry(application.clone()).or_default();
         let errors = noticed.errors.entry(kind).or_default();
         errors.count += 1;
+        tracing::debug!(%application, %call, kind = %word(kind), "{}", printable(&text));
         let Some(left_out) = errors.log.admit(now) else { return };
         let text = printable(&text);
-        tracing::warn!(%application, %call, kind = %word(kind), left_out, "{text}");
+        // What a service was to be told follows these words, and may hold anything.
+        let said = discreet::text(text.split("; it was ").next().unwrap_or_default());
+        tracing::warn!(%application, %call, kind = %word(kind), left_out, "{said}");
         noticed.last_error = Some(format!("call {call}: {text}"));
     }
 

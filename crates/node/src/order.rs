@@ -14,7 +14,6 @@ use hyper::client::conn::http1;
 use hyper::{Method, Request, header};
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use vocab::SiteId;
 
@@ -119,7 +118,7 @@ async fn exchange<T: DeserializeOwned>(
     fn said(error: impl Display) -> String {
         error.to_string()
     }
-    let stream = TcpStream::connect(address).await.map_err(said)?;
+    let stream = crate::tls::own::connect_admin(address).await.map_err(said)?;
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(said)?;
     // Its errors come out at the request, too; it ends with the sender.
     tokio::spawn(async move { drop(connection.await) });

@@ -223,6 +223,7 @@ impl Port {
     fn log_rejected(&self, question: &Question, why: &str) {
         let Some(left_out) = self.rejected_log.admit() else { return };
         let Self { kind, name, .. } = self;
+        let why = crate::discreet::text(why);
         tracing::warn!(call = %question.call, ?why, left_out, "[{kind}.{name}] rejects a question");
     }
 }

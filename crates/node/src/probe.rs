@@ -33,6 +33,8 @@ pub fn probe(config: &Config, reach: bool) -> Probed {
     folders::try_all(config, &mut notes);
     secrets::look_at(config, &mut notes);
     if reach {
+        // The check of the file has read these certificates already.
+        drop(crate::tls::own::adopt(config));
         reach::try_all(config, &mut notes);
     }
     notes.probed.obstacles.sort_by_key(|obstacle| obstacle.line);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use admin_api::{ActivateOrder, DormantOfSite, RouteOrder, SiteHealth, Step};
+use admin_api::{ActivateOrder, DormantOfSite, RouteOrder, SiteHealth, Step, shell_word};
 use balancer::health::{self, Observer, Standing};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use vocab::{Instant, SiteId};
@@ -22,6 +22,8 @@ const ASK_EVERY: Duration = Duration::from_millis(500);
 /// The addresses that the steps of one balancer name, and what it knows of steps that were taken.
 pub(crate) struct Runbook {
     own: Option<SocketAddr>,
+    /// With it, admin addresses begin with `https://`.
+    ca_file: Option<String>,
     /// The first admin address of each site.
     sites: BTreeMap<SiteId, SocketAddr>,
     backups: BTreeMap<SiteId, SiteId>,
@@ -59,6 +61,7 @@ impl Runbook {
             |site: &BalancerSite| Some((SiteId(site.id), SiteId(balancer.backup_of(site)?)));
         Self {
             own: config.admin.as_ref().map(|admin| reachable(admin.listen, balancer.inner)),
+            ca_file: config.admin_ca_file(),
             sites: balancer.site.iter().filter_map(admin).collect(),
             backups: balancer.site.iter().filter_map(backup).collect(),
             copies: BTreeMap::new(),
@@ -144,7 +147,7 @@ impl Runbook {
                 "rehome route set {} --weights {} --admin {}",
                 listed(serves.iter().map(|(home, by)| format!("{}={}", home.0, by.0)), " "),
                 listed(weights.iter().map(|(site, share)| format!("{}={share}", site.0)), ","),
-                url(self.own, "THE_BALANCER"),
+                url(self.own, self.ca_file.as_deref(), "THE_BALANCER"),
             ),
         }
     }
@@ -169,7 +172,7 @@ impl Runbook {
             body: serde_json::to_string(&order).expect("it is plain data"),
             command: format!(
                 "rehome backup activate --site {home} --admin {}",
-                url(address, &format!("SITE_{at}"))
+                url(address, self.ca_file.as_deref(), &format!("SITE_{at}"))
             ),
         })
     }
@@ -188,13 +191,13 @@ pub(crate) fn reachable(admin: SocketAddr, inner: SocketAddr) -> SocketAddr {
 }
 
 /// What follows `--admin`. An address that the balancer's file lacks is left to the reader.
-fn url(address: Option<SocketAddr>, whose: &str) -> String {
-    match address {
-        Some(SocketAddr::V4(address)) => format!("http://{address}"),
-        // A shell takes bare brackets for a pattern.
-        Some(SocketAddr::V6(address)) => format!("'http://{address}'"),
+fn url(address: Option<SocketAddr>, ca_file: Option<&str>, whose: &str) -> String {
+    let scheme = if ca_file.is_some() { "https" } else { "http" };
+    let url = match address {
+        Some(address) => shell_word(&format!("{scheme}://{address}")),
         None => format!("ADMIN_ADDRESS_OF_{whose}"),
-    }
+    };
+    url + &ca_file.map_or_else(String::new, |file| format!(" --ca {}", shell_word(file)))
 }
 
 fn listed(words: impl Iterator<Item = String>, between: &str) -> String {

@@ -105,6 +105,8 @@ pub fn serve(mut config: Config) -> Result<(), StartError> {
         let named = || format!("the secret {} cannot be made", file.display());
         config.site.secret = Some(crate::own_secret::make(file).named(named)?);
     }
+    crate::discreet::learn(&config.source.text.0);
+    crate::tls::own::adopt(&config).named(|| "[tls] cannot be used".into())?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS_MAX)
@@ -350,7 +352,8 @@ async fn serve_tap(config: Config, life: Life) -> Result<(), StartError> {
 async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     let clock = Clock::start();
     let (sender, events) = event::channel();
-    let links = links(&config, &sender);
+    let tls = Tls::of_tier(&config).named(|| "[tls] cannot be used".into())?;
+    let links = Links { tls, ..links(&config, &sender) };
     let site_links = site_links(&config, &links)?;
     let data_dir = config.site.data_dir.as_ref().filter(|_| config.role.has_tier());
     let disk = data_dir.map(|dir| Disk::open(dir)).transpose()?;

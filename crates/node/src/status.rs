@@ -84,6 +84,9 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
     if let Some(seat) = &site.tier {
         tier(&site.config, seat, now, &mut status);
     }
+    let of_links = site.uplinks.iter().flat_map(Uplinks::counters);
+    status.counters.extend(of_links.map(|(name, count)| (name.to_owned(), count)));
+    crate::admin::report(&mut status);
     status
 }
 

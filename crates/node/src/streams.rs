@@ -31,6 +31,7 @@ use vocab::{Connection, Instant, Transport};
 
 use crate::config::Config;
 use crate::config::listeners::Listener;
+use crate::discreet;
 use crate::failure::shortened;
 use crate::seldom::Seldom;
 use crate::tls::sip::Renewed;
@@ -211,12 +212,12 @@ impl Sockets {
         let Some(socket) = self.sockets.remove(&id) else { return };
         let (transport, peer, reason) = (socket.transport, socket.addr, why.name());
         let kind = self.sockets.hasher().hash_one((reason, &error)) as usize % KINDS_OF_LINES;
+        tracing::debug!(%transport, %peer, reason, error, "a connection has ended");
         if !matches!(why, Closing::Peer | Closing::Idle | Closing::Leaving)
             && let Some(left_out) = self.lines[kind].admit()
         {
+            let (peer, error) = (discreet::address(peer), error.as_deref().map(discreet::text));
             tracing::warn!(%transport, %peer, reason, error, left_out, "a connection is given up");
-        } else {
-            tracing::debug!(%transport, %peer, reason, error, "a connection has ended");
         }
         let Some(closing) = socket.close().filter(|_| why != Closing::SlowReader) else { return };
         match self.lingering.clone().try_acquire_owned() {

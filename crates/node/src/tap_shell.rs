@@ -12,7 +12,7 @@ pub(crate) struct TapShell(pub(crate) Clock);
 impl TapShell {
     pub(crate) fn take(&self, event: Event) {
         let Event::Admin(ask, answer) = event else { return };
-        let status = StatusReply {
+        let mut status = StatusReply {
             role: "tap".into(),
             version: env!("CARGO_PKG_VERSION").into(),
             state: "serving".into(),
@@ -21,6 +21,7 @@ impl TapShell {
             counters: tap::counters::all(),
             ..StatusReply::default()
         };
+        crate::admin::report(&mut status);
         // A client that went away needs no answer.
         drop(answer.send(match ask {
             Ask::Status => Body::json(&status),

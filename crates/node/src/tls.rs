@@ -1,10 +1,11 @@
-//! TLS on the links between sites: the files that it uses, and who may be at the other end.
+//! TLS on links between and within sites: the files that it uses, and who may be at the other end.
 //!
 //! Both ends show a certificate, and only TLS 1.3 is spoken. A certificate must be signed by a CA
 //! in `ca_file`, be valid at this moment, and **name its site** in its subject alternative names.
 //! The end that connects accepts only the name of the site that it connects to. The other end
 //! accepts the name of any configured peer, and the first message must then come from that very
-//! site. Sessions are not resumed, so each link shows its certificates.
+//! site. Within a site, both ends must name that site. Sessions are not resumed, so each link shows
+//! its certificates.
 //!
 //! The files are checked before each handshake, and read again when one of them has changed, so
 //! that a renewed certificate needs no restart. While a new certificate lies beside the old key,
@@ -16,6 +17,7 @@
 mod doors;
 mod examine;
 mod named;
+pub(crate) mod own;
 pub(crate) mod sip;
 
 use std::fmt;
@@ -88,6 +90,8 @@ pub(crate) struct Tls {
     files: TlsFiles,
     peers: Arc<[(SiteId, ServerName<'static>)]>,
     current: Mutex<Current>,
+    /// The other end may have no TLS yet.
+    pub(crate) allows_plain: bool,
 }
 
 impl fmt::Debug for Tls {
@@ -100,9 +104,26 @@ impl Tls {
     /// Of the links to other sites; `None` where none is configured.
     pub(crate) fn of_sites(config: &Config) -> io::Result<Option<Arc<Self>>> {
         let Some(sites) = &config.sites else { return Ok(None) };
-        let Some(files) = &sites.tls else { return Ok(None) };
         let peers = sites.peer.iter().map(|peer| (SiteId(peer.id), peer.tls_name()));
-        Self::load(files.clone(), peers).map(|tls| Some(Arc::new(tls)))
+        match &sites.tls {
+            Some(files) => Self::load(files.clone(), peers).map(|tls| Some(Arc::new(tls))),
+            None => Self::of_process(config, peers),
+        }
+    }
+
+    /// Of the links between engines and state processes, whose one peer is their own site.
+    pub(crate) fn of_tier(config: &Config) -> io::Result<Option<Arc<Self>>> {
+        let site = config.site.id;
+        Self::of_process(config, config.tls.iter().map(|tls| (SiteId(site), tls.name_of(site))))
+    }
+
+    fn of_process(
+        config: &Config,
+        peers: impl Iterator<Item = (SiteId, String)>,
+    ) -> io::Result<Option<Arc<Self>>> {
+        let Some(section) = &config.tls else { return Ok(None) };
+        let tls = Self::load(section.files(), peers)?;
+        Ok(Some(Arc::new(Self { allows_plain: section.allow_plain, ..tls })))
     }
 
     /// Reads the files. `peers`: what the certificate of each site must name.
@@ -117,7 +138,7 @@ impl Tls {
         let peers: Arc<[_]> = peers.map(named).collect::<io::Result<Vec<_>>>()?.into();
         let marks = marks(&files);
         let current = Current::read(&files, marks, &peers)?;
-        Ok(Self { files, peers, current: Mutex::new(current) })
+        Ok(Self { files, peers, current: Mutex::new(current), allows_plain: false })
     }
 
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
@@ -133,6 +154,11 @@ impl Tls {
         self.peers.iter().find(|(peer, _)| *peer == site).map(|(_, name)| name.clone())
     }
 
+    /// The one peer of the links within a site.
+    pub(crate) fn first_peer(&self) -> Option<SiteId> {
+        self.peers.first().map(|(site, _)| *site)
+    }
+
     /// The sites that a certificate names.
     pub(crate) fn named_by(&self, certificate: &CertificateDer<'_>) -> Vec<SiteId> {
         named::named_by(&self.peers, certificate)
@@ -140,8 +166,8 @@ impl Tls {
 
     /// How long this end's certificate is valid still.
     pub(crate) fn ends_in(&self) -> Option<Duration> {
-        let held = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        let left = held.ends_at?.saturating_sub(UnixTime::now().as_secs());
+        let left =
+            self.renewed(|current| current.ends_at)?.saturating_sub(UnixTime::now().as_secs());
         Some(Duration::from_secs(left))
     }
 

@@ -114,6 +114,7 @@ impl WitnessShell {
         let mut status =
             status::of_witness(&self.name, &self.core.picture(now), self.clock.uptime());
         status.counters.extend(crate::tap::counters::all());
+        crate::admin::report(&mut status);
         status.counters.insert("udp_send_dropped".into(), self.udp.dropped());
         status
     }

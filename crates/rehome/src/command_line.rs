@@ -22,6 +22,9 @@ const VERSION: &str =
 struct Arguments {
     #[command(subcommand)]
     command: Command,
+    /// The CA of an admin address that begins with https://; REHOME_CA when absent.
+    #[arg(long, global = true, value_name = "FILE", overrides_with = "ca")]
+    ca: Option<PathBuf>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -111,7 +114,9 @@ impl From<RoleArgument> for Role {
 }
 
 pub(crate) fn run(compiled: &Compiled) -> ExitCode {
-    match Arguments::parse().command {
+    let Arguments { command, ca } = Arguments::parse();
+    ca.into_iter().for_each(cli::trust);
+    match command {
         Command::Serve(arguments) => serve(&arguments, compiled),
         Command::Check(CheckArguments { configuration, options }) => check::run(
             &configuration.config,

@@ -178,12 +178,25 @@ async function aNodeShowsItsOwnSite() {
   assert.equal(await region("Site 1").count(), 0);
 }
 
+async function aTokenThatLooksIsOfferedNothing() {
+  await press(page, "Sign out");
+  await page.getByLabel("Token").fill(`${siteToken}-look`);
+  await press(page, "Sign in");
+  await see(page, "role: look");
+  await verdict("Site 2 lets no calls go home");
+  assert.equal(await region("Site 2").locator("button").count(), 0);
+  await go("users");
+  await see(page, "changes need a token with the role administer");
+  assert.equal(await page.getByRole("button", { name: /Add a user|Change|Remove/ }).count(), 0);
+}
+
 try {
   for (const act of [signIn, aCallIsAtRisk, theSiteDies, itComesHome, maintenance, users])
     await act();
   await please("hang up, and kill the balancer");
   await see(page, /No answer came from .* old/);
   await aNodeShowsItsOwnSite();
+  await aTokenThatLooksIsOfferedNothing();
   assert.deepEqual(faults, []);
   console.log("the night is over");
 } catch (error) {

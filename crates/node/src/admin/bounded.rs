@@ -5,15 +5,16 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::serve::Listener;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
 
+use super::door::Door;
 use crate::seldom::Seldom;
 
 /// Connections open at a time.
@@ -56,6 +57,8 @@ impl Listener for Bounded {
             };
             match self.listener.accept().await {
                 Ok((stream, peer)) => {
+                    let is_local = self.listener.local_addr().is_ok_and(|at| at.ip().is_loopback());
+                    let stream = Door::new(stream, is_local);
                     let (idle_max, idle) = (self.idle_max, Box::pin(sleep(self.idle_max)));
                     return (Counted { stream, idle_max, idle, _permit: permit }, peer);
                 }
@@ -74,7 +77,7 @@ impl Listener for Bounded {
 
 /// A connection that gives its place back when it ends.
 pub(super) struct Counted {
-    stream: TcpStream,
+    stream: Door,
     idle_max: Duration,
     idle: Pin<Box<Sleep>>,
     _permit: OwnedSemaphorePermit,
@@ -101,7 +104,7 @@ impl AsyncRead for Counted {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let polled = Pin::new(&mut self.stream).poll_read(cx, buf);
+        let polled = Pin::new(ready!(self.stream.poll(cx))?).poll_read(cx, buf);
         self.unless_idle(cx, polled)
     }
 }
@@ -112,22 +115,23 @@ impl AsyncWrite for Counted {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let polled = Pin::new(&mut self.stream).poll_write(cx, bytes);
+        let polled = Pin::new(ready!(self.stream.poll(cx))?).poll_write(cx, bytes);
         self.unless_idle(cx, polled)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
+        Pin::new(ready!(self.stream.poll(cx))?).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
+        Pin::new(ready!(self.stream.poll(cx))?).poll_shutdown(cx)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpStream;
 
     use super::*;
 

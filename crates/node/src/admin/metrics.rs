@@ -64,6 +64,10 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
     if let Some(statistics) = crossing {
         self::crossing(&mut page, statistics);
     }
+    if let Some(left) = status.certificate_ends_in_s {
+        let what = "Time until the certificate of this process ends.";
+        page.gauge("certificate_ends_in_seconds", what, left);
+    }
     numbers::print(&mut page, status);
     connections::print(&mut page, status.connections.as_ref());
     ports::print(&mut page, &status.ports);
@@ -355,10 +359,6 @@ fn tier(page: &mut Page, status: &StatusReply) {
     }
     if let Some(view) = &status.view {
         self::view(page, view);
-    }
-    if let Some(left) = status.certificate_ends_in_s {
-        let what = "Time until the certificate of the links to other sites ends.";
-        page.gauge("certificate_ends_in_seconds", what, left);
     }
     if let Some(queue) = &status.queue {
         let help = "Whether the server or the file of other sites' batches cannot be used.";

@@ -16,7 +16,7 @@ use admin_api::{
     HealthState, Overview, ProcessOverview, RouteReply, SiteNumbers, SiteOverview, StatusReply,
 };
 use axum::Router;
-use axum::extract::{Json, State};
+use axum::extract::{Extension, Json, State};
 use axum::http::Method;
 use axum::routing::get;
 use bytes::Bytes;
@@ -26,6 +26,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::remote::{self, Remote, Remotes};
+use super::roles::Access;
 use super::{Ask, Owner, Refusal, answer_to};
 use numbers::{Last, primaries, sum};
 
@@ -37,6 +38,7 @@ const FRESH_FOR: Duration = Duration::from_millis(500);
 struct Gatherer {
     owner: Owner,
     address: SocketAddr,
+    ca_file: Option<String>,
     remotes: Arc<Remotes>,
     gathered: Mutex<Gathered>,
 }
@@ -49,12 +51,20 @@ struct Gathered {
     last: BTreeMap<u16, (SiteNumbers, Instant)>,
 }
 
-pub(super) fn routes<S>(owner: &Owner, address: SocketAddr, remotes: Arc<Remotes>) -> Router<S> {
-    let gatherer = Gatherer { owner: owner.clone(), address, remotes, gathered: Mutex::default() };
+pub(super) fn routes<S>(
+    owner: &Owner,
+    (address, ca_file): (SocketAddr, Option<String>),
+    remotes: Arc<Remotes>,
+) -> Router<S> {
+    let gatherer =
+        Gatherer { owner: owner.clone(), address, ca_file, remotes, gathered: Mutex::default() };
     Router::new().route("/v1/overview", get(overview)).with_state(Arc::new(gatherer))
 }
 
-async fn overview(State(gatherer): State<Arc<Gatherer>>) -> Result<Json<Overview>, Refusal> {
+async fn overview(
+    State(gatherer): State<Arc<Gatherer>>,
+    Extension(role): Extension<Access>,
+) -> Result<Json<Overview>, Refusal> {
     let away = |error| Refusal { status: 503, error };
     let own = Source::Own(&gatherer.owner, gatherer.address);
     // The sites come first, since they may take their time and the judgement should be new.
@@ -82,6 +92,8 @@ async fn overview(State(gatherer): State<Arc<Gatherer>>) -> Result<Json<Overview
     let mut overview = Overview {
         role: status.role,
         address: gatherer.address.to_string(),
+        token_role: Some(role.as_str().into()),
+        ca_file: gatherer.ca_file.clone(),
         now_ms: crate::clock::wall_time().0,
         auto_failover: status.balancer.map(|balancer| balancer.auto_failover),
         route,

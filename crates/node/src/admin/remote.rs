@@ -20,7 +20,6 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::{ANSWER_WITHIN, BODY_BYTES_MAX, Refusal};
@@ -93,7 +92,8 @@ impl Remote {
             request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
         }
         let request = request.body(Full::new(body)).map_err(said)?;
-        let stream = TcpStream::connect(self.address).await.map_err(|it| said(it.kind()))?;
+        let stream = crate::tls::own::connect_admin(self.address).await;
+        let stream = stream.map_err(|it| it.get_ref().map_or_else(|| said(it.kind()), said))?;
         let (mut sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(said)?;
         let exchange = async move {

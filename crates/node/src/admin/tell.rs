@@ -9,6 +9,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use call::REPLY_BYTES_MAX;
 
+use super::roles::Access;
 use super::{ANSWER_WITHIN, Ask, Owner, Refusal, Tokens, ask, origin};
 
 /// Bytes of a key, and of an idempotency key.
@@ -36,7 +37,7 @@ pub(super) async fn tell(
     request: Request,
 ) -> Result<Response, Refusal> {
     let Path((application, key)) = path.map_err(|error| Refusal::bad(error.body_text()))?;
-    tokens.admit(request.headers(), Some(&application))?;
+    tokens.admit(request.headers(), Access::Operate, Some(&application))?;
     // A web server may pass on its browser's `Origin`; a token shows that it is meant.
     let has_token = tokens.operator.is_some() || tokens.by_application.contains_key(&application);
     let own = if has_token { Ok(()) } else { origin::admit(request.headers(), false) };

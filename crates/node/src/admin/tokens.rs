@@ -1,62 +1,94 @@
-//! Who may ask what: the operator's token opens every route, and an application's token only the
-//! one by which that application is told events.
+//! Who may ask what. `admin.token` opens every route, a token with a role the routes of that role
+//! (see `roles`), and an application's token only the one by which that application is told events.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, header};
 use axum::middleware::Next;
 use axum::response::Response;
 
+use super::roles::{self, Access};
 use super::{Refusal, origin};
 use crate::config::Config;
+
+/// Requests without a valid token.
+pub(super) static REFUSED_TOKEN: AtomicU64 = AtomicU64::new(0);
+/// Requests whose token has too low a role.
+pub(super) static REFUSED_ROLE: AtomicU64 = AtomicU64::new(0);
 
 /// The bearer tokens of a process.
 #[derive(Default)]
 pub(crate) struct Tokens {
+    /// It administers. Without it there is no token with a role.
     pub(super) operator: Option<String>,
+    pub(super) by_role: Vec<(Access, String)>,
     pub(super) by_application: BTreeMap<String, String>,
 }
 
 impl Tokens {
     pub(crate) fn of(config: &Config) -> Self {
         let entries = config.installed.0.iter();
+        let lesser = config.admin.iter().flat_map(|admin| {
+            [(Access::Operate, &admin.operate_token), (Access::Look, &admin.look_token)]
+        });
         Self {
             operator: config.admin.as_ref().and_then(|admin| Some(admin.token.clone()?.0)),
+            by_role: lesser.filter_map(|(role, token)| Some((role, token.clone()?.0))).collect(),
             by_application: entries
                 .filter_map(|entry| Some((entry.name.clone(), entry.common.token.clone()?.0)))
                 .collect(),
         }
     }
 
-    /// Admits a request that has the operator's token or that of `application`. Where neither
-    /// exists, it admits all.
+    /// Admits a request whose token has the role `needed` or a higher one, or is that of
+    /// `application`, and says its role. Where no such token exists, it admits all.
     pub(super) fn admit(
         &self,
         headers: &HeaderMap,
+        needed: Access,
         application: Option<&str>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<Access, Refusal> {
         let given = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         let given = given.and_then(|value| value.strip_prefix("Bearer ")).unwrap_or_default();
         let own = application.and_then(|name| self.by_application.get(name));
-        let mut valid = self.operator.iter().chain(own).peekable();
-        if valid.peek().is_none() || valid.any(|token| is_same(token, given)) {
-            return Ok(());
+        if self.operator.is_none() && own.is_none() {
+            return Ok(Access::Administer);
         }
-        Err(Refusal { status: 401, error: "give the token as `Authorization: Bearer`".into() })
+        let valid = (self.operator.iter().map(|token| (Access::Administer, token)))
+            .chain(self.by_role.iter().map(|(role, token)| (*role, token)))
+            .chain(own.map(|token| (needed, token)));
+        match valid.filter(|(_, token)| is_same(token, given)).map(|(role, _)| role).max() {
+            Some(role) if role >= needed => Ok(role),
+            Some(role) => {
+                REFUSED_ROLE.fetch_add(1, Ordering::Relaxed);
+                let (needed, role) = (needed.as_str(), role.as_str());
+                let error = format!("this needs the role `{needed}`, and the token has `{role}`");
+                Err(Refusal { status: 403, error })
+            }
+            None => {
+                REFUSED_TOKEN.fetch_add(1, Ordering::Relaxed);
+                let error = "give the token as `Authorization: Bearer`".into();
+                Err(Refusal { status: 401, error })
+            }
+        }
     }
 }
 
+/// Handlers find the role of the token among the extensions of the request.
 pub(super) async fn want_operator(
     State(tokens): State<Arc<Tokens>>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Result<Response, Refusal> {
-    tokens.admit(request.headers(), None)?;
+    let needed = roles::needed(request.method(), request.uri().path());
+    let role = tokens.admit(request.headers(), needed, None)?;
     if !request.method().is_safe() {
         origin::admit(request.headers(), tokens.operator.is_some())?;
     }
+    request.extensions_mut().insert(role);
     Ok(next.run(request).await)
 }
 

@@ -91,7 +91,8 @@ impl Opened {
         if self.shared.0.voicemail.has_lamps
             && let Err(Refusal { error, .. }) = self.show().await
         {
-            tracing::warn!(user = self.user.resource(), error, "a voicemail lamp was not set");
+            tracing::debug!(user = self.user.resource(), error, "the lamp of this box is stale");
+            tracing::warn!(error = crate::discreet::text(&error), "a voicemail lamp was not set");
         }
         Ok(StatusCode::NO_CONTENT)
     }

@@ -281,14 +281,6 @@ fn tier(config: &Config, findings: &mut Findings<'_>) {
         ),
         Role::All | Role::State | Role::Engine | Role::Balancer | Role::Witness | Role::Tap => {}
     }
-    // A link that asks for no more than the secret must not leave the machine unnoticed.
-    let listen = tier.and_then(|tier| tier.listen).filter(|listen| !listen.ip().is_loopback());
-    if config.role == Role::State && listen.is_some() {
-        findings.warning(
-            &["tier", "listen"],
-            "the tier link is authenticated and not encrypted: bind it to a private network",
-        );
-    }
 }
 
 fn sites(config: &Config, findings: &mut Findings<'_>) {
@@ -412,7 +404,7 @@ fn admin(config: &Config, findings: &mut Findings<'_>) {
         findings.mistake(
             &["admin", "listen"],
             format!("{} is open to others and has no token", admin.listen),
-            "bind 127.0.0.1, or add `token = \"...\"`",
+            "bind 127.0.0.1, or add `token_file = \"...\"` (`openssl rand -hex 32`) and [tls]",
         );
     }
 }

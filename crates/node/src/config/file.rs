@@ -173,6 +173,8 @@ pub struct Config {
     pub limits: Limits,
     /// The admin API.
     pub admin: Option<Admin>,
+    /// The certificate of this process; its links and its admin API are plain when absent.
+    pub tls: Option<super::closed::Section>,
     /// The balancer role.
     pub balancer: Option<Balancer>,
     /// The witness role.
@@ -407,7 +409,7 @@ impl From<OneOrMany> for Addresses {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Coordination {
-    /// `http://host:port` of each member of etcd, tried in turn.
+    /// `http://host:port` or `https://host:port` of each member of etcd, tried in turn.
     pub endpoints: Vec<String>,
     /// Before each key; `/rehome/site<ID>` when absent.
     pub prefix: Option<String>,
@@ -454,7 +456,7 @@ pub struct Sites {
     /// A site that was silent for this long is taken to be dead.
     #[serde(default = "silent_after_ms")]
     pub silent_after_ms: u64,
-    /// Certificates; links are not encrypted when absent.
+    /// Certificates of these links alone; those of `[tls]` when absent.
     pub tls: Option<TlsFiles>,
     /// The other sites.
     #[serde(default)]
@@ -618,6 +620,18 @@ pub struct Admin {
     pub listen: SocketAddr,
     /// Wanted as `Authorization: Bearer`; without it only loopback may be bound.
     pub token: Option<Secret>,
+    /// A file that holds it.
+    pub token_file: Option<PathBuf>,
+    /// A file that holds a token which may read and give orders.
+    pub operate_token_file: Option<PathBuf>,
+    /// What is in it.
+    #[serde(skip)]
+    pub operate_token: Option<Secret>,
+    /// A file that holds a token which may only read.
+    pub look_token_file: Option<PathBuf>,
+    /// What is in it.
+    #[serde(skip)]
+    pub look_token: Option<Secret>,
 }
 
 /// `[balancer]`.
@@ -654,6 +668,8 @@ pub struct Balancer {
     pub peers: Addresses,
     /// Their token.
     pub peer_token: Option<Secret>,
+    /// A file that holds it.
+    pub peer_token_file: Option<PathBuf>,
 }
 
 fn ping_ms() -> u64 {
@@ -682,6 +698,8 @@ pub struct BalancerSite {
     pub admin: Addresses,
     /// Their token.
     pub admin_token: Option<Secret>,
+    /// A file that holds it.
+    pub admin_token_file: Option<PathBuf>,
 }
 
 fn dead_after_ms() -> u64 {

@@ -2,6 +2,7 @@
 
 mod admission;
 mod applications;
+mod closed;
 mod listeners;
 mod media;
 mod next_hops;
@@ -183,7 +184,7 @@ fn a_store_that_cannot_be_asked_is_told() {
     assert_eq!(section.prefix_of(1), "/rehome/site1");
     check_golden("coordination_missing", &with(""), None);
     check_golden("coordination_empty", &with("endpoints = []"), None);
-    let wrong = "endpoints = [\n  \"http://10.0.0.1:2379\",\n  \"https://10.0.0.2:2379\",\n  \
+    let wrong = "endpoints = [\n  \"http://10.0.0.1:2379\",\n  \"ftp://10.0.0.2:2379\",\n  \
                  \"http://10.0.0.1:2379\",\n]\nprefix = \"rehome\"\nuser = \"a\"";
     check_golden("coordination_wrong", &with(wrong), None);
     let slow = format!("{endpoints}\ntimeout_ms = 49\npassword_file = \"/none/password\"");
@@ -259,7 +260,7 @@ fn a_database_that_cannot_be_used_is_told() {
         ("password", "postgres://rehome:secret@127.0.0.1/calls"),
         ("no_user", "postgres://127.0.0.1/calls"),
         ("no_host", "postgres://rehome@/calls"),
-        ("tls", "postgres://rehome@127.0.0.1/calls?sslmode=require"),
+        ("tls", "postgres://rehome@127.0.0.1/calls?sslmode=verify-ca"),
         ("broken", "postgres://rehome@127.0.0.1:port/calls"),
     ];
     for (name, url) in urls {

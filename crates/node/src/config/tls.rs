@@ -31,7 +31,7 @@ impl Peer {
 }
 
 /// What the certificate of a site names, unless configured.
-fn default_name(site: u16) -> String {
+pub(super) fn default_name(site: u16) -> String {
     format!("site{site}.rehome")
 }
 
@@ -42,7 +42,7 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
         let Some(name) = &peer.tls_name else { continue };
         let index = index.to_string();
         let path = ["sites", "peer", index.as_str(), "tls_name"];
-        if sites.tls.is_none() {
+        if sites.tls.is_none() && config.tls.is_none() {
             findings.mistake(
                 &path,
                 "`tls_name` is for TLS, and there is no [sites.tls]".into(),
@@ -57,11 +57,11 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
         }
     }
     let Some(files) = &sites.tls else {
-        if !sites.listen.ip().is_loopback() {
+        if config.tls.is_none() && !sites.listen.ip().is_loopback() {
             findings.warning(
                 &["sites", "listen"],
-                "the links between sites are authenticated and not encrypted: add [sites.tls], or \
-                 keep them in a VPN",
+                "the links between sites are authenticated and not encrypted: add [tls] with \
+                 `cert_file`, `key_file` and `ca_file`, or keep them in a VPN",
             );
         }
         return;
@@ -69,7 +69,7 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     match Material::read(files) {
         Ok(material) => {
             let examined = examine(&material, UnixTime::now());
-            told(&examined, findings);
+            told(&examined, &["sites", "tls"], findings);
             let own = default_name(config.site.id);
             if material.chain.first().is_some_and(|leaf| !names(leaf, &own)) {
                 let what = format!(
@@ -87,8 +87,9 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     }
 }
 
-fn told(examined: &Examined, findings: &mut Findings<'_>) {
-    let cert = ["sites", "tls", "cert_file"];
+/// `table` is the one that names the files.
+pub(super) fn told(examined: &Examined, table: &[&str], findings: &mut Findings<'_>) {
+    let [cert, key] = ["cert_file", "key_file"].map(|word| [table, &[word]].concat());
     for fault in &examined.faults {
         match fault {
             Fault::Ended(days) => findings.mistake(
@@ -102,7 +103,7 @@ fn told(examined: &Examined, findings: &mut Findings<'_>) {
                 "look at the machine's clock, and at the dates of the certificate",
             ),
             Fault::Key(what) => findings.mistake(
-                &["sites", "tls", "key_file"],
+                &key,
                 what.clone(),
                 "name the key that the certificate was made for",
             ),

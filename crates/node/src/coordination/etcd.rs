@@ -1,5 +1,5 @@
 //! The store in etcd, through its JSON gateway (`/v3/...`, etcd 3.4 and newer), so that the build
-//! needs no `protoc`. There is no TLS, so etcd belongs on a private network.
+//! needs no `protoc`. An endpoint with `https://` is spoken to inside TLS.
 //!
 //! Three tasks: `answer` for the owner's orders, `poll` reads the document again and again, `watch`
 //! hears of changes at once. The last two begin again by themselves, with a pause of 50 ms that

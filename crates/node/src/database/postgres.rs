@@ -11,8 +11,9 @@
 //!
 //! Of several servers, the one that accepts writes is the database ([`servers`]).
 //!
-//! There is no TLS: the server has to be on this machine or on a private network.
+//! The connections are inside TLS if the URL says `sslmode=require`.
 
+pub(crate) mod secure;
 pub(crate) mod servers;
 mod session;
 

@@ -56,7 +56,7 @@ impl Kept {
 
     pub(super) fn fail(&self, why: String) {
         if self.log.admit().is_some() {
-            let source = &self.source;
+            let (source, why) = (&self.source, crate::discreet::text(&why));
             tracing::warn!(%source, ?why, "the users cannot be read; those known before go on");
         }
         self.state().trouble = Some(why);

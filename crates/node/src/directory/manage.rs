@@ -124,6 +124,7 @@ impl Manager {
             let remedy = "add [users] with `file = \"users.toml\"`, and [registrar] with `domains`";
             return Err(format!("the configuration has no users: {remedy}"));
         };
+        crate::tls::own::adopt(config).map_err(|error| format!("[tls]: {error}"))?;
         let (domains, database) = (registrar.domains.clone(), Database::of(section)?);
         Ok(Self { section: section.clone(), domains, database })
     }

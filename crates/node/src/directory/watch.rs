@@ -116,7 +116,8 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
                 last = Some(checksum);
                 if let Some(first) = rows.mistakes.first() {
                     let rows = rows.left_out;
-                    tracing::warn!(rows, ?first, "users are left out: see `rehome users check`");
+                    tracing::debug!(?first, "the first user that is left out");
+                    tracing::warn!(rows, "users are left out: see `rehome users check`");
                 }
                 kept.replace(rows.accounts, rows.left_out);
             }

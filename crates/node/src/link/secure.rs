@@ -31,6 +31,9 @@ const HANDSHAKE_RECORD: u8 = 0x16;
 /// Time for the last messages of a link that its owner gave up.
 const LINGER: Duration = Duration::from_secs(1);
 
+/// With `tls.allow_plain`, a peer that is silent for so long waits for a plain hello.
+const SPEAKS_WITHIN: Duration = Duration::from_millis(200);
+
 /// A proven link.
 pub(super) struct Secured {
     stream: TlsStream<TcpStream>,
@@ -116,6 +119,12 @@ pub(super) fn is_tls(bytes: &[u8]) -> bool {
     matches!(bytes, [HANDSHAKE_RECORD, 3, ..])
 }
 
+/// Whether the end that has dialled begins, as only one with TLS does. If it is merely slow, its
+/// handshake fails and it dials again.
+pub(super) async fn speaks_first(stream: &TcpStream) -> bool {
+    tokio::time::timeout(SPEAKS_WITHIN, stream.peek(&mut [0])).await.is_ok()
+}
+
 /// What an error of a link's beginning says of its reason.
 pub(super) fn failed(error: &io::Error) -> Failed {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
@@ -159,7 +168,7 @@ impl Links {
         stream: TcpStream,
         link: LinkId,
     ) -> Result<Proven, Failed> {
-        let name = link.site().and_then(|site| tls.name_of(site));
+        let name = link.site().or(tls.first_peer()).and_then(|site| tls.name_of(site));
         let Some(name) = name else {
             return Err(Failed::of(Why::Name, "no name of this peer is configured"));
         };
@@ -168,7 +177,7 @@ impl Links {
             let Failed { why, what } = failed(&error);
             match why {
                 Why::Plain => {
-                    Failed::of(why, "it speaks no TLS: it has no `[sites.tls]`, or it is no Rehome")
+                    Failed::of(why, "it speaks no TLS: it has no `[tls]`, or it is no Rehome")
                 }
                 _ => Failed { why, what },
             }

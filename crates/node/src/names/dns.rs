@@ -54,7 +54,7 @@ impl Dns {
                 Ok(Some(servers)) => return servers,
                 Ok(None) => {}
                 Err(error) => {
-                    tracing::warn!(%name, error, "NAPTR and SRV records cannot be looked up");
+                    warn(&name, &error, "NAPTR and SRV records cannot be looked up");
                     if had_srv {
                         return Vec::new();
                     }
@@ -147,7 +147,7 @@ impl Dns {
             Ok(found.iter().collect())
         };
         found.await.unwrap_or_else(|error: String| {
-            tracing::warn!(name, %error, "a host name is not found");
+            warn(name, &error, "a host name is not found");
             Vec::new()
         })
     }
@@ -173,5 +173,15 @@ impl Dns {
         };
         let made = self.resolver.get_or_init(|| make().map_err(|error| error.to_string()));
         made.as_ref().map_err(String::clone)
+    }
+}
+
+/// A name that the configuration lacks may be that of a phone, and the error may repeat it.
+fn warn(name: &str, error: &str, what: &str) {
+    if crate::discreet::host(name) == name {
+        tracing::warn!(name, error, "{what}");
+    } else {
+        tracing::debug!(name, error, "{what}");
+        tracing::warn!("{what}; the log has the name at `debug`");
     }
 }

@@ -11,7 +11,6 @@ use http_body_util::{BodyExt, Empty, Limited};
 use hyper::client::conn::http1;
 use hyper::{Request, header};
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 
 use super::{ANSWER_BYTES_MAX, Orders};
@@ -51,7 +50,7 @@ impl Orders {
 }
 
 async fn get(address: SocketAddr, token: Option<&str>) -> Option<SitesReply> {
-    let stream = TcpStream::connect(address).await.ok()?;
+    let stream = crate::tls::own::connect_admin(address).await.ok()?;
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.ok()?;
     // Its errors come out at the request, too; it ends with the sender.
     tokio::spawn(async move { drop(connection.await) });

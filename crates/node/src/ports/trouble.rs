@@ -43,6 +43,7 @@ impl Trouble {
             Err(Failure::Silent(why)) => {
                 if let Some(left_out) = self.log.admit() {
                     self.is_logged.store(true, Ordering::Relaxed);
+                    let why = crate::discreet::text(&why);
                     tracing::warn!(%url, %call, ?why, left_out, "[{kind}.{name}] gives no reply");
                 }
                 *lock(&self.why) = Some(why);

@@ -1,8 +1,8 @@
 //! Connects to the servers that a configuration names, all at the same time.
 //!
-//! It logs in to PostgreSQL and NATS, and exchanges certificates with other sites and with HTTPS
-//! servers. It begins no link to a site, which would take the place of a running server's link, so
-//! `site.secret` is not tried. Nothing is sent by SIP.
+//! It logs in to PostgreSQL and NATS, and exchanges certificates with other processes and with
+//! HTTPS servers. It begins no link to a site, which would take the place of a running server's
+//! link, so `site.secret` is not tried. Nothing is sent by SIP.
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -22,7 +22,8 @@ use crate::config::applications::Kind;
 use crate::config::database::DatabaseUrl;
 use crate::config::services::{self, HttpUrl, Place};
 use crate::config::{Config, Role};
-use crate::tls::Tls;
+use crate::database::postgres::secure::{self, Verified};
+use crate::tls::{Tls, own};
 use crate::{connections, queue};
 
 /// A server that has not answered within this is not reached.
@@ -66,7 +67,10 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
     let sites = config.balancer.iter().filter(|_| config.role == Role::Balancer);
     for (index, site) in sites.flat_map(|balancer| &balancer.site).enumerate() {
         let name = format!("the admin API of site {}", site.id);
-        tries.tcp(&format!("balancer.site.{index}.admin"), &name, &site.admin.0);
+        for address in &site.admin.0 {
+            let key = format!("balancer.site.{index}.admin");
+            tries.add(&key, format!("{name} at {address}"), admin(*address));
+        }
     }
     if let Some(storage) = &config.storage {
         tries.tcp("storage.mirror", "the mirror of the storage", &storage.mirror);
@@ -116,7 +120,9 @@ fn of_tier<'a>(config: &'a Config, tries: &mut Tries<'a>) {
         }
     }
     for endpoint in config.coordination.iter().flat_map(|it| &it.endpoints) {
-        tries.http("coordination.endpoints", "etcd", endpoint, None);
+        if let Ok(url) = HttpUrl::parse(endpoint) {
+            tries.add("coordination.endpoints", format!("etcd at {url}"), etcd(url));
+        }
     }
     if let Some(database) = &config.database
         && let Ok(DatabaseUrl::Postgres(server)) = database.url()
@@ -134,7 +140,11 @@ fn of_tier<'a>(config: &'a Config, tries: &mut Tries<'a>) {
 
 fn of_engine<'a>(config: &'a Config, tries: &mut Tries<'a>) {
     for tier in config.tier.iter().filter(|_| config.role == Role::Engine) {
-        tries.tcp("tier.connect", "the state process", &tier.connect.0);
+        let tls = Tls::of_tier(config).ok().flatten().map(|tls| (tls, SiteId(config.site.id)));
+        for address in &tier.connect.0 {
+            let name = format!("the state process at {address}");
+            tries.add("tier.connect", name, site(*address, tls.clone()));
+        }
     }
     if let Some(users) = &config.users
         && let Some(Ok(Place::Postgres(server))) = users.url.as_deref().map(services::database)
@@ -170,7 +180,27 @@ async fn site(address: SocketAddr, tls: Option<(Arc<Tls>, SiteId)>) -> Outcome {
     let Some((tls, id)) = tls else { return Ok("accepts connections") };
     let name = tls.name_of(id).ok_or("it has no name")?;
     let shaken = tls.connector().connect(name, stream).await;
-    let mut stream = shaken.map_err(|error| format!("TLS fails: {error}"))?;
+    accepted(shaken.map_err(|error| format!("TLS fails: {error}"))?).await
+}
+
+async fn admin(address: SocketAddr) -> Outcome {
+    let stream = own::connect_admin(address).await.map_err(told)?;
+    match own::get() {
+        Some(own) if !own.section.allow_plain => accepted(stream).await,
+        Some(_) | None => Ok("accepts connections"),
+    }
+}
+
+async fn etcd(url: HttpUrl) -> Outcome {
+    let stream = TcpStream::connect(url.host_and_port()).await.map_err(told)?;
+    if !url.is_https {
+        return Ok("accepts connections");
+    }
+    accepted(own::secure(&url.host, stream).await.map_err(told)?).await
+}
+
+/// Whether the other end goes on after the handshake.
+async fn accepted(mut stream: impl own::Io) -> Outcome {
     match timeout(REFUSAL_MAX, stream.read_u8()).await {
         Ok(Err(error)) => Err(format!("it does not accept our certificate: {error}")),
         Ok(Ok(_)) | Err(_) => Ok("has a good certificate, and accepts ours"),
@@ -192,7 +222,8 @@ async fn postgres(mut server: Box<tokio_postgres::Config>, password: Option<&Pat
         let text = std::fs::read_to_string(file).map_err(told)?;
         server.password(text.trim_end_matches(['\r', '\n']));
     }
-    match server.connect(tokio_postgres::NoTls).await {
+    let mode = secure::mode(&server);
+    match server.ssl_mode(mode).connect(Verified(None)).await {
         Ok(_) => Ok("lets us log in"),
         Err(error) => Err(std::error::Error::source(&error).map_or_else(|| told(&error), told)),
     }

@@ -12,10 +12,12 @@ use crate::config::Config;
 use crate::config::services::{self, Place};
 
 /// Keys whose value is a secret. With `_file` behind them, they name a file that holds one.
-const SECRETS: [&str; 9] = [
+const SECRETS: [&str; 11] = [
     "secret",
     "token",
     "admin_token",
+    "look_token",
+    "operate_token",
     "peer_token",
     "password",
     "md5",

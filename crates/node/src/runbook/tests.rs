@@ -12,6 +12,7 @@ fn at(address: &str) -> SocketAddr {
 fn runbook() -> Runbook {
     Runbook {
         own: Some(reachable(at("[::]:8080"), at("[2001:db8::9]:6060"))),
+        ca_file: None,
         sites: [(TWO, at("192.0.2.2:8080"))].into(),
         backups: [(ONE, TWO)].into(),
         copies: BTreeMap::new(),
@@ -52,4 +53,13 @@ fn the_order_to_wake_goes_to_the_gatekeeper_until_it_is_carried_out() {
         let command = runbook.activate(ONE, TWO).map(|step| step.command);
         assert_eq!(command.as_deref(), is_due.then_some(due), "{kept:?}");
     }
+}
+
+#[test]
+fn with_tls_a_command_names_https_and_the_ca() {
+    let runbook = Runbook { ca_file: Some("/etc/our ca.pem".into()), ..runbook() };
+    assert_eq!(
+        runbook.activate(ONE, TWO).unwrap().command,
+        "rehome backup activate --site 1 --admin https://192.0.2.2:8080 --ca '/etc/our ca.pem'"
+    );
 }

@@ -82,6 +82,11 @@ impl Uplinks {
         uplinks
     }
 
+    /// Links that could not be made, by the names of their counters.
+    pub(crate) fn counters(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.links.doors.counters()
+    }
+
     fn dial(&mut self, address: SocketAddr) {
         if self.dialled.contains_key(&address) || self.dialled.len() >= ADDRESSES_MAX {
             return;

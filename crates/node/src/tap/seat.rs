@@ -60,7 +60,7 @@ impl Seat {
         if let Err(why) = self.sit(mixer).await {
             counters::SEATS_LOST.count();
             if let Some(left_out) = LOST_LOG.admit() {
-                let (room, mixer) = (&self.room, self.mixers.name(mixer));
+                let (room, mixer) = (crate::discreet::text(&self.room), self.mixers.name(mixer));
                 tracing::warn!(?room, mixer, %why, left_out, "a caller has no seat at a mixer");
             }
             self.report.send_replace(Some(Err(Failure::Silent(why))));

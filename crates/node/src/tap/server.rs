@@ -78,8 +78,9 @@ impl Server {
             None => {
                 counters::STRANGERS.count();
                 if let Some(left_out) = self.stranger_log.admit() {
+                    tracing::debug!(%from, "a stranger has sent to the tap");
                     tracing::warn!(
-                        %from,
+                        from = crate::discreet::address(from),
                         left_out,
                         "the tap drops a datagram: it is neither signed with `site.secret`, nor a \
                          key from the address of `tap.relay`"

@@ -46,6 +46,8 @@ fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
             + &format!("[users]\nfile = {:?}\n", stage.path(&format!("users{id}.toml")))
             + &format!("[[peer]]\nname = 'pbx'\naddress = '{}'\n", pair.caller.local.ip())
             + "dial = ['*']\n";
+        let look = stage.write(&format!("look{id}"), &format!("{SITE_TOKEN}-look"));
+        let text = text.replace("[admin]\n", &format!("[admin]\nlook_token_file = {look:?}\n"));
         Node::start(stage, &format!("site{id}"), &guarded(&text, SITE_TOKEN), admins[own])
     };
     [Node::start(stage, "balancer", &guarded(&text, TOKEN), front), site(1), site(2)]

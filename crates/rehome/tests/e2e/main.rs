@@ -16,6 +16,7 @@ mod bounds;
 mod boxes;
 mod bulk_wake;
 mod cli;
+mod closed;
 mod console;
 mod disaster;
 mod disk_faults;

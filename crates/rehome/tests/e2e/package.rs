@@ -78,6 +78,13 @@ fn the_package_has_its_parts_and_a_closed_configuration() {
 fn the_pods_have_sound_configurations_and_time_to_drain() {
     let stage = Stage::new("package_pods");
     stage.write("secret.hex", crate::harness::config::SECRET);
+    let files =
+        crate::harness::certificates::Authority::new("ca").issue(stage.folder(), "site1.rehome");
+    for (from, to) in
+        [(files.cert_file, "site1.pem"), (files.key_file, "site1.key"), (files.ca_file, "ca.pem")]
+    {
+        std::fs::rename(from, stage.path(to)).expect("it is our file");
+    }
     for name in ["alone", "site"] {
         let file = repository().join(format!("deploy/kubernetes/{name}.yaml"));
         let manifest = std::fs::read_to_string(file).expect("it is there");

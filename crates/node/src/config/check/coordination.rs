@@ -68,12 +68,13 @@ fn endpoints(endpoints: &[String], has_user: bool, findings: &mut Findings<'_>) 
     for (index, endpoint) in endpoints.iter().enumerate() {
         let number = index.to_string();
         let path = ["coordination", "endpoints", number.as_str()];
-        let address = endpoint.strip_prefix("http://");
+        let address =
+            endpoint.strip_prefix("http://").or_else(|| endpoint.strip_prefix("https://"));
         if address.is_none_or(|address| split_host_port(address).is_none()) {
             findings.mistake(
                 &path,
                 format!("`{endpoint}` is no endpoint"),
-                "write \"http://host:port\"; TLS is not spoken: keep etcd on a private network",
+                "write \"https://host:port\", or \"http://host:port\" where etcd has no TLS",
             );
         }
         if endpoints[..index].contains(endpoint) {
@@ -87,10 +88,10 @@ fn endpoints(endpoints: &[String], has_user: bool, findings: &mut Findings<'_>) 
     if endpoints.len() == 1 {
         findings.warning(&path, "one endpoint: while it is away, no view of the site can change");
     }
-    if has_user {
+    if has_user && endpoints.iter().any(|endpoint| endpoint.starts_with("http://")) {
         findings.warning(
             &["coordination", "user"],
-            "the password goes to etcd without encryption: keep etcd on a private network",
+            "the password goes to etcd without encryption: write `https://` in `endpoints`",
         );
     }
 }

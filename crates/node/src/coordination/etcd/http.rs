@@ -18,6 +18,8 @@ use tokio::net::TcpStream;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout_at};
 
+use crate::tls::own::{self, Io};
+
 /// Bytes of an answer, or of a line of a watch; etcd takes no document beyond 1.5 MiB, and a line
 /// may hold several versions of it.
 const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -101,6 +103,7 @@ impl Failure {
 pub(super) struct Endpoint {
     /// `host:port`, with brackets around an IPv6 address.
     authority: String,
+    is_https: bool,
 }
 
 /// What to ask for.
@@ -115,10 +118,10 @@ pub(super) struct Ask<'a> {
 }
 
 impl Endpoint {
-    /// Of `http://host:port`, which the configuration's check made sure of.
+    /// Of `http(s)://host:port`, which the configuration's check made sure of.
     pub(super) fn new(url: &str) -> Self {
-        let authority = url.strip_prefix("http://").unwrap_or(url).trim_end_matches('/');
-        Self { authority: authority.into() }
+        let authority = url.split_once("://").map_or(url, |(_, rest)| rest).trim_end_matches('/');
+        Self { authority: authority.into(), is_https: url.starts_with("https://") }
     }
 
     /// Asks and reads the whole answer.
@@ -196,6 +199,12 @@ impl Endpoint {
     async fn connect(&self) -> io::Result<(SendRequest<Full<Bytes>>, Driven)> {
         let stream = TcpStream::connect(&self.authority).await?;
         stream.set_nodelay(true)?;
+        let stream: Box<dyn Io> = if self.is_https {
+            let host = self.authority.rsplit_once(':').map_or("", |(host, _)| host);
+            Box::new(own::secure(host.trim_matches(['[', ']']), stream).await?)
+        } else {
+            Box::new(stream)
+        };
         let (sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         // Its errors come out at the request, too.

@@ -14,11 +14,12 @@ use std::path::PathBuf;
 use tokio::net::lookup_host;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};
-use tokio_postgres::config::{Host, SslMode, TargetSessionAttrs};
+use tokio_postgres::config::{Host, TargetSessionAttrs};
 use tokio_postgres::error::SqlState;
-use tokio_postgres::{Client, Config, Error, NoTls};
+use tokio_postgres::{Client, Config, Error};
 
 use super::super::OpenError;
+use super::secure::{self, Verified};
 use crate::config::file::Secret;
 use crate::secret_file;
 
@@ -69,7 +70,8 @@ pub(super) fn told(error: &Error) -> String {
 pub(crate) struct Servers {
     /// What it says beside its hosts.
     common: Config,
-    hosts: Vec<(Host, u16)>,
+    /// Each with its port, and the name that its certificate must have.
+    hosts: Vec<(Host, u16, Option<String>)>,
     password_file: Option<PathBuf>,
 }
 
@@ -80,11 +82,12 @@ impl Servers {
             // An address that is given beside a name spares the look-up.
             let address = addresses.get(index).map(|address| Host::Tcp(address.to_string()));
             let port = ports.get(index).or(ports.first()).copied().unwrap_or(5432);
-            (address.unwrap_or_else(|| host.clone()), port)
+            let name = if let Host::Tcp(name) = host { Some(name.clone()) } else { None };
+            (address.unwrap_or_else(|| host.clone()), port, name)
         };
         let hosts = url.get_hosts().iter().enumerate().map(host).collect();
         let mut common = without_hosts(url);
-        common.application_name(name).ssl_mode(SslMode::Disable);
+        common.application_name(name).ssl_mode(secure::mode(url));
         common.target_session_attrs(TargetSessionAttrs::ReadWrite);
         Self { common, hosts, password_file }
     }
@@ -101,8 +104,8 @@ impl Servers {
             }
         }
         let mut asked = JoinSet::new();
-        for (host, port) in self.hosts.clone() {
-            asked.spawn(ask_host(common.clone(), host, port, deadline));
+        for host in self.hosts.clone() {
+            asked.spawn(ask_host(common.clone(), host, deadline));
         }
         first_of(asked).await.map_err(|troubles| {
             let mut words: Vec<String> = troubles.iter().map(Trouble::to_string).collect();
@@ -164,20 +167,24 @@ async fn first_of(mut asked: JoinSet<Answer>) -> Answer {
 }
 
 /// Asks all addresses of a name, or the one that it is.
-async fn ask_host(common: Config, host: Host, port: u16, deadline: Instant) -> Answer {
+async fn ask_host(
+    common: Config,
+    (host, port, tls_name): (Host, u16, Option<String>),
+    deadline: Instant,
+) -> Answer {
     let mut doors = Vec::new();
     match host {
         Host::Unix(path) => {
             let mut config = common;
             config.host_path(&path).port(port);
-            doors.push(Door { config, named: path.display().to_string() });
+            doors.push(Door { config, named: path.display().to_string(), tls_name });
         }
         Host::Tcp(name) => {
             let away = |why: &dyn fmt::Display| vec![Trouble::Away(format!("{name}: {why}"))];
             let found = timeout_at(deadline, lookup_host((name.as_str(), port))).await;
             let found = found.map_err(|_| away(&"the name is not resolved in time"))?;
             for address in found.map_err(|error| away(&error))? {
-                doors.push(Door::at(common.clone(), address));
+                doors.push(Door::at(common.clone(), address, tls_name.clone()));
             }
         }
     }
@@ -198,19 +205,20 @@ async fn ask_host(common: Config, host: Host, port: u16, deadline: Instant) -> A
 pub(crate) struct Door {
     config: Config,
     named: String,
+    tls_name: Option<String>,
 }
 
 /// A connection that stands, and takes writes.
 pub(crate) type Entered = (Client, Driver);
 
 impl Door {
-    fn at(mut config: Config, address: SocketAddr) -> Self {
+    fn at(mut config: Config, address: SocketAddr, tls_name: Option<String>) -> Self {
         config.host(address.ip().to_string()).port(address.port());
-        Self { config, named: address.to_string() }
+        Self { config, named: address.to_string(), tls_name }
     }
 
     pub(super) async fn enter(&self) -> Result<Entered, Error> {
-        let (client, connection) = self.config.connect(NoTls).await?;
+        let (client, connection) = self.config.connect(Verified(self.tls_name.clone())).await?;
         let driver = Driver(tokio::spawn(async move {
             if let Err(error) = connection.await {
                 tracing::debug!(error = told(&error), "a connection to the database ended");

@@ -27,10 +27,15 @@ impl Etcd {
     /// The same with further words of its command line.
     pub(crate) fn start_with(folder: &Path, more: &[&str]) -> Self {
         let mut member = Self::start(folder);
-        member.kill();
-        member.arguments.extend(more.iter().map(|word| (*word).to_owned()));
-        member.start_again();
+        member.restart_with(more);
         member
+    }
+
+    /// Kills it, and starts it with further words of its command line.
+    pub(crate) fn restart_with(&mut self, more: &[&str]) {
+        self.kill();
+        self.arguments.extend(more.iter().map(|word| (*word).to_owned()));
+        self.start_again();
     }
 
     /// Adds a member to this one's cluster that has no vote: a learner, which serves no client.
