@@ -10,6 +10,7 @@ mod command;
 pub mod demo;
 mod print;
 mod progress;
+mod tls;
 
 use std::process::ExitCode;
 
@@ -23,6 +24,7 @@ pub use command::steer::{
 pub use command::{
     BackupCommand, Command, DemoArguments, RegisteredArguments, RouteCommand, Target,
 };
+pub use tls::trust;
 
 /// Runs an operator's command and prints its outcome.
 #[must_use]

@@ -11,6 +11,7 @@ pub mod applications;
 pub(crate) mod applied;
 pub mod capture;
 pub mod check;
+pub mod closed;
 pub mod database;
 pub mod file;
 pub mod listeners;
@@ -208,6 +209,7 @@ fn parse_part(
     resolve::password(&mut config, &mut findings);
     resolve::database_password(&mut config, &mut findings);
     resolve::queue_secrets(&mut config, &mut findings);
+    closed::read_tokens(&mut config, &mut findings);
     services::check(&mut config, &mut findings);
     storage::check(&mut config, &mut findings);
     config.application_names = applications::names(&config, compiled);
@@ -221,6 +223,7 @@ fn parse_part(
     tap::check(&config, &mut findings);
     listeners::check::check(&config, &mut findings);
     tls::check(&config, &mut findings);
+    closed::check(&config, &mut findings);
     admission::check(&config, &mut findings);
     trunk::install(&mut config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))

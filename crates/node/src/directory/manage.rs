@@ -126,6 +126,7 @@ impl Manager {
             let remedy = "add [users] with `file = \"users.toml\"`, and [registrar] with `domains`";
             return Err(format!("the configuration has no users: {remedy}"));
         };
+        crate::tls::own::adopt(config).map_err(|error| format!("[tls]: {error}"))?;
         let (domains, database) = (registrar.domains.clone(), Database::of(section)?);
         let fixed = section.configuration.is_none().then(|| config.user.clone());
         let fixed = entries::accounts(fixed.unwrap_or_default(), &domains).unwrap_or_default();
