@@ -13,11 +13,14 @@ use crate::user::Name;
 use crate::verdict::{Stop, forbidden};
 
 /// What a carrier shows or bills by, if it comes from us.
-const OF_PEERS: [&str; 7] = [
+const OF_PEERS: [&str; 10] = [
     "P-Asserted-Identity",
     "P-Preferred-Identity",
     "Remote-Party-ID",
     "P-Charging-Vector",
+    "P-Charging-Function-Addresses",
+    "P-Served-User",
+    "P-Visited-Network-ID",
     "P-Charge-Info",
     "Diversion",
     "History-Info",

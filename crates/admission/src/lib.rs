@@ -16,6 +16,7 @@ mod emergency;
 #[cfg(test)]
 mod fuzzed;
 mod guesses;
+mod ims;
 mod known;
 mod login;
 mod nonce;

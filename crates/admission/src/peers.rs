@@ -11,8 +11,17 @@ use vocab::Peer;
 use crate::trunk::TrunkPeer;
 use crate::user::Bounds;
 
-/// How the header lines begin that tell who somebody really is.
-const ASSERTING: [&[u8]; 2] = [b"P-Asserted-Identity:", b"Remote-Party-ID:"];
+/// How the header lines begin that tell who somebody really is, where that is, and how the call is
+/// charged (RFC 3325 §5, RFC 5502 §7.2, RFC 7315 §4).
+const ASSERTING: [&[u8]; 7] = [
+    b"P-Asserted-Identity:",
+    b"Remote-Party-ID:",
+    b"P-Served-User:",
+    b"P-Charging-Vector:",
+    b"P-Charging-Function-Addresses:",
+    b"P-Access-Network-Info:",
+    b"P-Visited-Network-ID:",
+];
 
 /// The port of a sender that is no peer, whatever its host is.
 const NO_PEER: u16 = 0;
@@ -61,6 +70,8 @@ pub struct TrustedPeer {
     pub networks: Vec<Network>,
     /// It stands in front of phones, which log in for their calls, too.
     pub is_for_phones: bool,
+    /// It is an IMS core, and Rehome is its application server.
+    pub is_ims: bool,
     /// How many calls it may make.
     pub bounds: Bounds,
     /// The destinations that the routes take from it.

@@ -106,7 +106,9 @@ impl Admission {
             request.uri = uri;
         }
         let emergency = emergency::number(request, &config).filter(|_| !arrived.is_for_a_dialog);
-        let mut admitted = if request.method == Method::Register && config.has_users() {
+        // The REGISTER of an IMS core tells of a registration there, and makes none here.
+        let is_ims = peer.is_some_and(|peer| peer.is_ims);
+        let mut admitted = if request.method == Method::Register && config.has_users() && !is_ims {
             self.register(request, arrived, stats)?
         } else if is_open {
             peer.map(|peer| self.of_peer(request, peer)).unwrap_or_default()
@@ -122,6 +124,7 @@ impl Admission {
         identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
         stats.emergencies += u64::from(identity.is_emergency);
         if let Some(number) = emergency.filter(|_| !is_open || !request.uri.is_sip())
+            && !(is_ims && request.uri.scheme().eq_ignore_ascii_case(b"tel"))
             && let Some(uri) = emergency::uri(number, &request.uri, &config)
         {
             request.uri = uri;
@@ -135,6 +138,9 @@ impl Admission {
         }
         self.clean(&mut request.headers, arrived.source);
         claims::assert(&mut request.headers, identity);
+        if is_ims {
+            crate::ims::session(request).write(&mut request.headers);
+        }
         quota::add(&mut admitted, request, arrived, &config);
         Ok(admitted)
     }

@@ -1,6 +1,7 @@
 //! The stage with requests made by hand, on a clock that is set by hand.
 
 mod calling;
+mod ims;
 mod logging_in;
 mod trunks;
 

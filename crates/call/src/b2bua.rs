@@ -250,6 +250,9 @@ impl Stepper<'_> {
             headers::apply(&leg.edits, &mut outgoing.request.headers);
         }
         let login = crate::trunk::prepare(self, leg, &mut outgoing, is_in_dialog);
+        if !is_in_dialog {
+            crate::stir_shaken::mark(self, leg, purpose, &mut outgoing.request);
+        }
         let may_leave = is_in_dialog || sips::secure(self.call, purpose, &mut outgoing);
         let way_back = WayBack::of(self, leg, &outgoing.to);
         let (now, timers) = (self.now, &self.setting.timers);

@@ -177,6 +177,9 @@ pub(crate) fn apply(edits: &[Edit], headers: &mut Headers) {
             own_contact::edit(headers, value.as_deref().unwrap_or_default());
             continue;
         }
+        if name.eq_ignore_ascii_case(interface::identity::VERDICT.as_bytes()) {
+            continue;
+        }
         let name = HeaderName::parse(name);
         headers.remove(&name);
         if let Some(value) = value {

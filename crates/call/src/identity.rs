@@ -38,7 +38,8 @@ pub(crate) fn asserted(first: Option<&Request>, edits: &[Edit]) -> Vec<Edit> {
         let name = Bytes::copy_from_slice(name.as_bytes());
         (!value.is_empty()).then(|| Edit { name, value: Some(value.into()) })
     });
-    copies.into_iter().flatten().chain(edits.iter().cloned()).collect()
+    let copies = copies.into_iter().chain([first.and_then(crate::ims::charging_vector)]);
+    copies.flatten().chain(edits.iter().cloned()).collect()
 }
 
 /// Gives a request the URI that an application has chosen. Another callee is that application's
@@ -49,7 +50,7 @@ pub(crate) fn retarget(request: &mut Request, uri: Uri) {
     let barred = barred.map(|identity| (identity, callee(request)));
     request.uri = uri;
     if let Some((identity, _)) = barred.filter(|(_, dialled)| *dialled != callee(request)) {
-        Identity { is_barred: false, ..identity }.write(&mut request.headers);
+        Identity { is_barred: false, ..identity }.rewrite(&mut request.headers);
     }
 }
 

@@ -36,7 +36,9 @@ impl Known<'_> {
         // request against ongoing transactions. If the From tag, Call-ID, and CSeq exactly match
         // those associated with an ongoing transaction, but the request does not match that
         // transaction …, the UAS core SHOULD generate a 482 (Loop Detected) response".
-        let is_merged = self.call.local.servings.iter().any(|serving| is_merged(serving, request))
+        let mut servings = self.call.local.servings.iter();
+        let is_merged = servings
+            .any(|serving| is_merged(serving, request) && !crate::ims::spirals(serving, request))
             || self.call.crossing.legs.iter().any(|leg| was_begun_by(leg, request));
         if is_merged {
             return Some(Answer::new(StatusCode::LOOP_DETECTED));
@@ -194,6 +196,9 @@ impl Stepper<'_> {
 
     /// Lets a servlet decide about a first request.
     pub(crate) fn ask_servlet(&mut self, application: u16, serving: u16, request: &Request) {
+        if crate::ims::serves(self, application, serving, request) {
+            return;
+        }
         if let Some(reply) = crate::identity::barred(application, request) {
             return self.decide(serving, request, Decision::Respond(reply));
         }

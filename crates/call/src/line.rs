@@ -16,7 +16,7 @@ use crate::{Destination, Flow, Peer, Transport};
 const NAME_BYTES_MAX: usize = 256;
 
 /// Begins the word of an identity that names the phone for which a request was aimed.
-const AIMED: &str = " aimed=";
+pub(crate) const AIMED: &str = " aimed=";
 
 /// The way to a peer, with what is needed to find that peer again.
 #[derive(Clone, Debug, PartialEq, Eq)]

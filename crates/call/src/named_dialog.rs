@@ -106,7 +106,7 @@ impl Call {
                 aimed.uri = Uri::parse(&dialog.target).ok()?.without_headers();
                 if let Some(sender) = Identity::of(&aimed.headers) {
                     Identity { replaces_at: self.party_at(leg), ..sender }
-                        .write(&mut aimed.headers);
+                        .rewrite(&mut aimed.headers);
                 }
                 if let Some(line) = &dialog.line {
                     line.hand_on(&mut aimed.headers);

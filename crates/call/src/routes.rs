@@ -4,7 +4,7 @@
 //! it says where the request is to go then. An IMS core sends calls to an application server so,
 //! and wants them back: the second entry is its own. Whoever could name any place there could have
 //! us send to hosts that only we reach, so that without an order of the operator no other is
-//! followed.
+//! followed. A peer with `ims = true` is such an order.
 
 use std::net::SocketAddr;
 
@@ -29,6 +29,10 @@ impl Known<'_> {
         let routes = request.headers.route().ok()?;
         let next = &routes.get(1)?.uri;
         let sender = self.call.local.serving(serving)?.peer()?;
+        if interface::Ims::is_in(&request.headers) {
+            let has_address = next.host()?.ip().is_some();
+            return back_to(sender, next).filter(|_| has_address).or_else(|| destination(next));
+        }
         back_to(sender, next).or_else(|| destination(next).filter(|_| self.setting.follows_routes))
     }
 }

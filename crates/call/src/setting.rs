@@ -10,7 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use interface::host::Deployed;
+use interface::identity::Identity;
 use servlet::Application;
+use sip_message::Headers;
 use sip_message::Host;
 use vocab::{Instant, SiteId, TokenSecret, WallTime};
 
@@ -77,11 +79,17 @@ pub struct Setting {
     pub follows_routes: bool,
     /// The accounts with carriers.
     pub trunks: Vec<trunk::Trunk>,
+    /// `None` where no calls are signed.
+    pub attests: Option<Arc<Attests>>,
     /// `None` without relays.
     pub media: Option<sound::MediaSetting>,
     /// Bounds on one call.
     pub limits: CallLimits,
 }
+
+/// Says in one word what can be attested of an INVITE that is about to leave with these headers,
+/// from who its caller was found to be (RFC 8588 §4). It reads nothing but its arguments.
+pub type Attests = dyn Fn(Option<&Identity>, &Headers) -> &'static str + Send + Sync;
 
 impl Setting {
     /// A setting with default timers and bounds.
@@ -114,6 +122,7 @@ impl Setting {
             phones: crate::PhoneSetting::default(),
             follows_routes: false,
             trunks: Vec::new(),
+            attests: None,
             media: None,
             limits: CallLimits::default(),
         }

@@ -12,6 +12,32 @@ use sip_message::{Bytes, HeaderName, Headers};
 /// The name of the header.
 pub static HEADER: HeaderName = HeaderName::Other(Bytes::from_static(b"Rehome-Identity"));
 
+/// How the words begin that tell what an IMS core has said.
+const IMS: &str = "ims";
+/// How the words begin that tell what the verification of STIR/SHAKEN has found.
+const STIR: &str = "stir-";
+/// The word with the `verstat` of a call that was verified.
+pub const VERSTAT: &str = "stir-verstat";
+/// The word with the attestation of a call that has passed the verification.
+pub const ATTESTATION: &str = "stir-attestation";
+/// An application that sets this header for the leg `next` sends none. Its value is a `verstat`,
+/// and perhaps a space and an attestation; these become part of the caller's identity.
+pub const VERDICT: &str = "Rehome-Verstat";
+
+/// The text of one word in the value of the header.
+#[must_use]
+pub fn word<'a>(value: &'a [u8], name: &str) -> Option<&'a str> {
+    let mut words = str::from_utf8(value).ok()?.split(' ');
+    words.find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
+}
+
+/// Puts words, of which each ends with a space, before those that the header has.
+pub(crate) fn prepend(headers: &mut Headers, words: &str) {
+    let others = headers.get(&HEADER).map_or(&[][..], |value| value);
+    let value = [words.as_bytes(), others].concat();
+    headers.set(HEADER.clone(), value.trim_ascii_end().to_vec());
+}
+
 /// What is known of the sender of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
@@ -85,6 +111,15 @@ impl Identity {
         }
         value.pop();
         headers.set(HEADER.clone(), value);
+    }
+
+    /// Writes the header anew, and keeps what it says of IMS and of STIR/SHAKEN.
+    pub fn rewrite(&self, headers: &mut Headers) {
+        let before = headers.get(&HEADER).cloned().unwrap_or_default();
+        let words = str::from_utf8(&before).unwrap_or_default().split(' ');
+        let kept = words.filter(|it| it.starts_with(IMS) || it.starts_with(STIR));
+        self.write(headers);
+        prepend(headers, &kept.flat_map(|word| [word, " "]).collect::<String>());
     }
 
     /// The URI of the caller, if more is known of it than its From.

@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 use sip_message::{HeaderName, Uri};
 
+use crate::Ims;
 use crate::identity::{self, Identity};
 
 /// A request of a phone.
@@ -25,6 +26,9 @@ pub struct Request {
     /// Whose phone it goes to, if it replaces or joins a call of Rehome and users log in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces_at: Option<String>,
+    /// What the IMS core says of it, if it comes from a peer with `ims = true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ims: Option<Box<Ims>>,
     /// Name and value of each header line, in their order.
     pub headers: Vec<(String, String)>,
     /// The body.
@@ -46,6 +50,13 @@ pub struct Caller {
     /// The name of the trusted peer that the request came from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
+    /// What STIR/SHAKEN says of the caller's number, where calls are verified:
+    /// `TN-Validation-Passed`, `TN-Validation-Failed` or `No-TN-Validation`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verstat: Option<String>,
+    /// `A`, `B` or `C`: how well the carrier who signed knows the caller, if the call has passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attestation: Option<String>,
 }
 
 impl Request {
@@ -69,12 +80,15 @@ impl Request {
 impl From<&sip_message::Request> for Request {
     fn from(request: &sip_message::Request) -> Self {
         let identity = Identity::of(&request.headers).unwrap_or_default();
+        let words = request.headers.get(&identity::HEADER).map_or(&[][..], |value| value);
         let uri = identity.uri().and_then(|uri| uri.parse().ok());
         let caller = uri.or_else(|| Some(request.headers.from().ok()?.uri)).map(|uri| Caller {
             user: user_of(&uri),
             uri: text(uri.as_bytes()),
             proven: identity.is_proven,
             peer: identity.peer,
+            verstat: identity::word(words, identity::VERSTAT).map(Into::into),
+            attestation: identity::word(words, identity::ATTESTATION).map(Into::into),
         });
         let headers = request.headers.iter().filter(|(name, _)| **name != identity::HEADER);
         Self {
@@ -84,6 +98,7 @@ impl From<&sip_message::Request> for Request {
             caller: caller.unwrap_or_default(),
             emergency: identity.is_emergency,
             replaces_at: identity.replaces_at,
+            ims: Ims::read(words).map(Box::new),
             headers: headers.map(|(name, value)| (text(name.as_bytes()), text(value))).collect(),
             body: text(&request.body),
         }

@@ -18,6 +18,7 @@ use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::time::Duration;
 
 use call::Account;
+use interface::identity::{ATTESTATION, VERSTAT};
 use serde_json::json;
 use servlet::EndReason;
 use vocab::{Epoch, Instant};
@@ -251,6 +252,14 @@ fn line(account: &Account, epoch: Epoch, now: Instant, wall: u64) -> String {
             "source": identity.source,
             "emergency": identity.is_emergency,
         });
+        for (field, word) in [("verstat", VERSTAT), ("attestation", ATTESTATION)] {
+            if let Some(text) = interface::identity::word(&account.identity, word) {
+                record["identity"][field] = text.into();
+            }
+        }
+        if let Some(ims) = interface::Ims::read(&account.identity) {
+            record["ims"] = json!(ims);
+        }
     }
     format!("{record}\n")
 }

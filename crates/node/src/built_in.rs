@@ -29,13 +29,20 @@ fn chain(config: &Config) -> Vec<Deployed> {
     all.into_iter().flatten().collect()
 }
 
-/// Adds them to the end of the chain.
+/// Adds them to the end of the chain, and the verification of callers to its beginning.
 pub(crate) fn install(config: &Config, setting: &mut Setting) {
     let built_in = chain(config);
     if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early) {
         setting.early.extend(built_in.iter().map(|deployed| call::number_of(&deployed.name)));
     }
     setting.chain.extend(built_in);
+    // All applications are to see what the verification has found, also those of the operator.
+    if let Some(verification) = crate::stir_shaken::application(config) {
+        if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early) {
+            setting.early.insert(call::number_of(&verification.name));
+        }
+        setting.chain.insert(0, verification);
+    }
     setting.packages.clone_from(&config.packages.0);
     // Behind a chain a call has a record of its own, from which the registrations are asked for.
     if let Some(registrar) = &config.registrar

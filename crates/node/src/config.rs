@@ -27,6 +27,7 @@ pub mod ring;
 pub mod services;
 pub mod source;
 pub mod spill;
+pub mod stir_shaken;
 pub mod storage;
 pub mod tap;
 pub mod tls;
@@ -149,6 +150,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     tls::check(&config, &mut findings);
     admission::check(&config, &mut findings);
     trunk::install(&mut config, &mut findings);
+    stir_shaken::check(&config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))
 }
 

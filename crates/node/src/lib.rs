@@ -76,6 +76,8 @@ mod site;
 mod sound_file;
 mod start_count;
 mod status;
+mod stir_certificate;
+mod stir_shaken;
 mod storage;
 mod streams;
 mod tap;

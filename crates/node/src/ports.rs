@@ -32,6 +32,7 @@ use crate::failure;
 use crate::flights::{Flights, Unadmitted};
 use crate::media::{self, Media};
 use crate::seldom::Seldom;
+use crate::stir_shaken::{self, StirShaken, Verifier};
 use crate::storage::{self, Storage};
 use http::Http;
 use sql::Sql;
@@ -48,6 +49,7 @@ pub(crate) struct Ports {
     /// It answers at once, and so needs no port.
     pub(crate) directory: Directory,
     pub(crate) media: Option<Arc<Media>>,
+    pub(crate) stir_shaken: StirShaken,
     services: BTreeMap<String, Arc<Port>>,
     servers: BTreeMap<String, Arc<Port>>,
     runtime: Handle,
@@ -66,6 +68,7 @@ struct Port {
 }
 
 enum Way {
+    Verifier(Arc<Verifier>),
     Http(Http),
     Sql(Box<Sql>),
     Storage(Storage, Trouble),
@@ -83,6 +86,11 @@ impl Ports {
         if let Some((storage, section)) = config.opened_storage()?.zip(config.storage.as_ref()) {
             let way = Way::Storage(storage, Trouble::at(section.shown()));
             services.insert(STORAGE.into(), Port::new("service", STORAGE, way, IN_FLIGHT_MAX));
+        }
+        let stir_shaken = StirShaken::open(config)?;
+        if let Some(way) = stir_shaken.verifier.clone().map(Way::Verifier) {
+            let name = stir_shaken::NAME;
+            services.insert(name.into(), Port::new("service", name, way, stir_shaken::WAITING_MAX));
         }
         let mut servers = BTreeMap::new();
         for server in config.servers() {
@@ -106,6 +114,7 @@ impl Ports {
         Ok(Self {
             directory,
             media,
+            stir_shaken,
             services,
             servers,
             runtime: Handle::current(),
@@ -143,6 +152,7 @@ impl Ports {
         let events = self.events.clone();
         self.runtime.spawn(async move {
             let result = match &port.way {
+                Way::Verifier(verifier) => Some(Box::pin(verifier.answer(&question.body)).await),
                 Way::Http(http) => http.ask(&question).await,
                 // Boxed, so that the task of every question is not as large as this future.
                 Way::Sql(sql) => Box::pin(sql.ask(&question)).await,
@@ -198,6 +208,7 @@ impl Port {
 
     fn status(&self) -> PortStatus {
         let addresses = match &self.way {
+            Way::Verifier(_) => Vec::new(),
             Way::Http(http) => http.addresses(),
             Way::Sql(sql) => vec![sql.address()],
             Way::Storage(_, trouble) => vec![trouble.status(String::new())],

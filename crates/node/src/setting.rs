@@ -197,6 +197,7 @@ pub(crate) fn engine(
     setting.accounts = config.accounting.is_some();
     setting.trunks = config.trunk.iter().filter_map(|trunk| trunk.resolved(config)).collect();
     setting.media = media(config);
+    setting.attests = crate::stir_shaken::attests(config);
     if let Some(rules) = config.users.as_ref().and(crate::config::admission::resolved(config)) {
         setting.is_trusted = Some(Arc::new(move |address| rules.peers.at(address).is_some()));
     }
@@ -292,6 +293,7 @@ fn applications(config: &Config) -> Vec<Arc<dyn Application>> {
     // Without routes, calls that no other application takes are refused.
     let has_others =
         registrar.is_some() || config.notifier.is_some() || !config.installed.0.is_empty();
+    let has_others = has_others || config.peer.iter().any(|peer| peer.ims);
     let closed = || applications::b2bua::Config { is_closed: true, ..Default::default() };
     let Some(b2bua) = b2bua.or(has_others.then(closed)) else { return Vec::new() };
     let mut all: Vec<Arc<dyn Application>> = vec![Arc::new(B2bua::new(b2bua))];

@@ -64,6 +64,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.counters.extend(site.notices.counters_of_phones());
         status.directory = seat.ports.directory.status();
         seat.ports.directory.count(&mut status.counters);
+        seat.ports.stir_shaken.count(&mut status.counters);
         status.next_hops = next_hops::of(&seat.hops, now);
         status.trunks = seat.trunks.status(now);
         status.ports = seat.ports.status();

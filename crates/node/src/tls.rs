@@ -46,7 +46,7 @@ pub(crate) const ENDS_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
 
 /// What a file was when it was read: another moment, size or inode means another content.
 /// The last number counts the orders to read files again.
-type Mark = Option<(i64, i64, u64, u64, u64)>;
+pub(crate) type Mark = Option<(i64, i64, u64, u64, u64)>;
 
 /// Which file cannot be used, and why.
 #[derive(Debug)]
@@ -204,7 +204,10 @@ impl Material {
     }
 }
 
-fn private_key(word: &'static str, path: &Path) -> Result<PrivateKeyDer<'static>, Unusable> {
+pub(crate) fn private_key(
+    word: &'static str,
+    path: &Path,
+) -> Result<PrivateKeyDer<'static>, Unusable> {
     PrivateKeyDer::from_pem_slice(&read(word, path)?).map_err(|error| Unusable {
         word,
         what: match error {
@@ -223,7 +226,10 @@ pub(crate) fn roots(word: &'static str, path: &Path) -> Result<Arc<RootCertStore
     Ok(Arc::new(roots))
 }
 
-fn certificates(word: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Unusable> {
+pub(crate) fn certificates(
+    word: &'static str,
+    path: &Path,
+) -> Result<Vec<CertificateDer<'static>>, Unusable> {
     let text = read(word, path)?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     let all = all.map_err(|error| Unusable { word, what: damaged(path, &error) })?;
@@ -262,7 +268,7 @@ fn read(word: &'static str, path: &Path) -> Result<Vec<u8>, Unusable> {
 }
 
 /// It takes the moment of the last change of any kind, so that mended permissions count too.
-fn mark(path: &Path) -> Mark {
+pub(crate) fn mark(path: &Path) -> Mark {
     let meta = std::fs::metadata(path).ok()?;
     Some((meta.ctime(), meta.ctime_nsec(), meta.size(), meta.ino(), crate::reread::orders()))
 }

@@ -42,7 +42,7 @@ mod users;
 
 pub use bytes::{self, Bytes};
 pub use interface::{
-    Application, Begin, Body, CALLER, Call, Caller, Event, EventKind, Key, LegState, NEXT,
+    Application, Begin, Body, CALLER, Call, Caller, Event, EventKind, Ims, Key, LegState, NEXT,
     NoSettings, REGISTRATIONS, RESOURCES, Refused, RefusedKind, Relay, Reply, Request, STORAGE,
     Target, USERS, Unanswered, Value, Verb, Why, json,
 };

@@ -375,8 +375,34 @@ export interface Caller {
   uri: string;
   /** Whether the caller is a user who has proven the password. */
   proven: boolean;
+  /** `A`, `B` or `C`: how well the carrier who signed knows the caller, if the call has passed. */
+  attestation?: string | null;
   /** The name of the trusted peer that the request came from. */
   peer?: string | null;
+  /**
+   * What STIR/SHAKEN says of the caller's number, where calls are verified: `TN-Validation-
+   * Passed`, `TN-Validation-Failed` or `No-TN-Validation`.
+   */
+  verstat?: string | null;
+}
+
+/** What an IMS core says of a request. */
+export interface Ims {
+  /**
+   * `orig` if the served user sends the request, `term` if that user is to get it, `orig-cdiv`
+   * if that user has forwarded it, and `register` if it tells of that user's registration.
+   */
+  session: string;
+  /** The URI of the subscriber whose services are asked for. */
+  served_user: string;
+  /** The id by which all charging records of the session are matched (`icid-value`). */
+  icid?: string | null;
+  /** The operator that the request comes from (`orig-ioi`). */
+  orig_ioi?: string | null;
+  /** Whether that subscriber is registered, if the core says so. */
+  registered?: boolean | null;
+  /** The operator that it goes to (`term-ioi`). */
+  term_ioi?: string | null;
 }
 
 /** A request of a phone. */
@@ -395,6 +421,8 @@ export interface Request {
   body: string;
   /** Whether it calls an emergency number. Let such a call pass, whoever makes it. */
   emergency?: boolean;
+  /** What the IMS core says of it, if it comes from a peer with `ims = true`. */
+  ims?: Ims | null;
   /** Whose phone it goes to, if it replaces or joins a call of Rehome and users log in. */
   replaces_at?: string | null;
 }

@@ -65,6 +65,7 @@ impl Chain<'_, '_> {
             crate::identity::retarget(&mut request, Uri::parse(&first.uri).ok()?);
         }
         headers::apply(&first.edits, &mut request.headers);
+        crate::stir_shaken::write_verdict(&first.edits, &mut request.headers);
         Some(request)
     }
 
@@ -93,6 +94,9 @@ impl Chain<'_, '_> {
         let uri = if member.next_uri.is_empty() { before.uri } else { member.next_uri.clone() };
         let first = First { uri, edits: member.edits_of(NEXT), ..before };
         let request = self.first_request(&first)?;
+        if let To::Leg { leg } = caller {
+            crate::stir_shaken::keep_verdict(&mut self.step.call.crossing, leg, &request);
+        }
         let leaves = (wants_to_leave || self.hears_nothing(at)) && self.may_leave(at);
         let member = self.member(at);
         member.counter = member.counter.wrapping_add(1);

@@ -17,6 +17,7 @@ pub(crate) fn is_for_it(servlet: u16, request: &Request) -> bool {
     servlet == REGISTRAR
         && request.method == Method::Register
         && request.headers.contains(&interface::identity::HEADER)
+        && !interface::Ims::is_in(&request.headers)
 }
 
 /// Equal for the repetitions of a request.

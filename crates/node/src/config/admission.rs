@@ -89,6 +89,9 @@ pub struct Trusted {
     /// It stands in front of phones, which log in for their calls, too.
     #[serde(default)]
     pub login: bool,
+    /// It is an IMS core, and Rehome is its application server.
+    #[serde(default)]
+    pub ims: bool,
     /// Calls from it at once.
     pub calls_max: Option<u32>,
     /// Calls from it that begin within a minute.
@@ -129,6 +132,7 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         name: peer.name.clone(),
         networks: peer.address.all().iter().filter_map(|text| text.parse().ok()).collect(),
         is_for_phones: peer.login,
+        is_ims: peer.ims,
         bounds: Bounds { calls_max: peer.calls_max, calls_per_minute: peer.calls_per_minute },
         dial: peer.dial.clone(),
         trunk: None,
@@ -203,6 +207,10 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
         if peer.login && config.users.is_none() {
             let what = "there are no users who could log in".into();
             findings.mistake(&path("login"), what, "add `[users]`, or remove `login`");
+        }
+        if peer.login && peer.ims {
+            let what = "the subscribers of an IMS core log in there, and not here".into();
+            findings.mistake(&path("ims"), what, "remove `login` or `ims`");
         }
         check_addresses(&path("address"), peer.address.all(), &mut taken, findings);
         check_destinations(&path("dial"), peer.dial.as_deref().unwrap_or_default(), findings);

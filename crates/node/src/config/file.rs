@@ -156,6 +156,8 @@ pub struct Config {
     /// Accounts with carriers.
     #[serde(default)]
     pub trunk: Vec<super::trunk::Trunk>,
+    /// Calls are signed, and those of others verified.
+    pub stir_shaken: Option<super::stir_shaken::Section>,
     /// Users that are registered here.
     pub registrar: Option<Registrar>,
     /// Who may begin what.

@@ -117,7 +117,8 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
         );
     }
     let Some(b2bua) = &config.b2bua else {
-        if config.installed.taking_calls().is_empty() {
+        // The calls of an IMS core go back to it.
+        if config.installed.taking_calls().is_empty() && !config.peer.iter().any(|it| it.ims) {
             let what = match config.users {
                 Some(_) => "no [b2bua] section: calls to outside and emergency numbers are refused",
                 None => "no [b2bua] section: calls that begin are refused",

@@ -161,7 +161,7 @@ impl Trunk {
 }
 
 /// `name@domain` of a user whose domain may be left out.
-fn user_of(config: &Config, text: &str) -> Option<String> {
+pub(super) fn user_of(config: &Config, text: &str) -> Option<String> {
     let text = text.strip_prefix("sip:").unwrap_or(text);
     let at_home = || Some((text, config.registrar.as_ref()?.domains.first()?.as_str()));
     text.split_once('@').or_else(at_home).map(|(name, domain)| address(name, domain))

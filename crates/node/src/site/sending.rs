@@ -49,6 +49,10 @@ impl EngineSeat {
             Some(peers) => peers.shown_to(to.addr, bytes),
             None => bytes,
         };
+        let bytes = match &mut self.ports.stir_shaken.signer {
+            Some(signer) => signer.leaving(to.addr, bytes),
+            None => bytes,
+        };
         self.refusals.note(now, to.addr, &bytes);
         self.capture.iter().for_each(|capture| capture.leaves(to, &bytes));
         self.transmitted += 1;

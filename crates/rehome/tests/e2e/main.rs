@@ -15,6 +15,7 @@ mod billing;
 mod bounds;
 mod boxes;
 mod bulk_wake;
+mod carriers;
 mod cli;
 mod console;
 mod disaster;

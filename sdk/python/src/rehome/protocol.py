@@ -429,8 +429,13 @@ class Caller:
     that of the From header. It is given even if the caller asks for `Privacy`."""
     proven: bool
     """Whether the caller is a user who has proven the password."""
+    attestation: str | None = None
+    """`A`, `B` or `C`: how well the carrier who signed knows the caller, if the call has passed."""
     peer: str | None = None
     """The name of the trusted peer that the request came from."""
+    verstat: str | None = None
+    """What STIR/SHAKEN says of the caller's number, where calls are verified: `TN-Validation-
+    Passed`, `TN-Validation-Failed` or `No-TN-Validation`."""
 
     @classmethod
     def read(cls, data: Any) -> Caller:
@@ -438,7 +443,39 @@ class Caller:
             user=data["user"],
             uri=data["uri"],
             proven=data["proven"],
+            attestation=data.get("attestation"),
             peer=data.get("peer"),
+            verstat=data.get("verstat"),
+        )
+
+
+@dataclass(frozen=True)
+class Ims:
+    """What an IMS core says of a request."""
+
+    session: str
+    """`orig` if the served user sends the request, `term` if that user is to get it, `orig-cdiv` if
+    that user has forwarded it, and `register` if it tells of that user's registration."""
+    served_user: str
+    """The URI of the subscriber whose services are asked for."""
+    icid: str | None = None
+    """The id by which all charging records of the session are matched (`icid-value`)."""
+    orig_ioi: str | None = None
+    """The operator that the request comes from (`orig-ioi`)."""
+    registered: bool | None = None
+    """Whether that subscriber is registered, if the core says so."""
+    term_ioi: str | None = None
+    """The operator that it goes to (`term-ioi`)."""
+
+    @classmethod
+    def read(cls, data: Any) -> Ims:
+        return cls(
+            session=data["session"],
+            served_user=data["served_user"],
+            icid=data.get("icid"),
+            orig_ioi=data.get("orig_ioi"),
+            registered=data.get("registered"),
+            term_ioi=data.get("term_ioi"),
         )
 
 
@@ -460,6 +497,8 @@ class Request(HasHeaders):
     """The body."""
     emergency: bool = False
     """Whether it calls an emergency number. Let such a call pass, whoever makes it."""
+    ims: Ims | None = None
+    """What the IMS core says of it, if it comes from a peer with `ims = true`."""
     replaces_at: str | None = None
     """Whose phone it goes to, if it replaces or joins a call of Rehome and users log in."""
 
@@ -473,6 +512,7 @@ class Request(HasHeaders):
             headers=[tuple(item) for item in data["headers"]],
             body=data["body"],
             emergency=data.get("emergency", False),
+            ims=data.get("ims") and Ims.read(data.get("ims")),
             replaces_at=data.get("replaces_at"),
         )
 

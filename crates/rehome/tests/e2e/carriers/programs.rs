@@ -1,0 +1,62 @@
+//! Programs of others that run beside a test, and the blocks of a page that they are run with.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use crate::harness::stage::Stage;
+
+/// It is killed with its children when this is dropped.
+pub(super) struct Running {
+    child: Child,
+    log: PathBuf,
+}
+
+impl Running {
+    pub(super) fn start(stage: &Stage, name: &str, command: &mut Command) -> Self {
+        let log = stage.path(&format!("{name}.log"));
+        let file = File::create(&log).expect("the test's folder is writable");
+        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).spawn();
+        Self { child: child.expect("`xtask test` installs it"), log }
+    }
+
+    pub(super) fn kamailio(stage: &Stage, name: &str, file: &Path, more: &[&str]) -> Self {
+        let mut command = Command::new("kamailio");
+        command.args(["-DD", "-E", "--atexit=no"]).args(more).arg("-f").arg(file);
+        Self::start(
+            stage,
+            name,
+            command.arg("-Y").arg(stage.folder()).arg("-w").arg(stage.folder()),
+        )
+    }
+
+    /// What follows this word in the lines that Kamailio's script has logged.
+    pub(super) fn told(&self, word: &str) -> Vec<String> {
+        let log = std::fs::read(&self.log).unwrap_or_default();
+        let (log, word) = (String::from_utf8_lossy(&log), format!("<script>: {word}: "));
+        log.lines().filter_map(|line| Some(line.split_once(&word)?.1.to_owned())).collect()
+    }
+}
+
+impl Drop for Running {
+    /// Kamailio with Diameter takes a minute to end by itself. It is stopped first, so that it
+    /// starts no child after they are listed.
+    fn drop(&mut self) {
+        let id = self.child.id().to_string();
+        let _stopped = Command::new("kill").args(["-STOP", &id]).status();
+        let is_its = |process: &String| {
+            let status = std::fs::read_to_string(format!("/proc/{process}/status"));
+            status.is_ok_and(|status| status.contains(&format!("\nPPid:\t{id}\n")))
+        };
+        let all = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+        let children = all.filter_map(|it| it.file_name().into_string().ok()).filter(is_its);
+        let _killed = Command::new("kill").arg("-KILL").args(children).arg(&id).status();
+        let _ended = self.child.wait();
+    }
+}
+
+/// The first block of a page that is in this language.
+pub(super) fn block<'a>(page: &'a str, language: &str) -> &'a str {
+    let (_, rest) = page.split_once(&format!("```{language}\n")).expect("the page has the block");
+    rest.split_once("```").expect("a block ends").0
+}
