@@ -31,6 +31,7 @@ pub mod services;
 pub mod site_file;
 pub mod source;
 pub mod spill;
+pub mod stir_shaken;
 pub mod storage;
 pub mod tap;
 pub mod tls;
@@ -226,6 +227,7 @@ fn parse_part(
     closed::check(&config, &mut findings);
     admission::check(&config, &mut findings);
     trunk::install(&mut config, &mut findings);
+    stir_shaken::check(&config, &mut findings);
     findings.into_result().map(|warnings| (config, warnings))
 }
 
