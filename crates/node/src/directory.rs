@@ -6,13 +6,14 @@
 //!
 //! ```text
 //! [[user]] of the configuration ─► a thread ─► Kept ─┬─► who logs in (`engine::Output::WhoIs`)
-//! a file, SQLite or PostgreSQL ──► a thread ─► Kept ─┴─► applications (`interface::USERS`)
+//! a file, a database or LDAP ────► a thread ─► Kept ─┴─► applications (`interface::USERS`)
 //! ```
 
 mod change;
 mod database;
 mod edit;
 mod kept;
+mod ldap;
 mod manage;
 mod postgres;
 mod rows;

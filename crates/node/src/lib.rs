@@ -38,6 +38,7 @@ mod failure;
 mod flights;
 mod hops;
 mod keep_file;
+mod ldap;
 mod link;
 mod log_budget;
 mod media;
@@ -85,5 +86,6 @@ mod tls;
 mod trunks;
 mod udp;
 mod witness_shell;
+mod xml;
 
 pub use serve::serve;

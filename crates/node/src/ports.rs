@@ -6,10 +6,12 @@
 //!
 //! ```text
 //! Output::Ask ─► admitted? ─► a task ─┬─ http: one address after the other ─┬─► Event::Replied
-//!                (flights)            └─ sql: one transaction ──────────────┘
+//!                (flights)            ├─ ldap: one search ──────────────────┤
+//!                                     └─ sql: one transaction ──────────────┘
 //! ```
 
 mod http;
+mod ldap;
 mod sql;
 mod step_client;
 mod trouble;
@@ -34,6 +36,7 @@ use crate::media::{self, Media};
 use crate::seldom::Seldom;
 use crate::storage::{self, Storage};
 use http::Http;
+use ldap::Ldap;
 use sql::Sql;
 use trouble::Trouble;
 
@@ -67,6 +70,7 @@ struct Port {
 
 enum Way {
     Http(Http),
+    Ldap(Ldap),
     Sql(Box<Sql>),
     Storage(Storage, Trouble),
 }
@@ -146,6 +150,7 @@ impl Ports {
                 Way::Http(http) => http.ask(&question).await,
                 // Boxed, so that the task of every question is not as large as this future.
                 Way::Sql(sql) => Box::pin(sql.ask(&question)).await,
+                Way::Ldap(ldap) => Box::pin(ldap.ask(&question)).await,
                 Way::Storage(storage, trouble) => {
                     let answer = Box::pin(storage::service::answer(storage, &question.body));
                     trouble.note(&question, answer.await)
@@ -183,6 +188,7 @@ impl Way {
     fn to(service: &Service) -> Result<Self, String> {
         Ok(match service.place()? {
             Place::Http(urls) => Self::Http(Http::of_service(urls, service)?),
+            Place::Ldap(urls) => Self::Ldap(Ldap::new(urls, service)?),
             Place::Sqlite(file) => Self::Sql(Box::new(Sql::sqlite(file, service)?)),
             Place::Postgres(url) => Self::Sql(Box::new(Sql::postgres(&url, service)?)),
         })
@@ -199,6 +205,7 @@ impl Port {
     fn status(&self) -> PortStatus {
         let addresses = match &self.way {
             Way::Http(http) => http.addresses(),
+            Way::Ldap(ldap) => ldap.addresses(),
             Way::Sql(sql) => vec![sql.address()],
             Way::Storage(_, trouble) => vec![trouble.status(String::new())],
         };

@@ -26,6 +26,8 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "ip", package: "iproute2", what_for: "the network of `xtask wan`" },
     Program { name: "etcd", package: "etcd-server", what_for: "where state processes agree" },
     Program { name: "postgres", package: "postgresql", what_for: "the database behind a store" },
+    Program { name: "slapd", package: "slapd", what_for: "a directory of users" },
+    Program { name: "spyne/__init__.py", package: "python3-spyne", what_for: "a SOAP service" },
     Program { name: "linphonec", package: "linphone-cli", what_for: "one of the real phones" },
     Program { name: "baresip", package: "baresip-core", what_for: "a phone with lamps" },
     Program { name: "kamailio", package: "kamailio", what_for: "the carrier of the phones" },
@@ -275,7 +277,7 @@ fn is_here(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let versions = fs::read_dir(POSTGRESQL).into_iter().flatten().flatten();
     std::env::split_paths(&path)
-        .chain([PathBuf::from("/usr/sbin")])
+        .chain(["/usr/sbin", "/usr/lib/python3/dist-packages"].map(PathBuf::from))
         .chain([format!("/usr/lib/{}-linux-gnu/kamailio/modules", std::env::consts::ARCH).into()])
         .chain(versions.map(|version| version.path().join("bin")))
         .any(|folder| folder.join(program).is_file())

@@ -2,12 +2,15 @@
 //!
 //! It reads the files of secrets and certificates, and connects to nothing.
 
+pub mod ldap;
 mod statement;
+mod template;
 mod url;
+pub mod xml;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
@@ -16,6 +19,7 @@ use super::database::{Database, DatabaseUrl};
 use super::file::{Config, Role, Secret};
 
 pub(crate) use statement::Statement;
+pub(crate) use template::Template;
 pub use url::{HttpUrl, roots};
 
 /// Addresses of one service.
@@ -25,18 +29,30 @@ const URLS_MAX: usize = 16;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Service {
-    /// HTTP addresses in the order in which they are tried, or one database.
+    /// HTTP or LDAP addresses in the order in which they are tried, or one database.
     pub url: Texts,
     /// HTTP: requests are signed with this.
     pub secret: Option<Secret>,
     /// HTTP: a file that holds the secret.
     pub secret_file: Option<PathBuf>,
-    /// HTTPS: the certificates that are trusted instead of those of the system.
+    /// TLS: the certificates that are trusted instead of those of the system.
     pub ca_file: Option<PathBuf>,
-    /// PostgreSQL: a file that holds the password of the URL's user.
+    /// A file that holds the password of the URL's user, of `bind_dn` or of `user`.
     pub password_file: Option<PathBuf>,
-    /// PostgreSQL: connections of one engine.
+    /// PostgreSQL and LDAP: connections of one engine.
     pub pool: Option<usize>,
+    /// LDAP: who Rehome logs in as.
+    pub bind_dn: Option<String>,
+    /// LDAP: a connection to an `ldap://` address must go on in TLS.
+    pub starttls: Option<bool>,
+    /// LDAP: the search for each name of a question.
+    #[serde(default)]
+    pub searches: BTreeMap<String, ldap::Search>,
+    /// XML over HTTP: who Rehome logs in as.
+    pub user: Option<String>,
+    /// XML over HTTP: the request for each name of a question.
+    #[serde(default)]
+    pub requests: BTreeMap<String, xml::XmlRequest>,
     /// SQL: for how long a reply is kept for a question that is asked again.
     pub keep_hours: Option<usize>,
     /// SQL: the statements for each name of a question.
@@ -70,6 +86,7 @@ impl From<OneOrMany> for Texts {
 /// What the `url` of a service names.
 pub(crate) enum Place {
     Http(Vec<HttpUrl>),
+    Ldap(Vec<ldap::LdapUrl>),
     Sqlite(PathBuf),
     Postgres(Box<tokio_postgres::Config>),
 }
@@ -86,6 +103,7 @@ impl Service {
             urls if (1..urls.len()).any(|at| urls[..at].contains(&urls[at])) => {
                 Err("an address is in the list twice".into())
             }
+            urls if urls[0].starts_with("ldap") => ldap::LdapUrl::list(urls).map(Place::Ldap),
             urls => {
                 let urls: Result<_, _> = urls.iter().map(|url| HttpUrl::parse(url)).collect();
                 urls.map(Place::Http)
@@ -110,6 +128,16 @@ pub(crate) fn database(url: &str) -> Result<Place, String> {
     }
 }
 
+/// What a `password_file` holds, without the end of its line; the error says why it is of no use.
+pub(crate) fn password(file: &Path) -> Result<String, String> {
+    let text = std::fs::read_to_string(file);
+    let text = text.map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+    match text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']) {
+        "" => Err(format!("{} is empty", file.display())),
+        password => Ok(password.into()),
+    }
+}
+
 /// Checks all services, and leaves what a `secret_file` holds in `secret`.
 pub(super) fn check(config: &mut Config, findings: &mut Findings<'_>) {
     if !config.role.has_engine() {
@@ -128,8 +156,9 @@ pub(super) fn check(config: &mut Config, findings: &mut Findings<'_>) {
                 section.mistake(
                     "url",
                     format!("the URL of the service `{name}` cannot be used: {why}"),
-                    "write \"http://host:port/path\" or a list of such, \"sqlite:FILE\", or \
-                     \"postgres://user@host:port/database\" with a `password_file`",
+                    "write \"http://host:port/path\", \"ldaps://host\" or a list of such, \
+                     \"sqlite:FILE\", or \"postgres://user@host:port/database\" with a \
+                     `password_file`",
                 );
                 continue;
             }
@@ -137,8 +166,11 @@ pub(super) fn check(config: &mut Config, findings: &mut Findings<'_>) {
         section.keys_without_effect(service, &place);
         section.files(service);
         section.warnings(service, &place, is_only_engine);
-        if !matches!(place, Place::Http(_)) {
-            section.statements(service);
+        match &place {
+            Place::Http(_) if service.requests.is_empty() => {}
+            Place::Http(_) => section.requests(service),
+            Place::Ldap(urls) => section.searches(service, urls),
+            Place::Sqlite(_) | Place::Postgres(_) => section.statements(service),
         }
     }
 }
@@ -177,14 +209,22 @@ impl Section<'_, '_> {
     fn keys_without_effect(&mut self, service: &Service, place: &Place) {
         let http = ("HTTP", matches!(place, Place::Http(_)));
         let https = matches!(place, Place::Http(urls) if urls.iter().any(|url| url.is_https));
-        let sql = ("a database", !http.1);
-        let postgres = ("PostgreSQL", matches!(place, Place::Postgres(_)));
+        let sql = ("a database", matches!(place, Place::Sqlite(_) | Place::Postgres(_)));
+        let ldap = ("LDAP", matches!(place, Place::Ldap(_)));
+        let pooled = ("PostgreSQL and LDAP", ldap.1 || matches!(place, Place::Postgres(_)));
+        let xml = ("HTTP with `requests`", http.1 && !service.requests.is_empty());
+        let logs_in = ("PostgreSQL, LDAP and HTTP with `requests`", pooled.1 || xml.1);
         for (key, is_given, (kind, fits)) in [
             ("secret", service.secret.is_some(), http),
             ("secret_file", service.secret_file.is_some(), http),
-            ("ca_file", service.ca_file.is_some(), ("HTTPS", https)),
-            ("password_file", service.password_file.is_some(), postgres),
-            ("pool", service.pool.is_some(), postgres),
+            ("ca_file", service.ca_file.is_some(), ("HTTPS and LDAP", https || ldap.1)),
+            ("password_file", service.password_file.is_some(), logs_in),
+            ("pool", service.pool.is_some(), pooled),
+            ("bind_dn", service.bind_dn.is_some(), ldap),
+            ("starttls", service.starttls.is_some(), ldap),
+            ("searches", !service.searches.is_empty(), ldap),
+            ("user", service.user.is_some(), xml),
+            ("requests", !service.requests.is_empty(), http),
             ("keep_hours", service.keep_hours.is_some(), sql),
             ("statements", !service.statements.is_empty(), sql),
         ] {
@@ -208,7 +248,13 @@ impl Section<'_, '_> {
             self.mistake(key, "the secret is empty".into(), "make one with `openssl rand -hex 32`");
         }
         // The password is read again for each connection.
-        self.read("password_file", service.password_file.as_ref());
+        let is_read = self.read("password_file", service.password_file.as_ref()).is_some();
+        if is_read
+            && (service.bind_dn.is_some() || !service.requests.is_empty())
+            && let Some(Err(what)) = service.password_file.as_deref().map(password)
+        {
+            self.mistake("password_file", what, "write the password into it");
+        }
         if let Some(Err(what)) = service.ca_file.as_deref().map(roots) {
             self.mistake("ca_file", what, "name a readable file of certificates in PEM form");
         }
@@ -242,7 +288,7 @@ impl Section<'_, '_> {
                 "the service `{name}` is a file of this machine, and a call may go on at another \
                  one: use PostgreSQL if its statements change anything"
             ),
-            Place::Http(_) | Place::Sqlite(_) | Place::Postgres(_) => return,
+            Place::Http(_) | Place::Ldap(_) | Place::Sqlite(_) | Place::Postgres(_) => return,
         };
         self.findings.warning(&["service", name, "url"], &what);
     }

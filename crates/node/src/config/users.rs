@@ -5,6 +5,7 @@
 pub(crate) mod account;
 pub(super) mod check;
 pub(crate) mod entries;
+pub mod ldap;
 
 use std::path::PathBuf;
 
@@ -27,6 +28,8 @@ pub struct Users {
     pub password_file: Option<PathBuf>,
     /// Gives one row for each user; without it, the table `rehome_users` is read.
     pub query: Option<String>,
+    /// The directory that holds the users, instead of a file or a database.
+    pub ldap: Option<ldap::LdapUsers>,
     /// The beginnings of the numbers that every user may dial.
     pub home_prefixes: Vec<String>,
     /// Calls at once of a user whose entry does not say.
@@ -45,6 +48,7 @@ impl Default for Users {
             url: None,
             password_file: None,
             query: None,
+            ldap: None,
             home_prefixes: Vec::new(),
             calls_max: 4,
             calls_per_minute: 20,

@@ -1,12 +1,15 @@
-//! Users in a database: the statements, which are the same for SQLite and PostgreSQL.
+//! Users in a database: the statements, which are the same for SQLite and PostgreSQL. An LDAP
+//! directory counts as a database that is only read.
 //!
 //! Every method blocks. Values are always bound, and never become part of a statement.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde_json::Value;
 
 use super::change::{Change, Verb};
+use super::ldap::Ldap;
 use super::postgres::Postgres;
 use super::rows::{COLUMNS, Reading};
 use super::sqlite;
@@ -29,18 +32,23 @@ pub(super) struct Database {
 enum Server {
     Sqlite(PathBuf),
     Postgres(Box<Postgres>),
+    Ldap(Box<Ldap>),
 }
 
 impl Database {
     /// The database that the section names, if any. Nothing is opened yet.
     pub(super) fn of(section: &Users) -> Result<Option<Self>, String> {
+        if let Some(ldap) = &section.ldap {
+            let server = Server::Ldap(Box::new(Ldap::new(ldap)?));
+            return Ok(Some(Self { name: ldap.url.0.join(" "), query: None, server }));
+        }
         let Some(url) = &section.url else { return Ok(None) };
         let server = match services::database(url)? {
             Place::Sqlite(file) => Server::Sqlite(file),
             Place::Postgres(url) => {
                 Server::Postgres(Box::new(Postgres::new(&url, section.password_file.clone())))
             }
-            Place::Http(_) => return Err("`users.url` names no database".into()),
+            _ => return Err("`users.url` names no database".into()),
         };
         let name = url.split('?').next().unwrap_or_default().into();
         Ok(Some(Self { name, query: section.statement()?, server }))
@@ -57,6 +65,15 @@ impl Database {
         match &mut self.server {
             Server::Sqlite(file) => sqlite::read(file, query, last, domains),
             Server::Postgres(postgres) => postgres.read(query, last, domains),
+            Server::Ldap(ldap) => ldap.read(last, domains),
+        }
+    }
+
+    /// The least pause after a reading that took so long. LDAP has no checksum to ask for.
+    pub(super) fn rest(&self, took: Duration) -> Duration {
+        match &self.server {
+            Server::Sqlite(_) | Server::Postgres(_) => Duration::ZERO,
+            Server::Ldap(ldap) => ldap.rest(took),
         }
     }
 
@@ -69,6 +86,7 @@ impl Database {
         let changed = match &mut self.server {
             Server::Sqlite(file) => sqlite::execute(file, CREATE, &statement, &values),
             Server::Postgres(postgres) => postgres.execute(CREATE, &statement, &values),
+            Server::Ldap(_) => Err("Rehome only reads LDAP: change the users there".into()),
         };
         match changed.map_err(|why| format!("{}: {why}", self.name))? {
             0 => Err(change.refusal()),

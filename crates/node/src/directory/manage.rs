@@ -138,6 +138,9 @@ impl Manager {
         if let Some(database) = &mut self.database {
             let source = database.name.clone();
             let read = database.read(None, &self.domains).map_err(|why| {
+                if self.section.ldap.is_some() {
+                    return format!("{source}: {why}");
+                }
                 let remedy = "mend `url` or `query` of [users]; the first `rehome users add` makes \
                               the built-in table";
                 format!("{source}: {why}\n  remedy: {remedy}")

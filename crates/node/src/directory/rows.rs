@@ -49,6 +49,10 @@ impl Rows {
             }
             Err(why) => why,
         };
+        self.leave_out(&name, &why);
+    }
+
+    pub(super) fn leave_out(&mut self, name: &Value, why: &str) {
         self.left_out += 1;
         if self.mistakes.len() < MISTAKES_MAX {
             self.mistakes.push(format!("the row of {:.80}: {why:.400}", name.to_string()));
@@ -70,7 +74,7 @@ pub(super) fn check_columns(columns: &[&str]) -> Result<(), String> {
 
 pub(super) fn check_count(rows: u64) -> Result<(), String> {
     match rows > ROWS_MAX {
-        true => Err(format!("there are more than {ROWS_MAX} users: select fewer with `query`")),
+        true => Err(format!("there are more than {ROWS_MAX} users: select fewer of them")),
         false => Ok(()),
     }
 }

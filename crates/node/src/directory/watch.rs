@@ -106,8 +106,18 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
     let kept = Kept::new(database.name.clone());
     let (tried, first_try) = mpsc::channel::<()>();
     let (mut tried, mut last) = (Some(tried), None);
+    let mut due = Instant::now();
     repeat(&kept, DATABASE_EVERY, move |kept| {
-        match database.read(last.take(), &domains) {
+        let began = Instant::now();
+        if began < due {
+            return;
+        }
+        let read = database.read(last.take(), &domains);
+        // After a failure it is tried again soon, unless the failure itself took long.
+        let took = began.elapsed();
+        let rest = database.rest(took);
+        due = began + took + if read.is_ok() { rest } else { rest.min(took * PAUSE_FACTOR) };
+        match read {
             Ok((checksum, None)) => {
                 last = Some(checksum);
                 kept.confirm();

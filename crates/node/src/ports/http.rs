@@ -5,10 +5,11 @@
 
 pub(super) mod client;
 mod signature;
+mod xml;
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use admin_api::PortAddress;
@@ -69,11 +70,13 @@ impl Known {
 
 impl Http {
     pub(super) fn of_service(urls: Vec<HttpUrl>, service: &Service) -> Result<Self, String> {
-        Self::new(
-            urls,
-            service.secret.as_ref().map(|secret| secret.0.as_str()),
-            service.ca_file.as_deref(),
-        )
+        let secret = service.secret.as_ref().map(|secret| secret.0.as_str());
+        let mut http = Self::new(urls, secret, service.ca_file.as_deref())?;
+        let xml = xml::Xml::of(service)?.map(Arc::new);
+        for address in &mut http.addresses {
+            address.client.xml.clone_from(&xml);
+        }
+        Ok(http)
     }
 
     pub(super) fn of_server(server: &Server) -> Result<Self, String> {

@@ -1,8 +1,10 @@
 //! Ports as an engine uses them, made from the text of a configuration, with real servers.
 
 mod http;
+mod ldap;
 mod sql;
 mod web;
+mod xml;
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! Connects to the servers that a configuration names, all at the same time.
 //!
-//! It logs in to PostgreSQL and NATS, and exchanges certificates with other sites and with HTTPS
+//! It logs in to PostgreSQL, LDAP and NATS, and exchanges certificates with other sites and HTTPS
 //! servers. It begins no link to a site, which would take the place of a running server's link, so
 //! `site.secret` is not tried. Nothing is sent by SIP.
 
@@ -20,10 +20,11 @@ use vocab::SiteId;
 use super::Notes;
 use crate::config::applications::Kind;
 use crate::config::database::DatabaseUrl;
+use crate::config::services::ldap::{LdapUrl, Login};
 use crate::config::services::{self, HttpUrl, Place};
 use crate::config::{Config, Role};
 use crate::tls::Tls;
-use crate::{connections, queue};
+use crate::{connections, ldap, queue};
 
 /// A server that has not answered within this is not reached.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -51,6 +52,14 @@ impl<'a> Tries<'a> {
     fn http(&mut self, key: &str, name: &str, url: &str, ca_file: Option<&'a Path>) {
         if let Ok(url) = HttpUrl::parse(url) {
             self.add(key, format!("{name} at {url}"), http(url, ca_file));
+        }
+    }
+
+    fn ldap(&mut self, key: &str, name: &str, urls: &[String], login: &Login) {
+        for url in LdapUrl::list(urls).unwrap_or_default() {
+            let name = format!("{name} at {url}");
+            let server = ldap::Server::new(url, login);
+            self.add(key, name, async move { server?.open().await.map(|_| "lets us log in") });
         }
     }
 }
@@ -142,8 +151,12 @@ fn of_engine<'a>(config: &'a Config, tries: &mut Tries<'a>) {
         let login = postgres(server, users.password_file.as_deref());
         tries.add("users.url", "the database of the users".into(), login);
     }
+    if let Some(ldap) = config.users.as_ref().and_then(|users| users.ldap.as_ref()) {
+        tries.ldap("users.ldap.url", "the directory of the users", &ldap.url.0, &ldap.login());
+    }
     for (name, service) in &config.service {
         let (key, name) = (format!("service.{name}.url"), format!("the service `{name}`"));
+        tries.ldap(&key, &name, &service.url.0, &service.login());
         if let Ok(Place::Postgres(server)) = service.place() {
             tries.add(&key, name, postgres(server, service.password_file.as_deref()));
         } else {

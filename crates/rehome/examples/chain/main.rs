@@ -1,4 +1,4 @@
-//! A whole server with seven applications, each in a file of its own. The configuration chooses
+//! A whole server with eight applications, each in a file of its own. The configuration chooses
 //! those that a call passes:
 //!
 //! ```toml
@@ -14,6 +14,7 @@ mod consent;
 mod follow_me;
 mod prepaid;
 mod ring;
+mod routing;
 mod screening;
 
 #[global_allocator]
@@ -28,5 +29,6 @@ fn main() -> std::process::ExitCode {
         .with::<ring::Ring>()
         .with::<click::Click>()
         .with::<boxes::Boxes>()
+        .with::<routing::Routing>()
         .run()
 }

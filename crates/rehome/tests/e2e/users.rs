@@ -16,7 +16,7 @@ use crate::harness::{let_pass, sized, wait_for};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Runs `rehome users`; says whether it succeeded, and what it printed.
-fn users(stage: &Stage, words: &str, input: &str) -> (bool, Value) {
+pub(crate) fn users(stage: &Stage, words: &str, input: &str) -> (bool, Value) {
     let mut command = Command::new(stage.program("office"));
     command.arg("users").args(words.split(' ')).args(["--json", "--config"]);
     command.stdin(File::open(stage.write("input", input)).expect("it was just written"));
@@ -25,7 +25,7 @@ fn users(stage: &Stage, words: &str, input: &str) -> (bool, Value) {
     (output.status.success(), said.unwrap_or_else(|_| panic!("{output:?}")))
 }
 
-fn logs_in(stage: &Stage, server: SocketAddr, user: &str, password: &str) -> bool {
+pub(crate) fn logs_in(stage: &Stage, server: SocketAddr, user: &str, password: &str) -> bool {
     let line =
         format!("{user};office.example;[authentication username={user} password={password}]");
     let port = stage.address().port();

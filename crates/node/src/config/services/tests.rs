@@ -44,3 +44,47 @@ fn a_mistake_names_its_line() {
         assert!(is_told, "{section}: {mistakes:#?}");
     }
 }
+
+#[test]
+fn a_mistake_of_ldap_or_xml_names_its_line() {
+    let search =
+        |keys: &str| format!("[service.s]\nurl = 'ldap://h'\n[service.s.searches.q]\n{keys}");
+    let request =
+        |keys: &str| format!("[service.s]\nurl = 'http://h'\n[service.s.requests.q]\n{keys}");
+    let users = |keys: &str| {
+        format!("registrar.domains = ['d']\n[users.ldap]\nurl = 'ldap://h'\nbase = ''\n{keys}")
+    };
+    let service = |keys: &str| format!("[service.s]\n{keys}");
+    for (section, line, words) in [
+        (service("url = 'ldap://h/dc=a'"), 2, "more than a host"),
+        (service("url = ['ldap://h', 'http://h']"), 2, "neither `ldap://`"),
+        (service("url = 'ldap://h'"), 1, "no searches"),
+        (service("url = 'ldap://h'\nbind_dn = 'cn=a'"), 3, "belong together"),
+        (service("url = 'ldap://h'\nbind_dn = 'cn=a'\npassword_file = '/dev/null'"), 4, "empty"),
+        (service("url = 'ldaps://h'\nstarttls = true"), 3, "from the start"),
+        (service("url = 'http://h'\nstarttls = true"), 3, "only for LDAP"),
+        (search("filter = '({a}=b)'\nbase = ''\nattributes = []"), 4, "outside a value"),
+        (search("filter = '(a={b)'\nbase = ''\nattributes = []"), 4, "belongs to no"),
+        (search("base = '{a},dc=b'\nattributes = []"), 4, "behind a `=`"),
+        (search("attributes = ['*']\nbase = ''"), 4, "no name of an attribute"),
+        (request("body = '<a>'"), 4, "end tag"),
+        (request("body = '<{a}/>'"), 4, "stands in a name"),
+        (request("body = '<a><![CDATA[{b}]]></a>'"), 4, "CDATA"),
+        (request("body = '<a>{rehome.other}</a>'"), 4, "neither `{rehome.id}`"),
+        (request("body = '<a>{rehome.password}</a>'"), 2, "no password"),
+        (request("action = 'a'\nbody = '<a/>'"), 4, "needs `soap`"),
+        (request("header = '<p:a/>'\nsoap = '1.1'\nbody = '<a/>'"), 4, "not declared"),
+        (users("attributes = { md5 = 'a' }"), 5, "lacks `name`"),
+        (users("attributes = { name = 'a', password_file = 'b' }"), 5, "is none of"),
+        (users("filter = '(a'\nattributes.name = 'a'"), 5, "no filter"),
+        (users("every_s = 0\nattributes.name = 'a'"), 5, "out of range"),
+    ] {
+        let text = format!("{section}\n[site]\n");
+        let mistakes = crate::config::parse("site.toml", &text, None).unwrap_err();
+        let is_told = mistakes.iter().any(|one| one.line == line && one.what.contains(words));
+        assert!(is_told, "{section}: {mistakes:#?}");
+    }
+    let urls = ["ldap://h/", "ldaps://[::1]", "ldaps://h:1"].map(String::from);
+    let urls = ldap::LdapUrl::list(&urls).unwrap();
+    assert_eq!(urls.iter().map(|url| url.server.port).collect::<Vec<_>>(), [389, 636, 1]);
+}

@@ -19,9 +19,12 @@ pub(in crate::config) fn check(config: &Config, findings: &mut Findings<'_>) {
     for (index, unfit) in unfit.into_iter().flatten() {
         findings.mistake(&["user", &index.to_string(), unfit.key], unfit.what, &unfit.remedy);
     }
+    if let Some(ldap) = &users.ldap {
+        ldap.check(findings);
+    }
     let (key, file) = match database(users, findings) {
         Some(Place::Sqlite(file)) => ("url", Some(file)),
-        Some(Place::Postgres(_) | Place::Http(_)) | None => ("file", users.file.clone()),
+        Some(_) | None => ("file", users.file.clone()),
     };
     let what = match file {
         Some(file) if !file.exists() => {
@@ -32,7 +35,7 @@ pub(in crate::config) fn check(config: &Config, findings: &mut Findings<'_>) {
              PostgreSQL",
             file.display()
         ),
-        None if users.url.is_none() && config.user.is_empty() => {
+        None if users.url.is_none() && users.ldap.is_none() && config.user.is_empty() => {
             "there is no user yet: `rehome users add` makes one".into()
         }
         Some(_) | None => return,
@@ -46,6 +49,13 @@ fn database(users: &Users, findings: &mut Findings<'_>) -> Option<Place> {
     };
     if users.file.is_some() && users.url.is_some() {
         mistake("url", "both `file` and `url` are given", "keep one of the two");
+    }
+    if users.ldap.is_some() && (users.file.is_some() || users.url.is_some()) {
+        mistake("ldap", "[users.ldap] stands beside `file` or `url`", "keep one of them");
+    }
+    if users.url.as_ref().is_some_and(|url| url.starts_with("ldap")) {
+        mistake("url", "`url` is only for a database", "write it into [users.ldap]");
+        return None;
     }
     if users.query.is_some() && users.url.is_none() {
         mistake("query", "`query` is only for a database", "add `url`, or remove `query`");

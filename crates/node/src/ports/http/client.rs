@@ -1,6 +1,7 @@
 //! One question at one address: the request that is made of it, and what the answer means.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,6 +15,7 @@ use serde::de::IgnoredAny;
 use tokio::time::timeout;
 
 use super::signature::Signer;
+use super::xml::Xml;
 use crate::config::services::HttpUrl;
 use crate::connections::Connections;
 use crate::ports::failure::{Failure, shortened};
@@ -31,6 +33,8 @@ type Response = hyper::Response<Option<Bytes>>;
 pub(in crate::ports) struct Client {
     connections: Connections,
     signer: Option<Signer>,
+    /// Set if the service takes XML.
+    pub(super) xml: Option<Arc<Xml>>,
 }
 
 /// What came of one request.
@@ -54,35 +58,53 @@ impl Client {
         secret: Option<&str>,
         ca_file: Option<&Path>,
     ) -> Result<Self, String> {
-        Ok(Self { connections: Connections::new(url, ca_file)?, signer: secret.map(Signer::new) })
+        let connections = Connections::new(url, ca_file)?;
+        Ok(Self { connections, signer: secret.map(Signer::new), xml: None })
     }
 
     pub(in crate::ports) async fn post(&self, question: &Question, within: Duration) -> Answer {
         let id = question.id.to_string();
         let mut request = self
             .request(Method::POST)
-            .header(CONTENT_TYPE, HeaderValue::from_static("application/json"))
             .header(&IDEMPOTENCY_KEY, &id)
             .header(&CALL, &question.call)
             .header(&APPLICATION, &question.application);
         if let Whom::Service { name, .. } = &question.whom {
             request = request.header(&QUESTION, name);
         }
+        let of_question = |result| Answer { result, version: None, is_down: false };
+        let (mut request, body) = match &self.xml {
+            Some(xml) => match xml.request(question, request) {
+                Ok(written) => written,
+                Err(failure) => return of_question(Err(failure)),
+            },
+            None => {
+                let json = HeaderValue::from_static("application/json");
+                (request.header(CONTENT_TYPE, json), question.body.clone())
+            }
+        };
         if let Some(signer) = &self.signer {
-            request = request.header(&SIGNATURE, signer.of_request(&id, &question.body));
+            request = request.header(&SIGNATURE, signer.of_request(&id, &body));
         }
-        let response = match self.send(request, question.body.clone(), within).await {
+        let response = match self.send(request, body, within).await {
             Ok(response) => response,
             Err(failure) => return failure.into(),
         };
+        if let Some(xml) = &self.xml {
+            if let Some(result) = xml.result(question, &response) {
+                return of_question(result);
+            }
+            if response.status() == StatusCode::UNAUTHORIZED {
+                let why = "it answers 401 Unauthorized: mend `user` or `password_file`";
+                return Failure::Silent(why.into()).into();
+            }
+        }
         if let Some(silence) = silence_of(&response) {
             return silence;
         }
         match question.whom {
             Whom::Server { .. } => self.outcome(&id, &response),
-            Whom::Service { is_tell, .. } => {
-                Answer { result: reply(&response, is_tell), version: None, is_down: false }
-            }
+            Whom::Service { is_tell, .. } => of_question(reply(&response, is_tell)),
         }
     }
 

@@ -1,0 +1,143 @@
+//! A question as XML or SOAP, and the answer as JSON. Applications see no XML.
+//!
+//! A fault that blames the request is a rejection. One that blames the server is a rejection of an
+//! ask, whose caller waits, and silence for a tell, which must not be lost (SOAP 1.1 §4.4.1,
+//! SOAP 1.2 part 1 §5.4.6).
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use call::{Question, REPLY_BYTES_MAX, Whom};
+use hyper::Response;
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
+use hyper::http::request::Builder;
+use serde_json::Value;
+
+use crate::config::services::xml::{ID, PASSWORD, Soap, XmlRequest};
+use crate::config::services::{self, Service, Template};
+use crate::ports::failure::{Failure, shortened};
+use crate::xml::{Element, escaped};
+
+pub(super) struct Xml {
+    requests: BTreeMap<String, (Template, XmlRequest)>,
+    password: String,
+    /// The value of `Authorization` (RFC 7617).
+    basic: Option<String>,
+}
+
+impl Xml {
+    /// `None` for a service that takes JSON.
+    pub(super) fn of(service: &Service) -> Result<Option<Self>, String> {
+        if service.requests.is_empty() {
+            return Ok(None);
+        }
+        let mut requests = BTreeMap::new();
+        for (name, request) in &service.requests {
+            let template = request.template().map_err(|(_, why)| why)?;
+            requests.insert(name.clone(), (template, request.clone()));
+        }
+        let password = service.password_file.as_deref().map(services::password).transpose()?;
+        let password = password.unwrap_or_default();
+        let basic = |user| format!("Basic {}", STANDARD.encode(format!("{user}:{password}")));
+        let basic = service.user.as_ref().map(basic);
+        Ok(Some(Self { requests, password, basic }))
+    }
+
+    /// Adds the headers to `head`, and makes the body.
+    pub(super) fn request(
+        &self,
+        question: &Question,
+        mut head: Builder,
+    ) -> Result<(Builder, Bytes), Failure> {
+        let (name, is_tell) = named(question);
+        // A caller should not wait until the configuration is mended, but a charge should.
+        let unfit = if is_tell { Failure::Silent } else { Failure::Rejected };
+        let (template, request) = self.requests.get(name).ok_or_else(|| {
+            unfit(format!("there is no request for `{name}`: add one to `requests`"))
+        })?;
+        let body: Value = serde_json::from_slice(&question.body).unwrap_or_default();
+        let document = template.fill(|field| {
+            let value = match field {
+                ID => question.id.to_string(),
+                PASSWORD => self.password.clone(),
+                _ => Template::value(&body, field)
+                    .map_err(|why| unfit(format!("`{name}`: {why}")))?,
+            };
+            escaped(&value).ok_or_else(|| {
+                Failure::Rejected(format!("`{field}` has a character that XML cannot hold"))
+            })
+        })?;
+        let content_type = match (request.soap, request.action.as_deref()) {
+            (None, _) => "application/xml; charset=utf-8".into(),
+            (Some(Soap::V11), action) => {
+                head = head.header("soapaction", format!("\"{}\"", action.unwrap_or_default()));
+                "text/xml; charset=utf-8".into()
+            }
+            (Some(Soap::V12), None) => "application/soap+xml; charset=utf-8".into(),
+            (Some(Soap::V12), Some(action)) => {
+                format!("application/soap+xml; charset=utf-8; action=\"{action}\"")
+            }
+        };
+        if let Some(basic) = &self.basic {
+            head = head.header(AUTHORIZATION, basic);
+        }
+        Ok((head.header(CONTENT_TYPE, content_type), document.into()))
+    }
+
+    /// What an answer means; `None` if it means what its status means from any service.
+    pub(super) fn result(
+        &self,
+        question: &Question,
+        response: &Response<Option<Bytes>>,
+    ) -> Option<Result<Bytes, Failure>> {
+        let (name, is_tell) = named(question);
+        let (_, request) = self.requests.get(name)?;
+        let status = response.status();
+        if !status.is_success() && !matches!(status.as_u16(), 400 | 500) {
+            return None;
+        }
+        let root = Element::read(response.body().as_ref().filter(|body| !body.is_empty())?);
+        let envelope = root.as_ref().ok().filter(|root| root.is_soap && root.name == "Envelope");
+        let body = envelope.and_then(|envelope| envelope.at(&["Body"]));
+        if let Some(fault) = body.and_then(|body| body.at(&["Fault"])).filter(|it| it.is_soap) {
+            return Some(Err(failure_of(fault, is_tell)));
+        }
+        if is_tell || !status.is_success() {
+            return None;
+        }
+        let elements = match (&root, body, request.soap) {
+            (Err(why), ..) => return Some(Err(Failure::Rejected(format!("the reply: {why}")))),
+            (Ok(root), _, None) => std::slice::from_ref(root),
+            (Ok(_), Some(body), Some(_)) => body.children.as_slice(),
+            (Ok(_), None, Some(_)) => {
+                return Some(Err(Failure::Rejected("the reply is no SOAP envelope".into())));
+            }
+        };
+        let reply = Value::from(Element::object(elements, &request.lists)).to_string();
+        Some(if reply.len() > REPLY_BYTES_MAX {
+            Err(Failure::too_large())
+        } else {
+            Ok(reply.into())
+        })
+    }
+}
+
+fn named(question: &Question) -> (&str, bool) {
+    match &question.whom {
+        Whom::Service { name, is_tell, .. } => (name, *is_tell),
+        Whom::Server { .. } => ("", false),
+    }
+}
+
+fn failure_of(fault: &Element, is_tell: bool) -> Failure {
+    let text = |path: &[&str]| fault.at(path).map(|element| element.text.trim());
+    let code = |path: &[&str]| text(path).and_then(|code| code.rsplit(':').next());
+    let main = code(&["faultcode"]).or(code(&["Code", "Value"])).unwrap_or_default();
+    let sub = code(&["Code", "Subcode", "Value"]).map(|sub| format!(".{sub}")).unwrap_or_default();
+    let reason = text(&["faultstring"]).or(text(&["Reason", "Text"])).unwrap_or_default();
+    let why = shortened(format!("SOAP fault {main}{sub}: {reason}").as_bytes());
+    let blames_request = matches!(main.split('.').next(), Some("Client" | "Sender"));
+    if is_tell && !blames_request { Failure::Silent(why) } else { Failure::Rejected(why) }
+}

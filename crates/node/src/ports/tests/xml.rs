@@ -1,0 +1,91 @@
+//! XML and SOAP over the HTTP port: what is sent, and what each answer counts as.
+
+use super::web::Web;
+use super::*;
+use crate::xml::{SOAP_11, SOAP_12};
+
+fn desk(web: &Web, scratch: &Scratch) -> Desk {
+    let file = scratch.path().join("password");
+    std::fs::write(&file, "a<b\n").unwrap();
+    Desk::new(&format!(
+        r#"[service.billing]
+        url = '{}'
+        user = 'me'
+        password_file = {file:?}
+        [service.billing.requests]
+        plain = {{ body = '<a id="{{rehome.id}}">{{n}}{{{{}}}}</a>', lists = ['c'] }}
+        new = {{ soap = '1.2', action = 'urn:a', body = '<a/>' }}
+        [service.billing.requests.old]
+        soap = '1.1'
+        action = 'urn:a'
+        body = '<a/>'
+        header = '<p>{{rehome.password}}</p>'"#,
+        web.url
+    ))
+}
+
+fn envelope(namespace: &str, body: &str) -> String {
+    format!("<e:Envelope xmlns:e='{namespace}'><e:Body>{body}</e:Body></e:Envelope>")
+}
+
+#[tokio::test]
+async fn a_question_goes_as_xml_and_its_reply_comes_as_json() {
+    let scratch = Scratch::new("xml-sent");
+    let web = Web::start("<b><c>1</c></b>", None).await;
+    let mut desk = desk(&web, &scratch);
+    let question = ask("plain", &json!({ "n": "</a>&" }));
+    assert_eq!(desk.ask(&question).await, Ok(json!({ "b": { "c": ["1"] } })));
+    assert_rejected(desk.ask(&ask("old", &json!({}))).await, "no SOAP envelope");
+    web.answer(200, &[], &envelope(SOAP_12, "<Fault>none</Fault>"));
+    assert_eq!(desk.ask(&ask("new", &json!({}))).await, Ok(json!({ "Fault": "none" })));
+
+    let posts = web.state().posts.clone();
+    assert_eq!(posts[0].1, format!("<a id=\"{}\">&lt;/a&gt;&amp;{{}}</a>", question.id));
+    assert_eq!(posts[0].0["content-type"], "application/xml; charset=utf-8");
+    assert_eq!(posts[0].0["authorization"], "Basic bWU6YTxi");
+    assert_eq!(posts[1].0["soapaction"], "\"urn:a\"");
+    assert!(String::from_utf8_lossy(&posts[1].1).contains("<soap:Header><p>a&lt;b</p>"));
+    assert_eq!(posts[2].0["content-type"], "application/soap+xml; charset=utf-8; action=\"urn:a\"");
+
+    assert_rejected(desk.ask(&ask("plain", &json!({ "n": "\0" }))).await, "cannot hold");
+    assert_rejected(desk.ask(&ask("plain", &json!({}))).await, "no field `n`");
+    assert_silent(desk.ask(&tell("plain", &json!({}))).await, "no field `n`");
+    assert_silent(desk.ask(&tell("other", &json!({}))).await, "no request for `other`");
+    assert_eq!(web.posts(), 3);
+}
+
+#[tokio::test]
+async fn a_fault_is_told_and_a_tell_outlasts_a_fault_of_the_server() {
+    let scratch = Scratch::new("xml-faults");
+    let web = Web::start("", None).await;
+    let mut desk = desk(&web, &scratch);
+    let old = |code| {
+        let fault = format!("<faultcode>e:{code}</faultcode><faultstring>why</faultstring>");
+        envelope(SOAP_11, &format!("<e:Fault>{fault}</e:Fault>"))
+    };
+    let new = |code| {
+        let code = format!("<e:Code><e:Value>e:{code}</e:Value></e:Code>");
+        let reason = "<e:Reason><e:Text xml:lang='en'>why</e:Text></e:Reason>";
+        envelope(SOAP_12, &format!("<e:Fault>{code}{reason}</e:Fault>"))
+    };
+    for (status, body, words, is_final) in [
+        (500, old("Client.Login"), "SOAP fault Client.Login: why", true),
+        (200, old("Server"), "SOAP fault Server: why", false),
+        (400, new("Sender"), "SOAP fault Sender: why", true),
+        (500, new("Receiver"), "SOAP fault Receiver: why", false),
+    ] {
+        web.answer(status, &[], &body);
+        assert_rejected(desk.ask(&ask("old", &json!({}))).await, words);
+        let told = desk.ask(&tell("old", &json!({}))).await;
+        if is_final { assert_rejected(told, words) } else { assert_silent(told, words) }
+    }
+    for (status, words) in [(500, "see its log"), (401, "`password_file`")] {
+        web.answer(status, &[], "<html/>");
+        assert_silent(desk.ask(&ask("old", &json!({}))).await, words);
+    }
+    web.answer(200, &[], "<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>");
+    assert_rejected(desk.ask(&ask("old", &json!({}))).await, "document type");
+    assert_eq!(desk.ask(&tell("old", &json!({}))).await, Ok(Value::Null));
+    web.answer(200, &[], &envelope(SOAP_11, &format!("<a>{}</a>", "x".repeat(40_000))));
+    assert_rejected(desk.ask(&ask("old", &json!({}))).await, "more than 32768 bytes");
+}
