@@ -37,6 +37,9 @@ pub struct Question {
     pub body: Bytes,
     /// For how much longer a reply counts.
     pub within: Duration,
+    /// It may have been sent before, by any engine or site. The first time may be unknown to a
+    /// call that was lost with its site and began anew.
+    pub is_repeated: bool,
 }
 
 /// Who is asked.

@@ -204,6 +204,7 @@ pub(crate) fn lookup(name: Name, secret: &TokenSecret) -> call::Question {
         application: String::new(),
         whom: Whom::Service { service, name: String::new(), is_tell: false },
         within: Duration::ZERO,
+        is_repeated: false,
     }
 }
 

@@ -80,6 +80,7 @@ impl Lookups {
             whom: Whom::Service { service: RESOURCES.into(), name: String::new(), is_tell: false },
             body: json!({ "resource": told.key }).to_string().into(),
             within: Duration::ZERO,
+            is_repeated: false,
         });
     }
 

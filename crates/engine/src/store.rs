@@ -263,7 +263,11 @@ impl Engine {
                 Effect::Transmit { to, bytes } => self.send(to, bytes),
                 Effect::Ask(question) if is_lookup(&question) => self.lookups.ask(*question),
                 Effect::Ask(question) if is_for_resource(&question) => self.tellers.ask(*question),
-                Effect::Ask(question) => self.tier.push(Output::Ask(question)),
+                Effect::Ask(mut question) => {
+                    // An earlier home of the call may have been further than the copy that it left.
+                    question.is_repeated |= !epoch.n.is_multiple_of(Epoch::PER_START);
+                    self.tier.push(Output::Ask(question));
+                }
                 Effect::Heard { ticket, heard } => {
                     self.tier.out.extend(self.tellers.answer(ticket, heard));
                 }

@@ -9,6 +9,7 @@
 //!                (flights)            └─ sql: one transaction ──────────────┘
 //! ```
 
+mod diameter;
 mod http;
 mod sql;
 mod step_client;
@@ -33,6 +34,7 @@ use crate::flights::{Flights, Unadmitted};
 use crate::media::{self, Media};
 use crate::seldom::Seldom;
 use crate::storage::{self, Storage};
+use diameter::Diameter;
 use http::Http;
 use sql::Sql;
 use trouble::Trouble;
@@ -66,6 +68,7 @@ struct Port {
 }
 
 enum Way {
+    Diameter(Box<Diameter>),
     Http(Http),
     Sql(Box<Sql>),
     Storage(Storage, Trouble),
@@ -76,7 +79,7 @@ impl Ports {
     pub(crate) fn open(config: &Config, events: mpsc::Sender<Event>) -> Result<Self, String> {
         let mut services = BTreeMap::new();
         for (name, service) in &config.service {
-            let way = Way::to(service).map_err(|why| format!("[service.{name}]: {why}"))?;
+            let way = Way::to(name, service).map_err(|why| format!("[service.{name}]: {why}"))?;
             let in_flight_max = service.in_flight_max.unwrap_or(IN_FLIGHT_MAX);
             services.insert(name.clone(), Port::new("service", name, way, in_flight_max));
         }
@@ -143,6 +146,7 @@ impl Ports {
         let events = self.events.clone();
         self.runtime.spawn(async move {
             let result = match &port.way {
+                Way::Diameter(diameter) => Box::pin(diameter.ask(&question)).await,
                 Way::Http(http) => http.ask(&question).await,
                 // Boxed, so that the task of every question is not as large as this future.
                 Way::Sql(sql) => Box::pin(sql.ask(&question)).await,
@@ -173,6 +177,14 @@ impl Ports {
         servers.chain(self.services.values().map(|port| port.status())).collect()
     }
 
+    /// The services that speak Diameter.
+    pub(crate) fn diameter(&self) -> impl Iterator<Item = &Diameter> {
+        self.services.values().filter_map(|port| match &port.way {
+            Way::Diameter(diameter) => Some(&**diameter),
+            _ => None,
+        })
+    }
+
     /// Questions for a service or a server that is not configured here.
     pub(crate) fn unknown(&self) -> u64 {
         self.unknown.load(Ordering::Relaxed)
@@ -180,7 +192,10 @@ impl Ports {
 }
 
 impl Way {
-    fn to(service: &Service) -> Result<Self, String> {
+    fn to(name: &str, service: &Service) -> Result<Self, String> {
+        if let Some(section) = &service.diameter {
+            return Ok(Self::Diameter(Box::new(Diameter::open(name, service, section)?)));
+        }
         Ok(match service.place()? {
             Place::Http(urls) => Self::Http(Http::of_service(urls, service)?),
             Place::Sqlite(file) => Self::Sql(Box::new(Sql::sqlite(file, service)?)),
@@ -198,6 +213,7 @@ impl Port {
 
     fn status(&self) -> PortStatus {
         let addresses = match &self.way {
+            Way::Diameter(diameter) => diameter.addresses(),
             Way::Http(http) => http.addresses(),
             Way::Sql(sql) => vec![sql.address()],
             Way::Storage(_, trouble) => vec![trouble.status(String::new())],

@@ -501,6 +501,7 @@ impl Site {
     /// they have heard is served like any other; without a balancer, calls that begin are refused.
     pub(crate) fn drain(&mut self) {
         self.is_draining = true;
+        self.engine.iter().flat_map(|seat| seat.ports.diameter()).for_each(|port| port.leave());
         if let Some(seat) = self.engine.as_mut().filter(|seat| !seat.door.is_framed()) {
             seat.door.leave(self.clock.now());
             self.messages.push_back(CoreInput::Engine(engine::Input::Drain(true)));

@@ -67,6 +67,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.next_hops = next_hops::of(&seat.hops, now);
         status.trunks = seat.trunks.status(now);
         status.ports = seat.ports.status();
+        seat.ports.diameter().for_each(|port| port.count(&mut status.counters));
         if let Some(media) = &seat.ports.media {
             media.report(&mut status);
         }

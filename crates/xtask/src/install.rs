@@ -32,6 +32,9 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "tls.so", package: "kamailio-tls-modules", what_for: "a carrier over TLS" },
     Program { name: "rtpengine", package: "rtpengine-daemon", what_for: "the relay of sound" },
     Program { name: "promtool", package: "prometheus", what_for: "metrics and alert rules" },
+    Program { name: "freeDiameterd", package: "freediameterd", what_for: "a Diameter server" },
+    Program { name: "dict_dcca.fdx", package: "freediameter-extensions", what_for: "its AVPs" },
+    Program { name: "libfdcore.h", package: "libfreediameter-dev", what_for: "its books" },
     Program { name: "janus", package: "janus", what_for: "the mixer of conferences" },
     Program { name: "nft", package: "nftables", what_for: "the NAT of a phone" },
     Program { name: "chromium", package: "chromium", what_for: "a phone, and click to call" },
@@ -277,6 +280,7 @@ fn is_here(program: &str) -> bool {
     std::env::split_paths(&path)
         .chain([PathBuf::from("/usr/sbin")])
         .chain([format!("/usr/lib/{}-linux-gnu/kamailio/modules", std::env::consts::ARCH).into()])
+        .chain(["/usr/lib/freeDiameter", "/usr/include/freeDiameter"].map(PathBuf::from))
         .chain(versions.map(|version| version.path().join("bin")))
         .any(|folder| folder.join(program).is_file())
 }

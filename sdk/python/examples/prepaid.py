@@ -1,7 +1,8 @@
 """Reserves credit at billing.py, ends the call when that is used up, and charges what was used.
 
 The account is the name that the caller claims, so let only a proxy that has checked it call here.
-The SQL service of docs/operating/services.md can take the place of billing.py.
+The SQL service of docs/operating/services.md can take the place of billing.py, and so can the
+charging system of docs/operating/diameter.md.
 
 [application.prepaid]
 url = "http://127.0.0.1:8000/"
@@ -41,7 +42,7 @@ def reserved(call: Call[Credit], event: Replied) -> None:
     rows = event.body if isinstance(event.body, list) else [event.body]
     if event.error:
         call.answer(CALLER, 503)
-    elif not rows or rows[0]["seconds"] == 0:
+    elif not rows or not rows[0]["seconds"]:
         call.answer(CALLER, 402)
     else:
         call.state.seconds = rows[0]["seconds"]

@@ -140,6 +140,7 @@ impl Chain<'_, '_> {
         let open = &mut self.all.questions[index];
         let within = open.until.since(now);
         open.again_at = now + pause(open.within.saturating_sub(within));
+        let is_repeated = within < open.within;
         let Open { id, kind, member, origin, application, service, name, body, .. } = open.clone();
         let whom = match kind {
             OpenKind::Step => {
@@ -151,7 +152,7 @@ impl Chain<'_, '_> {
             }
         };
         let (id, call) = (QuestionId(id), CallId(key, origin).to_string());
-        let question = Question { key, id, call, application, whom, body, within };
+        let question = Question { key, id, call, application, whom, body, within, is_repeated };
         self.step.effects.push(Effect::Ask(Box::new(question)));
     }
 

@@ -95,7 +95,8 @@ impl Media<'_, '_> {
             let whom =
                 Whom::Service { service: SERVICE.into(), name: SERVICE.into(), is_tell: false };
             let (id, call, application) = (QuestionId(order.id), call.clone(), SERVICE.into());
-            let question = Question { key, id, call, application, whom, body, within };
+            let question =
+                Question { key, id, call, application, whom, body, within, is_repeated: false };
             self.out.push(Effect::Ask(Box::new(question)));
         }
     }

@@ -60,7 +60,16 @@ impl Sought {
         let service = interface::REGISTRATIONS.into();
         let whom = Whom::Service { service, name: String::new(), is_tell: false };
         let (call, application) = Default::default();
-        Question { key, id, call, application, whom, body: body.to_string().into(), within }
+        Question {
+            key,
+            id,
+            call,
+            application,
+            whom,
+            body: body.to_string().into(),
+            within,
+            is_repeated: false,
+        }
     }
 
     /// `None` for any other question.

@@ -2,6 +2,7 @@
 //!
 //! It reads the files of secrets and certificates, and connects to nothing.
 
+pub(crate) mod diameter;
 mod statement;
 mod url;
 
@@ -44,6 +45,8 @@ pub struct Service {
     pub statements: BTreeMap<String, Texts>,
     /// Questions of one engine that may wait for their replies.
     pub in_flight_max: Option<usize>,
+    /// Diameter: names, timers, AVPs and requests.
+    pub diameter: Option<Box<diameter::Diameter>>,
 }
 
 /// One text, or a list of texts.
@@ -115,6 +118,7 @@ pub(super) fn check(config: &mut Config, findings: &mut Findings<'_>) {
     if !config.role.has_engine() {
         return;
     }
+    diameter::check(config, findings);
     let is_only_engine = config.role == Role::All && config.sites.is_none();
     for (name, service) in &mut config.service {
         let mut section = Section { name, findings };
@@ -122,6 +126,9 @@ pub(super) fn check(config: &mut Config, findings: &mut Findings<'_>) {
         section.number("in_flight_max", service.in_flight_max, 2..=16_384);
         section.number("pool", service.pool, 1..=64);
         section.number("keep_hours", service.keep_hours, 25..=87_600);
+        if diameter::is_meant(service) {
+            continue;
+        }
         let place = match service.place() {
             Ok(place) => place,
             Err(why) => {

@@ -56,6 +56,7 @@ impl Desk {
             whom: Whom::Service { service, name: String::new(), is_tell: false },
             body: serde_json::to_vec(&order).unwrap().into(),
             within: SOON,
+            is_repeated: false,
         });
         let began = Instant::now();
         loop {

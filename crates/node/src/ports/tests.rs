@@ -76,6 +76,7 @@ fn ask(name: &str, body: &Value) -> Question {
         whom: Whom::Service { service: "billing".into(), name: name.into(), is_tell: false },
         body: body.to_string().into(),
         within: SOON,
+        is_repeated: false,
     }
 }
 

@@ -152,6 +152,12 @@ fn of_engine<'a>(config: &'a Config, tries: &mut Tries<'a>) {
             }
         }
     }
+    for (name, service) in &config.service {
+        for url in services::diameter::peers(service).into_iter().flatten() {
+            let shown = format!("the service `{name}` at {url}");
+            tries.add(&format!("service.{name}.url"), shown, diameter(url, service));
+        }
+    }
     for entry in &config.installed.0 {
         let Kind::Http(_, server) = &entry.kind else { continue };
         let key = format!("application.{}.url", entry.name);
@@ -183,6 +189,14 @@ async fn http(url: HttpUrl, ca_file: Option<&Path>) -> Outcome {
         return Ok("accepts connections");
     }
     let (connector, name) = connections::tls(&url, ca_file)?;
+    connector.connect(name, stream).await.map_err(|error| format!("TLS fails: {error}"))?;
+    Ok("has a good certificate")
+}
+
+/// No capabilities are exchanged, because the peer may have a connection of this name already.
+async fn diameter(url: services::diameter::Url, service: &services::Service) -> Outcome {
+    let stream = TcpStream::connect(url.at.host_and_port()).await.map_err(told)?;
+    let Some((connector, name)) = url.tls(service)? else { return Ok("accepts connections") };
     connector.connect(name, stream).await.map_err(|error| format!("TLS fails: {error}"))?;
     Ok("has a good certificate")
 }

@@ -4,6 +4,9 @@
 //! The service `billing` is asked `reserve`, and replies `{"seconds": 60}`. Unless it replied 0, it
 //! is later told either `charge` or `release`. A `release` may overtake a slow `reserve`. A call
 //! that dies with its site before it has crossed tells nothing, so reservations have to expire.
+//!
+//! The service may be an HTTP server, a database, or a charging system that speaks Diameter
+//! (`docs/operating/diameter.md`). Only the configuration differs.
 
 use std::time::{Duration, SystemTime};
 

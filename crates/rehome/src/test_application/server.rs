@@ -80,6 +80,7 @@ impl testkit::remote::Server for Server {
             whom: Whom::Server { version: String::new() },
             body: Bytes::copy_from_slice(step),
             within: WITHIN,
+            is_repeated: false,
         };
         let began = Instant::now();
         let answer = match self.client.post(&question) {

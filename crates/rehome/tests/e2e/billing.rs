@@ -1,7 +1,7 @@
 //! Screening, prepaid and follow me in Rust, in one chain, with SIPp at the ends: whatever happens
 //! to the billing service, the engine or the site, credit is reserved and charged once.
 
-mod faults;
+pub(crate) mod faults;
 mod service;
 mod steady;
 

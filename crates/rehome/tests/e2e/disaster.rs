@@ -1,5 +1,7 @@
 //! Prepaid after a disaster: no phone says anything, and an operator only changes the route.
 
+mod diameter;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -7,6 +7,7 @@ pub(crate) mod agent;
 pub(crate) mod answering;
 pub(crate) mod bulk;
 pub(crate) mod certificates;
+pub(crate) mod charging;
 pub(crate) mod config;
 pub(crate) mod direct_site;
 pub(crate) mod disk;

@@ -2,6 +2,7 @@
 
 mod away;
 mod click_to_call;
+mod diameter;
 mod examples;
 mod mid_call;
 pub(crate) mod script;

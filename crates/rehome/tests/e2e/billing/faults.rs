@@ -113,7 +113,7 @@ fn credit_moves_once_when_the_site_dies_and_waiting_callers_have_crossed() {
 
 /// Waits until each call that is at risk now has crossed. Each repetition of a question changes its
 /// call, so they need not all be safe at one moment.
-fn wait_crossed(sites: &mut TwoSites) {
+pub(crate) fn wait_crossed(sites: &mut TwoSites) {
     let marked =
         || sites.one.admin().get::<admin_api::CallsReply>("/v1/calls?marked=true&limit=200").ok();
     let mut waiting = wait_for("the calls at risk", SOON, marked).calls;

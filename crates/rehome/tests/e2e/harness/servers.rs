@@ -11,6 +11,8 @@
 pub(crate) mod dns;
 #[path = "servers/etcd.rs"]
 pub(crate) mod etcd;
+#[path = "servers/freediameter.rs"]
+pub(crate) mod freediameter;
 #[path = "servers/janus.rs"]
 pub(crate) mod janus;
 #[path = "servers/nats.rs"]

@@ -98,7 +98,7 @@ fn hello_remembers_a_call_over_the_loss_of_a_site() {
 }
 
 /// The sections that the example's docstring gives, for a server at `at` that signs.
-fn sections(name: &str, at: SocketAddr) -> String {
+pub(super) fn sections(name: &str, at: SocketAddr) -> String {
     let source = source(name);
     let docstring = source.split("\"\"\"").nth(1).expect("it has a docstring");
     let sections = &docstring[docstring.find("[application.").expect("it shows its section")..];
