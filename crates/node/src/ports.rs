@@ -10,6 +10,7 @@
 //!                                     └─ sql: one transaction ──────────────┘
 //! ```
 
+mod diameter;
 mod http;
 mod ldap;
 mod sql;
@@ -36,6 +37,7 @@ use crate::media::{self, Media};
 use crate::seldom::Seldom;
 use crate::stir_shaken::{self, StirShaken, Verifier};
 use crate::storage::{self, Storage};
+use diameter::Diameter;
 use http::Http;
 use ldap::Ldap;
 use sql::Sql;
@@ -72,6 +74,7 @@ struct Port {
 
 enum Way {
     Verifier(Arc<Verifier>),
+    Diameter(Box<Diameter>),
     Http(Http),
     Ldap(Ldap),
     Sql(Box<Sql>),
@@ -83,7 +86,7 @@ impl Ports {
     pub(crate) fn open(config: &Config, events: mpsc::Sender<Event>) -> Result<Self, String> {
         let mut services = BTreeMap::new();
         for (name, service) in &config.service {
-            let way = Way::to(service).map_err(|why| format!("[service.{name}]: {why}"))?;
+            let way = Way::to(name, service).map_err(|why| format!("[service.{name}]: {why}"))?;
             let in_flight_max = service.in_flight_max.unwrap_or(IN_FLIGHT_MAX);
             services.insert(name.clone(), Port::new("service", name, way, in_flight_max));
         }
@@ -157,6 +160,7 @@ impl Ports {
         self.runtime.spawn(async move {
             let result = match &port.way {
                 Way::Verifier(verifier) => Some(Box::pin(verifier.answer(&question.body)).await),
+                Way::Diameter(diameter) => Box::pin(diameter.ask(&question)).await,
                 Way::Http(http) => http.ask(&question).await,
                 // Boxed, so that the task of every question is not as large as this future.
                 Way::Sql(sql) => Box::pin(sql.ask(&question)).await,
@@ -188,6 +192,14 @@ impl Ports {
         servers.chain(self.services.values().map(|port| port.status())).collect()
     }
 
+    /// The services that speak Diameter.
+    pub(crate) fn diameter(&self) -> impl Iterator<Item = &Diameter> {
+        self.services.values().filter_map(|port| match &port.way {
+            Way::Diameter(diameter) => Some(&**diameter),
+            _ => None,
+        })
+    }
+
     /// Questions for a service or a server that is not configured here.
     pub(crate) fn unknown(&self) -> u64 {
         self.unknown.load(Ordering::Relaxed)
@@ -195,7 +207,10 @@ impl Ports {
 }
 
 impl Way {
-    fn to(service: &Service) -> Result<Self, String> {
+    fn to(name: &str, service: &Service) -> Result<Self, String> {
+        if let Some(section) = &service.diameter {
+            return Ok(Self::Diameter(Box::new(Diameter::open(name, service, section)?)));
+        }
         Ok(match service.place()? {
             Place::Http(urls) => Self::Http(Http::of_service(urls, service)?),
             Place::Ldap(urls) => Self::Ldap(Ldap::new(urls, service)?),
@@ -215,6 +230,7 @@ impl Port {
     fn status(&self) -> PortStatus {
         let addresses = match &self.way {
             Way::Verifier(_) => Vec::new(),
+            Way::Diameter(diameter) => diameter.addresses(),
             Way::Http(http) => http.addresses(),
             Way::Ldap(ldap) => ldap.addresses(),
             Way::Sql(sql) => vec![sql.address()],
