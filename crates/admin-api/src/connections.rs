@@ -28,7 +28,7 @@ pub struct ConnectionsStatus {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ListenerStatus {
-    /// `tcp`, `tls`, `ws` or `wss`.
+    /// `tcp`, `tls`, `ws`, `wss` or `sctp`.
     pub transport: String,
     /// Its address.
     pub listen: String,

@@ -28,7 +28,7 @@ pub struct RegisteredPhone {
     pub contact: String,
     /// The address that its REGISTER came from.
     pub source: Option<String>,
-    /// `tcp`, `tls`, `ws` or `wss`: it is reached on the connection of that REGISTER.
+    /// `tcp`, `tls`, `ws`, `wss` or `sctp`: it is reached on the connection of that REGISTER.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transport: Option<String>,
     /// It is reached at `source`, not at the address in `contact`.

@@ -186,7 +186,8 @@ impl Dialog {
     /// firewall lets nothing else pass, the ACK and the BYE would be lost.
     fn stays_on_udp(&self, hop: &Uri) -> bool {
         let named = hop.param("transport").flatten().and_then(|name| Transport::parse(name));
-        self.line.is_none() && matches!(named, Some(Transport::Tcp | Transport::Ws))
+        self.line.is_none()
+            && matches!(named, Some(Transport::Tcp | Transport::Ws | Transport::Sctp))
     }
 
     /// Where a request of ours goes whose next hop has this URI.

@@ -53,7 +53,7 @@ pub enum SocketEvent {
 pub enum SocketOrder {
     /// Open it, and report `Opened` or `Closed`. No `Write` comes before that.
     Connect {
-        /// TCP or TLS.
+        /// TCP, TLS or SCTP.
         transport: Transport,
         /// Where to.
         addr: SocketAddr,

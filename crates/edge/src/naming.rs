@@ -74,6 +74,7 @@ impl Naming<'_> {
         (is_host && is_open).then_some(match self.transport {
             Transport::Udp => "",
             Transport::Tcp => ";transport=tcp",
+            Transport::Sctp => ";transport=sctp",
             Transport::Tls if start.starts_with(b"<sips:") => "",
             Transport::Tls => ";transport=tls",
             // RFC 7118 §5.2 has one value for both.

@@ -98,6 +98,12 @@ impl Names {
         Self { known: BTreeMap::new(), dns, events, family, waiting_bytes: 0, dropped: 0 }
     }
 
+    /// Sets whether NAPTR and SRV records may lead to SCTP.
+    pub(crate) fn with_sctp(mut self, may_choose: bool) -> Self {
+        self.dns.may_choose_sctp = may_choose;
+        self
+    }
+
     /// The addresses of `name`. While it is looked up for the first time `datagram` is kept, if
     /// there is one and room for it.
     pub(crate) fn find(&mut self, now: Instant, name: &Query, datagram: Option<Waiting>) -> Found {

@@ -46,8 +46,8 @@ pub(crate) struct Query {
 }
 
 impl Query {
-    /// Reads `host`, `host:port`, or either with `;transport=udp`, `tcp` or `tls`. A single word is
-    /// not read, because it is the name of a group.
+    /// Reads `host`, `host:port`, or either with `;transport=udp`, `tcp`, `tls` or `sctp`. A single
+    /// word is not read, because it is the name of a group.
     pub(crate) fn read(text: &str) -> Option<Self> {
         let (place, transport) = match text.split_once(";transport=") {
             Some((place, name)) => (place, Some(Transport::parse(name.as_bytes())?)),

@@ -7,6 +7,7 @@
 mod folders;
 mod ports;
 mod reach;
+mod sctp;
 mod secrets;
 
 use crate::config::mistake::Lines;

@@ -481,7 +481,8 @@ fn engine_seat(
         let opened = Ledger::open(&accounting.file, accounting.rotate_bytes);
         opened.named(|| format!("accounting.file {}", accounting.file.display()))
     });
-    let names = Names::new(sender.clone(), setting::family(sip), &sip.dns_servers);
+    let names =
+        Names::new(sender.clone(), setting::family(sip), &sip.dns_servers).with_sctp(sip.dns_sctp);
     let asker = Asker {
         secret: setting::secret(config),
         site: setting::here(config),

@@ -1,5 +1,5 @@
-//! The sockets of an edge: listeners, and connections over TCP, TLS and WebSocket. A balancer and a
-//! node without balancers use the same.
+//! The sockets of an edge: listeners, and connections over TCP, TLS, WebSocket and SCTP. A balancer
+//! and a node without balancers use the same.
 //!
 //! [`Sockets`] reports what happens and carries out orders. It knows no SIP: framing, bounds and
 //! times are decided by the crate `edge`.
@@ -9,6 +9,7 @@ mod fault;
 mod handshake;
 mod listening;
 mod report;
+pub(crate) mod sctp;
 mod socket;
 mod tcp;
 mod websocket;
@@ -192,11 +193,15 @@ impl Sockets {
     }
 
     fn connect(&self, transport: Transport, to: SocketAddr, name: Option<Bytes>) -> Opening {
+        let unreachable = |error: io::Error| Fault::Failed(Closing::Unreachable, error.to_string());
+        if transport == Transport::Sctp {
+            return Box::pin(sctp::connect(self.from, to).map_err(unreachable));
+        }
         let tls = transport.is_secure().then(|| self.tls.clone());
         let name = name.map_or(to.ip().to_string(), |name| String::from_utf8_lossy(&name).into());
         let socket = tcp::connect(self.from, to, self.keep_alive_s);
         let opening = async move { handshake::as_client(socket.await?, tls, &name).await };
-        Box::pin(opening.map_err(|error| Fault::Failed(Closing::Unreachable, error.to_string())))
+        Box::pin(opening.map_err(unreachable))
     }
 
     /// Writes to each connection once a turn. What the core hears of that causes no output.

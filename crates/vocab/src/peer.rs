@@ -32,11 +32,13 @@ pub enum Transport {
     Ws = 3,
     /// The same, encrypted.
     Wss = 4,
+    /// An association of SCTP (RFC 4168), which is used like a connection of TCP.
+    Sctp = 5,
 }
 
 impl Transport {
     /// All of them, in the order of their numbers.
-    pub const ALL: [Self; 5] = [Self::Udp, Self::Tcp, Self::Tls, Self::Ws, Self::Wss];
+    pub const ALL: [Self; 6] = [Self::Udp, Self::Tcp, Self::Tls, Self::Ws, Self::Wss, Self::Sctp];
 
     /// The transport of a name, in any case.
     #[must_use]
@@ -53,7 +55,7 @@ impl Transport {
     /// Its name in lower case.
     #[must_use]
     pub fn name(self) -> &'static str {
-        ["udp", "tcp", "tls", "ws", "wss"][self as usize]
+        ["udp", "tcp", "tls", "ws", "wss", "sctp"][self as usize]
     }
 
     /// Whether it needs a connection.
@@ -77,7 +79,7 @@ impl Transport {
     /// The port of a URI that names none.
     #[must_use]
     pub fn default_port(self) -> u16 {
-        [5060, 5060, 5061, 80, 443][self as usize]
+        [5060, 5060, 5061, 80, 443, 5060][self as usize]
     }
 }
 

@@ -90,7 +90,7 @@ impl Message for SocketAddr {
     }
 }
 
-crate::choice! { impl Transport { Udp = 0, Tcp = 1, Tls = 2, Ws = 3, Wss = 4 } }
+crate::choice! { impl Transport { Udp = 0, Tcp = 1, Tls = 2, Ws = 3, Wss = 4, Sctp = 5 } }
 
 /// The parts of its flow stand beside its address.
 impl Message for Peer {

@@ -51,6 +51,15 @@ const DEBIAN: &[Program] = &[
     Program { name: "systemd-nspawn", package: "systemd-container", what_for: "booting it" },
 ];
 
+/// What boots a kernel with SCTP in the full form.
+const GUEST: &[Program] = &[
+    Program { name: "qemu-system-x86_64", package: "qemu-system-x86", what_for: "a guest" },
+    Program { name: "busybox", package: "busybox-static", what_for: "its shell" },
+];
+
+/// The package that depends on Debian's newest kernel for virtual machines.
+const KERNEL: &str = "linux-image-cloud-amd64";
+
 /// The stacks of the other phones, from Python's package index.
 const PHONES: &str = "crates/rehome/tests/phones/drivers/requirements.txt";
 
@@ -204,6 +213,27 @@ pub(crate) fn ensure_debian(root: &Path) -> Result<(), String> {
     run::capture(command)?;
     // Last, so that what is at its place is whole.
     fs::rename(&fresh, folder).map_err(|error| format!("{}: {error}", fresh.display()))
+}
+
+/// Unpacks Debian's kernel into `target/tools/kernel`, unless `REHOME_KERNEL` names such a folder.
+/// It is not installed.
+pub(crate) fn ensure_kernel(root: &Path) -> Result<(), String> {
+    ensure(GUEST)?;
+    let folder = root.join("target/tools/kernel");
+    if std::env::var_os("REHOME_KERNEL").is_some() || folder.is_dir() {
+        return Ok(());
+    }
+    println!("unpacking: {KERNEL} into {}", folder.display());
+    let fresh = folder.with_extension("new");
+    let said = |error: std::io::Error| format!("{}: {error}", fresh.display());
+    fs::create_dir_all(&fresh).map_err(said)?;
+    let mut command = Command::new("sh");
+    command.args(["-ec", include_str!("install/kernel.sh"), "sh", KERNEL]).current_dir(&fresh);
+    run::capture(command).map_err(|error| {
+        format!("{error}\nrun `apt-get update`, or name an unpacked kernel in REHOME_KERNEL")
+    })?;
+    // Last, so that what is at its place is whole.
+    fs::rename(&fresh, folder).map_err(said)
 }
 
 /// Leaves the stacks of the phones in `target/tools/phones`, unless just these are there.

@@ -71,6 +71,7 @@ const FIRST: &[(&str, usize)] = &[
 const FULL_ONLY: &[(&str, &str)] = &[
     ("storage::tests::a_bucket_conforms", "REHOME_RCLONE"),
     ("package::installed::", "REHOME_DEBIAN"),
+    ("sctp::in_a_guest", "REHOME_KERNEL"),
     ("bounds::older_replicas", "REHOME_OLDER"),
     ("upgrade::d44_sites_of_two_versions", "REHOME_OLDER"),
 ];
@@ -191,6 +192,7 @@ fn install_step(root: &Path, full: bool) -> Result<(), String> {
     if full {
         install::ensure_rclone(root)?;
         install::ensure_debian(root)?;
+        install::ensure_kernel(root)?;
     }
     install::ensure_phones(root)?;
     sdk::ensure_tools(root)

@@ -101,7 +101,8 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
     let can_be_opened = |name: &Bytes| Transport::parse(name).is_some_and(|it| !it.is_websocket());
     if on.is_none() && !transport.is_none_or(can_be_opened) {
         let uri = &target.uri;
-        return Err(invalid(format!("{uri:?} cannot be reached: Rehome dials by UDP, TCP or TLS")));
+        let why = "Rehome dials by UDP, TCP, TLS or SCTP";
+        return Err(invalid(format!("{uri:?} cannot be reached: {why}")));
     }
     let hop = match &target.via {
         _ if on.is_some() => on.as_ref().map(|line| Destination::Peer(line.peer)),

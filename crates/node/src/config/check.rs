@@ -417,8 +417,8 @@ fn admin(config: &Config, findings: &mut Findings<'_>) {
     }
 }
 
-/// What the process binds for UDP and for TCP, each address with its key: `listener.0.listen`.
-pub(crate) fn bound_addresses(config: &Config) -> [Vec<(String, SocketAddr)>; 2] {
+/// What the process binds for UDP, TCP and SCTP, each address with its key: `listener.0.listen`.
+pub(crate) fn bound_addresses(config: &Config) -> [Vec<(String, SocketAddr)>; 3] {
     let indexes: Vec<String> = (0..config.listener.len()).map(|at| at.to_string()).collect();
     let listeners: Vec<_> = indexes.iter().map(|at| ["listener", at, "listen"]).collect();
     let mut udp: Vec<(&[&str], SocketAddr)> = Vec::new();
@@ -445,8 +445,12 @@ pub(crate) fn bound_addresses(config: &Config) -> [Vec<(String, SocketAddr)>; 2]
     tcp.extend(config.admin.as_ref().map(|admin| (["admin", "listen"].as_slice(), admin.listen)));
     let storage = config.storage.as_ref().and_then(|storage| storage.listen);
     tcp.extend(storage.map(|listen| (["storage", "listen"].as_slice(), listen)));
-    tcp.extend(listeners.iter().zip(&config.listener).map(|(path, it)| (&path[..], it.listen)));
-    [udp, tcp].map(|list| list.into_iter().map(|(path, at)| (path.join("."), at)).collect())
+    let mut sctp = Vec::new();
+    for (path, one) in listeners.iter().zip(&config.listener) {
+        let list = if one.transport == vocab::Transport::Sctp { &mut sctp } else { &mut tcp };
+        list.push((&path[..], one.listen));
+    }
+    [udp, tcp, sctp].map(|list| list.into_iter().map(|(path, at)| (path.join("."), at)).collect())
 }
 
 /// Two sockets of one process cannot share an address and a transport.

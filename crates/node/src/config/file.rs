@@ -223,6 +223,9 @@ pub struct Sip {
     /// The DNS servers that the names of SIP peers are looked up at; none: those of the system.
     #[serde(default)]
     pub dns_servers: Vec<SocketAddr>,
+    /// Whether NAPTR and SRV records may lead to SCTP.
+    #[serde(default)]
+    pub dns_sctp: bool,
     /// `host:port` that Via and Contact name. It outlives the site: the edge's, where there is one.
     pub advertise: String,
     /// Direct mode: plain SIP over UDP here.

@@ -21,7 +21,7 @@ pub use crate::tls::sip::Identity;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Listener {
-    /// `tcp`, `tls`, `ws` or `wss`.
+    /// `tcp`, `tls`, `ws`, `wss` or `sctp`.
     #[serde(deserialize_with = "transport")]
     pub transport: Transport,
     /// Where connections are accepted.
@@ -41,7 +41,7 @@ pub struct Listener {
 
 fn transport<'de, D: Deserializer<'de>>(from: D) -> Result<Transport, D::Error> {
     let name = String::deserialize(from)?;
-    let unknown = || D::Error::unknown_variant(&name, &["tcp", "tls", "ws", "wss"]);
+    let unknown = || D::Error::unknown_variant(&name, &["tcp", "tls", "ws", "wss", "sctp"]);
     Transport::parse(name.as_bytes()).ok_or_else(unknown)
 }
 

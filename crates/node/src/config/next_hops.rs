@@ -262,7 +262,7 @@ fn check_host(path: &[&str], host: Option<&str>, findings: &mut Findings<'_>) {
 }
 
 /// Every `next_hop` of the section, with where it stands and the `host` beside it.
-fn hops(b2bua: &B2bua) -> impl Iterator<Item = (Vec<String>, &NextHop, Option<&str>)> {
+pub(crate) fn hops(b2bua: &B2bua) -> impl Iterator<Item = (Vec<String>, &NextHop, Option<&str>)> {
     let default = b2bua
         .next_hop
         .iter()

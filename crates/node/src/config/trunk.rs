@@ -86,6 +86,8 @@ pub enum Transport {
     Tcp,
     /// A connection to a server that proves its name.
     Tls,
+    /// A plain association of SCTP.
+    Sctp,
 }
 
 /// `trunk.called`.
@@ -110,6 +112,7 @@ impl Trunk {
             Some(Transport::Udp) => ";transport=udp",
             Some(Transport::Tcp) => ";transport=tcp",
             Some(Transport::Tls) => ";transport=tls",
+            Some(Transport::Sctp) => ";transport=sctp",
         };
         let to = self.to.clone().unwrap_or_else(|| vec![Hop::Plain(self.domain.clone())]);
         let to = to.iter().map(|hop| {

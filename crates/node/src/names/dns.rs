@@ -18,10 +18,11 @@ use crate::place::{Place, Query, Server};
 
 /// The transports with their NAPTR service and their SRV prefix, in the order in which they are
 /// tried for a name without NAPTR records.
-const SERVICES: [(Transport, &str, &str); 3] = [
+const SERVICES: [(Transport, &str, &str); 4] = [
     (Transport::Udp, "SIP+D2U", "_sip._udp"),
     (Transport::Tcp, "SIP+D2T", "_sip._tcp"),
     (Transport::Tls, "SIPS+D2T", "_sips._tcp"),
+    (Transport::Sctp, "SIP+D2S", "_sip._sctp"),
 ];
 /// Records of one answer that are followed.
 const RECORDS_MAX: usize = 8;
@@ -32,13 +33,16 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 pub(crate) struct Dns {
     /// Empty: those of the system.
     servers: Vec<SocketAddr>,
+    /// Whether SCTP is used for a name that leaves its transport open. Many kernels lack it, and an
+    /// engine cannot see those of its balancers.
+    pub(super) may_choose_sctp: bool,
     /// Made at its first use, since most deployments name addresses only.
     resolver: Arc<OnceLock<Result<TokioResolver, String>>>,
 }
 
 impl Dns {
     pub(crate) fn new(servers: Vec<SocketAddr>) -> Self {
-        Self { servers, resolver: Arc::default() }
+        Self { servers, may_choose_sctp: false, resolver: Arc::default() }
     }
 
     /// The servers of a name. When DNS fails for a name that `had_srv`, none are found, so that
@@ -104,7 +108,11 @@ impl Dns {
         name: &str,
         only: Option<Transport>,
     ) -> Result<Vec<(Transport, String)>, String> {
-        let usable = || SERVICES.iter().filter(|(one, ..)| only.is_none_or(|only| only == *one));
+        let is_usable = |one: Transport| match only {
+            Some(only) => only == one,
+            None => one != Transport::Sctp || self.may_choose_sctp,
+        };
+        let usable = || SERVICES.iter().filter(|(one, ..)| is_usable(*one));
         let mut named = Vec::new();
         // A transport in the URI skips NAPTR (§4.1), but TLS also stands for `sips:`.
         if only.is_none_or(Transport::is_secure) {

@@ -11,14 +11,23 @@ use std::path::{Path, PathBuf};
 use super::Notes;
 use crate::config::Config;
 use crate::config::check::bound_addresses;
+use crate::streams::sctp;
 
 pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
-    let [udp, tcp] = bound_addresses(config);
+    let [udp, tcp, mut of_sctp] = bound_addresses(config);
+    if !super::sctp::is_there(config, notes) {
+        of_sctp.clear();
+    }
     let mut servers = None;
-    for (transport, addresses) in [("UDP", udp), ("TCP", tcp)] {
+    for (transport, addresses) in [("UDP", udp), ("TCP", tcp), ("SCTP", of_sctp)] {
+        let ss = if transport == "SCTP" { "-lnSp" } else { "-lntup" };
         for (key, address) in addresses {
             let bound = match transport {
                 "UDP" => UdpSocket::bind(address).map(drop),
+                "SCTP" => sctp::socket(address).and_then(|socket| {
+                    socket.set_reuseaddr(true)?;
+                    socket.bind(address)
+                }),
                 _ => TcpListener::bind(address).map(drop),
             };
             let Err(error) = bound else { continue };
@@ -30,7 +39,7 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
             let (why, remedy) = match error.kind() {
                 ErrorKind::AddrInUse => (
                     "another program uses it".into(),
-                    format!("choose another port, or end what `ss -lntup sport = :{port}` names"),
+                    format!("choose another port, or end what `ss {ss} sport = :{port}` names"),
                 ),
                 ErrorKind::AddrNotAvailable => (
                     "it is no address of this machine".into(),
@@ -73,15 +82,26 @@ fn holds(process: &Path, transport: &str, port: u16) -> bool {
         .map(|links: Vec<_>| links.into_iter().flatten().collect::<BTreeSet<_>>())
         .ok()
         .filter(|links| !links.is_empty());
+    let is_own = |inode: &str| {
+        let socket = PathBuf::from(format!("socket:[{inode}]"));
+        own.as_ref().is_none_or(|own| own.contains(&socket))
+    };
+    if transport == "SCTP" {
+        // The sixth column is the port in decimal, the eighth the inode.
+        let table = fs::read_to_string(process.join("net/sctp/eps")).unwrap_or_default();
+        return table.lines().any(|line| {
+            let columns: Vec<_> = line.split_whitespace().collect();
+            let [_, _, _, _, _, local, _, inode, ..] = columns[..] else { return false };
+            local.parse() == Ok(port) && is_own(inode)
+        });
+    }
     ["", "6"].into_iter().any(|family| {
         let table = process.join(format!("net/{}{family}", transport.to_lowercase()));
         // proc_net(5): the second column is `address:port` in hexadecimal, the tenth the inode.
         fs::read_to_string(table).unwrap_or_default().lines().any(|line| {
             let columns: Vec<_> = line.split_whitespace().collect();
             let [_, local, _, _, _, _, _, _, _, inode, ..] = columns[..] else { return false };
-            let socket = PathBuf::from(format!("socket:[{inode}]"));
-            local.ends_with(&format!(":{port:04X}"))
-                && own.as_ref().is_none_or(|own| own.contains(&socket))
+            local.ends_with(&format!(":{port:04X}")) && is_own(inode)
         })
     })
 }

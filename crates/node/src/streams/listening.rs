@@ -14,7 +14,7 @@ use vocab::Transport;
 
 use super::fault::Fault;
 use super::handshake::{self, Opening};
-use super::{tcp, websocket};
+use super::{sctp, tcp, websocket};
 use crate::config::Config;
 use crate::config::listeners::Listener;
 use crate::seldom::Seldom;
@@ -39,10 +39,17 @@ impl Listening {
         let Listener { transport, listen, .. } = *listener;
         let tls = transport.is_secure().then(|| Renewed::new(listener.files()));
         tls.as_deref().map(Renewed::current).transpose()?;
-        let is_twin = |it: &Listener| it.listen.is_ipv4() && it.listen.port() == listen.port();
+        let is_sctp = transport == Transport::Sctp;
+        let is_twin = |it: &Listener| {
+            let has_same_ports = (it.transport == Transport::Sctp) == is_sctp;
+            has_same_ports && it.listen.is_ipv4() && it.listen.port() == listen.port()
+        };
         let is_only_v6 = config.listener.iter().any(is_twin);
-        let socket = tcp::listen(listen, is_only_v6, config.connections.keep_alive_s());
-        let told = |error| io::Error::other(format!("TCP {listen} cannot be bound: {error}"));
+        let (kind, socket) = match is_sctp {
+            true => ("SCTP", sctp::listen(listen, is_only_v6)),
+            false => ("TCP", tcp::listen(listen, is_only_v6, config.connections.keep_alive_s())),
+        };
+        let told = |error| io::Error::other(format!("{kind} {listen} cannot be bound: {error}"));
         let socket = Some(socket.map_err(told)?);
         let edge::Bounds { message_bytes_max, read_within, .. } = config.connections.bounds();
         // The edge answers a message that is somewhat too long with 513. A longer one is not read.
@@ -65,6 +72,9 @@ impl Listening {
             Poll::Ready(Ok((socket, addr))) => {
                 self.status.accepted += 1;
                 self.waker.wake_by_ref();
+                if self.transport == Transport::Sctp {
+                    return Some((addr, Box::pin(std::future::ready(Ok(sctp::opened(socket))))));
+                }
                 let opening = handshake::as_server(socket, self.tls.clone(), self.web);
                 Some((addr, Box::pin(opening.map_err(|error| Fault::of_handshake(&error)))))
             }

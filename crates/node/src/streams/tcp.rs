@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 /// phones come at once.
 const BACKLOG: u32 = 4_096;
 /// Without a bound, the kernel keeps megabytes for each peer that does not read.
-const SEND_BUFFER_BYTES: u32 = 128 * 1024;
+pub(super) const SEND_BUFFER_BYTES: u32 = 128 * 1024;
 /// A peer that answers none of so many probes, with so many seconds between them, is gone.
 const PROBES: u32 = 3;
 const PROBE_EVERY_S: u32 = 10;
@@ -24,8 +24,15 @@ pub(super) fn listen(
     is_only_v6: bool,
     keep_alive_s: u32,
 ) -> io::Result<TcpListener> {
-    // Accepted sockets inherit the options.
-    let socket = socket(address, keep_alive_s)?;
+    listen_with(socket(address, keep_alive_s)?, address, is_only_v6)
+}
+
+/// Accepted sockets inherit the options of `socket`.
+pub(super) fn listen_with(
+    socket: TcpSocket,
+    address: SocketAddr,
+    is_only_v6: bool,
+) -> io::Result<TcpListener> {
     socket.set_reuseaddr(true)?;
     if address.is_ipv6() {
         setsockopt(&socket, sockopt::Ipv6V6Only, &is_only_v6)?;
@@ -34,13 +41,20 @@ pub(super) fn listen(
     socket.listen(BACKLOG)
 }
 
-/// Connects from the address that datagrams come from, since that is the one which carriers know.
 pub(super) async fn connect(
     from: IpAddr,
     to: SocketAddr,
     keep_alive_s: u32,
 ) -> io::Result<TcpStream> {
-    let socket = socket(to, keep_alive_s)?;
+    connect_with(socket(to, keep_alive_s)?, from, to).await
+}
+
+/// Connects from the address that datagrams come from, since that is the one which carriers know.
+pub(super) async fn connect_with(
+    socket: TcpSocket,
+    from: IpAddr,
+    to: SocketAddr,
+) -> io::Result<TcpStream> {
     if !from.is_unspecified() && from.is_ipv4() == to.is_ipv4() {
         socket.bind((from, 0).into())?;
     }

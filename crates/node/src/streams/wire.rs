@@ -16,7 +16,7 @@ const WRITE_BATCH: usize = 16;
 /// Bytes that are read and thrown away while a connection closes.
 const DISCARD_BYTES_MAX: u64 = 1 << 20;
 
-/// TCP, with or without TLS.
+/// TCP, with or without TLS, or SCTP.
 pub(super) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 
@@ -42,11 +42,15 @@ impl Unsent {
         Some(message)
     }
 
+    pub(super) fn first(&self) -> Option<&Bytes> {
+        self.messages.front()
+    }
+
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    fn advance(&mut self, mut written: usize) {
+    pub(super) fn advance(&mut self, mut written: usize) {
         while let Some(first) = self.messages.front_mut() {
             if written < first.len() {
                 first.advance(written);

@@ -37,6 +37,7 @@ mod registrar;
 mod registrations;
 mod resources;
 mod rust_guide;
+mod sctp;
 mod sdk;
 mod servers;
 mod set_up_crash;

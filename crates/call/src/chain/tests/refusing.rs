@@ -16,7 +16,7 @@ fn each_mistake_is_named_and_ends_the_call() {
         (vec![header("f", "x")], "Rehome writes the header f itself"),
         (vec![header("X-A", "1\r\nVia: x")], "has a line break"),
         (vec![header("X-A: 1", "1")], "is no name of a header"),
-        (vec![to("sip:b@192.0.2.2;transport=ws")], "by UDP, TCP or TLS"),
+        (vec![to("sip:b@192.0.2.2;transport=ws")], "by UDP, TCP, TLS or SCTP"),
         (vec![json!({ "type": "header", "leg": "callee", "name": "X-A" })], "no leg \"callee\""),
         (vec![json!({ "type": "drop_leg", "leg": 1 })], "\"drop_leg\""),
         (vec![to("bob")], "is no URI"),
