@@ -40,6 +40,7 @@ use vocab::{CallKey, SiteId};
 
 use crate::config::{Config, Role};
 use crate::event::Event;
+pub(crate) use overview::inside::Inside;
 pub(crate) use tell::{Posted, Tell};
 pub(crate) use tokens::Tokens;
 pub(crate) use voicemail::Boxes;

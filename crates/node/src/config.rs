@@ -25,6 +25,7 @@ pub mod registrar;
 mod resolve;
 pub mod ring;
 pub mod services;
+pub mod snmp;
 pub mod source;
 pub mod spill;
 pub mod storage;
@@ -144,6 +145,7 @@ fn parse_with(name: &str, text: &str, role: Option<Role>, compiled: &Compiled) -
     config.menus = menu::install(&config, &mut findings);
     check::check(&config, &mut findings);
     capture::check(&config, &mut findings);
+    snmp::check(&config, &mut findings);
     tap::check(&config, &mut findings);
     listeners::check::check(&config, &mut findings);
     tls::check(&config, &mut findings);

@@ -73,6 +73,7 @@ mod servers;
 mod setting;
 mod sip_door;
 mod site;
+mod snmp;
 mod sound_file;
 mod start_count;
 mod status;

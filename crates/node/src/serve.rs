@@ -570,6 +570,7 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 }
 
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
+    crate::snmp::start(config, sender);
     let Some(admin) = &config.admin else { return Ok(()) };
     let listener = bind_tcp("admin.listen", admin.listen).await?;
     let rooms = tap::Mixers::of(config).map(tap::conferences::routes).map_err(io::Error::other);

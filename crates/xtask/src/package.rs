@@ -17,6 +17,8 @@ const COPIED: &[(&str, &str)] = &[
     ("deploy/debian/postrm", "DEBIAN/postrm"),
     ("deploy/debian/rehome.toml", "etc/rehome/rehome.toml"),
     ("deploy/systemd", "lib/systemd/system"),
+    ("deploy/snmp/REHOME-MIB.txt", "usr/share/snmp/mibs/REHOME-MIB.txt"),
+    ("deploy/snmp/snmpd.conf", "usr/share/doc/rehome/snmpd.conf"),
     ("docs", "usr/share/doc/rehome"),
     ("CHANGELOG.md", "usr/share/doc/rehome/CHANGELOG.md"),
     ("LICENSE-MIT", "usr/share/doc/rehome/LICENSE-MIT"),
@@ -98,7 +100,7 @@ fn pack(
     let control = format!(
         "Package: rehome\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {}\n\
          Installed-Size: {}\nDepends: adduser, {}\nRecommends: ca-certificates, tzdata\n\
-         Section: comm\nPriority: optional\nDescription: {DESCRIPTION}\n",
+         Suggests: snmpd\nSection: comm\nPriority: optional\nDescription: {DESCRIPTION}\n",
         options.maintainer,
         bytes_of(&files(tree)?).div_ceil(1024),
         libraries(&needs)?,

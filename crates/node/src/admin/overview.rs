@@ -4,6 +4,7 @@
 //! It keeps no history.
 
 mod findings;
+pub(super) mod inside;
 mod numbers;
 mod work;
 

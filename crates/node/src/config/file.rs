@@ -130,6 +130,8 @@ pub struct Config {
     pub accounting: Option<Accounting>,
     /// Where an engine sends a copy of each SIP message.
     pub capture: Option<super::capture::Capture>,
+    /// The SNMP daemon through which the process is watched.
+    pub snmp: Option<super::snmp::Snmp>,
     /// Where recordings are kept.
     pub storage: Option<super::storage::Section>,
     /// Phones and boxes can subscribe.

@@ -75,6 +75,11 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
             tries.http("storage.s3.url", "the bucket", &s3.url, s3.ca_file.as_deref());
         }
     }
+    if let Some(snmp) = &config.snmp {
+        let attempt = crate::snmp::connect(&snmp.agentx);
+        let attempt = attempt.map(|it| it.map(|_| "accepts connections").map_err(told));
+        tries.add("snmp.agentx", format!("snmpd at {}", snmp.agentx), attempt);
+    }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {

@@ -47,6 +47,7 @@ mod site_killed;
 mod site_killed_ringing;
 mod site_links;
 mod slow_callback;
+mod snmp;
 mod spill;
 mod state_tier;
 mod steering;

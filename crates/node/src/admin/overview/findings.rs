@@ -12,6 +12,7 @@ use super::numbers::{Last, primaries};
 /// A call that waits longer than this for its copy is an alarm, as in the rules for Prometheus.
 const AT_RISK_FOR_MS: u64 = 5_000;
 const CERTIFICATE_DAYS: u64 = 14;
+pub(super) const NOT_SEEN_IN_FULL: &str = "is not seen in full";
 
 /// Adds the findings, and the levels and the headline that follow from them.
 pub(super) fn add(overview: &mut Overview, last: &Last) {
@@ -121,7 +122,7 @@ impl Found {
         } else if partitions.is_none_or(|all| (primaries(site).len() as u64) < all) {
             let detail = "The console sees the whole site at a balancer that has the admin \
                 addresses of all its processes in `admin` of [[balancer.site]].";
-            self.say(Level::Warning, "is not seen in full", detail);
+            self.say(Level::Warning, NOT_SEEN_IN_FULL, detail);
         }
     }
 

@@ -21,6 +21,8 @@ pub(crate) mod postgres;
 pub(crate) mod rtpengine;
 #[path = "servers/s3.rs"]
 pub(crate) mod s3;
+#[path = "servers/snmp.rs"]
+pub(crate) mod snmp;
 
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
