@@ -29,6 +29,7 @@ mod resolve;
 pub mod ring;
 pub mod services;
 pub mod site_file;
+pub mod snmp;
 pub mod source;
 pub mod spill;
 pub mod stir_shaken;
@@ -221,6 +222,7 @@ fn parse_part(
     check::check(&config, &mut findings);
     capture::check(&config, &mut findings);
     regions::check(&config, &mut findings);
+    snmp::check(&config, &mut findings);
     tap::check(&config, &mut findings);
     listeners::check::check(&config, &mut findings);
     tls::check(&config, &mut findings);

@@ -484,7 +484,8 @@ fn engine_seat(
         let opened = Ledger::open(&accounting.file, accounting.rotate_bytes);
         opened.named(|| format!("accounting.file {}", accounting.file.display()))
     });
-    let names = Names::new(sender.clone(), setting::family(sip), &sip.dns_servers);
+    let names =
+        Names::new(sender.clone(), setting::family(sip), &sip.dns_servers).with_sctp(sip.dns_sctp);
     let asker = Asker {
         secret: setting::secret(config),
         site: setting::here(config),
@@ -573,6 +574,7 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
     let changes = crate::change::start(config, sender);
+    crate::snmp::start(config, sender);
     let Some(admin) = &config.admin else { return Ok(()) };
     let listener = bind_tcp("admin.listen", admin.listen).await?;
     let rooms = tap::Mixers::of(config).map(tap::conferences::routes).map_err(io::Error::other);

@@ -41,6 +41,9 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "freeDiameterd", package: "freediameterd", what_for: "a Diameter server" },
     Program { name: "dict_dcca.fdx", package: "freediameter-extensions", what_for: "its AVPs" },
     Program { name: "libfdcore.h", package: "libfreediameter-dev", what_for: "its books" },
+    Program { name: "snmpd", package: "snmpd", what_for: "the SNMP agent in front of Rehome" },
+    Program { name: "snmpwalk", package: "snmp", what_for: "a manager that reads" },
+    Program { name: "snmptrapd", package: "snmptrapd", what_for: "a manager that is notified" },
     Program { name: "janus", package: "janus", what_for: "the mixer of conferences" },
     Program { name: "nft", package: "nftables", what_for: "the NAT of a phone" },
     Program { name: "chromium", package: "chromium", what_for: "a phone, and click to call" },
@@ -59,6 +62,15 @@ const DEBIAN: &[Program] = &[
     Program { name: "debootstrap", package: "debootstrap", what_for: "a clean system" },
     Program { name: "systemd-nspawn", package: "systemd-container", what_for: "booting it" },
 ];
+
+/// What boots a kernel with SCTP in the full form.
+const GUEST: &[Program] = &[
+    Program { name: "qemu-system-x86_64", package: "qemu-system-x86", what_for: "a guest" },
+    Program { name: "busybox", package: "busybox-static", what_for: "its shell" },
+];
+
+/// The package that depends on Debian's newest kernel for virtual machines.
+const KERNEL: &str = "linux-image-cloud-amd64";
 
 /// The stacks of the other phones, from Python's package index.
 const PHONES: &str = "crates/rehome/tests/phones/drivers/requirements.txt";
@@ -213,6 +225,27 @@ pub(crate) fn ensure_debian(root: &Path) -> Result<(), String> {
     run::capture(command)?;
     // Last, so that what is at its place is whole.
     fs::rename(&fresh, folder).map_err(|error| format!("{}: {error}", fresh.display()))
+}
+
+/// Unpacks Debian's kernel into `target/tools/kernel`, unless `REHOME_KERNEL` names such a folder.
+/// It is not installed.
+pub(crate) fn ensure_kernel(root: &Path) -> Result<(), String> {
+    ensure(GUEST)?;
+    let folder = root.join("target/tools/kernel");
+    if std::env::var_os("REHOME_KERNEL").is_some() || folder.is_dir() {
+        return Ok(());
+    }
+    println!("unpacking: {KERNEL} into {}", folder.display());
+    let fresh = folder.with_extension("new");
+    let said = |error: std::io::Error| format!("{}: {error}", fresh.display());
+    fs::create_dir_all(&fresh).map_err(said)?;
+    let mut command = Command::new("sh");
+    command.args(["-ec", include_str!("install/kernel.sh"), "sh", KERNEL]).current_dir(&fresh);
+    run::capture(command).map_err(|error| {
+        format!("{error}\nrun `apt-get update`, or name an unpacked kernel in REHOME_KERNEL")
+    })?;
+    // Last, so that what is at its place is whole.
+    fs::rename(&fresh, folder).map_err(said)
 }
 
 /// Leaves the stacks of the phones in `target/tools/phones`, unless just these are there.

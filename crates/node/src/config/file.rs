@@ -130,6 +130,8 @@ pub struct Config {
     pub accounting: Option<Accounting>,
     /// Where an engine sends a copy of each SIP message.
     pub capture: Option<super::capture::Capture>,
+    /// The SNMP daemon through which the process is watched.
+    pub snmp: Option<super::snmp::Snmp>,
     /// Where recordings are kept.
     pub storage: Option<super::storage::Section>,
     /// Phones and boxes can subscribe.
@@ -230,6 +232,9 @@ pub struct Sip {
     /// The DNS servers that the names of SIP peers are looked up at; none: those of the system.
     #[serde(default)]
     pub dns_servers: Vec<SocketAddr>,
+    /// Whether NAPTR and SRV records may lead to SCTP.
+    #[serde(default)]
+    pub dns_sctp: bool,
     /// `host:port` that Via and Contact name. It outlives the site: the edge's, where there is one.
     pub advertise: String,
     /// Direct mode: plain SIP over UDP here.

@@ -25,6 +25,8 @@ pub(crate) mod rtpengine;
 pub(crate) mod s3;
 #[path = "servers/slapd.rs"]
 pub(crate) mod slapd;
+#[path = "servers/snmp.rs"]
+pub(crate) mod snmp;
 
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
