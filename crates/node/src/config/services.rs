@@ -2,8 +2,8 @@
 //!
 //! It reads the files of secrets and certificates, and connects to nothing.
 
-pub mod ldap;
 pub(crate) mod diameter;
+pub mod ldap;
 mod statement;
 mod template;
 mod url;
