@@ -177,8 +177,8 @@ impl Changer {
         let running = &self.running.source;
         if process != running.process {
             return Err(Refusal::conflict(match &running.process {
-                Some(name) => format!("the process at this address is `{name}` of a site file"),
-                None => "the process at this address was not started from a site file".into(),
+                Some(name) => format!("its address is that of `{name}` in a site file"),
+                None => "it was not started from a site file".into(),
             }));
         }
         if !running.own.is_file() {

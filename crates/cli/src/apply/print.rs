@@ -83,7 +83,7 @@ pub(super) fn report(file: &str, report: &Report) -> String {
         Outcome::Refused => {
             let is_silent =
                 |it: &Process| it.error.as_ref().is_some_and(|it| it.starts_with("no an"));
-            if processes.len() > 1 && processes.iter().any(is_silent) {
+            if processes.iter().any(is_silent) && !processes.iter().all(is_silent) {
                 let silent = names(processes, is_silent).replace(' ', "");
                 lines.push(format!(
                     "To go on without those that do not run, add --without {silent}"

@@ -118,6 +118,14 @@ fn check_layers(file: &str, text: &str, whole: &Table<'_>) -> Vec<Mistake> {
                 let remedy = "write [[user]] at the top of the file";
                 wrong(&[group, name, "user"], "all processes have the same users".into(), remedy);
             }
+            // Without its role, the other processes would miss this one.
+            if let Some(role) = text_at(layer, &["role"]).filter(|role| !ROLES.contains(role)) {
+                wrong(
+                    &[group, name, "role"],
+                    format!("`{role}` is no role"),
+                    &one_of(role, &ROLES),
+                );
+            }
             for key in ["role", "host"] {
                 let Some(value) = layer.get(key) else { continue };
                 if group == "each" || key == "host" && !value.get_ref().is_str() {

@@ -57,7 +57,7 @@ impl Source {
         if let Err(error) = read {
             let remedy = match error.kind() {
                 std::io::ErrorKind::PermissionDenied => "make the file readable for this user",
-                _ => "name an existing file with --config",
+                _ => "name an existing file",
             };
             return Err(Mistake::of_file(&name, format!("cannot read the file: {error}"), remedy));
         }

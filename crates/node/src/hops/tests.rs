@@ -374,3 +374,21 @@ fn srv_weights_share_the_calls_of_one_priority() {
     let firsts = orders.iter().filter(|order| order[0] == at(1)).count();
     assert!((700..800).contains(&firsts), "{firsts}");
 }
+
+#[test]
+fn a_call_that_rings_is_cancelled_where_it_went_after_its_group_has_changed_or_gone() {
+    let mut world = World::new(vec![group(&[None], 1)]);
+    world.pass(SECOND);
+    assert_eq!(world.invite(1, 0), Some(at(1)));
+    let mut other = group(&[None, None], 1);
+    other.hops.remove(0);
+    for groups in [vec![other], Vec::new()] {
+        world.hops.change(world.now, groups);
+        world.pass(SECOND);
+        assert_eq!(world.send(&message("CANCEL", 1, ""), 0), Way::To(vec![at(1)]));
+        assert_eq!(world.invite(2, 0), Some(at(2)));
+    }
+    assert!(world.hops.watches.is_empty() && world.hops.picture(world.now).is_empty());
+    world.pass(RETIRED_FOR);
+    assert!(!world.hops.is_group(&GROUP.into()));
+}

@@ -35,7 +35,7 @@ pub(super) fn fill_in<'a>(
     let mut of_site = all.iter().filter(|it| has_role(it, &["engine", "all"]));
     let id = of_site.find_map(|it| at(it, &["site", "id"]));
     if let Some((engines, id)) = engines.zip(id).filter(|_| role == "balancer") {
-        add_engines(part, id.get_ref(), engines, &place);
+        add_engines(part, id, engines, &place);
     }
 }
 
@@ -73,7 +73,7 @@ fn add<'a>(table: &mut DeTable<'a>, path: &[&str], value: DeValue<'a>, place: &R
 /// Gives a balancer's entry for site `id` its engines, and makes that entry if there is none.
 fn add_engines<'a>(
     part: &mut DeTable<'a>,
-    id: &DeValue<'a>,
+    id: &Spanned<DeValue<'a>>,
     engines: DeValue<'a>,
     place: &Range<usize>,
 ) {
@@ -86,14 +86,14 @@ fn add_engines<'a>(
         return;
     };
     let is_own = |site: &Spanned<DeValue<'_>>| {
-        site.get_ref().get("id").is_some_and(|its| number(its.get_ref()) == number(id))
+        site.get_ref().get("id").is_some_and(|its| number(its.get_ref()) == number(id.get_ref()))
     };
     let index = sites.iter().position(is_own).unwrap_or_else(|| {
         sites.push(Spanned::new(place.clone(), DeValue::Table(DeTable::new())));
         sites.len() - 1
     });
     if let Some(DeValue::Table(site)) = sites.get_mut(index).map(Spanned::get_mut) {
-        add(site, &["id"], id.clone(), place);
+        add(site, &["id"], id.get_ref().clone(), &id.span());
         add(site, &["engines"], engines, place);
     }
 }

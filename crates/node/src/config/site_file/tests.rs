@@ -58,6 +58,8 @@ fn mistakes_have_their_lines_and_are_told_once() {
     refuses(&[("next_hop", "next_hops")], "next_hops", "(s1, e1, e2, edge)");
     refuses(&[("\"127.0.9.1:5060\"  ", "\"nowhere\"  ")], "nowhere", "port (e1, e2)");
     refuses(&[("each.engine", "each.engines")], "each.engines", "did you mean `engine`?");
+    refuses(&[("\"state\"", "'State'")], "'State'", "did you mean `state`?");
+    refuses(&[("id = 1", "id = '1'")], "id = ", "without quotes");
     refuses(&[("process.e2", "process.'../e2'")], "../e2", "no name of a process");
     refuses(&[("[process.e2]", "[[process.e2]]")], "process.e2", "single brackets");
     refuses(&[("[process.e2]", "[process.e2]\nuser = []")], "user =", "at the top");
