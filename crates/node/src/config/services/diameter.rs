@@ -187,6 +187,11 @@ impl Section<'_, '_> {
             ("pool", service.pool.is_some()),
             ("keep_hours", service.keep_hours.is_some()),
             ("statements", !service.statements.is_empty()),
+            ("bind_dn", service.bind_dn.is_some()),
+            ("starttls", service.starttls.is_some()),
+            ("searches", !service.searches.is_empty()),
+            ("user", service.user.is_some()),
+            ("requests", !service.requests.is_empty()),
         ] {
             if is_given {
                 self.mistake(key, format!("`{key}` is not for Diameter"), "remove it");
