@@ -1,7 +1,7 @@
 // Trunks as they are configured, and trunks and next hops as each engine sees them.
 
 /** @import { Overview, Page, Trunks } from "./types.js" */
-import { absent, ask, askAll, processes } from "./api.js";
+import { absent, ask, askAll, may, processes } from "./api.js";
 import { badge, button, card, h, note, problems, show, span, table } from "./dom.js";
 import { edit, remove } from "./trunk-editor.js";
 
@@ -28,7 +28,9 @@ async function accounts(now, done) {
     (it) => /** @type {Promise<Trunks>} */ (ask(`${it.prefix}/v1/trunks`)),
   );
   const replies = answers.map((it) => it.answer);
-  const readOnly = replies.find((it) => it.read_only)?.read_only;
+  const readOnly = may(now(), "administer")
+    ? replies.find((it) => it.read_only)?.read_only
+    : "changes need a token with the role administer";
   const mayChange = replies.length > 0 && !readOnly;
   const context = () => ({ overview: now(), engines: engines(now()), done });
   const names = [...new Set(replies.flatMap((it) => it.trunks.map(({ name }) => name)))];

@@ -4,11 +4,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use admin_api::{Overview, StatisticsReply, StatusReply};
+use axum::Extension;
 use axum::extract::State;
 use tokio::sync::Mutex;
 
 use super::findings::NOT_SEEN_IN_FULL;
 use super::{Gatherer, overview};
+use crate::admin::roles::Access;
 use crate::admin::{Ask, Owner, answer_to, remote};
 use crate::config::{Config, Role};
 
@@ -23,13 +25,14 @@ impl Inside {
         let is_balancer = config.role == Role::Balancer;
         let remotes = if is_balancer { remote::of(config) } else { remote::Remotes::new() };
         let (owner, remotes) = (owner.clone(), Arc::new(remotes));
-        Self(Arc::new(Gatherer { owner, address, remotes, gathered: Mutex::default() }))
+        let ca_file = config.admin_ca_file();
+        Self(Arc::new(Gatherer { owner, address, ca_file, remotes, gathered: Mutex::default() }))
     }
 
     /// That one process of a site sees only a part of it is left out of the findings: it is a hint
     /// for the user of a console, and no fault.
     pub(crate) async fn overview(&self) -> Option<Overview> {
-        let mut overview = overview(State(self.0.clone())).await.ok()?.0;
+        let mut overview = overview(State(self.0.clone()), Extension(Access::Look)).await.ok()?.0;
         if overview.route.is_none() {
             overview.findings.retain(|finding| !finding.title.ends_with(NOT_SEEN_IN_FULL));
         }
