@@ -70,6 +70,11 @@ impl Signer {
         })
     }
 
+    /// Takes the peers and trunks of a changed configuration. `[stir_shaken]` itself cannot change.
+    pub(crate) fn change(&mut self, config: &Config) {
+        self.peers = crate::config::admission::resolved(config).unwrap_or_default().peers;
+    }
+
     /// A message that we have printed, as it is sent to this address.
     pub(crate) fn leaving(&mut self, to: SocketAddr, message: Bytes) -> Bytes {
         let Some(rest) = message.strip_prefix(b"INVITE ") else { return message };

@@ -143,6 +143,38 @@ async fn the_cache_is_bounded_and_remembers_what_has_failed() {
 }
 
 #[test]
+fn signatures_follow_a_peer_whose_address_is_changed() {
+    const INVITE: &str = "INVITE sip:+12025550100@a.test SIP/2.0\r\n\
+        From: <tel:+12025550101>;tag=1\r\nTo: <tel:+12025550100>\r\n\
+        Rehome-Identity: attest=A\r\n\r\n";
+    let folder = crate::scratch::Scratch::new("stir_change");
+    let own = Authority::new("sti").issue(folder.path(), "own");
+    let config = |address: &str| {
+        let text = format!(
+            "site = {{ id = 1, data_dir = 'data', secret = '{}' }}\n\
+             sip = {{ listen = '127.0.0.1:5060', advertise = '127.0.0.1:5060' }}\n\
+             peer = [{{ name = 'carrier', address = '{address}' }}]\n\
+             [stir_shaken.sign]\nto = ['carrier']\ncert_file = {:?}\nkey_file = {:?}\n\
+             url = 'https://a.invalid/1.pem'\n",
+            "5a".repeat(32),
+            own.cert_file,
+            own.key_file
+        );
+        crate::config::parse("site.toml", &text, None).unwrap().0
+    };
+    let signed = |signer: &mut Signer| {
+        ["127.0.0.2:5060", "127.0.0.3:5060"].map(|to| {
+            let sent = signer.leaving(to.parse().unwrap(), INVITE.into());
+            String::from_utf8_lossy(&sent).contains("\r\nIdentity: ")
+        })
+    };
+    let mut signer = StirShaken::open(&config("127.0.0.2")).unwrap().signer.unwrap();
+    assert_eq!(signed(&mut signer), [true, false]);
+    signer.change(&config("127.0.0.3"));
+    assert_eq!(signed(&mut signer), [false, true]);
+}
+
+#[test]
 fn check_names_each_mistake_of_the_section() {
     let folder = crate::scratch::Scratch::new("stir_check");
     let authority = Authority::new("sti");
