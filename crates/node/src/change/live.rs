@@ -9,7 +9,7 @@ use crate::config::file::Limits;
 use crate::config::{Config, Role};
 
 /// Sections that only an engine reads.
-const OF_ENGINES: [&str; 15] = [
+const OF_ENGINES: [&str; 16] = [
     "accounting",
     "admission",
     "b2bua",
@@ -21,6 +21,7 @@ const OF_ENGINES: [&str; 15] = [
     "ring",
     "service",
     "session_timer",
+    "stir_shaken",
     "trunk",
     "user",
     "users",
