@@ -162,6 +162,10 @@ impl Common {
         let (name, Peer { url, trouble: last, logs }) = (&self.name, &self.peers[peer]);
         match (&trouble, logs[usize::from(trouble.is_none())].admit()) {
             (Some(why), Some(left_out)) => {
+                // The server's own words, in parentheses, may name a subscriber. The result code
+                // before them would be masked as a number.
+                let (ours, its) = why.split_at(why.find(" (").unwrap_or(why.len()));
+                let why = format!("{ours}{}", crate::discreet::text(its));
                 tracing::warn!(%url, ?why, left_out, "a peer of [service.{name}] fails");
             }
             (None, Some(_)) => tracing::info!(%url, "a peer of [service.{name}] takes requests"),
