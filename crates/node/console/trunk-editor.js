@@ -88,7 +88,13 @@ const USUAL = [
   [
     "transport",
     "Transport",
-    oneOf(["", "as the DNS says"], ["udp", "UDP"], ["tcp", "TCP"], ["tls", "TLS"]),
+    oneOf(
+      ["", "as the DNS says"],
+      ["udp", "UDP"],
+      ["tcp", "TCP"],
+      ["tls", "TLS"],
+      ["sctp", "SCTP"],
+    ),
   ],
   ["user", "Account", text],
   ["register", "Register", yesOrNo],
