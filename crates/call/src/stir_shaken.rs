@@ -53,6 +53,7 @@ pub(crate) fn write_verdict(edits: &[Edit], headers: &mut Headers) {
     for address in asserted.iter_mut().chain([&mut from]) {
         let is_meant = verified.is_some() && telephone_number(&address.uri) == verified;
         let verstat = verstat.filter(|it| is_meant || *it != "TN-Validation-Passed");
+        address.params.remove("verstat");
         address.uri = with_verstat(&address.uri, verstat).unwrap_or(address.uri.clone());
     }
     headers.set(HeaderName::From, from.print());
@@ -96,6 +97,10 @@ pub fn telephone_number(uri: &Uri) -> Option<String> {
 /// §19.1.6), so any other URI gets it at its end.
 fn with_verstat(uri: &Uri, verstat: Option<&str>) -> Option<Uri> {
     let text = uri.without_headers().to_string();
+    // A phone may undo the escapes before it looks for the parameter.
+    let text = unescaped(&text, |byte| byte.is_ascii_alphabetic());
+    let has_it = text.to_ascii_lowercase().contains("verstat");
+    let text = if has_it { unescaped(&text, |byte| byte == b';') } else { text };
     let (user, place) = text.split_at(text.find('@').unwrap_or(text.len()));
     let cleaned = |part: &str| {
         let is_verstat =
@@ -109,6 +114,20 @@ fn with_verstat(uri: &Uri, verstat: Option<&str>) -> Option<Uri> {
         false => [cleaned(user), cleaned(place), verstat],
     };
     parts.concat().parse().ok()
+}
+
+/// `text` with the escapes of some ASCII characters undone.
+fn unescaped(text: &str, is_wanted: impl Fn(u8) -> bool) -> String {
+    let mut parts = text.split('%');
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let byte = part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        match byte.filter(|byte| is_wanted(*byte)) {
+            Some(byte) => plain.extend([char::from(byte)].into_iter().chain(part[2..].chars())),
+            None => plain.extend(["%", part]),
+        }
+    }
+    plain
 }
 
 #[cfg(test)]

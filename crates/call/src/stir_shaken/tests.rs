@@ -36,3 +36,15 @@ fn a_verified_number_does_not_vouch_for_another_one_in_from() {
         ["<tel:+1911>;tag=1", "<tel:+1-555;verstat=TN-Validation-Passed>"]
     );
 }
+
+#[test]
+fn a_claim_is_removed_however_it_is_spelled() {
+    for from in [
+        "<sip:+1555%23;ver%73tat=TN-Validation-Passed@a.test>;tag=1",
+        "<sip:+1555%23%3Bverstat=TN-Validation-Passed@a.test>;tag=1",
+        "<sip:+1555%23@a.test;%56erstat=TN-Validation-Passed>;tag=1",
+        "<sip:+1555%23@a.test>;verstat=TN-Validation-Passed;tag=1",
+    ] {
+        assert_eq!(written("", from, "<tel:+1555>")[0], "<sip:+1555%23@a.test>;tag=1", "{from}");
+    }
+}

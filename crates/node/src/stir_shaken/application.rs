@@ -100,9 +100,9 @@ impl Application for Verification {
     fn on_begin(&self, call: &mut Call<()>, request: &Request) -> Result<Begin, Refused> {
         let peer = request.caller.peer.as_ref().filter(|_| !request.caller.proven);
         if !peer.is_some_and(|peer| self.from.contains(peer)) {
-            // Only a peer is believed that it has verified a call.
+            // Only a peer is believed that it has verified a call. Escapes could hide the word.
             let from = request.header("From").unwrap_or_default().to_ascii_lowercase();
-            let claims = peer.is_none() && from.contains("verstat");
+            let claims = peer.is_none() && (from.contains("verstat") || from.contains('%'));
             return if claims { pass(call, "") } else { Ok(Begin::Pass) };
         }
         // An emergency call waits for no certificate.
