@@ -11,6 +11,8 @@ use std::sync::OnceLock;
 const HIDDEN: &str = "***";
 /// Fewer digits are more likely a status code or a count than a phone number.
 const DIGITS_MIN: usize = 4;
+/// Our own words before a result code of Diameter, which has four digits.
+const BEFORE_A_CODE: [&str; 2] = ["it answers ", "it answers the experimental "];
 
 static CONFIGURED: OnceLock<Hosts> = OnceLock::new();
 
@@ -62,7 +64,8 @@ impl Hosts {
         let mut masked = String::with_capacity(text.len());
         for piece in text.split_inclusive(is_gap) {
             let word = piece.trim_end_matches(is_gap).trim_end_matches([':', ';', '.']);
-            masked.push_str(if self.is_private(word) { HIDDEN } else { word });
+            let is_code = word.len() == 4 && BEFORE_A_CODE.iter().any(|it| masked.ends_with(it));
+            masked.push_str(if self.is_private(word) && !is_code { HIDDEN } else { word });
             masked.push_str(&piece[word.len()..]);
         }
         masked

@@ -19,3 +19,8 @@ fn numbers_and_addresses_of_phones_are_masked_and_servers_are_not() {
     }
     assert!(hosts.has("A.example.") && !hosts.has("phone.a.example") && !hosts.has("192.0.2.10"));
 }
+
+#[test]
+fn a_result_code_of_diameter_stays() {
+    assert_eq!(Hosts::default().mask("it answers 5030 (no 4711)"), "it answers 5030 (no ***)");
+}
