@@ -6,10 +6,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::config::file::Limits;
-use crate::config::{Config, Role};
+use crate::config::{Config, Role, stir_shaken};
 
 /// Sections that only an engine reads.
-const OF_ENGINES: [&str; 15] = [
+const OF_ENGINES: [&str; 16] = [
     "accounting",
     "admission",
     "b2bua",
@@ -21,6 +21,7 @@ const OF_ENGINES: [&str; 15] = [
     "ring",
     "service",
     "session_timer",
+    "stir_shaken",
     "trunk",
     "user",
     "users",
@@ -89,6 +90,9 @@ fn has_every_home(running: &Config, new: &Config) -> bool {
 /// Whether a change of the key counts without a restart. An entry of a list stands in `key` by its
 /// name, or a listener by its address.
 pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
+    let both_have = |part: fn(&stir_shaken::Section) -> bool| {
+        [running, new].iter().all(|config| config.stir_shaken.as_ref().is_some_and(part))
+    };
     let is_live = match key {
         // Calls in progress need the application, even if it has no routes.
         ["b2bua", ..] => new.b2bua.is_some(),
@@ -100,6 +104,9 @@ pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
             running.role.has_engine()
         }
         ["region", ..] => has_every_home(running, new),
+        // These name peers and trunks, and so change with them.
+        ["stir_shaken", "sign", "to" | "customers", ..] => both_have(|it| it.sign.is_some()),
+        ["stir_shaken", "verify", "from"] => both_have(|it| it.verify.is_some()),
         ["limits", name] => REPLICA_LIMITS.contains(name) || ENGINE_LIMITS.contains(name),
         ["listener", listen, "certificate" | "key" | "client_ca" | "more_certificates", ..] => {
             [running, new].iter().all(|config| {
@@ -149,6 +156,9 @@ pub(super) fn merged(running: &Config, new: &Config) -> Config {
         users.configuration.clone_from(&new.configuration);
         (users.calls_max, users.calls_per_minute) = (new.calls_max, new.calls_per_minute);
     }
+    if let Some((section, new)) = next.stir_shaken.as_mut().zip(new.stir_shaken.as_ref()) {
+        take_names_of_peers(section, new);
+    }
     next.limits = limits(&running.limits, &new.limits);
     for listener in next.listener.iter_mut().filter(|it| it.transport.is_secure()) {
         let mut secure = new.listener.iter().filter(|it| it.transport.is_secure());
@@ -159,6 +169,16 @@ pub(super) fn merged(running: &Config, new: &Config) -> Config {
         listener.client_ca.clone_from(&new.client_ca);
     }
     next
+}
+
+fn take_names_of_peers(section: &mut stir_shaken::Section, new: &stir_shaken::Section) {
+    if let Some((sign, new)) = section.sign.as_mut().zip(new.sign.as_ref()) {
+        sign.to.clone_from(&new.to);
+        sign.customers.clone_from(&new.customers);
+    }
+    if let Some((verify, new)) = section.verify.as_mut().zip(new.verify.as_ref()) {
+        verify.from.clone_from(&new.from);
+    }
 }
 
 fn limits(running: &Limits, new: &Limits) -> Limits {

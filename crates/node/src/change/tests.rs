@@ -64,3 +64,21 @@ fn only_a_trunk_that_has_changed_registers_anew() {
     assert_eq!([is_kept(0), is_kept(1)], [true, false]);
     assert_eq!(next.trunk[1].carrier.addresses(), ["192.0.2.1"], "its calls still come in");
 }
+
+#[test]
+fn a_renamed_peer_is_signed_for_and_verified_at_once() {
+    let naming = |peer: &str| {
+        let text = format!(
+            "sign = {{ to = ['{peer}'], cert_file = 'c', key_file = 'k' }}\n\
+             verify = {{ from = ['{peer}'], authorities_file = 'a' }}"
+        );
+        Config { stir_shaken: Some(toml::from_str(&text).unwrap()), ..config("") }
+    };
+    let (running, new) = (naming("old"), naming("new"));
+    let next = live::merged(&running, &new).stir_shaken.unwrap();
+    assert_eq!(next.sign.unwrap().to, ["new"]);
+    assert_eq!(next.verify.unwrap().from, ["new"]);
+    let key = ["stir_shaken", "sign", "to"];
+    assert!(live::is_live(&running, &new, &key));
+    assert!(!live::is_live(&config(""), &new, &key), "a signer is made only at the start");
+}

@@ -19,6 +19,9 @@ impl Site {
                 tracing::warn!(%error, "calls will wait for next hops where nobody listens");
             }
             seat.ports.directory.change(&config);
+            if let Some(signer) = &mut seat.ports.stir_shaken.signer {
+                signer.change(&config);
+            }
             seat.trunks.change(&config);
             seat.hops.change(now, setting::hops(&config));
             // The first message must find the addresses of the new next hops and trunks.

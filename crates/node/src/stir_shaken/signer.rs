@@ -70,6 +70,14 @@ impl Signer {
         })
     }
 
+    /// Takes the peers and trunks of a changed configuration, and which of them get signatures.
+    pub(crate) fn change(&mut self, config: &Config) {
+        self.peers = crate::config::admission::resolved(config).unwrap_or_default().peers;
+        if let Some(sign) = config.stir_shaken.as_ref().and_then(|it| it.sign.as_ref()) {
+            self.to.clone_from(&sign.to);
+        }
+    }
+
     /// A message that we have printed, as it is sent to this address.
     pub(crate) fn leaving(&mut self, to: SocketAddr, message: Bytes) -> Bytes {
         let Some(rest) = message.strip_prefix(b"INVITE ") else { return message };
