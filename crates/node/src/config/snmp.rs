@@ -20,7 +20,8 @@ pub struct Snmp {
     /// Where the daemon listens for subagents: the path of a socket, or an address of loopback.
     #[serde(default = "agentx")]
     pub agentx: String,
-    /// What the process is called in the tables; the name of its configuration file when absent.
+    /// What the process is called in the tables. When absent, it is its name in a site file, or
+    /// else the name of its configuration file.
     pub name: Option<String>,
     /// The root of the MIB.
     #[serde(default = "oid")]
@@ -47,8 +48,8 @@ impl Snmp {
 
     /// The unit `rehome@NAME` reads `NAME.toml`, so the file's name is one that operators know.
     pub(crate) fn name_in(&self, config: &Config) -> String {
-        self.name.clone().unwrap_or_else(|| {
-            let stem = config.source.path.file_stem().unwrap_or_default().to_string_lossy();
+        self.name.clone().or_else(|| config.source.process.clone()).unwrap_or_else(|| {
+            let stem = config.source.own.file_stem().unwrap_or_default().to_string_lossy();
             let stem: String = stem.chars().filter(is_of_name).take(NAME_BYTES_MAX).collect();
             if stem.is_empty() { config.role.as_str().into() } else { stem }
         })

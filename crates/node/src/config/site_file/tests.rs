@@ -88,3 +88,11 @@ fn processes_must_agree() {
     let other = example(&e2("[process.e2]\nsite.id = 2")).outline().mistakes;
     assert!(other.iter().any(|it| it.what == "e2 and s1 differ in `site.id`"), "{other:?}");
 }
+
+#[test]
+fn each_process_has_its_own_name_in_snmp() {
+    let parts = example(&[("[b2bua]", "[snmp]\n[b2bua]")]).examine_site(None).unwrap();
+    for (Process { name, config, .. }, _) in &parts {
+        assert_eq!(config.snmp.as_ref().unwrap().name_in(config), *name);
+    }
+}
