@@ -82,3 +82,15 @@ fn a_renamed_peer_is_signed_for_and_verified_at_once() {
     assert!(live::is_live(&running, &new, &key));
     assert!(!live::is_live(&config(""), &new, &key), "a signer is made only at the start");
 }
+
+#[test]
+fn the_pin_of_a_conference_is_not_shown() {
+    let with = |pin: &str| {
+        let text = Secret(format!("[[conference]]\nnumber = '9'\npin = '{pin}'\n"));
+        Config { source: Source { text, ..Source::default() }, ..config("") }
+    };
+    let (running, new) = (with("471100"), with("471199"));
+    let (differences, _) = Values::of(&running).compare(&running, &new);
+    assert_eq!(differences.len(), 1);
+    assert!(!format!("{differences:?}").contains("4711"));
+}

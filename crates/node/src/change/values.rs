@@ -105,6 +105,6 @@ impl Values {
 fn is_secret(key: &[&str]) -> bool {
     let last = key.last().copied().unwrap_or_default();
     // Authors name the keys of applications, and a service may have a secret in its URL.
-    matches!(key, ["application" | "service", ..])
+    matches!(key, ["application" | "service", ..] | [.., "pin"])
         || !last.ends_with("_file") && SECRETS.iter().any(|word| last.contains(word))
 }
