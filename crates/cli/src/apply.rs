@@ -109,9 +109,12 @@ impl Process {
                 "its program is too old for `rehome apply`".into()
             }
             ClientError::Refused { error, .. } => error,
-            ClientError::Unreachable { host, error } => match error.kind() {
-                std::io::ErrorKind::WouldBlock => format!("no answer from {host} in time"),
-                _ => format!("no answer from {host}: {error}"),
+            ClientError::Unreachable { host, error } => match crate::tls::remedy(&error) {
+                Some(remedy) => format!("TLS with {host} fails: {error}; {remedy}"),
+                None if error.kind() == std::io::ErrorKind::WouldBlock => {
+                    format!("no answer from {host} in time")
+                }
+                None => format!("no answer from {host}: {error}"),
             },
             other => other.to_string(),
         }))

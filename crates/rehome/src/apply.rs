@@ -19,6 +19,13 @@ pub(crate) fn run(arguments: &Arguments, compiled: &Compiled) -> ExitCode {
     };
     // The files that the parts name are on the machines of the processes, which check them.
     let Outline { processes, mistakes } = source.outline();
+    // The first CA counts, and that of `--ca` has come before.
+    let mut sections = processes.iter().filter_map(|process| process.config.tls.as_ref());
+    if std::env::var_os("REHOME_CA").is_none_or(|file| file.is_empty())
+        && let Some(tls) = sections.find(|tls| tls.ca_file.is_file())
+    {
+        cli::trust(tls.ca_file.clone());
+    }
     let named = |process: &Process| {
         let (admin, token) = source.admin_of(process).unzip();
         Named { name: process.name.clone(), admin, token: token.flatten() }

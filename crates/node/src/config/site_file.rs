@@ -276,7 +276,12 @@ impl Source {
         let Admin { listen, token, .. } = process.config.admin.as_ref()?;
         let name = Some(process.name.as_str()).filter(|name| !name.is_empty());
         let values = self.of_process(name).values()?;
-        let scheme = if values.contains_key("tls") { "https" } else { "http" };
+        // With `allow_plain`, the process may not have [tls] yet. A certificate need not name an
+        // address of loopback, where plain HTTP is taken.
+        let is_local = listen.ip().is_loopback();
+        let tls = process.config.tls.as_ref().filter(|tls| !tls.allow_plain);
+        let is_secure = tls.is_some_and(|tls| tls.admin_mutual || !is_local);
+        let scheme = if is_secure { "https" } else { "http" };
         let url = match (listen.ip().is_unspecified(), process.host.as_deref()) {
             (false, _) => format!("{scheme}://{listen}"),
             (true, Some(host)) if host.contains(':') => {

@@ -96,3 +96,18 @@ fn each_process_has_its_own_name_in_snmp() {
         assert_eq!(config.snmp.as_ref().unwrap().name_in(config), *name);
     }
 }
+
+#[test]
+fn a_process_is_asked_over_tls_where_it_takes_nothing_else() {
+    for (listen, more, scheme) in [
+        ("10.0.1.1:8080", "", "https"),
+        ("10.0.1.1:8080", "allow_plain = true", "http"),
+        ("127.0.1.1:8080", "", "http"),
+        ("127.0.1.1:8080", "admin_mutual = true", "https"),
+    ] {
+        let tls = format!("[tls]\ncert_file = 'c'\nkey_file = 'k'\nca_file = 'a'\n{more}\n[b2bua]");
+        let source = example(&[("[b2bua]", tls.as_str()), ("127.0.1.1:8080", listen)]);
+        let (url, _) = source.admin_of(&source.outline().processes[0]).unwrap();
+        assert_eq!(url, format!("{scheme}://{listen}"));
+    }
+}
