@@ -80,7 +80,10 @@ pub(super) fn needed(method: &Method, path: &str) -> Access {
         pattern.split('/').count() == route.len()
             && pattern.split('/').zip(route).all(|(one, other)| one == "*" || one == *other)
     };
-    if is_read && route.first().is_some_and(|first| READ.contains(first)) {
+    if is_read && fits("quarantine/*") {
+        // A whole record and a raw message may hold the keys of SRTP, and credentials.
+        Access::Operate
+    } else if is_read && route.first().is_some_and(|first| READ.contains(first)) {
         Access::Look
     } else if ORDERS.iter().any(|(of, pattern)| *of == method.as_str() && fits(pattern)) {
         Access::Operate

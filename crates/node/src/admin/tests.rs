@@ -122,3 +122,10 @@ async fn a_node_with_a_token_wants_it() {
     assert_eq!(ask_http(address, "GET", "/v1/status", Some("open sesam"), "").await, 401);
     assert_eq!(ask_http(address, "GET", "/v1/status", Some("open sesame"), "").await, 200);
 }
+
+#[test]
+fn who_only_looks_sees_the_list_of_the_quarantine_and_no_record() {
+    let needed = |path: &str| roles::needed(&axum::http::Method::GET, path);
+    assert_eq!(needed("/v1/quarantine"), roles::Access::Look);
+    assert_eq!(needed("/v1/quarantine/0f"), roles::Access::Operate);
+}
