@@ -64,3 +64,33 @@ fn only_a_trunk_that_has_changed_registers_anew() {
     assert_eq!([is_kept(0), is_kept(1)], [true, false]);
     assert_eq!(next.trunk[1].carrier.addresses(), ["192.0.2.1"], "its calls still come in");
 }
+
+#[test]
+fn a_renamed_peer_is_signed_for_and_verified_at_once() {
+    let naming = |peer: &str| {
+        let text = format!(
+            "sign = {{ to = ['{peer}'], cert_file = 'c', key_file = 'k' }}\n\
+             verify = {{ from = ['{peer}'], authorities_file = 'a' }}"
+        );
+        Config { stir_shaken: Some(toml::from_str(&text).unwrap()), ..config("") }
+    };
+    let (running, new) = (naming("old"), naming("new"));
+    let next = live::merged(&running, &new).stir_shaken.unwrap();
+    assert_eq!(next.sign.unwrap().to, ["new"]);
+    assert_eq!(next.verify.unwrap().from, ["new"]);
+    let key = ["stir_shaken", "sign", "to"];
+    assert!(live::is_live(&running, &new, &key));
+    assert!(!live::is_live(&config(""), &new, &key), "a signer is made only at the start");
+}
+
+#[test]
+fn the_pin_of_a_conference_is_not_shown() {
+    let with = |pin: &str| {
+        let text = Secret(format!("[[conference]]\nnumber = '9'\npin = '{pin}'\n"));
+        Config { source: Source { text, ..Source::default() }, ..config("") }
+    };
+    let (running, new) = (with("471100"), with("471199"));
+    let (differences, _) = Values::of(&running).compare(&running, &new);
+    assert_eq!(differences.len(), 1);
+    assert!(!format!("{differences:?}").contains("4711"));
+}

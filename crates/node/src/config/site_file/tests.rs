@@ -88,3 +88,26 @@ fn processes_must_agree() {
     let other = example(&e2("[process.e2]\nsite.id = 2")).outline().mistakes;
     assert!(other.iter().any(|it| it.what == "e2 and s1 differ in `site.id`"), "{other:?}");
 }
+
+#[test]
+fn each_process_has_its_own_name_in_snmp() {
+    let parts = example(&[("[b2bua]", "[snmp]\n[b2bua]")]).examine_site(None).unwrap();
+    for (Process { name, config, .. }, _) in &parts {
+        assert_eq!(config.snmp.as_ref().unwrap().name_in(config), *name);
+    }
+}
+
+#[test]
+fn a_process_is_asked_over_tls_where_it_takes_nothing_else() {
+    for (listen, more, scheme) in [
+        ("10.0.1.1:8080", "", "https"),
+        ("10.0.1.1:8080", "allow_plain = true", "http"),
+        ("127.0.1.1:8080", "", "http"),
+        ("127.0.1.1:8080", "admin_mutual = true", "https"),
+    ] {
+        let tls = format!("[tls]\ncert_file = 'c'\nkey_file = 'k'\nca_file = 'a'\n{more}\n[b2bua]");
+        let source = example(&[("[b2bua]", tls.as_str()), ("127.0.1.1:8080", listen)]);
+        let (url, _) = source.admin_of(&source.outline().processes[0]).unwrap();
+        assert_eq!(url, format!("{scheme}://{listen}"));
+    }
+}
