@@ -73,6 +73,8 @@ fn freediameter_answers_ro_rf_and_sh_and_one_of_its_two_daemons_may_fail() {
         assert_eq!(status(&mut pair, &Method::Invite), refusal, "{caller}");
     }
 
+    // A daemon that was slow comes last for a while, and would not be asked while it is busy.
+    node.wait_until("trusts all peers", PATIENCE, is_connected);
     charging.books.switch("busy-ocs1.example.net", true);
     call(&mut pair, "600-busy");
     wait_request(&mut pair, &charging, "ocs2", "busy", TERMINATION);
