@@ -1,6 +1,8 @@
 //! Two applications in Python speak Ro, Rf and Sh with freeDiameter, over TCP and TLS, while one of
 //! its two daemons is busy, frozen and killed.
 
+use std::time::Duration;
+
 use sip_message::Method;
 
 use super::examples::sections;
@@ -19,6 +21,8 @@ fn call(pair: &mut Pair, user: &str) {
     let dialog = dial(pair, user, "bob");
     let invite = hear(pair, End::Callee, &Method::Invite);
     let mut talk = pair.answer(dialog, &invite).expect("the call is connected");
+    // A call that ends in the millisecond of its answer is charged nothing.
+    pair.let_work(Duration::from_millis(20));
     let bye = talk.caller.request(&mut pair.caller, Method::Bye);
     pair.caller.ask(&bye);
     accept(pair, End::Callee, &Method::Bye);
