@@ -97,6 +97,8 @@ fn each_token_opens_the_routes_of_its_role(site: &Site) {
 /// The second balancer and the second engine want a certificate of their clients.
 fn admin_clients_verify_and_are_verified(stage: &Stage, site: &Site) {
     let (ca, at) = (site.files.ca_file.as_path(), site.balancers[1].admin().address);
+    // The start of the site has waited for the first balancer only.
+    wait_for("the second balancer to listen", SOON, || TcpStream::connect(at).ok());
     let read = |path| std::fs::read_to_string(path).expect("it was written");
     let own =
         stage.write("operator.pem", &(read(&site.files.cert_file) + &read(&site.files.key_file)));
