@@ -44,7 +44,8 @@ const FIRST: &[(&str, usize)] = &[
     ("relayed::", 8),
     // A browser and ten phones make sound in real time.
     ("connected::", 8),
-    ("boxes::", 2),
+    // It counts what SIPp has done, which falls behind on a busy machine.
+    ("boxes::", 8),
     ("wan_returns::", 2),
     // It judges how fast calls are set up while very many others wake.
     ("bulk_wake::d32", 5),
@@ -54,7 +55,8 @@ const FIRST: &[(&str, usize)] = &[
     ("state_tier::two_partitions", 2),
     ("disaster::", 1),
     ("sweep::", 1),
-    ("many_sites::", 1),
+    // A dozen processes each. An engine that waits for a processor loses calls to the other site.
+    ("many_sites::", 3),
     ("upgrade::", 2),
     ("state_tier::", 2),
     ("tier_network::", 2),
