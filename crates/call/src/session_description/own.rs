@@ -28,8 +28,9 @@ pub(crate) fn continued(last: &Bytes, next: &[u8], offered: u8) -> Bytes {
         return last.clone();
     }
     let raised = add_to_version(last, 1).unwrap_or_default();
-    let origin = lines(&raised).find(|line| line.starts_with(b"o="));
-    joined(lines(next).map(|line| origin.filter(|_| line.starts_with(b"o=")).unwrap_or(line)))
+    // It is written once, or a peer with many such lines would multiply a long one.
+    let mut origin = lines(&raised).find(|line| line.starts_with(b"o="));
+    joined(lines(next).map(|line| origin.take_if(|_| line.starts_with(b"o=")).unwrap_or(line)))
 }
 
 pub(crate) fn streams(sdp: &[u8]) -> usize {
