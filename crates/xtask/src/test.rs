@@ -44,7 +44,7 @@ const FIRST: &[(&str, usize)] = &[
     ("relayed::", 8),
     // A browser and ten phones make sound in real time.
     ("connected::", 8),
-    // It counts what SIPp has done, which falls behind on a busy machine.
+    // All its boxes must subscribe at site 1. On a busy machine, some end up at site 2.
     ("boxes::", 8),
     ("wan_returns::", 2),
     // It judges how fast calls are set up while very many others wake.
