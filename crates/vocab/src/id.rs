@@ -7,8 +7,23 @@ use std::fmt;
 pub const SLOTS: u16 = 1024;
 
 /// Names one call everywhere and for ever: 128 bits out of a keyed hash, the same at every site.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct CallKey(pub [u8; 16]);
+
+/// The order of the bytes. As one number, they are compared without a call of `memcmp`.
+impl Ord for CallKey {
+    #[inline]
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
+    }
+}
+
+impl PartialOrd for CallKey {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl CallKey {
     /// The hash slot of this key. The key is uniform already, so its first bytes serve.

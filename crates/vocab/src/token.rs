@@ -23,6 +23,8 @@ const NO_DIGIT: u8 = u8::MAX;
 static DIGITS: [u8; 256] = digits();
 const TAG: usize = 8;
 const BODY: usize = 24;
+/// With a zero behind them, the bytes are whole groups of three.
+const PADDED: usize = TAG + BODY + 1;
 
 /// What a token was minted for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -113,23 +115,22 @@ impl TokenSecret {
         plain[18] = token.kind as u8;
         plain[19..22].copy_from_slice(&token.salt.to_be_bytes()[1..]);
         plain[22..].copy_from_slice(&token.ordinal.to_be_bytes());
-        let tag = self.authenticate(&[&plain]).to_be_bytes();
-        let mut all = [0_u8; TAG + BODY];
+        let tag = self.tag(&plain);
+        self.cover(tag, &mut plain);
+        let mut all = [0_u8; PADDED];
         all[..TAG].copy_from_slice(&tag);
-        all[TAG..].copy_from_slice(&plain);
-        self.cover(&tag, &mut all[TAG..]);
+        all[TAG..TAG + BODY].copy_from_slice(&plain);
         print64(&all)
     }
 
     /// Reads a token of ours; `None` for anything that this deployment did not mint.
     #[must_use]
     pub fn read(&self, text: &[u8]) -> Option<Token> {
-        let mut all = read64(text)?;
-        let mut tag = [0; TAG];
-        tag.copy_from_slice(&all[..TAG]);
-        let plain = &mut all[TAG..];
-        self.cover(&tag, plain);
-        if self.authenticate(&[plain]).to_be_bytes() != tag {
+        let all = read64(text.try_into().ok()?)?;
+        let (tag, body) = all.split_first_chunk::<TAG>()?;
+        let mut plain = *body.first_chunk::<BODY>()?;
+        self.cover(*tag, &mut plain);
+        if self.tag(&plain) != *tag {
             return None;
         }
         let mut key = [0; 16];
@@ -143,57 +144,48 @@ impl TokenSecret {
         })
     }
 
-    fn cover(&self, tag: &[u8; TAG], body: &mut [u8]) {
-        for (block, chunk) in body.chunks_mut(8).enumerate() {
-            let mut seed = [u8::try_from(block).unwrap_or(u8::MAX); TAG + 1];
-            seed[..TAG].copy_from_slice(tag);
-            let mut hasher = SipHasher24::new_with_key(&self.1);
-            hasher.write(&seed);
-            for (byte, pad) in chunk.iter_mut().zip(hasher.finish().to_be_bytes()) {
-                *byte ^= pad;
-            }
+    /// What [`Self::authenticate`] gives for `plain`. A call has two dozen tokens, and whole words
+    /// cost the hasher a third of what bytes do.
+    fn tag(&self, plain: &[u8; BODY]) -> [u8; TAG] {
+        let mut hasher = SipHasher24::new_with_key(&self.0);
+        hasher.write_u64(BODY as u64);
+        for word in plain.as_chunks().0 {
+            hasher.write_u64(u64::from_ne_bytes(*word));
+        }
+        hasher.finish().to_be_bytes()
+    }
+
+    fn cover(&self, tag: [u8; TAG], body: &mut [u8; BODY]) {
+        let mut seeded = SipHasher24::new_with_key(&self.1);
+        seeded.write_u64(u64::from_ne_bytes(tag));
+        for (block, word) in (0..).zip(body.as_chunks_mut().0) {
+            let mut hasher = seeded;
+            hasher.write_u8(block);
+            *word = (u64::from_be_bytes(*word) ^ hasher.finish()).to_be_bytes();
         }
     }
 }
 
-fn print64(bytes: &[u8; TAG + BODY]) -> String {
-    let mut text = [0_u8; TOKEN_CHARS];
-    for (chunk, out) in bytes.chunks(3).zip(text.chunks_mut(4)) {
-        let mut word = [0_u8; 4];
-        word[1..=chunk.len()].copy_from_slice(chunk);
-        let word = u32::from_be_bytes(word);
-        for (index, c) in out.iter_mut().enumerate() {
-            *c = ALPHABET[(word >> (18 - 6 * index)) as usize & 63];
-        }
+fn print64(bytes: &[u8; PADDED]) -> String {
+    let mut text = [0_u8; TOKEN_CHARS + 1];
+    for ([a, b, c], out) in bytes.as_chunks().0.iter().zip(text.as_chunks_mut().0) {
+        let word = u32::from_be_bytes([0, *a, *b, *c]);
+        *out = [18, 12, 6, 0].map(|shift| ALPHABET[(word >> shift) as usize & 63]);
     }
-    text.iter().map(|c| char::from(*c)).collect()
+    str::from_utf8(&text[..TOKEN_CHARS]).expect("the alphabet is ASCII").to_owned()
 }
 
-fn read64(text: &[u8]) -> Option<[u8; TAG + BODY]> {
-    if text.len() != TOKEN_CHARS {
-        return None;
+fn read64(text: &[u8; TOKEN_CHARS]) -> Option<[u8; PADDED]> {
+    let mut padded = [ALPHABET[0]; TOKEN_CHARS + 1];
+    padded[..TOKEN_CHARS].copy_from_slice(text);
+    let (mut bytes, mut all_digits) = ([0; PADDED], 0);
+    for (chunk, out) in padded.as_chunks::<4>().0.iter().zip(bytes.as_chunks_mut().0) {
+        let [a, b, c, d] = chunk.map(|c| DIGITS[usize::from(c)]);
+        all_digits |= a | b | c | d;
+        *out = [a << 2 | b >> 4, b << 4 | c >> 2, c << 6 | d];
     }
-    let mut bytes = [0; TAG + BODY];
-    for (chunk, out) in text.chunks(4).zip(bytes.chunks_mut(3)) {
-        let mut word = 0_u32;
-        for index in 0..4 {
-            let value = chunk.get(index).map_or(Some(0), |&c| digit(c))?;
-            word = word << 6 | value;
-        }
-        let word = word.to_be_bytes();
-        let (kept, spare) = word[1..].split_at(out.len());
-        out.copy_from_slice(kept);
-        // The last character carries two spare bits: only the printed form is accepted.
-        if spare.iter().any(|bits| *bits != 0) {
-            return None;
-        }
-    }
-    Some(bytes)
-}
-
-fn digit(c: u8) -> Option<u32> {
-    let value = DIGITS[usize::from(c)];
-    (value != NO_DIGIT).then_some(u32::from(value))
+    // The last character carries two spare bits: only the printed form is accepted.
+    (all_digits != NO_DIGIT && bytes[PADDED - 1] == 0).then_some(bytes)
 }
 
 const fn digits() -> [u8; 256] {
@@ -234,12 +226,17 @@ mod tests {
     }
 
     #[test]
+    fn a_token_is_printed_as_every_release_prints_it() {
+        assert_eq!(secret().mint(&token(3)), "MaL7x_uFPFWtI7Dv3n3wQkb1fWEr4ozjDx1xBv8INn0");
+    }
+
+    #[test]
     fn no_changed_character_is_accepted() {
         let text = secret().mint(&token(3)).into_bytes();
         for index in 0..text.len() {
-            for c in ALPHABET {
+            for c in 0..=u8::MAX {
                 let mut forged = text.clone();
-                forged[index] = *c;
+                forged[index] = c;
                 assert_eq!(secret().read(&forged).is_some(), forged == text);
             }
         }
