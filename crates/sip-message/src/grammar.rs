@@ -54,7 +54,7 @@ pub(crate) fn is_token(bytes: &[u8]) -> bool {
 /// What an unquoted parameter value may hold. **Deviation**: wider than `gen-value`, because
 /// `received=[2001:db8::1]` must be parsed (RFC 5118 section 4.5) and peers send `=` and UTF-8.
 pub(crate) fn is_param_value(bytes: &[u8]) -> bool {
-    !bytes.is_empty() && bytes.iter().all(|&byte| has(byte, VALUE))
+    !bytes.is_empty() && take_long(bytes, VALUE).1.is_empty()
 }
 
 /// Bytes that mean nothing in a URI but themselves: no white space, controls, quotes or angle
@@ -114,6 +114,15 @@ pub(crate) fn take_host_name(bytes: &[u8]) -> (&[u8], &[u8]) {
 fn take_class(bytes: &[u8], class: u8) -> (&[u8], &[u8]) {
     let end = bytes.iter().position(|&byte| !has(byte, class)).unwrap_or(bytes.len());
     bytes.split_at(end)
+}
+
+/// As [`take_class`], for what is often long, such as tags and branches: eight bytes at a time.
+fn take_long(bytes: &[u8], class: u8) -> (&[u8], &[u8]) {
+    let all_have = |eight: &&[u8; 8]| {
+        eight.iter().fold(class, |all, byte| all & CLASS[usize::from(*byte)]) != 0
+    };
+    let sure = 8 * bytes.as_chunks().0.iter().take_while(all_have).count();
+    bytes.split_at(sure + take_class(&bytes[sure..], class).0.len())
 }
 
 /// Splits off a quoted string, quotes included. `bytes` begins with the opening quote.
@@ -236,6 +245,7 @@ impl<'a> ParamScan<'a> {
     }
 
     /// Reads the next one; `None` at the end of the value.
+    #[inline]
     pub(crate) fn read(&mut self) -> Result<Option<RawParam<'a>>, HeaderErrorKind> {
         let rest = trim_start(self.rest);
         let Some((&first, rest)) = rest.split_first() else {
@@ -271,19 +281,13 @@ impl<'a> ParamScan<'a> {
         }
         Ok(found.flatten())
     }
-
-    /// Reads to the end and keeps nothing.
-    pub(crate) fn check(mut self) -> Result<(), HeaderErrorKind> {
-        while self.read()?.is_some() {}
-        Ok(())
-    }
 }
 
 fn take_param_value(bytes: &[u8]) -> Result<(&[u8], &[u8]), HeaderErrorKind> {
     if bytes.first() == Some(&b'"') {
         return take_quoted(bytes);
     }
-    let (value, rest) = take_class(bytes, VALUE);
+    let (value, rest) = take_long(bytes, VALUE);
     if value.is_empty() { Err(HeaderErrorKind::Parameter) } else { Ok((value, rest)) }
 }
 

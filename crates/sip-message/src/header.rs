@@ -25,5 +25,6 @@ pub use via::Via;
 
 pub(crate) use cseq::CSeqScan;
 pub(crate) use name_addr::{NameAddrScan, display_name};
+pub(crate) use parsed::{Place, Places};
 pub(crate) use typed::content_length;
 pub(crate) use via::ViaScan;

@@ -55,12 +55,17 @@ impl Host {
         match self {
             Host::Name(name) => out.extend_from_slice(name),
             Host::Ip(IpAddr::V4(ip)) => {
-                for (index, octet) in ip.octets().into_iter().enumerate() {
-                    if index > 0 {
-                        out.put_u8(b'.');
+                let (mut text, mut length) = ([b'.'; 16], 0);
+                for octet in ip.octets() {
+                    for unit in [100, 10, 1] {
+                        if octet >= unit || unit == 1 {
+                            text[length] = b'0' + octet / unit % 10;
+                            length += 1;
+                        }
                     }
-                    print_number(octet.into(), out);
+                    length += 1;
                 }
+                out.extend_from_slice(&text[..length - 1]);
             }
             Host::Ip(IpAddr::V6(_)) => out.extend_from_slice(self.to_string().as_bytes()),
         }
@@ -136,15 +141,13 @@ impl<'a> HostScan<'a> {
             let ip = ipv6(&inside[..close])?;
             return Some((HostScan::Ip(ip.into()), &inside[close + 1..]));
         }
-        let (name, rest) = grammar::take_host_name(bytes);
-        if name.is_empty() {
-            return None;
+        if let Some((ip, rest)) = take_ipv4(bytes)
+            && !rest.get(..1).is_some_and(grammar::is_host_name)
+        {
+            return Some((HostScan::Ip(ip.into()), rest));
         }
-        let host = match ipv4(name) {
-            Some(ip) => HostScan::Ip(ip.into()),
-            None => HostScan::Name(name),
-        };
-        Some((host, rest))
+        let (name, rest) = grammar::take_host_name(bytes);
+        (!name.is_empty()).then_some((HostScan::Name(name), rest))
     }
 
     /// Splits `host [ ":" port ]` with nothing after it.
@@ -168,24 +171,25 @@ impl<'a> HostScan<'a> {
 
 /// Four decimal numbers up to 255, without leading zeros. Hosts are read several times in every
 /// message, and the general parser of the standard library costs several times as much.
-fn ipv4(bytes: &[u8]) -> Option<Ipv4Addr> {
-    let mut octets = [0u8; 4];
-    let (mut at, mut value, mut digits) = (0, 0u16, 0);
-    for &byte in bytes {
-        match byte {
-            b'0'..=b'9' => {
-                if digits > 0 && value == 0 {
-                    return None;
-                }
-                value = value * 10 + u16::from(byte - b'0');
-                digits += 1;
-                *octets.get_mut(at)? = u8::try_from(value).ok()?;
-            }
-            b'.' if digits > 0 => (at, value, digits) = (at + 1, 0, 0),
-            _ => return None,
+fn take_ipv4(bytes: &[u8]) -> Option<(Ipv4Addr, &[u8])> {
+    let (a, [b'.', rest @ ..]) = take_octet(bytes)? else { return None };
+    let (b, [b'.', rest @ ..]) = take_octet(rest)? else { return None };
+    let (c, [b'.', rest @ ..]) = take_octet(rest)? else { return None };
+    let (d, rest) = take_octet(rest)?;
+    Some((Ipv4Addr::new(a, b, c, d), rest))
+}
+
+fn take_octet(bytes: &[u8]) -> Option<(u8, &[u8])> {
+    let digit = |byte: &u8| u16::from(byte - b'0');
+    let (value, rest) = match bytes {
+        [a @ b'1'..=b'9', b @ b'0'..=b'9', c @ b'0'..=b'9', rest @ ..] => {
+            (digit(a) * 100 + digit(b) * 10 + digit(c), rest)
         }
-    }
-    (at == 3 && digits > 0).then(|| octets.into())
+        [a @ b'1'..=b'9', b @ b'0'..=b'9', rest @ ..] => (digit(a) * 10 + digit(b), rest),
+        [a @ b'0'..=b'9', rest @ ..] => (digit(a), rest),
+        _ => return None,
+    };
+    Some((u8::try_from(value).ok()?, rest))
 }
 
 /// RFC 5118 section 4.10: an extra colon before an embedded IPv4 address follows from an error in

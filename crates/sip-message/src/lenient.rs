@@ -126,7 +126,7 @@ fn via(value: &[u8]) -> Option<Bytes> {
     let (sent_by, params) = value.split_at(memchr::memchr(b';', value).unwrap_or(value.len()));
     let mut out = BytesMut::from(grammar::trim(sent_by));
     params_into(&mut out, params)?;
-    ViaScan::new(&out).and_then(ViaScan::check).is_ok().then(|| out.freeze())
+    ViaScan::new(&out).and_then(|via| via.branch()).is_ok().then(|| out.freeze())
 }
 
 /// A sip or sips URI without empty parameters.

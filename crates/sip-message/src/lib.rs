@@ -51,6 +51,6 @@ pub use host::Host;
 pub use limits::{Limits, PARAMS_MAX};
 pub use message::{Message, Request, Response};
 pub use method::{Method, MethodError};
-pub use parse::parse_datagram;
+pub use parse::{parse_datagram, parse_printed};
 pub use status::StatusCode;
 pub use uri::{Uri, UriError};

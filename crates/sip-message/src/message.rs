@@ -8,6 +8,7 @@ use crate::grammar;
 use crate::header::{HeaderName, Headers};
 use crate::method::Method;
 use crate::number::print_number;
+use crate::parse::USUAL_LINES;
 use crate::status::StatusCode;
 use crate::uri::Uri;
 
@@ -118,7 +119,7 @@ impl From<Response> for Message {
 impl Request {
     /// A request without headers or body.
     pub fn new(method: Method, uri: Uri) -> Self {
-        Self { method, uri, headers: Headers::default(), body: Bytes::new() }
+        Self { method, uri, headers: Headers::with_capacity(USUAL_LINES), body: Bytes::new() }
     }
 
     /// The request as it goes out.
@@ -130,6 +131,19 @@ impl Request {
 
     /// Appends the request as it goes out.
     pub fn print_into(&self, out: &mut BytesMut) {
+        self.print_request_line(out);
+        print_rest(self.headers.iter(), &self.body, out);
+    }
+
+    /// The request without its body, and with only the headers that `keep` says so for.
+    pub fn print_only(&self, keep: impl Fn(&HeaderName) -> bool) -> Bytes {
+        let mut out = BytesMut::with_capacity(printed_bytes(&self.headers, &[]));
+        self.print_request_line(&mut out);
+        print_rest(self.headers.iter().filter(|(name, _)| keep(name)), &[], &mut out);
+        out.freeze()
+    }
+
+    fn print_request_line(&self, out: &mut BytesMut) {
         match &self.method {
             // `Other` can be made of any bytes; what is no token must not get into the line.
             Method::Other(name) => {
@@ -140,7 +154,6 @@ impl Request {
         out.put_u8(b' ');
         out.extend_from_slice(self.uri.as_bytes());
         out.extend_from_slice(b" SIP/2.0\r\n");
-        print_rest(&self.headers, &self.body, out);
     }
 }
 
@@ -159,7 +172,7 @@ impl Response {
     pub fn to_request(request: &Request, status: StatusCode) -> Self {
         let forms_dialog = request.method == Method::Invite && matches!(status.code(), 101..=299)
             || request.method == Method::Subscribe && status.is_success();
-        let mut headers = Headers::with_capacity(request.headers.len());
+        let mut headers = Headers::with_capacity(USUAL_LINES);
         for (name, value) in request.headers.iter() {
             let copied = match name {
                 HeaderName::Via
@@ -193,15 +206,16 @@ impl Response {
         out.extend_from_slice(b"SIP/2.0 ");
         print_number(self.status.code().into(), out);
         out.put_u8(b' ');
-        let visible = |&byte: &u8| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte };
-        out.extend(self.reason.iter().map(visible));
+        let start = out.len();
+        out.extend_from_slice(&self.reason);
+        out[start..].iter_mut().filter(|it| matches!(it, b'\r' | b'\n')).for_each(|it| *it = b' ');
         out.extend_from_slice(b"\r\n");
-        print_rest(&self.headers, &self.body, out);
+        print_rest(self.headers.iter(), &self.body, out);
     }
 }
 
 /// A guess that is large enough for most messages.
-fn printed_bytes(headers: &Headers, body: &Bytes) -> usize {
+fn printed_bytes(headers: &Headers, body: &[u8]) -> usize {
     let lines: usize =
         headers.iter().map(|(name, value)| name.as_bytes().len() + value.len() + 4).sum();
     lines + body.len() + 256
@@ -209,9 +223,13 @@ fn printed_bytes(headers: &Headers, body: &Bytes) -> usize {
 
 /// Prints headers, empty line and body. Content-Length is what the body has; a header whose name is
 /// no token is left out, since it could be read as something else.
-fn print_rest(headers: &Headers, body: &Bytes, out: &mut BytesMut) {
+fn print_rest<'a>(
+    lines: impl Iterator<Item = (&'a HeaderName, &'a Bytes)>,
+    body: &[u8],
+    out: &mut BytesMut,
+) {
     let mut length_printed = false;
-    for (name, value) in headers.iter() {
+    for (name, value) in lines {
         if *name == HeaderName::ContentLength {
             if !length_printed {
                 print_length(body, out);
@@ -234,7 +252,7 @@ fn print_rest(headers: &Headers, body: &Bytes, out: &mut BytesMut) {
     out.extend_from_slice(body);
 }
 
-fn print_length(body: &Bytes, out: &mut BytesMut) {
+fn print_length(body: &[u8], out: &mut BytesMut) {
     out.extend_from_slice(b"Content-Length: ");
     print_number(body.len() as u64, out);
     out.extend_from_slice(b"\r\n");

@@ -17,7 +17,7 @@ use crate::uri::Uri;
 use crate::validate;
 
 /// Lines that a usual message has at most; more cost one more allocation.
-const USUAL_LINES: usize = 20;
+pub(crate) const USUAL_LINES: usize = 16;
 
 /// Reads one message from one datagram.
 ///
@@ -33,10 +33,35 @@ pub fn parse_datagram(bytes: &Bytes, limits: &Limits) -> Result<Message, ParseEr
     parse(bytes, limits).map_err(|kind| ParseError::new(kind, bytes, limits))
 }
 
+/// Reads again what [`Message::print`] has printed, at half the cost of [`parse_datagram`]: the
+/// values of the headers are not checked. `None` if the bytes are no message.
+pub fn parse_printed(bytes: &Bytes) -> Option<Message> {
+    const MAX: usize = usize::MAX;
+    let limits = &Limits {
+        message_bytes_max: MAX,
+        headers_max: MAX,
+        header_bytes_max: MAX,
+        header_section_bytes_max: MAX,
+    };
+    let mut reader = Reader { bytes, at: 0, section_start: 0, limits };
+    let start = start_line_of(bytes, reader.physical_line().ok()?.0).ok()?;
+    let headers = reader.headers().ok()?;
+    Some(start.with(headers, bytes.slice(reader.at..)))
+}
+
 #[expect(clippy::large_enum_variant, reason = "one at a time, on the stack of one parse")]
 enum Start {
     Request { method: Method, uri: Uri },
     Response { status: StatusCode, reason: Bytes },
+}
+
+impl Start {
+    fn with(self, headers: Headers, body: Bytes) -> Message {
+        match self {
+            Self::Request { method, uri } => Request { method, uri, headers, body }.into(),
+            Self::Response { status, reason } => Response { status, reason, headers, body }.into(),
+        }
+    }
 }
 
 fn parse(bytes: &Bytes, limits: &Limits) -> Result<Message, ParseErrorKind> {
@@ -65,16 +90,11 @@ fn read(bytes: &Bytes, start_at: usize, limits: &Limits) -> Result<Message, Pars
         Start::Request { method, .. } => Some(method),
         Start::Response { .. } => None,
     };
-    let length = validate::check(method, &headers).or_else(|kind| {
+    let (length, places) = validate::check(method, &headers).or_else(|kind| {
         if lenient::headers(&mut headers) { validate::check(method, &headers) } else { Err(kind) }
     })?;
-    let body = body(bytes, reader.at, length)?;
-    Ok(match start {
-        Start::Request { method, uri } => Message::Request(Request { method, uri, headers, body }),
-        Start::Response { status, reason } => {
-            Message::Response(Response { status, reason, headers, body })
-        }
-    })
+    headers.note(places);
+    Ok(start.with(headers, body(bytes, reader.at, length)?))
 }
 
 /// "If there are additional bytes in the transport packet beyond the end of the body, they MUST be

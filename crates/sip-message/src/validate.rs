@@ -9,6 +9,7 @@ use bytes::Bytes;
 use crate::error::ParseErrorKind;
 use crate::grammar::{self, CommaSplit};
 use crate::header::{CSeqScan, HeaderErrorKind, HeaderName, Headers, NameAddrScan, ViaScan};
+use crate::header::{Place, Places};
 use crate::method::Method;
 
 /// The headers that may stand only once and are looked at here.
@@ -23,18 +24,20 @@ struct Found<'a> {
     max_forwards: Option<&'a Bytes>,
 }
 
-/// Checks the headers of a request with this method, or of a response. Returns Content-Length.
+/// Checks the headers of a request with this method, or of a response. Returns Content-Length, and
+/// where the branch and the tags were seen.
 pub(crate) fn check(
     method: Option<&Method>,
     headers: &Headers,
-) -> Result<Option<usize>, ParseErrorKind> {
+) -> Result<(Option<usize>, Places), ParseErrorKind> {
     let found = find(method.is_some(), headers)?;
-    with(HeaderName::Via, found.via_top, |value| {
+    let branch = with(HeaderName::Via, found.via_top, |value| {
         let top = CommaSplit::new(value).next().unwrap_or_default();
-        ViaScan::new(top)?.check()
+        Ok(Place::within(value, ViaScan::new(top)?.branch()?))
     })?;
-    with(HeaderName::From, found.from, |value| NameAddrScan::new(value)?.check())?;
-    with(HeaderName::To, found.to, |value| NameAddrScan::new(value)?.check())?;
+    let tag = |value| Ok(Place::within(value, NameAddrScan::new(value)?.check()?));
+    let from_tag = with(HeaderName::From, found.from, tag)?;
+    let to_tag = with(HeaderName::To, found.to, tag)?;
     with(HeaderName::CallId, found.call_id, call_id)?;
     let cseq = with(HeaderName::CSeq, found.cseq, CSeqScan::new)?;
     if let Some(method) = method {
@@ -52,7 +55,7 @@ pub(crate) fn check(
     let length = found
         .content_length
         .map(|value| with(HeaderName::ContentLength, Some(value), crate::header::content_length));
-    length.transpose()
+    Ok((length.transpose()?, Places { branch, from_tag, to_tag }))
 }
 
 /// One pass: finds the single headers, and checks those that may repeat.
@@ -103,7 +106,7 @@ fn with<'a, T>(
 }
 
 fn addresses(value: &[u8]) -> Result<(), HeaderErrorKind> {
-    CommaSplit::new(value).try_for_each(|part| NameAddrScan::new(part)?.check())
+    CommaSplit::new(value).try_for_each(|part| NameAddrScan::new(part)?.check().map(drop))
 }
 
 /// `Contact = ("Contact" / "m" ) HCOLON ( STAR / (contact-param *(COMMA contact-param)))`, so a

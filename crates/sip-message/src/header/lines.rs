@@ -6,7 +6,7 @@
 use bytes::{Bytes, BytesMut};
 
 use super::HeaderName;
-use super::parsed::Parsed;
+use super::parsed::{Parsed, Places};
 use crate::grammar::{self, CommaSplit};
 
 /// Ordered header lines. Cloning shares the bytes.
@@ -36,7 +36,13 @@ impl Headers {
         Self { lines: Vec::with_capacity(lines), parsed: Parsed::default() }
     }
 
+    /// Keeps where the parser has seen the branch and the tags.
+    pub(crate) fn note(&mut self, places: Places) {
+        self.parsed.places = places;
+    }
+
     /// Adds a line whose value is known to hold no line end.
+    #[inline]
     pub(crate) fn push_checked(&mut self, name: HeaderName, value: Bytes) {
         self.parsed.forget(&name);
         self.lines.push(Line { name, value });
@@ -82,6 +88,11 @@ impl Headers {
     /// Adds a line at the end.
     pub fn push(&mut self, name: HeaderName, value: impl Into<Bytes>) {
         self.push_checked(name, one_line(value.into()));
+    }
+
+    /// Adds the lines of `others` at the end.
+    pub fn append(&mut self, others: Headers) {
+        others.lines.into_iter().for_each(|line| self.push_checked(line.name, line.value));
     }
 
     /// Adds a line before the first of its name, or before all when there is none.
@@ -147,6 +158,20 @@ impl Headers {
     /// Removes the topmost Via value; others on its line stay.
     pub fn pop_via(&mut self) {
         self.pop_value(&HeaderName::Via);
+    }
+
+    /// Puts `value` in the place of the first value of this name; others on its line stay.
+    pub(super) fn replace_first(&mut self, name: HeaderName, value: Bytes) {
+        match self.lines.iter_mut().find(|line| line.name == name) {
+            Some(line) if grammar::top_level_comma(&line.value).is_none() => {
+                self.parsed.forget(&name);
+                line.value = one_line(value);
+            }
+            Some(_) | None => {
+                self.pop_value(&name);
+                self.push_front(name, value);
+            }
+        }
     }
 
     /// Removes the topmost Route value; others on its line stay.

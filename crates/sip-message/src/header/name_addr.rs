@@ -76,6 +76,19 @@ impl NameAddr {
 
     /// Appends the address as it stands in a header.
     pub fn print_into(&self, out: &mut BytesMut) {
+        self.print_address(out);
+        self.params.print_into(out);
+    }
+
+    /// The address as a header value, without the parameters of this name.
+    pub fn print_without(&self, param: &str) -> Bytes {
+        let mut out = BytesMut::with_capacity(self.uri.as_bytes().len() + 64);
+        self.print_address(&mut out);
+        self.params.print_only(|name| !name.eq_ignore_ascii_case(param.as_bytes()), &mut out);
+        out.freeze()
+    }
+
+    fn print_address(&self, out: &mut BytesMut) {
         if let Some(display) = self.display.as_ref().filter(|display| !display.is_empty()) {
             out.extend_from_slice(&display_name(display));
             out.put_u8(b' ');
@@ -83,7 +96,6 @@ impl NameAddr {
         out.put_u8(b'<');
         out.extend_from_slice(self.uri.as_bytes());
         out.put_u8(b'>');
-        self.params.print_into(out);
     }
 
     /// The address as a header value.
@@ -149,15 +161,15 @@ impl<'a> NameAddrScan<'a> {
 
     /// Checks the URI and the parameters. A tag has a value, so that no element takes a request for
     /// part of a dialog and the next one does not.
-    pub(crate) fn check(self) -> Result<(), HeaderErrorKind> {
+    pub(crate) fn check(self) -> Result<Option<&'a [u8]>, HeaderErrorKind> {
         UriScan::new(self.uri)?;
-        let mut params = ParamScan::new(self.params);
+        let (mut params, mut tag) = (ParamScan::new(self.params), None);
         while let Some((name, value)) = params.read()? {
-            if value.is_none() && name.eq_ignore_ascii_case(b"tag") {
-                return Err(HeaderErrorKind::Parameter);
+            if name.eq_ignore_ascii_case(b"tag") {
+                tag.get_or_insert(value.ok_or(HeaderErrorKind::Parameter)?);
             }
         }
-        Ok(())
+        Ok(tag)
     }
 }
 

@@ -79,7 +79,11 @@ impl Params {
         if let Some(param) = self.0.iter_mut().find(|(written, _)| same(written)) {
             param.1 = value;
         } else {
-            let name: Bytes = name.bytes().filter(|&byte| grammar::is_token(&[byte])).collect();
+            let name = match name {
+                "tag" => Bytes::from_static(b"tag"),
+                "received" => Bytes::from_static(b"received"),
+                _ => name.bytes().filter(|&byte| grammar::is_token(&[byte])).collect(),
+            };
             if !name.is_empty() {
                 self.0.push((name, value));
             }
@@ -110,7 +114,12 @@ impl Params {
 
     /// Appends `;name=value` for each.
     pub fn print_into(&self, out: &mut BytesMut) {
-        for (name, value) in self.iter() {
+        self.print_only(|_| true, out);
+    }
+
+    /// The same for those whose names `keep` says so for.
+    pub(crate) fn print_only(&self, keep: impl Fn(&[u8]) -> bool, out: &mut BytesMut) {
+        for (name, value) in self.iter().filter(|(name, _)| keep(name)) {
             out.put_u8(b';');
             out.extend_from_slice(name);
             if let Some(value) = value {

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 
 use super::{
-    CSeq, HeaderError, HeaderErrorKind, HeaderName, Headers, NameAddr, NameAddrScan,
+    CSeq, HeaderError, HeaderErrorKind, HeaderName, Headers, NameAddr, NameAddrScan, Place,
     SessionExpires, Via, ViaScan,
 };
 use crate::grammar::{self, CommaSplit};
@@ -24,10 +24,22 @@ impl Headers {
         self.parsed.values().via.get_or_init(|| self.via_top().ok().flatten()).as_ref()
     }
 
+    /// From, parsed only once; `None` if it is absent or broken.
+    pub fn parsed_from(&self) -> Option<&NameAddr> {
+        let parse = || self.mandatory(HeaderName::From, NameAddr::parse).ok().map(Box::new);
+        self.parsed.values().from.get_or_init(parse).as_deref()
+    }
+
     /// To, parsed only once; `None` if it is absent or broken.
     pub fn parsed_to(&self) -> Option<&NameAddr> {
-        let parse = || self.mandatory(HeaderName::To, NameAddr::parse).ok();
-        self.parsed.values().to.get_or_init(parse).as_ref()
+        let parse = || self.mandatory(HeaderName::To, NameAddr::parse).ok().map(Box::new);
+        self.parsed.values().to.get_or_init(parse).as_deref()
+    }
+
+    /// The first Contact, parsed only once; `None` if it is absent, broken or `*`.
+    pub fn parsed_contact(&self) -> Option<&NameAddr> {
+        let parse = || self.contact().ok().flatten().map(Box::new);
+        self.parsed.values().contact.get_or_init(parse).as_deref()
     }
 
     /// Every Contact, parsed only once; `None` if one is broken or is `*`.
@@ -37,14 +49,24 @@ impl Headers {
 
     /// Puts `via` in the place of the topmost Via.
     pub fn replace_top_via(&mut self, via: Via) {
-        self.pop_via();
-        self.push_front(HeaderName::Via, via.print());
+        self.replace_first(HeaderName::Via, via.print());
         self.parsed.values().via.get_or_init(|| Some(via));
+    }
+
+    /// Changes the topmost Via, unless it is absent or broken.
+    pub fn change_top_via(&mut self, change: impl FnOnce(&mut Via)) {
+        if let Some(mut via) = self.parsed.take_via().or_else(|| self.via_top().ok().flatten()) {
+            change(&mut via);
+            self.replace_top_via(via);
+        }
     }
 
     /// The branch of the topmost Via, without making the rest of it: what messages are told
     /// apart by.
     pub fn top_branch(&self) -> Result<Option<Bytes>, HeaderError> {
+        if let Some((place, line)) = self.parsed.places.branch.zip(self.get(&HeaderName::Via)) {
+            return Ok(place.of(line));
+        }
         let branch = self.first(HeaderName::Via, |via| {
             let branch = ViaScan::new(via)?.branch()?;
             Ok(branch.map(|branch| via.slice_ref(branch)))
@@ -59,25 +81,22 @@ impl Headers {
 
     /// From, which is mandatory.
     pub fn from(&self) -> Result<NameAddr, HeaderError> {
-        self.mandatory(HeaderName::From, NameAddr::parse)
+        self.address(HeaderName::From)
     }
 
     /// To, which is mandatory.
     pub fn to(&self) -> Result<NameAddr, HeaderError> {
-        match self.parsed.to() {
-            Some(to) => Ok(to.clone()),
-            None => self.mandatory(HeaderName::To, NameAddr::parse),
-        }
+        self.address(HeaderName::To)
     }
 
     /// The tag of From, without looking into its URI: what dialogs are told apart by.
     pub fn from_tag(&self) -> Result<Option<Bytes>, HeaderError> {
-        self.mandatory(HeaderName::From, tag)
+        self.tag(HeaderName::From, self.parsed.places.from_tag)
     }
 
     /// The tag of To, without looking into its URI.
     pub fn to_tag(&self) -> Result<Option<Bytes>, HeaderError> {
-        self.mandatory(HeaderName::To, tag)
+        self.tag(HeaderName::To, self.parsed.places.to_tag)
     }
 
     /// Call-ID, which is mandatory.
@@ -145,8 +164,10 @@ impl Headers {
 
     /// Whether a header of this name lists this word; case does not count.
     pub fn has_option_tag(&self, name: &HeaderName, tag: &str) -> bool {
-        let is_it = |part: &[u8]| !part.is_empty() && part.eq_ignore_ascii_case(tag.as_bytes());
-        self.get_all(name).any(|line| CommaSplit::new(line).any(is_it))
+        // The words are tokens, so there are no quotes to look out for.
+        let mut words = self.get_all(name).flat_map(|line| line.split(|byte| *byte == b','));
+        !tag.is_empty()
+            && words.any(|word| grammar::trim(word).eq_ignore_ascii_case(tag.as_bytes()))
     }
 
     /// Session-Expires.
@@ -172,6 +193,20 @@ impl Headers {
     /// Retry-After, its comment and parameters left aside.
     pub fn retry_after(&self) -> Result<Option<u32>, HeaderError> {
         self.whole(HeaderName::RetryAfter, seconds)
+    }
+
+    fn address(&self, name: HeaderName) -> Result<NameAddr, HeaderError> {
+        match self.parsed.address(&name) {
+            Some(address) => Ok(address.clone()),
+            None => self.mandatory(name, NameAddr::parse),
+        }
+    }
+
+    fn tag(&self, name: HeaderName, place: Option<Place>) -> Result<Option<Bytes>, HeaderError> {
+        match place.zip(self.get(&name)) {
+            Some((place, line)) => Ok(place.of(line)),
+            None => self.mandatory(name, tag),
+        }
     }
 
     fn first<T>(&self, name: HeaderName, parse: Parse<T>) -> Result<Option<T>, HeaderError> {

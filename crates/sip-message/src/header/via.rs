@@ -124,14 +124,9 @@ impl<'a> ViaScan<'a> {
         Ok(Self { transport, host, port, params })
     }
 
-    /// The value of the `branch` parameter.
+    /// Checks the parameters, and gives the value of `branch`.
     pub(crate) fn branch(&self) -> Result<Option<&'a [u8]>, HeaderErrorKind> {
         ParamScan::new(self.params).value("branch")
-    }
-
-    /// Checks the parameters.
-    pub(crate) fn check(self) -> Result<(), HeaderErrorKind> {
-        ParamScan::new(self.params).check()
     }
 }
 

@@ -72,7 +72,8 @@ fn addresses_are_those_of_the_standard_library() {
         "1.2.3.65537",
         "0.0.0.-1",
     ] {
-        assert_eq!(ipv4(text.as_bytes()), text.parse().ok(), "{text}");
+        let read = Host::parse(&text.into()).and_then(|host| host.ip());
+        assert_eq!(read, text.parse().ok(), "{text}");
         if let Ok(ip) = text.parse::<IpAddr>() {
             let mut out = BytesMut::new();
             Host::Ip(ip).print_into(&mut out);
