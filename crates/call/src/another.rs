@@ -4,6 +4,7 @@
 //! has a user agent refuse "the same request" that reaches it twice, by different paths. Two that
 //! ask for two users are no such: the second one is a call of its own, under a key of its own.
 
+use bytes::BytesMut;
 use sip_message::{Method, Request, Uri};
 use vocab::TokenSecret;
 
@@ -15,17 +16,22 @@ use crate::{Call, Setting};
 /// who the To names: most calls need not remember more.
 #[must_use]
 pub fn asked_for(secret: &TokenSecret, request: &Request) -> u32 {
-    let named = |uri: &Uri| hash(secret, uri);
-    let asked = named(&request.uri);
-    if request.headers.to().is_ok_and(|to| named(&to.uri) == asked) { 0 } else { asked }
+    let to = request.headers.parsed_to().map(|to| &to.uri);
+    if to == Some(&request.uri) {
+        return 0;
+    }
+    let asked = hash(secret, &request.uri);
+    if to.is_some_and(|to| hash(secret, to) == asked) { 0 } else { asked }
 }
 
 /// Equal for two spellings of one user.
 fn hash(secret: &TokenSecret, uri: &Uri) -> u32 {
-    let user = uri.user_unescaped().unwrap_or_default();
-    let host = uri.host().map(|host| host.to_string().to_ascii_lowercase()).unwrap_or_default();
+    let user = uri.decoded_user().unwrap_or_default();
+    let mut host = BytesMut::new();
+    uri.host().inspect(|it| it.print_into(&mut host));
+    host.make_ascii_lowercase();
     let other = if uri.is_sip() { &[][..] } else { uri.as_bytes() };
-    let hash = secret.authenticate(&[b"asked for", &user, host.as_bytes(), other]);
+    let hash = secret.authenticate(&[b"asked for", &user, &host, other]);
     u32::try_from(hash >> 32).unwrap_or_default().max(1)
 }
 

@@ -149,7 +149,7 @@ impl Stepper<'_> {
         let crossing = &mut self.call.crossing;
         let (id, local_tag) = (crossing.fresh_ordinal(), crossing.fresh_ordinal());
         let addresses =
-            (untagged(request.headers.from().ok()?), untagged(request.headers.to().ok()?));
+            (untagged(request.headers.parsed_from()?), untagged(request.headers.parsed_to()?));
         let calling = crossing.leg_mut(caller)?;
         calling.peer = Some(id);
         let addresses = (withheld(calling).unwrap_or(addresses.0), addresses.1);

@@ -83,7 +83,13 @@ impl Call {
     /// container's own rule for those that said nothing.
     #[must_use]
     pub fn hints(&self) -> Vec<(u16, Hint)> {
-        let default = if self.at_boundary() { Hint::Steady } else { Hint::Busy };
+        self.hints_when(self.at_boundary())
+    }
+
+    /// As [`Self::hints`], for one who knows [`Self::at_boundary`] already.
+    #[must_use]
+    pub fn hints_when(&self, is_at_boundary: bool) -> Vec<(u16, Hint)> {
+        let default = if is_at_boundary { Hint::Steady } else { Hint::Busy };
         let states = self.crossing.applications.iter();
         let mut hints: Vec<_> =
             states.map(|state| (state.index, state.hint.unwrap_or(default))).collect();
@@ -129,7 +135,7 @@ impl Call {
     /// When the call next wants [`Input::Due`](crate::Input::Due).
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        let deadlines = [self.crossing.next_deadline(), self.local.next_deadline()];
+        let deadlines = [self.crossing.next_deadline(), self.local.next_wake()];
         deadlines.into_iter().flatten().chain(self.crossing.next_ping()).min()
     }
 

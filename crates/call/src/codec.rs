@@ -84,16 +84,17 @@ impl From<wire::DecodeError> for DecodeError {
     }
 }
 
-/// Usual size of a section.
-const USUAL_BYTES: usize = 1024;
+/// Few sections are larger.
+const USUAL_BYTES: usize = 4096;
 
-fn section(now: Instant, write: impl FnOnce(&mut Writer<'_>)) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(USUAL_BYTES);
-    let mut out = Writer::new(&mut bytes);
+/// A section is written to `room` and copied from there, so that it keeps no memory that it does
+/// not fill.
+fn section(room: &mut BytesMut, now: Instant, write: impl FnOnce(&mut Writer<'_>)) -> Bytes {
+    room.clear();
+    let mut out = Writer::new(room);
     out.clock.now = now;
     write(&mut out);
-    // A registration is small, and would keep the whole buffer for an hour.
-    if bytes.len() <= USUAL_BYTES / 2 { Bytes::copy_from_slice(&bytes) } else { bytes.freeze() }
+    Bytes::copy_from_slice(room)
 }
 
 impl Call {
@@ -124,16 +125,17 @@ impl Call {
     /// The call as bytes, with the effects that were decided and not yet released.
     #[must_use]
     pub fn encode(&self, now: Instant, unreleased: &[Effect]) -> Encoded {
+        let room = &mut BytesMut::with_capacity(USUAL_BYTES);
         Encoded {
             schema: self.schema(),
-            crossing: section(now, |out| {
+            crossing: section(room, now, |out| {
                 self.crossing.write_fields(0, out);
                 if let Some(early) = self.early_transactions() {
                     out.message(EARLY, |out| local::write(&early, &[], out));
                 }
                 self.crossing.write_rest(out);
             }),
-            local: section(now, |out| local::write(&self.local, unreleased, out)),
+            local: section(room, now, |out| local::write(&self.local, unreleased, out)),
             deadline: self.next_deadline().map(|at| at.since(now)),
             crossing_deadline: self.crossing_deadline().map(|at| at.since(now)),
         }

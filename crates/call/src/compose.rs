@@ -22,6 +22,7 @@ use crate::{Choice, Destination, Effect, Peer, Transport};
 
 /// "A UAC MUST insert a Max-Forwards header field … its value … SHOULD be 70" (§8.1.1.6).
 pub(crate) const MAX_FORWARDS: u8 = 70;
+const FORWARDS_PRINTED: &str = "70";
 /// "the branch parameter MUST always begin with the characters z9hG4bK" (§8.1.1.7).
 pub(crate) const MAGIC: &str = "z9hG4bK";
 /// Ordinal of the To tag of stateless answers: the same for each repetition (§8.2.7).
@@ -115,7 +116,8 @@ impl Known<'_> {
         cseq: u32,
         branch: u16,
     ) -> Option<(Request, Uri)> {
-        let target = Uri::parse(&dialog.target).ok()?.without_headers();
+        let target = Uri::parse(&dialog.target).ok()?;
+        let target = if target.headers().is_some() { target.without_headers() } else { target };
         let (uri, routes, hop) = routed(target, &dialog.routes)?;
         let mut request = Request::new(method.clone(), uri);
         let headers = &mut request.headers;
@@ -123,7 +125,7 @@ impl Known<'_> {
         for route in routes {
             headers.push(HeaderName::Route, route);
         }
-        headers.push(HeaderName::MaxForwards, MAX_FORWARDS.to_string());
+        headers.push(HeaderName::MaxForwards, FORWARDS_PRINTED);
         let from = tagged(&leg.local, self.tag(leg.site, dialog.local_tag).as_bytes());
         headers.push(HeaderName::From, from);
         let remote_tag = dialog.remote_tag.as_deref().unwrap_or_default();
@@ -174,7 +176,7 @@ impl Known<'_> {
         for route in routes {
             headers.push(HeaderName::Route, route);
         }
-        headers.push(HeaderName::MaxForwards, MAX_FORWARDS.to_string());
+        headers.push(HeaderName::MaxForwards, FORWARDS_PRINTED);
         headers.push(HeaderName::From, response.headers.get(&HeaderName::From)?.clone());
         headers.push(HeaderName::To, response.headers.get(&HeaderName::To)?.clone());
         headers.push(HeaderName::CallId, response.headers.call_id().ok()?.clone());
@@ -201,7 +203,7 @@ impl Stepper<'_> {
         }
         let mut response = Response::to_request(request, answer.status);
         let tag = self.known().tag(self.setting.here, answer.tag.unwrap_or(STATELESS_TAG));
-        complete(&mut response, answer, &tag);
+        complete(&mut response, answer, || tag);
         let to = Destination::Peer(reply_peer(request, source));
         self.effects.push(Effect::Transmit { to, bytes: response.print() });
     }
@@ -286,8 +288,8 @@ impl Stepper<'_> {
                 crate::sips::raise_contact(&mut response.headers);
             }
         }
-        let tag = self.known().tag(serving.site, answer.tag.unwrap_or(serving.tag));
-        complete(&mut response, answer, &tag);
+        let tag = answer.tag.unwrap_or(serving.tag);
+        complete(&mut response, answer, || self.known().tag(serving.site, tag));
         if let Some(leg) = serving.leg.and_then(|leg| self.call.crossing.leg(leg)) {
             crate::headers::apply(&leg.edits, &mut response.headers);
         }
@@ -349,7 +351,7 @@ pub(crate) fn aside(ordinal: u16) -> u16 {
 }
 
 /// Adds to a bare response what the answer says, and the To tag if the request had none.
-pub(crate) fn complete(response: &mut Response, answer: Answer, tag: &str) {
+pub(crate) fn complete(response: &mut Response, answer: Answer, tag: impl FnOnce() -> String) {
     if let Some(reason) = answer.reason {
         response.reason = reason;
     }
@@ -357,26 +359,19 @@ pub(crate) fn complete(response: &mut Response, answer: Answer, tag: &str) {
     // tag to the To header field in the response (with the exception of the 100 (Trying) response,
     // in which a tag MAY be present)".
     if response.status != StatusCode::TRYING
+        && !response.headers.to_tag().is_ok_and(|tag| tag.is_some())
         && let Ok(to) = response.headers.to()
         && to.tag().is_none()
     {
-        response.headers.set(HeaderName::To, to.with_tag(tag).print());
+        response.headers.set(HeaderName::To, to.with_tag(&tag()).print());
     }
-    for (name, value) in answer.headers.iter() {
-        response.headers.push(name.clone(), value.clone());
-    }
+    response.headers.append(answer.headers);
     response.body = answer.body;
 }
 
 /// What a response will be made of.
 fn trimmed(request: &Request) -> Bytes {
-    let mut kept = Request::new(request.method.clone(), request.uri.clone());
-    for (name, value) in request.headers.iter() {
-        if is_needed_in_response(name) {
-            kept.headers.push(name.clone(), value.clone());
-        }
-    }
-    kept.print()
+    request.print_only(is_needed_in_response)
 }
 
 fn is_needed_in_response(name: &HeaderName) -> bool {
@@ -525,9 +520,8 @@ pub(crate) fn tagged(address: &Bytes, tag: &[u8]) -> Bytes {
 }
 
 /// An address without its tag.
-pub(crate) fn untagged(mut address: NameAddr) -> Bytes {
-    address.params.remove("tag");
-    address.print()
+pub(crate) fn untagged(address: &NameAddr) -> Bytes {
+    address.print_without("tag")
 }
 
 /// A packet of a request.

@@ -26,8 +26,8 @@ pub(crate) struct Described {
 impl Described {
     /// What the first Contact of a message tells.
     pub(crate) fn by(headers: &Headers) -> Option<Self> {
-        let contact = headers.contact().ok().flatten()?;
-        Some(Self { user: user_of(&contact.uri), params: features(&contact) })
+        let contact = headers.parsed_contact()?;
+        Some(Self { user: user_of(&contact.uri), params: features(contact) })
     }
 
     /// What is known of a peer whose last Contact had this URI and these parameters.
@@ -57,7 +57,7 @@ fn user_of(uri: &Uri) -> Option<Bytes> {
 
 /// The parameters of the first Contact that describe the user agent (RFC 3840).
 pub(crate) fn features_of(headers: &Headers) -> Bytes {
-    headers.contact().ok().flatten().map(|contact| features(&contact)).unwrap_or_default()
+    headers.parsed_contact().map(features).unwrap_or_default()
 }
 
 fn features(contact: &NameAddr) -> Bytes {
@@ -79,7 +79,7 @@ fn features(contact: &NameAddr) -> Bytes {
 /// The URI of the first Contact, without its headers; `None` when there is none that names a SIP
 /// user agent.
 pub(crate) fn uri_of(headers: &Headers) -> Option<Bytes> {
-    let contact = headers.contact().ok().flatten()?;
+    let contact = headers.parsed_contact()?;
     if !contact.uri.is_sip() {
         return None;
     }

@@ -307,6 +307,14 @@ impl Crossing {
         {
             return false;
         }
+        // Most changes are one of these, and need no copy to be found.
+        let differ = |(one, other): (&Leg, &Leg)| {
+            let tags = |leg: &Leg| leg.dialogs.iter().filter(|it| it.remote_tag.is_some()).count();
+            one.state != other.state || tags(one) != tags(other)
+        };
+        if self.legs.iter().zip(&before.legs).any(differ) {
+            return false;
+        }
         let mut told = before.clone();
         told.next_ordinal = self.next_ordinal;
         for (leg, newer) in told.legs.iter_mut().zip(&self.legs) {

@@ -319,7 +319,7 @@ impl Stepper<'_> {
         }
         let id = self.call.crossing.fresh_ordinal();
         let application = self.call.local.serving(serving)?.application;
-        let addresses = (untagged(headers.to().ok()?), untagged(headers.from().ok()?));
+        let addresses = (untagged(headers.parsed_to()?), untagged(headers.parsed_from()?));
         self.call.crossing.legs.push(Leg {
             call_id: Some(headers.call_id().ok()?.clone()),
             dialogs: vec![dialog],

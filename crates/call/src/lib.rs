@@ -37,6 +37,7 @@ mod initial;
 mod invite;
 mod labels;
 mod line;
+mod lingering;
 mod link;
 mod local;
 pub mod media;

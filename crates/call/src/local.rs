@@ -312,7 +312,7 @@ impl Serving {
         }
     }
 
-    fn next_deadline(&self) -> Option<Instant> {
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let machine = match &self.machine {
             ServerMachine::Invite(machine) => machine.next_deadline(),
             ServerMachine::Other(machine) => machine.next_deadline(),
@@ -418,7 +418,7 @@ impl Asking {
         }
     }
 
-    fn next_deadline(&self) -> Option<Instant> {
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let machine = match &self.machine {
             ClientMachine::Invite(machine) => machine.next_deadline(),
             ClientMachine::Other(machine) => machine.next_deadline(),
@@ -466,7 +466,7 @@ pub(crate) fn is_same_origin(serving: &Serving, request: &Request) -> bool {
 
 /// Every message that the local section holds, in the order in which it is written.
 pub(crate) fn stored(local: &Local) -> Vec<&Bytes> {
-    let mut all = Vec::new();
+    let mut all = Vec::with_capacity(2 * local.transactions());
     for serving in &local.servings {
         match &serving.machine {
             ServerMachine::Invite(machine) => match &machine.state {

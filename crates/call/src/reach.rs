@@ -63,9 +63,8 @@ pub enum Nat {
 impl Nat {
     /// Where requests go in place of `target`, for a peer that was heard from `heard`. `None`:
     /// where the target says.
-    fn way_round(self, target: &Bytes, heard: SocketAddr) -> Option<SocketAddr> {
-        let named = Uri::parse(target).ok().and_then(|uri| destination(&uri));
-        let is_reachable = match named {
+    fn way_round(self, target: Option<&Uri>, heard: SocketAddr) -> Option<SocketAddr> {
+        let is_reachable = match target.and_then(destination) {
             // Nobody can be sent anything there: the `0.0.0.0` of old phones, port 0.
             None => false,
             // RFC 7118 §B.1: a browser does not know its address.
@@ -103,7 +102,8 @@ impl Dialog {
         let heard = self.hear_on(heard, contact);
         let named = contact.and_then(|headers| Some((headers, contact::uri_of(headers)?)));
         if let Some((headers, target)) = named {
-            self.at = setting.nat.way_round(&target, heard.addr);
+            let uri = headers.parsed_contact().map(|contact| &contact.uri);
+            self.at = setting.nat.way_round(uri, heard.addr);
             self.target = target;
             self.features = contact::features_of(headers);
         } else if self.at.is_some() {
@@ -130,7 +130,7 @@ impl Dialog {
         line.is_sips = request.uri.is_sips();
         // Where nobody logs in, From is believed as the To of a REGISTER is.
         if !request.headers.contains(&interface::identity::HEADER)
-            && let Ok(from) = request.headers.from()
+            && let Some(from) = request.headers.parsed_from()
             && crate::registrations::record_of(from.uri.clone(), setting).is_some()
         {
             line.note_user(from.uri.to_string(), &request.headers);
@@ -237,7 +237,7 @@ mod tests {
     use super::*;
 
     fn way_round(nat: Nat, contact: &'static str, heard: &str) -> Option<SocketAddr> {
-        nat.way_round(&Bytes::from_static(contact.as_bytes()), heard.parse().expect("an address"))
+        nat.way_round(contact.parse().ok().as_ref(), heard.parse().expect("an address"))
     }
 
     #[test]

@@ -498,7 +498,7 @@ pub(crate) fn fail_here(step: &mut Stepper<'_>, index: usize, answer: Answer) ->
     let asking = &step.call.local.askings[index];
     let mut response = Response::to_request(&kept_request(&asking.request().bytes)?, answer.status);
     let tag = step.known().tag(step.setting.here, asking.branch());
-    crate::compose::complete(&mut response, answer, &tag);
+    crate::compose::complete(&mut response, answer, || tag);
     take(step, index, &response);
     Some(())
 }

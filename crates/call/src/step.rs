@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use servlet::EndReason;
-use sip_message::{Limits, Message, Request, Response, StatusCode, parse_datagram};
+use sip_message::{Message, Request, Response, StatusCode, parse_printed};
 use vocab::Instant;
 
 use crate::chain::{self, News};
@@ -116,6 +116,7 @@ impl Call {
         setting: &Setting,
         run: impl FnOnce(&mut Stepper<'_>),
     ) -> Step {
+        self.forget_spent(now);
         let (effects, ended, accounts) = (Vec::new(), Vec::new(), Vec::new());
         let mut stepper = Stepper {
             call: self,
@@ -222,19 +223,7 @@ pub(crate) fn kept_request(bytes: &Bytes) -> Option<Request> {
 }
 
 pub(crate) fn kept_message(bytes: &Bytes) -> Option<Message> {
-    parse_datagram(bytes, &kept_limits()).ok()
-}
-
-/// Beyond all that is configured: what we print was bounded when it was parsed, and printing adds
-/// little to it.
-fn kept_limits() -> Limits {
-    const MAX: usize = 1 << 30;
-    Limits {
-        message_bytes_max: MAX,
-        headers_max: MAX,
-        header_bytes_max: MAX,
-        header_section_bytes_max: MAX,
-    }
+    parse_printed(bytes)
 }
 
 /// Whether a response may form or confirm a dialog.

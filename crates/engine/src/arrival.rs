@@ -68,7 +68,8 @@ pub(crate) struct Arrival {
     pub(crate) is_aimed: bool,
     /// How that phone is reached.
     pub(crate) aimed_at: Option<Destination>,
-    /// Equal for repetitions of the same message (keyed: nobody outside can aim for it).
+    /// Equal for repetitions of the same message (keyed: nobody outside can aim for it). Of a
+    /// response it is only the length: see [`Self::repeats`].
     pub(crate) identity: u64,
     /// It overtook what its peer had sent before it, and waits for that until this moment.
     pub(crate) waits_until: Option<Instant>,
@@ -113,6 +114,14 @@ impl Arrival {
         let has_token = kind != Kind::Begins || origin != Origin::Outside;
         let raw = told.body.clone();
         Self { origin, has_token, ..Self::new(Content::Told(told), raw, kind, identity) }
+    }
+
+    /// Whether both are the same message. A repeated response is the same bytes again, and to
+    /// compare them now and then costs less than to hash each one.
+    pub(crate) fn repeats(&self, other: &Self) -> bool {
+        let is_response = |it: &Self| matches!(it.content, Content::Sip(Message::Response(_), _));
+        self.identity == other.identity
+            && (!is_response(self) && !is_response(other) || self.raw == other.raw)
     }
 
     /// The SIP message, and who sent it.

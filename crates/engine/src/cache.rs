@@ -5,11 +5,15 @@
 //! cache about changes, and an entry can be dropped at any moment. A call is not in the cache while
 //! a turn works on it.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 
 use call::Call;
+use hashbrown::HashMap;
 use tier_protocol::RecordHeader;
 use vocab::{CallKey, Stamp};
+
+/// With more uses than this for each call, those that are passed over are dropped.
+const USES_PER_CALL: usize = 4;
 
 /// A call, decoded, and the header of its record.
 #[derive(Clone, Debug)]
@@ -21,28 +25,33 @@ pub(crate) struct Cached {
 /// The calls last worked; the one not used for longest makes room.
 #[derive(Debug)]
 pub(crate) struct Cache {
-    calls: BTreeMap<CallKey, (u64, Box<Cached>)>,
-    by_use: BTreeMap<u64, CallKey>,
+    /// Each with the number of its last use.
+    calls: HashMap<CallKey, (u64, Cached)>,
+    /// Uses, the oldest first. Those that are not the last one of their call are passed over.
+    by_use: VecDeque<(u64, CallKey)>,
     uses: u64,
     calls_max: usize,
 }
 
 impl Cache {
     pub(crate) fn new(calls_max: usize) -> Self {
-        Self { calls: BTreeMap::new(), by_use: BTreeMap::new(), uses: 0, calls_max }
+        Self { calls: HashMap::new(), by_use: VecDeque::new(), uses: 0, calls_max }
     }
 
     pub(crate) fn insert(&mut self, key: CallKey, cached: Cached) {
-        self.remove(key);
-        if self.calls.len() >= self.calls_max
-            && let Some((_, oldest)) = self.by_use.pop_first()
+        self.uses += 1;
+        self.by_use.push_back((self.uses, key));
+        let Self { calls, by_use, uses, calls_max } = self;
+        calls.insert(key, (*uses, cached));
+        while calls.len() > *calls_max
+            && let Some((used, oldest)) = by_use.pop_front()
         {
-            self.calls.remove(&oldest);
+            if calls.get(&oldest).is_some_and(|(last, _)| *last == used) {
+                calls.remove(&oldest);
+            }
         }
-        if self.calls_max > 0 {
-            self.uses += 1;
-            self.by_use.insert(self.uses, key);
-            self.calls.insert(key, (self.uses, Box::new(cached)));
+        if by_use.len() > USES_PER_CALL * (calls.len() + 1) {
+            by_use.retain(|(used, key)| calls.get(key).is_some_and(|(last, _)| last == used));
         }
     }
 
@@ -57,9 +66,7 @@ impl Cache {
     }
 
     pub(crate) fn remove(&mut self, key: CallKey) -> Option<Cached> {
-        let (used, cached) = self.calls.remove(&key)?;
-        self.by_use.remove(&used);
-        Some(*cached)
+        self.calls.remove(&key).map(|(_, cached)| cached)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -85,7 +92,10 @@ mod tests {
         assert_eq!(cache.len(), 2);
         assert_eq!(cache.stamp(key(1)), Some(stamp(2)));
         assert_eq!(cache.stamp(key(2)), None);
-        assert_eq!(cache.by_use.len(), 2);
+        (3..100).for_each(|version| cache.insert(key(1), cached(1, version)));
+        assert!(cache.by_use.len() <= 3 * USES_PER_CALL, "old uses are dropped");
+        cache.insert(key(4), cached(4, 1));
+        assert_eq!((cache.stamp(key(1)), cache.stamp(key(3))), (Some(stamp(99)), None));
     }
 
     #[test]

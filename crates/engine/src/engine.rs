@@ -284,7 +284,7 @@ impl Engine {
             self.bounds.ask(now, key, &mut arrival, &mut self.tier);
             return self.ask(now, key, Turn::new(vec![arrival]));
         };
-        if turn.has(arrival.identity) {
+        if turn.has(&arrival) {
             self.stats.repeated += 1;
         } else if turn.all().count() >= self.config.limits.inputs_per_call_max {
             // To a resource "full" would mean that it has too many parts, which is final.
@@ -321,7 +321,7 @@ impl Engine {
         key: CallKey,
         arrival: &Arrival,
     ) -> Option<RangeInclusive<Duration>> {
-        if self.turns.get(key).is_some_and(|turn| turn.has(arrival.identity)) {
+        if self.turns.get(key).is_some_and(|turn| turn.has(arrival)) {
             return None;
         }
         let limits = &self.config.limits;

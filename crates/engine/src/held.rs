@@ -42,10 +42,12 @@ pub(crate) struct Held {
 impl Stored {
     /// Everybody of one view said that they hold the put.
     pub(crate) fn by_all(
-        everybody: &BTreeSet<ReplicaId>,
+        everybody: impl Iterator<Item = ReplicaId>,
         stored_by: &BTreeSet<ReplicaId>,
     ) -> Option<Self> {
-        (!everybody.is_empty() && everybody.is_subset(stored_by)).then_some(Self(()))
+        let mut everybody = everybody.peekable();
+        everybody.peek()?;
+        everybody.all(|member| stored_by.contains(&member)).then_some(Self(()))
     }
 
     /// A proof that is none: the simulator's planted bug.

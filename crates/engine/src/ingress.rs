@@ -124,8 +124,7 @@ fn take_response(
 ) -> Ingress {
     match find_by_response(&response, &setting.secret) {
         Returning::Call(key) => {
-            // A repeated response is the same bytes again.
-            let identity = setting.secret.authenticate(&[b"response", &raw]);
+            let identity = raw.len() as u64;
             let message = Message::Response(response);
             let kind = kind_of(&message, true);
             let arrival = Arrival::new(Content::Sip(message, source), raw, kind, identity);
@@ -151,12 +150,12 @@ fn note_source(headers: &mut Headers, source: SocketAddr) {
     if !wants_port && !differs && !via.params.contains("received") {
         return;
     }
-    let mut via = via.clone();
-    via.params.set_bytes("received", Some(printed(plain(source.ip()))));
-    if wants_port {
-        via.set_param("rport", Some(&source.port().to_string()));
-    }
-    headers.replace_top_via(via);
+    headers.change_top_via(|via| {
+        via.params.set_bytes("received", Some(printed(plain(source.ip()))));
+        if wants_port {
+            via.set_param("rport", Some(&source.port().to_string()));
+        }
+    });
 }
 
 /// An address without brackets.

@@ -128,7 +128,7 @@ pub(crate) fn tear_down(
     let torn = catch_unwind(AssertUnwindSafe(|| {
         let (mut call, _) = decode(key, record, now)?;
         let step = call.tear_down(now, setting);
-        let form = (!call.is_over()).then(|| form(call, now, &step.effects));
+        let form = (!call.is_over()).then(|| form(Box::new(call), now, &step.effects));
         Ok((step.effects, form))
     }));
     torn.unwrap_or_else(|panic| {
@@ -140,7 +140,7 @@ pub(crate) fn tear_down(
 pub(crate) fn form_at_rest(key: CallKey, record: &Record, now: Instant) -> Option<Form> {
     let form = catch_unwind(AssertUnwindSafe(|| {
         let (call, _) = decode(key, record, now).ok()?;
-        Some(form(call, now, &[]))
+        Some(form(Box::new(call), now, &[]))
     }));
     let form = form.ok().flatten()?;
     let steady = !form.hints.is_empty() && form.hints.iter().all(|(_, hint)| *hint == Hint::Steady);
@@ -233,43 +233,47 @@ impl Job<'_> {
         let mut effects = Vec::new();
         let mut changed = Changed::Nothing;
         let mut take = |step: call::Step| {
-            effects.extend(step.effects);
+            match effects.is_empty() {
+                true => effects = step.effects,
+                false => effects.extend(step.effects),
+            }
             changed = changed.max(step.changed);
         };
         let mut unreleased = Vec::new();
         let mut done = 0;
         let mut call = match self.start {
-            Start::Begin { salt } => Call::begin(self.key, salt, self.now),
+            Start::Begin { salt } => Box::new(Call::begin(self.key, salt, self.now)),
             Start::Ghost => {
                 at.set(Some(0));
                 let (call, step) = self.ghost().ok_or(Failure::NoGhost)?;
                 take(step);
                 done = 1;
-                call
+                Box::new(call)
             }
             Start::Active(record) => {
                 let (call, before) = decode(self.key, record, self.now)?;
                 unreleased = before;
-                call
+                Box::new(call)
             }
-            Start::Cached(cached) => (*cached.call).clone(),
+            Start::Cached(cached) => cached.call.clone(),
             Start::Wake(record) => {
                 let (mut call, _) = decode(self.key, record, self.now)?;
                 if record.header.stamp.epoch.is_given_away(self.setting.here) {
                     call.step_over(self.setting);
                 }
                 take(call.step(self.now, call::Input::Activate, self.setting));
-                call
+                Box::new(call)
             }
         };
         let kept;
         let before = match self.start {
             Start::Cached(cached) => &*cached.call,
             Start::Begin { .. } | Start::Ghost | Start::Active(_) | Start::Wake(_) => {
-                kept = call.clone();
+                kept = Call::clone(&call);
                 &kept
             }
         };
+        call.forget_spent(self.now);
         let mut left: Vec<usize> = (done..self.arrivals.len()).collect();
         for input in self.due_inputs(&mut left) {
             take(call.step_since(before, self.now, input, self.setting));
@@ -294,8 +298,8 @@ impl Job<'_> {
             && !self.restores
             && (!resume || self.arrivals.is_empty());
         let next = match same && !call.is_over() {
-            true => Next::Same(Box::new(call)),
-            false => self.next(call, &effects, resume.then_some(&unreleased), gained),
+            true => Next::Same(call),
+            false => self.next(call, &effects, resume.then_some(&unreleased[..]), gained),
         };
         Ok(Outcome { effects, unreleased, changed, next, ahead: left, answered })
     }
@@ -338,16 +342,17 @@ impl Job<'_> {
     /// that is resumed.
     fn next(
         &self,
-        call: Call,
+        call: Box<Call>,
         effects: &[Effect],
-        resumed: Option<&Vec<Effect>>,
+        resumed: Option<&[Effect]>,
         gained: Vec<(Label, u64)>,
     ) -> Next {
         if call.is_over() {
             return Next::Over;
         }
-        let all: Vec<Effect> = resumed.into_iter().flatten().chain(effects).cloned().collect();
-        Next::Lives(Box::new(Form { gained, ..form(call, self.now, &all) }))
+        let all = resumed.map(|resumed| [resumed, effects].concat());
+        let form = form(call, self.now, all.as_deref().unwrap_or(effects));
+        Next::Lives(Box::new(Form { gained, ..form }))
     }
 
     /// Whether this message can wait for one that its peer sent before it. What woke a call cannot:
@@ -379,17 +384,17 @@ fn decode(key: CallKey, record: &Record, now: Instant) -> Result<(Call, Vec<Effe
     })
 }
 
-fn form(call: Call, now: Instant, unreleased: &[Effect]) -> Form {
+fn form(call: Box<Call>, now: Instant, unreleased: &[Effect]) -> Form {
     let mut encoded = call.encode(now, unreleased);
     encoded.deadline = encoded.deadline.map(|after| after.max(DEADLINE_MIN));
     encoded.crossing_deadline = encoded.crossing_deadline.map(|after| after.max(DEADLINE_MIN));
-    let hints = call.hints().into_iter().map(|(number, hint)| (number, hint_word(hint)));
-    let pings = call.keeps_alive().then_some((RecordHeader::KEEPS_ALIVE, Hint::Steady));
-    let hints = hints.chain(pings).collect();
     let (veto, ended) = (call.veto(), call.has_ended());
     let boundary = veto.is_none_or(call::Veto::is_at_boundary);
+    let hints = call.hints_when(boundary).into_iter();
+    let mut hints: Vec<_> = hints.map(|(number, hint)| (number, hint_word(hint))).collect();
+    hints.extend(call.keeps_alive().then_some((RecordHeader::KEEPS_ALIVE, Hint::Steady)));
     let veto = veto.map(veto_word);
-    Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), call: Box::new(call) }
+    Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), call }
 }
 
 /// What a call counts as for an operator.

@@ -65,11 +65,11 @@ impl Engine {
     pub(crate) fn on_stored(&mut self, now: Instant, from: ReplicaId, key: CallKey, stamp: Stamp) {
         let Some((mut turn, mut storing)) = self.take_storing(key, stamp) else { return };
         storing.stored_by.insert(from);
-        let everybody = self.tier.map.everybody(key);
+        let view = self.tier.map.view(key);
         let proof = match self.planted {
             Some(Planted::UnlockBeforeAllStored) => Some(Stored::forged()),
             Some(Planted::SendBeforeStored | Planted::NotHereBelieved) | None => {
-                Stored::by_all(&everybody, &storing.stored_by)
+                view.and_then(|view| Stored::by_all(view.everybody(), &storing.stored_by))
             }
         };
         let Some(proof) = proof else {
@@ -83,8 +83,9 @@ impl Engine {
         match what {
             What::Put { record, .. } => {
                 self.tier.tell_everybody(key, |view| Command::Unlock { view, key, token });
-                // A registration is seldom needed again soon, and many would push all calls out.
-                if let Some(call) = call.filter(|call| !call.is_only_timers()) {
+                // A registration, or a call that has ended, is seldom needed again soon, and many
+                // would push all calls out.
+                if let Some(call) = call.filter(|it| !it.is_only_timers() && !it.has_ended()) {
                     self.cache.insert(key, Cached { header: record.header, call });
                 }
             }

@@ -70,8 +70,8 @@ impl Tier {
     ) {
         let Some(view) = self.map.view(key) else { return };
         let (partition, number) = (view.partition, view.number);
-        for to in view.everybody().filter(|to| !have.contains(to)).collect::<Vec<_>>() {
-            self.push(Output::Command { to, partition, command: command(number) });
+        for to in view.everybody().filter(|to| !have.contains(to)) {
+            self.out.push_back(Output::Command { to, partition, command: command(number) });
         }
     }
 }

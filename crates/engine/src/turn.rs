@@ -211,8 +211,8 @@ impl Turn {
     }
 
     /// Whether the same message waits here or is being worked.
-    pub(crate) fn has(&self, identity: u64) -> bool {
-        self.all().any(|arrival| arrival.identity == identity)
+    pub(crate) fn has(&self, arrival: &Arrival) -> bool {
+        self.all().any(|kept| arrival.repeats(kept))
     }
 
     /// Every message that the turn keeps.

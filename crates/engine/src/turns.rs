@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hashbrown::HashMap;
 use vocab::{CallKey, Instant, PartitionId};
 
 use crate::arrival::Arrival;
@@ -13,7 +14,8 @@ use crate::turn::{State, Turn};
 /// The turns under way.
 #[derive(Default)]
 pub(crate) struct Turns {
-    turns: BTreeMap<CallKey, Turn>,
+    turns: HashMap<CallKey, Turn>,
+    /// Every turn, once.
     wakes: BTreeSet<(Instant, CallKey)>,
     /// Turns that read another call, by that call and the number of the question.
     readers: BTreeMap<(CallKey, u64), CallKey>,
@@ -87,7 +89,9 @@ impl Turns {
 
     pub(crate) fn keys_of(&self, map: &PartitionMap, partition: PartitionId) -> Vec<CallKey> {
         let of = |key: &CallKey| map.find(*key).0 == partition;
-        self.turns.keys().copied().filter(of).collect()
+        let mut keys: Vec<_> = self.wakes.iter().map(|(_, key)| *key).filter(of).collect();
+        keys.sort_unstable();
+        keys
     }
 
     /// The call whose turn asked this question about `of`.

@@ -65,7 +65,7 @@ impl Chain<'_, '_> {
         };
         let way = crate::reach::Way { to, path: Vec::new(), is_behind_nat: false, line: None };
         let (from, forwards) =
-            (untagged(request.headers.from().ok()?), first.forwards.checked_sub(1)?);
+            (untagged(request.headers.parsed_from()?), first.forwards.checked_sub(1)?);
         let from = crate::identity::withheld_in(request).unwrap_or(from);
         let edits = crate::identity::asserted(Some(request), &first.edits);
         let leg = link::call_without_offer(

@@ -131,7 +131,7 @@ pub(super) fn callee(target: &Target) -> Result<Callee, Refused> {
     let way = Way { to, path, is_behind_nat: target.behind_nat, line: on.map(Box::new) };
     let from = target.caller_id.as_deref().map(|text| {
         let wrong = |_| invalid(format!("{text:?} is no address like \"Al\" <sip:al@example.com>"));
-        NameAddr::parse(&line(text)?).map(untagged).map_err(wrong)
+        NameAddr::parse(&line(text)?).map(|it| untagged(&it)).map_err(wrong)
     });
     let called = target.to.as_deref().map_or_else(|| Ok(uri.clone()), self::uri)?;
     Ok(Callee {

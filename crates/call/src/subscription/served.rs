@@ -114,7 +114,7 @@ fn leg_of(step: &mut Stepper<'_>, first: &Accepted) -> Option<Leg> {
     };
     dialog.hear_first(step.setting, served.peer()?, first.request);
     hold_to_sender(&mut dialog, step.setting, served.peer()?);
-    let addresses = (untagged(headers.to().ok()?), untagged(headers.from().ok()?));
+    let addresses = (untagged(headers.parsed_to()?), untagged(headers.parsed_from()?));
     let id = step.call.crossing.fresh_ordinal();
     Some(Leg {
         state: LegState::Confirmed,

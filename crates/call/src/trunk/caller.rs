@@ -32,7 +32,7 @@ pub(super) fn present(trunk: &Trunk, leg: &mut Leg, request: &mut Request) -> Op
     headers.remove(&HeaderName::PAssertedIdentity);
     headers.remove(&preferred);
     let display = from.display.clone().filter(|_| !is_withheld);
-    let address = |uri: &Uri| untagged(NameAddr { display, ..NameAddr::new(uri.clone()) });
+    let address = |uri: &Uri| untagged(&NameAddr { display, ..NameAddr::new(uri.clone()) });
     leg.local = match trunk.caller {
         CallerProfile::From | CallerProfile::Asserted if is_withheld => ANONYMOUS.into(),
         CallerProfile::From | CallerProfile::Asserted => address(&shown),

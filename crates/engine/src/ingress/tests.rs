@@ -75,13 +75,17 @@ fn kinds() {
 }
 
 #[test]
-fn a_repetition_has_the_same_identity_and_nothing_else_has() {
-    let identity = |text: &str| arrival(&Bytes::from(text.to_owned()), Origin::Outside).identity;
-    let invite = request("INVITE", "");
-    assert_eq!(identity(&invite), identity(&invite));
-    assert_ne!(identity(&invite), identity(&request("CANCEL", "")));
-    assert_ne!(identity(&response(180, "INVITE")), identity(&response(183, "INVITE")));
-    assert_eq!(identity(&response(180, "INVITE")), identity(&response(180, "INVITE")));
+fn a_message_repeats_itself_and_nothing_else() {
+    let texts = [
+        request("INVITE", ""),
+        request("CANCEL", ""),
+        response(180, "INVITE"),
+        response(183, "INVITE"),
+    ];
+    let of = |text: &String| arrival(&Bytes::from(text.clone()), Origin::Outside);
+    for (one, other) in texts.iter().flat_map(|one| texts.iter().map(move |other| (one, other))) {
+        assert_eq!(of(one).repeats(&of(other)), one == other, "{one}{other}");
+    }
 }
 
 #[test]

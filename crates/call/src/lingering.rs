@@ -1,0 +1,72 @@
+//! Transactions that have done their work, and only absorb what comes again.
+//!
+//! Their ends send nothing and tell nobody, so a call is not woken for each of them. It is woken
+//! when the last one ends, and each step first forgets those whose time is over. To a peer, each
+//! one ends at the moment that RFC 3261 names.
+
+use vocab::Instant;
+
+use crate::Call;
+use crate::local::{Asking, ClientMachine, Local, ServerMachine, Serving};
+use crate::transaction::{client, invite_client, invite_server, server};
+
+impl Call {
+    /// Forgets the transactions that lingered until `now` or earlier. A step does this by itself;
+    /// whoever asks the call about a message before its step does it first.
+    pub fn forget_spent(&mut self, now: Instant) {
+        let is_spent = |end: Option<Instant>| end.is_some_and(|end| end <= now);
+        self.local.servings.retain(|serving| !is_spent(serving.lingers_until()));
+        self.local.askings.retain(|asking| !is_spent(asking.lingers_until()));
+    }
+}
+
+impl Local {
+    /// When a transaction has something to do, or else when the last one has lingered enough.
+    pub(crate) fn next_wake(&self) -> Option<Instant> {
+        let (mut first_work, mut last_end) = (None, None);
+        let mut note = |end: Option<Instant>, deadline: &dyn Fn() -> Option<Instant>| match end {
+            Some(_) => last_end = last_end.max(end),
+            None => first_work = first_work.into_iter().chain(deadline()).min(),
+        };
+        self.servings.iter().for_each(|it| note(it.lingers_until(), &|| it.next_deadline()));
+        self.askings.iter().for_each(|it| note(it.lingers_until(), &|| it.next_deadline()));
+        first_work.into_iter().chain(last_end).min()
+    }
+}
+
+impl Serving {
+    fn lingers_until(&self) -> Option<Instant> {
+        use invite_server::State::{Accepted, Confirmed};
+        let end_at = match &self.machine {
+            ServerMachine::Invite(machine) => match machine.state {
+                Accepted { end_at } | Confirmed { end_at } => end_at,
+                _ => return None,
+            },
+            ServerMachine::Other(machine) => match machine.state {
+                server::State::Completed { end_at, .. } => end_at,
+                _ => return None,
+            },
+        };
+        let is_done = self.unacknowledged.is_none() && self.deferred_until.is_none();
+        (is_done && self.reliable.is_none()).then_some(end_at)
+    }
+}
+
+impl Asking {
+    fn lingers_until(&self) -> Option<Instant> {
+        use invite_client::State::{Accepted, Completed};
+        let end_at = match &self.machine {
+            ClientMachine::Invite(machine) => match machine.state {
+                Accepted { end_at } if self.is_acknowledged => end_at,
+                Completed { end_at, .. } => end_at,
+                _ => return None,
+            },
+            ClientMachine::Other(machine) => match machine.state {
+                client::State::Completed { end_at } => end_at,
+                _ => return None,
+            },
+        };
+        let is_done = self.fallback.is_none() && self.insecure_at.is_none();
+        (is_done && self.reliable.is_empty()).then_some(end_at)
+    }
+}
