@@ -29,7 +29,7 @@ use std::time::Duration;
 use bytes::{Buf, BytesMut};
 use socket2::{SockRef, TcpKeepalive};
 use tier_protocol::frame::{Decoder, Frame};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, Semaphore, mpsc};
 use vocab::{ReplicaId, SiteId, TokenSecret};
@@ -408,7 +408,7 @@ impl Links {
         let mut decoder = Decoder::<F>::new(FRAME_BYTES_MAX);
         let mut area = vec![0; READ_BYTES];
         loop {
-            let read = match stream.readable().await.and_then(|()| stream.try_read(&mut area)) {
+            let read = match stream.readable().await.and_then(|()| read_once(stream, &mut area)) {
                 Ok(0) => return Closed::ByPeer,
                 Ok(read) => read,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => continue,
@@ -471,6 +471,18 @@ impl Links {
     async fn tell<F: Carried>(&self, link: LinkId, message: LinkMessage<F>) -> bool {
         self.events.send(F::event(link, message)).await.is_ok()
     }
+}
+
+/// As [`TcpStream::try_read`]. A read that does not fill `area` has emptied the socket, and the
+/// runtime is told so: that saves the second read, which would find nothing.
+fn read_once(stream: &TcpStream, area: &mut [u8]) -> io::Result<usize> {
+    let mut short = None;
+    let read = stream.try_io(Interest::READABLE, || {
+        let read = io::Read::read(&mut &*SockRef::from(stream), area)?;
+        short = Some(read).filter(|read| (1..area.len()).contains(read));
+        short.map_or(Ok(read), |_| Err(io::ErrorKind::WouldBlock.into()))
+    });
+    short.map_or(read, Ok)
 }
 
 /// Why a link ended.

@@ -1,5 +1,6 @@
 //! Starts a process in its role, and runs the owner of its cores until SIGTERM.
 
+mod gathering;
 mod life;
 mod manager;
 mod signals;
@@ -51,6 +52,7 @@ use crate::tls::Tls;
 use crate::udp::Udp;
 use crate::witness_shell::WitnessShell;
 use crate::{admin, setting, start_count};
+use gathering::Gathering;
 use life::Life;
 
 pub use signals::survive_signals;
@@ -258,6 +260,7 @@ async fn run(
     clock: Clock,
     mut events: mpsc::Receiver<Event>,
     mut life: Life,
+    mut gathering: Gathering,
 ) {
     let sleep = tokio::time::sleep(Duration::ZERO);
     tokio::pin!(sleep);
@@ -270,16 +273,24 @@ async fn run(
             owner.take(now, event);
             taken += 1;
         }
+        let mut datagrams = 0;
         for _ in 0..RECEIVES_PER_TURN {
             let received = owner.receive(now);
-            taken += received;
+            datagrams += received;
             if received < crate::udp::BATCH {
                 break;
             }
         }
+        taken += datagrams;
         owner.turn(now);
         if let Some(reason) = life.step(now, owner) {
             return tracing::info!(reason, "ended");
+        }
+        if let Some(until) = gathering.after(now, taken, datagrams) {
+            // The runtime's own sleep would be woken by every datagram.
+            std::thread::sleep(until.since(clock.now()));
+            // The runtime learns what has come. The links read it at the yield below.
+            tokio::task::yield_now().await;
         }
         if taken > 0 || owner.has_messages() {
             // Links and sockets get their turn even while there is always more to do.
@@ -321,7 +332,7 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     }
     crate::other_balancers::follow(balancer, &sender);
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
-    run(&mut shell, clock, events, life).await;
+    run(&mut shell, clock, events, life, Gathering::of(&config)).await;
     Ok(())
 }
 
@@ -336,7 +347,7 @@ async fn serve_witness(config: Config, life: Life) -> Result<(), StartError> {
     tracing::info!(role = "witness", listen = %witness.listen, "ready");
     let mut shell = WitnessShell::new(core, witness.name.clone(), clock, udp);
     // Without [admin], too, the channel stays open.
-    run(&mut shell, clock, events, life).await;
+    run(&mut shell, clock, events, life, Gathering::default()).await;
     drop(sender);
     Ok(())
 }
@@ -345,7 +356,7 @@ async fn serve_tap(config: Config, life: Life) -> Result<(), StartError> {
     let (clock, (sender, events)) = (Clock::start(), event::channel());
     start_admin(&config, &sender).await?;
     tracing::info!(role = "tap", "ready");
-    run(&mut TapShell(clock), clock, events, life).await;
+    run(&mut TapShell(clock), clock, events, life, Gathering::default()).await;
     Ok(())
 }
 
@@ -391,7 +402,8 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
         let opened = KeepFile::open(&path, setting::secret(&site.config));
         site.restore(opened.named(|| format!("`registrar.keep_file` {}", path.display()))?);
     }
-    run(&mut site, clock, events, life).await;
+    let gathering = Gathering::of(&site.config);
+    run(&mut site, clock, events, life, gathering).await;
     drop(lock);
     Ok(())
 }

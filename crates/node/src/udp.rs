@@ -144,7 +144,9 @@ impl Udp {
                 MsgFlags::MSG_DONTWAIT,
                 None,
             )?;
+            let mut arrived = 0;
             for message in received {
+                arrived += 1;
                 let source = message.address.as_ref().and_then(to_std);
                 let bytes = message.iovs().next().map(Bytes::copy_from_slice);
                 if let (Some(source), Some(bytes)) = (source, bytes) {
@@ -152,7 +154,8 @@ impl Udp {
                     take(source, bytes);
                 }
             }
-            Ok(())
+            // The socket is empty. To say so saves the call that would find it out.
+            if arrived < BATCH { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
         });
         match outcome {
             Ok(()) => {}

@@ -62,7 +62,7 @@ pub(super) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
             running.users.is_some() != new.users.is_some()
         }
         ["limits", "engines_max"] => role == Role::State,
-        ["timers", ..] => role.has_engine() || role == Role::Balancer,
+        ["timers", ..] | ["limits", "gather_ms"] => role.has_engine() || role == Role::Balancer,
         ["limits", name] if REPLICA_LIMITS.contains(name) => role.has_tier(),
         ["limits", name] if ENGINE_LIMITS.contains(name) => role.has_engine(),
         ["region", ..] => role == Role::Balancer,

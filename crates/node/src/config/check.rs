@@ -101,6 +101,7 @@ pub fn check(config: &Config, findings: &mut Findings<'_>) {
         registrations(config, findings);
         super::voicemail::check(config, findings);
     }
+    gathering(config, findings);
     accounting(config, findings);
     tier(config, findings);
     replicas::check(config, findings);
@@ -244,6 +245,16 @@ fn registrations(config: &Config, findings: &mut Findings<'_>) {
             &["limits", "registrations_max"],
             "no REGISTER would ever be taken".into(),
             "1000 is the default; leave [registrar] out where nobody may register",
+        );
+    }
+}
+
+fn gathering(config: &Config, findings: &mut Findings<'_>) {
+    if config.limits.gather_ms.is_some_and(|ms| ms > 10) {
+        findings.mistake(
+            &["limits", "gather_ms"],
+            "a longer pause than 10 ms saves little, and every message waits for it".into(),
+            "2 is the default; 0 answers each datagram at once",
         );
     }
 }

@@ -33,7 +33,7 @@ async fn a_process_that_is_always_busy_hears_its_signal() {
     // Like the listener of real signals, this task runs only when the owner yields.
     tokio::spawn(async move { signal.send(Ending::Terminate).await });
     let (mut busy, life) = (Busy::default(), Life::new(endings, Manager::default(), None));
-    let running = run(&mut busy, Clock::start(), events, life);
+    let running = run(&mut busy, Clock::start(), events, life, Gathering::default());
     tokio::time::timeout(Duration::from_secs(20), running).await.expect("it ends");
     assert!(busy.is_drained);
 }

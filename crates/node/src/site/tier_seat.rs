@@ -271,9 +271,16 @@ impl TierSeat {
                     ..
                 }
         );
+        let may_wait = matches!(input, replica::Input::Command { .. }) && self.asked.is_none();
         self.replica.handle_input(now, input);
         if may_conflict {
             self.note_conflicts();
+        }
+        // Outputs keep their order, and the replica finds its next wake once for many commands.
+        let is_another =
+            |next: &CoreInput| matches!(next, CoreInput::Replica(replica::Input::Command { .. }));
+        if may_wait && messages.front().is_some_and(is_another) {
+            return;
         }
         loop {
             match self.replica.poll_output() {

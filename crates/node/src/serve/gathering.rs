@@ -1,0 +1,113 @@
+//! Lets datagrams gather between two turns of a busy process
+//! (`docs/decisions/0036-a-busy-process-gathers.md`).
+//!
+//! A turn costs several system calls, and wakes whoever it sends to, whether it has one message or
+//! twenty. So a process that gets datagrams all the time takes one turn in each interval. One that
+//! has little to do, or too much, answers at once.
+
+use std::time::Duration;
+
+use vocab::Instant;
+
+use crate::config::Config;
+
+/// The interval, unless configured.
+const EVERY_MS: u8 = 2;
+/// Turns that may come faster than the interval before the first pause. They are enough for a few
+/// calls at the same moment.
+const BURST: u32 = 16;
+/// A turn with so many inputs has little to gain from more, and others may be waiting.
+const ENOUGH: usize = 64;
+/// With fewer datagrams after a pause, their sender probably waits for each answer.
+const WORTH_IT: usize = 2;
+
+/// When the owner of a process pauses.
+#[derive(Debug, Default)]
+pub(super) struct Gathering {
+    every: Duration,
+    /// Where the recent turns would have ended if each had taken one interval.
+    paid_until: Instant,
+    has_paused: bool,
+}
+
+impl Gathering {
+    pub(super) fn of(config: &Config) -> Self {
+        let every = Duration::from_millis(config.limits.gather_ms.unwrap_or(EVERY_MS).into());
+        Self { every, ..Self::default() }
+    }
+
+    /// Until when to pause after the turn that began at `began` and took so many `inputs`, of which
+    /// `datagrams` were SIP.
+    pub(super) fn after(
+        &mut self,
+        began: Instant,
+        inputs: usize,
+        datagrams: usize,
+    ) -> Option<Instant> {
+        if std::mem::take(&mut self.has_paused) && datagrams < WORTH_IT {
+            self.paid_until = began;
+        }
+        if datagrams == 0 || self.every.is_zero() {
+            return None;
+        }
+        self.paid_until = self.paid_until.max(began) + self.every;
+        if self.paid_until.since(began) > self.every * BURST {
+            // It stays busy although a pause, or a turn, takes longer than the interval.
+            self.paid_until = began + self.every * 2 * BURST;
+            self.has_paused = inputs < ENOUGH;
+        }
+        self.has_paused.then(|| began + self.every)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const EVERY: Duration = Duration::from_millis(2);
+
+    /// How many turns are taken in a second in which a datagram comes after each `gap`, and how long
+    /// one waits at most.
+    fn turns(every: Duration, gap: Duration) -> (u32, Duration) {
+        let mut gathering = Gathering { every, ..Gathering::default() };
+        let (mut now, mut next, mut turns, mut longest) =
+            (Instant(0), Instant(0), 0, Duration::ZERO);
+        while now < Instant(1_000_000_000) {
+            let mut datagrams = 0;
+            longest = longest.max(now.since(next));
+            while next <= now {
+                (datagrams, next) = (datagrams + 1, next + gap);
+            }
+            turns += 1;
+            now = gathering.after(now, datagrams, datagrams).unwrap_or(now).max(next);
+        }
+        (turns, longest)
+    }
+
+    #[test]
+    fn a_busy_process_takes_one_turn_in_each_interval() {
+        let (turns, longest) = turns(EVERY, Duration::from_micros(100));
+        assert!((500..520).contains(&turns), "{turns}");
+        assert!(longest <= EVERY, "{longest:?}");
+    }
+
+    #[test]
+    fn a_process_with_little_to_do_or_without_an_interval_never_pauses() {
+        assert_eq!(turns(EVERY, EVERY), (500, Duration::ZERO));
+        assert_eq!(turns(Duration::ZERO, Duration::from_micros(100)), (10_000, Duration::ZERO));
+    }
+
+    #[test]
+    fn a_process_that_is_behind_never_pauses() {
+        let mut gathering = Gathering { every: EVERY, ..Gathering::default() };
+        assert!((0..1000).all(|at| gathering.after(Instant(at), ENOUGH, 10).is_none()));
+        assert!(gathering.after(Instant(1000), ENOUGH - 1, 10).is_some());
+    }
+
+    #[test]
+    fn a_sender_that_waits_for_each_answer_is_seldom_held_up() {
+        let mut gathering = Gathering { every: EVERY, ..Gathering::default() };
+        let pauses = (0..1700).filter_map(|at| gathering.after(Instant(at), 1, 1)).count();
+        assert!((90..=110).contains(&pauses), "{pauses}");
+    }
+}
