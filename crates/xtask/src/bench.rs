@@ -5,12 +5,16 @@ mod application;
 mod call;
 mod connections;
 mod crossing;
+pub(crate) mod instructions;
 mod load;
 mod memory;
 pub(crate) mod process;
+mod profile;
 mod register;
 pub(crate) mod site;
+mod spread;
 mod subscriptions;
+mod table;
 mod tier;
 
 use std::path::Path;
@@ -20,7 +24,11 @@ use clap::{Parser, Subcommand, value_parser};
 #[derive(Parser)]
 #[command(
     name = "cargo xtask bench",
-    after_help = "Examples:\n  cargo xtask bench application\n  cargo xtask bench call\n  \
+    about = "Without a command: Rehome beside Kamailio and Redis in one table, with the goals. It \
+             takes about eight minutes, and exits with 0 whether or not they are met.",
+    args_conflicts_with_subcommands = true,
+    after_help = "Examples:\n  cargo xtask bench --json\n  cargo xtask bench --stored --json\n  \
+                  cargo xtask bench application\n  cargo xtask bench call\n  \
                   cargo xtask bench call --seconds 20 --json\n  \
                   cargo xtask bench crossing --short\n  \
                   sudo -E cargo xtask bench crossing --json\n  \
@@ -29,7 +37,9 @@ use clap::{Parser, Subcommand, value_parser};
 )]
 struct Cli {
     #[command(subcommand)]
-    what: What,
+    what: Option<What>,
+    #[command(flatten)]
+    table: table::Options,
 }
 
 #[derive(Subcommand)]
@@ -38,15 +48,16 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench application\n  \
                   cargo xtask bench application --rate 100 --seconds 10 --json")]
     Application(application::Options),
-    /// CPU time per call of the combined tier, beside Kamailio (tm + dialog), same SIPp load.
-    Call {
-        /// Seconds of load at each rate.
-        #[arg(long, default_value_t = 8)]
-        seconds: u32,
-        /// Prints JSON beside the table, and stores it under bench/results/.
-        #[arg(long)]
-        json: bool,
-    },
+    /// CPU time per call beside Kamailio: in one process, and protected at two sites.
+    ///
+    /// Each round starts a fresh server, loads it with SIPp until its plateau, and counts the
+    /// seconds after that. A whole run takes about seven minutes. It ends with the two ratios, and
+    /// says whether each is at most 1.0. The exit status is 0 either way, and 1 if a server could
+    /// not be measured.
+    #[command(after_help = "Examples:\n  cargo xtask bench call --json\n  \
+                  cargo xtask bench call --rate 1600 --protected-rate 800 --rounds 5\n  \
+                  cargo xtask bench call --only rehome --rate 1600 --profile target/call.perf")]
+    Call(call::Options),
     /// Memory of an idle TLS connection beside Kamailio; CPU time per call over TCP, TLS and UDP.
     #[command(after_help = "Examples:\n  cargo xtask bench connections --json\n  \
                   cargo xtask bench connections --idle 1000 --rate 100 --rounds 1")]
@@ -60,6 +71,13 @@ enum What {
                   cargo xtask bench crossing --part rate\n  \
                   sudo -E cargo xtask bench crossing --json")]
     Crossing(crossing::Options),
+    /// Instructions of parse, step, put and print in a call, beside those of an earlier commit.
+    ///
+    /// A part that costs 5 % more is told, with the functions that grew most. The exit status is 0
+    /// all the same.
+    #[command(after_help = "Examples:\n  cargo xtask bench instructions\n  \
+                  cargo xtask bench instructions --against main")]
+    Instructions(instructions::Options),
     /// Memory of a steady call in a state process, alone and one of three; fails above the bound.
     #[command(after_help = "Examples:\n  cargo xtask bench memory\n  \
                   cargo xtask bench memory --calls 1000000 --json")]
@@ -95,18 +113,24 @@ enum What {
 /// Parses the bench's own arguments and runs it.
 pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
     let all = std::iter::once("bench".to_owned()).chain(arguments.iter().cloned());
-    match Cli::try_parse_from(all) {
-        Ok(Cli { what: What::Application(options) }) => application::run(root, &options),
-        Ok(Cli { what: What::Call { seconds, json } }) => call::run(root, seconds, json),
-        Ok(Cli { what: What::Connections(options) }) => connections::run(root, &options),
-        Ok(Cli { what: What::Crossing(options) }) => crossing::run(root, &options),
-        Ok(Cli { what: What::Memory { calls, json } }) => memory::run(root, calls, json),
-        Ok(Cli { what: What::Register(options) }) => register::run(root, &options),
-        Ok(Cli { what: What::Subscriptions(options) }) => subscriptions::run(root, &options),
-        Ok(Cli { what: What::Tier { seconds, json } }) => tier::run(root, seconds, json),
+    let Cli { what, table } = match Cli::try_parse_from(all) {
+        Ok(cli) => cli,
         Err(help) => {
             let _ = help.print();
-            if help.use_stderr() { Err("the bench did not run".to_owned()) } else { Ok(()) }
+            let failed = help.use_stderr().then(|| "the bench did not run".to_owned());
+            return failed.map_or(Ok(()), Err);
         }
+    };
+    match what {
+        None => table::run(root, &table),
+        Some(What::Application(options)) => application::run(root, &options),
+        Some(What::Call(options)) => call::run(root, &options),
+        Some(What::Connections(options)) => connections::run(root, &options),
+        Some(What::Crossing(options)) => crossing::run(root, &options),
+        Some(What::Instructions(options)) => instructions::run(root, &options),
+        Some(What::Memory { calls, json }) => memory::run(root, calls, json),
+        Some(What::Register(options)) => register::run(root, &options),
+        Some(What::Subscriptions(options)) => subscriptions::run(root, &options),
+        Some(What::Tier { seconds, json }) => tier::run(root, seconds, json),
     }
 }

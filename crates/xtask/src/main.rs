@@ -55,6 +55,7 @@ enum Chore {
         arguments: Vec<String>,
     },
     /// Measures; every figure is a ratio against a peer in the same run, or has a bound.
+    #[command(disable_help_flag = true)]
     Bench {
         /// Arguments for the bench; `cargo xtask bench --help` lists them.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -100,6 +101,13 @@ fn main() -> ExitCode {
 
 /// Clients of a bench count as well: an unoptimized build has an optimized one do it.
 fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
+    let without_servers = ["--help", "-h", "--stored", "instructions"];
+    if arguments.iter().any(|word| without_servers.contains(&word.as_str())) {
+        return bench::run(root, arguments);
+    }
+    if arguments.first().is_some_and(|name| name == "call") {
+        return install::ensure(install::BENCH).and_then(|()| bench::run(root, arguments));
+    }
     // This one builds its own program, and has no client but SIPp.
     if arguments.first().is_some_and(|name| name == "application") {
         return install::ensure(&[install::LOAD]).and_then(|()| bench::run(root, arguments));
@@ -113,7 +121,7 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
     }
     if cfg!(debug_assertions) {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "bench"];
-        return run::cargo(root, &again, arguments);
+        return Err(run::become_cargo(root, &again, arguments));
     }
     install::ensure(install::BENCH)?;
     run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;

@@ -1,5 +1,6 @@
 //! Child processes of the chores: run in the workspace root, output passed through.
 
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
@@ -9,6 +10,14 @@ pub(crate) fn cargo(root: &Path, arguments: &[&str], more: &[String]) -> Result<
     let mut command = Command::new(cargo);
     command.args(arguments).args(more).current_dir(root);
     finish(command)
+}
+
+/// The same in place of this process, so that a signal to this process reaches what cargo runs.
+/// Returns only the reason why cargo did not start.
+pub(crate) fn become_cargo(root: &Path, arguments: &[&str], more: &[String]) -> String {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let error = command.args(arguments).args(more).current_dir(root).exec();
+    format!("cargo did not start: {error}")
 }
 
 /// Runs a command to its end; a status other than 0 is an error that names the command.

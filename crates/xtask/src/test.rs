@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::Uid;
 
-use crate::{install, run, sdk, tidy};
+use crate::{bench, install, run, sdk, tidy};
 
 mod author;
 mod programs;
@@ -119,6 +119,12 @@ const STEPS: &[Step] = &[
         run: build,
     },
     Step { name: "unit", what: "unit, flow, corpus and model tests", full_only: false, run: unit },
+    Step {
+        name: "count",
+        what: "instructions of a call, beside the commit before",
+        full_only: false,
+        run: bench::instructions::step,
+    },
     Step {
         name: "sim",
         what: "two sites from fresh seeds, faults, planted bugs",

@@ -1,180 +1,180 @@
-//! CPU time per call: the combined tier beside Kamailio, the same SIPp load, one after the other.
+//! CPU time per call under the same SIPp load, of two pairs: the combined tier beside Kamailio, and
+//! a call that is protected at two sites beside Kamailio with DMQ on two nodes.
 //!
 //! A call is INVITE, 180, 200, ACK, one second, BYE, 200, through a B2BUA (Rehome) or a
-//! transaction-stateful proxy with dialog state (Kamailio). Rates rise until one of the two no
-//! longer sustains them.
+//! transaction-stateful proxy with dialog state (Kamailio). The two servers of a pair take turns,
+//! in the order A B B A, so that a machine that becomes faster or slower does so for both alike.
+
+mod peers;
+mod protected;
+mod report;
+mod rig;
+mod round;
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::{Duration, Instant};
 
-use super::load::{self, Callee, Outcome};
-use super::process::Server;
+use clap::{Args, value_parser};
+use serde_json::Value;
 
-const SERVER: u16 = 25_060;
-const CALLEE: u16 = 25_080;
-const CALLER: u16 = 25_070;
-const ADMIN: u16 = 25_090;
-/// The low rate, then the search for the highest.
-const RATES: &[u32] = &[100, 400, 800, 1_200, 1_600, 2_000, 2_500, 3_000];
+use super::register;
+use super::site::write;
+use crate::install;
+use peers::Peer;
+use report::Pair;
+use round::{Plan, Round};
 
-struct Figure {
-    rate: u32,
-    rehome_us: f64,
-    kamailio_us: f64,
+/// Calls a second that are tried, until both servers of a pair sustain one.
+const RATES: &[u32] = &[3_000, 2_500, 2_000, 1_600, 1_200, 1_000, 800, 600, 400, 200, 100];
+
+/// How much is measured.
+#[derive(Args)]
+pub(crate) struct Sizes {
+    /// Calls a second for kamailio and rehome [default: the highest that both sustain].
+    #[arg(long, value_parser = value_parser!(u32).range(10..=50_000))]
+    rate: Option<u32>,
+    /// The same for kamailio-dmq and rehome-protected.
+    #[arg(long, value_name = "RATE", value_parser = value_parser!(u32).range(10..=50_000))]
+    protected_rate: Option<u32>,
+    /// How often each server is started and measured.
+    #[arg(long, default_value_t = 2, value_parser = value_parser!(u32).range(1..=99))]
+    rounds: u32,
+    /// Seconds of load before a round counts; records linger for 64 T1, which is 32 s.
+    #[arg(long, value_name = "SECONDS", default_value_t = 32,
+        value_parser = value_parser!(u32).range(0..=600))]
+    plateau: u32,
+    /// Seconds of load that count in each round.
+    #[arg(long, default_value_t = 8, value_parser = value_parser!(u32).range(1..=600))]
+    seconds: u32,
+}
+
+#[derive(Args)]
+pub(crate) struct Options {
+    #[command(flatten)]
+    sizes: Sizes,
+    /// Measures only this server; may be repeated. Such a run is not stored.
+    #[arg(long, value_name = "PEER")]
+    only: Vec<Peer>,
+    /// An existing build of `rehome`, which is measured instead of a new one.
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
+    /// Goes on with Rehome's last round under `perf`, keeps the profile in this file, and prints
+    /// its top. If both pairs are measured, the second profile is in FILE.protected.
+    #[arg(long, value_name = "FILE")]
+    profile: Option<PathBuf>,
+    /// Prints JSON beside the table, and stores it under bench/results/.
+    #[arg(long)]
+    json: bool,
 }
 
 /// Runs the bench and prints its table.
-pub(crate) fn run(root: &Path, seconds: u32, json: bool) -> Result<(), String> {
-    let folder = std::env::temp_dir().join(format!("rehome-bench-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    let figures = search(root, &folder, seconds);
-    let _ = std::fs::remove_dir_all(&folder);
-    let figures = figures?;
-    let (Some(low), Some(high)) = (figures.first(), figures.last()) else {
-        return Err("neither server sustained the lowest rate".to_owned());
-    };
-    println!("\nCPU time per call, microseconds, all processes of the server");
-    println!("calls/s   rehome   kamailio   rehome / kamailio");
-    for figure in [low, high] {
-        println!(
-            "{:>7} {:>8.0} {:>10.0} {:>19.2}",
-            figure.rate,
-            figure.rehome_us,
-            figure.kamailio_us,
-            figure.rehome_us / figure.kamailio_us
-        );
+pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
+    let Options { sizes, only, program, profile, json } = options;
+    let program = program.clone().map_or_else(|| register::build(root), Ok)?;
+    let pairs = Bench { root, program: &program, sizes }.pairs(only, profile.as_deref())?;
+    print!("{}", report::table(&pairs));
+    if *json {
+        let all = report::json(sizes.plateau, sizes.seconds, &pairs);
+        println!("\n{all}");
+        if only.is_empty() && report::sustained(&pairs).is_ok() {
+            write(&root.join("bench/results"), "call.json", &format!("{all}\n"))?;
+        }
     }
-    println!("highest rate that both sustained: {} calls/s", high.rate);
-    if json {
-        let text = json_of(&figures);
-        println!("{text}");
-        let path = root.join("bench/results/call.json");
-        std::fs::write(&path, text + "\n")
-            .map_err(|error| format!("{}: {error}", path.display()))?;
-    }
-    Ok(())
+    print!("\n{}", report::verdicts(&pairs));
+    report::sustained(&pairs)
 }
 
-fn search(root: &Path, folder: &Path, seconds: u32) -> Result<Vec<Figure>, String> {
-    let mut figures = Vec::new();
-    for &rate in RATES {
-        let kamailio = measure(root, folder, kamailio(root, folder)?, rate, seconds)?;
-        let rehome = measure(root, folder, rehome(root, folder)?, rate, seconds)?;
-        match (rehome, kamailio) {
-            (Some(rehome_us), Some(kamailio_us)) => {
-                figures.push(Figure { rate, rehome_us, kamailio_us });
+/// Measures all servers and prints their table; returns what `--json` stores.
+pub(super) fn measure(root: &Path, sizes: &Sizes) -> Result<Value, String> {
+    let pairs = Bench { root, program: &register::build(root)?, sizes }.pairs(&[], None)?;
+    print!("{}", report::table(&pairs));
+    report::sustained(&pairs).map(|()| report::json(sizes.plateau, sizes.seconds, &pairs))
+}
+
+struct Bench<'a> {
+    root: &'a Path,
+    program: &'a Path,
+    sizes: &'a Sizes,
+}
+
+impl Bench<'_> {
+    fn pairs(&self, only: &[Peer], profile: Option<&Path>) -> Result<Vec<Pair>, String> {
+        let is_chosen = |peer: &Peer| only.is_empty() || only.contains(peer);
+        if is_chosen(&Peer::RehomeProtected) {
+            install::ensure_nats(self.root)?;
+        }
+        let mut profile = profile.map(Path::to_owned);
+        let mut pairs = Vec::new();
+        for (both, rate) in [
+            ([Peer::Kamailio, Peer::Rehome], self.sizes.rate),
+            ([Peer::KamailioDmq, Peer::RehomeProtected], self.sizes.protected_rate),
+        ] {
+            let peers: Vec<Peer> = both.into_iter().filter(is_chosen).collect();
+            if !peers.is_empty() {
+                pairs.push(self.pair(&peers, rate, profile.as_deref())?);
             }
-            (None, _) | (_, None) => break,
+            if let Some(file) = profile.as_mut().filter(|_| peers.contains(&Peer::Rehome)) {
+                file.as_mut_os_string().push(".protected");
+            }
         }
+        Ok(pairs)
     }
-    Ok(figures)
-}
 
-/// Microseconds of CPU per call; `None` when the rate was not sustained.
-fn measure(
-    root: &Path,
-    folder: &Path,
-    mut server: Server,
-    rate: u32,
-    seconds: u32,
-) -> Result<Option<f64>, String> {
-    let _callee = Callee::start(root, folder, CALLEE, "uas.xml")?;
-    wait_until_bound(&mut server)?;
-    // Code, caches and pools are warm before the clock runs.
-    load::place(root, folder, SERVER, CALLER, 50, 2)?;
-    let before = server.cpu_seconds()?;
-    let outcome = load::place(root, folder, SERVER, CALLER, rate, seconds)?;
-    let used = server.cpu_seconds()? - before;
-    let sustained = sustained(&outcome, rate, seconds);
-    let per_call = used * 1e6 / outcome.successful.max(1) as f64;
-    println!(
-        "{:<9} {rate:>5} calls/s: {} ended well, {} failed, {} repeated, {:.0}/s, \
-         {per_call:.0} us/call{}",
-        server.name,
-        outcome.successful,
-        outcome.failed,
-        outcome.retransmissions,
-        outcome.rate,
-        if sustained { "" } else { "  (not sustained)" }
-    );
-    Ok(sustained.then_some(per_call))
-}
-
-fn sustained(outcome: &Outcome, rate: u32, seconds: u32) -> bool {
-    let placed = u64::from(rate) * u64::from(seconds);
-    outcome.failed == 0 && outcome.successful == placed && outcome.retransmissions * 100 <= placed
-}
-
-fn rehome(root: &Path, folder: &Path) -> Result<Server, String> {
-    let data = folder.join("data");
-    let _ = std::fs::remove_dir_all(&data);
-    let config = format!(
-        "role = \"all\"\n[site]\nid = 1\ndata_dir = {data:?}\nsecret = \"{}\"\n\
-         [sip]\nlisten = \"127.0.0.1:{SERVER}\"\nadvertise = \"127.0.0.1:{SERVER}\"\n\
-         [b2bua]\nnext_hop = \"127.0.0.1:{CALLEE}\"\n[admin]\nlisten = \"127.0.0.1:{ADMIN}\"\n",
-        "5a".repeat(32),
-    );
-    let file = write(folder, "site.toml", &config)?;
-    let mut command = Command::new(root.join("target/release/rehome"));
-    command.arg("serve").arg("--config").arg(file);
-    Server::start("rehome", command)
-}
-
-fn kamailio(root: &Path, folder: &Path) -> Result<Server, String> {
-    let template = root.join("bench/peers/kamailio.cfg");
-    let config = std::fs::read_to_string(&template)
-        .map_err(|error| format!("{}: {error}", template.display()))?
-        .replace("@LISTEN@", &format!("127.0.0.1:{SERVER}"))
-        .replace("@TARGET@", &format!("127.0.0.1:{CALLEE}"));
-    let file = write(folder, "kamailio.cfg", &config)?;
-    let mut command = Command::new("kamailio");
-    command
-        .args(["-DD", "-E", "-m", "256", "-M", "32", "-x", "tlsf", "-X", "tlsf", "-w"])
-        .arg(folder)
-        .arg("-Y")
-        .arg(folder)
-        .arg("-f")
-        .arg(file);
-    Server::start("kamailio", command)
-}
-
-fn write(folder: &Path, name: &str, text: &str) -> Result<PathBuf, String> {
-    let file = folder.join(name);
-    std::fs::write(&file, text).map_err(|error| format!("{}: {error}", file.display()))?;
-    Ok(file)
-}
-
-/// The server's UDP port shows in `/proc/net/udp` once it is bound.
-fn wait_until_bound(server: &mut Server) -> Result<(), String> {
-    let wanted = format!(":{SERVER:04X} ");
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while Instant::now() < deadline {
-        if !server.is_alive() {
-            return Err(format!("{} ended before it served", server.name));
+    fn pair(
+        &self,
+        peers: &[Peer],
+        rate: Option<u32>,
+        profile: Option<&Path>,
+    ) -> Result<Pair, String> {
+        let profile = |nth: u32| profile.filter(|_| nth + 1 == self.sizes.rounds);
+        let mut pair = match rate {
+            Some(rate) => Pair { rate, rounds: Vec::new() },
+            None => self.search(peers, profile(0))?,
+        };
+        for nth in u32::from(rate.is_none())..self.sizes.rounds {
+            let mut order = peers.to_vec();
+            if nth % 2 == 1 {
+                order.reverse();
+            }
+            for peer in order {
+                pair.rounds.push(self.round(peer, &self.plan(pair.rate, profile(nth)))?);
+            }
         }
-        let table = std::fs::read_to_string("/proc/net/udp").unwrap_or_default();
-        if table.lines().any(|line| line.contains(&wanted)) {
-            return Ok(());
-        }
-        std::thread::sleep(Duration::from_millis(20));
+        Ok(pair)
     }
-    Err(format!("{} did not open UDP port {SERVER} in 20 s", server.name))
-}
 
-fn json_of(figures: &[Figure]) -> String {
-    let rows: Vec<String> = figures
-        .iter()
-        .map(|figure| {
-            format!(
-                "{{\"calls_per_s\":{},\"rehome_us_per_call\":{:.1},\"kamailio_us_per_call\":{:.1},\
-                 \"ratio\":{:.3}}}",
-                figure.rate,
-                figure.rehome_us,
-                figure.kamailio_us,
-                figure.rehome_us / figure.kamailio_us
-            )
-        })
-        .collect();
-    format!("{{\"bench\":\"call\",\"rows\":[{}]}}", rows.join(","))
+    /// Lowers the rate until all peers sustain a whole round, which is then their first. A rate
+    /// that is too high mostly shows within seconds, so the search adds little time.
+    fn search(&self, peers: &[Peer], profile: Option<&Path>) -> Result<Pair, String> {
+        // A short probe of the second server spares the first a whole round that would not count.
+        let mut unprobed = peers.get(1);
+        'rates: for &rate in RATES {
+            let plan = Plan { gives_up: true, ..self.plan(rate, profile) };
+            let probe = Plan { plateau: 0, seconds: 3, profile: None, ..plan };
+            if let Some(peer) = unprobed
+                && self.round(*peer, &probe)?.fault.is_some()
+            {
+                continue;
+            }
+            unprobed = None;
+            let mut rounds = Vec::new();
+            for peer in peers {
+                let round = self.round(*peer, &plan)?;
+                if round.fault.is_some() {
+                    continue 'rates;
+                }
+                rounds.push(round);
+            }
+            return Ok(Pair { rate, rounds });
+        }
+        Err("not even the lowest rate was sustained; is the machine busy?".to_owned())
+    }
+
+    fn plan<'a>(&self, rate: u32, profile: Option<&'a Path>) -> Plan<'a> {
+        let Sizes { plateau, seconds, .. } = *self.sizes;
+        Plan { rate, plateau, seconds, gives_up: false, profile }
+    }
+
+    fn round(&self, peer: Peer, plan: &Plan<'_>) -> Result<Round, String> {
+        round::run(self.root, self.program, peer, plan)
+    }
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use clap::{Args, ValueEnum};
 
+use super::process::tie;
 use crate::install;
 
 /// How much of it.
@@ -40,7 +41,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     install::ensure_nats(root)?;
     let own = std::env::current_exe().map_err(|error| format!("this program: {error}"))?;
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command
+    tie(&mut command)
         .current_dir(root)
         .args(["bench", "--quiet", "-p", "rehome", "--bench", "crossing", "--"])
         .env("REHOME_XTASK", own)

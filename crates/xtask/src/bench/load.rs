@@ -239,7 +239,7 @@ impl Drop for HangUp {
 /// SIPp without a terminal, which leaves its files in `folder`.
 pub(super) fn sipp(folder: &Path) -> Command {
     let mut command = Command::new("sipp");
-    command
+    super::process::tie(&mut command)
         .current_dir(folder)
         .args(["-nostdin"])
         .env("TERM", "dumb")

@@ -1,12 +1,41 @@
 //! A server under load: started in a process group of its own, its CPU time read, ended by id.
+//!
+//! No process outlives the bench, however that ends: start a server as a [`Server`], and [`tie`]
+//! every other command.
 
+mod reaper;
+
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+
 use crate::run;
+
+/// Has the process of `command`, and all that it forks, killed when this program ends.
+pub(crate) fn tie(command: &mut Command) -> &mut Command {
+    match reaper::group() {
+        Ok(group) => command.process_group(group),
+        // Without a reaper no server starts either, and that tells the reason.
+        Err(_) => command,
+    }
+}
+
+/// Nanoseconds of CPU that each thread of a server had used at some moment, by its id.
+pub(crate) struct Threads(BTreeMap<String, u64>);
+
+impl Threads {
+    /// What the threads have used since then. One that has ended meanwhile does not count.
+    pub(crate) fn ns_since(&self, earlier: &Self) -> u64 {
+        let used = |(id, ns): (&String, &u64)| ns.saturating_sub(*earlier.0.get(id).unwrap_or(&0));
+        self.0.iter().map(used).sum()
+    }
+}
 
 /// A server and all processes that it forked.
 pub(crate) struct Server {
@@ -36,8 +65,12 @@ impl Server {
     }
 
     fn spawn(name: &'static str, mut command: Command) -> Result<Self, String> {
+        // The reaper is there first, so that it hears of the server at once.
+        reaper::group()?;
         let child = command.spawn().map_err(|error| format!("{name} did not start: {error}"))?;
-        Ok(Self { child, name })
+        let server = Self { child, name };
+        reaper::watch(server.id())?;
+        Ok(server)
     }
 
     /// The id of its first process.
@@ -73,6 +106,20 @@ impl Server {
         cpu_ns(&self.child.id().to_string())
     }
 
+    /// CPU time of each thread of the whole process group.
+    pub(crate) fn threads(&self) -> Result<Threads, String> {
+        let mut all = BTreeMap::new();
+        for entry in
+            std::fs::read_dir("/proc").map_err(|error| format!("/proc: {error}"))?.flatten()
+        {
+            let stat = std::fs::read_to_string(entry.path().join("stat")).unwrap_or_default();
+            if ticks_of(&stat, self.id()).is_some() {
+                all.append(&mut threads_of(&entry.file_name().to_string_lossy())?);
+            }
+        }
+        Ok(Threads(all))
+    }
+
     /// Memory of the whole process group that is in RAM, in bytes, without that of files. A page
     /// that its processes share counts once.
     pub(crate) fn pss_bytes(&self) -> Result<u64, String> {
@@ -97,16 +144,21 @@ impl Server {
 
 /// CPU time of a process's threads that live, in nanoseconds; `self` is this process.
 pub(crate) fn cpu_ns(process: &str) -> Result<u64, String> {
+    Ok(threads_of(process)?.values().sum())
+}
+
+fn threads_of(process: &str) -> Result<BTreeMap<String, u64>, String> {
     let folder = format!("/proc/{process}/task");
     let threads = std::fs::read_dir(&folder).map_err(|error| format!("{folder}: {error}"))?;
-    let mut total = 0;
+    let mut all = BTreeMap::new();
     for thread in threads.flatten() {
         // A thread may end while we read.
         let Ok(text) = std::fs::read_to_string(thread.path().join("schedstat")) else { continue };
         let on_cpu = text.split(' ').next().and_then(|number| number.parse::<u64>().ok());
-        total += on_cpu.ok_or_else(|| format!("{folder}: a schedstat without numbers"))?;
+        let on_cpu = on_cpu.ok_or_else(|| format!("{folder}: a schedstat without numbers"))?;
+        all.insert(thread.file_name().to_string_lossy().into_owned(), on_cpu);
     }
-    Ok(total)
+    Ok(all)
 }
 
 fn rss_of(status: &str) -> Option<u64> {
@@ -121,19 +173,17 @@ fn bytes_of(text: &str, name: &str) -> Option<u64> {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let group = format!("-{}", self.child.id());
-        for (signal, patience) in [("-TERM", 3), ("-KILL", 3)] {
-            let mut command = Command::new("kill");
-            command.args([signal, "--", &group]).stderr(Stdio::null());
-            let _ = command.status();
-            let deadline = Instant::now() + Duration::from_secs(patience);
-            while Instant::now() < deadline {
-                if !self.is_alive() {
-                    return;
-                }
+        let group = Pid::from_raw(self.id().cast_signed());
+        // The second signal also ends the forks that outlive the first process.
+        for signal in [Signal::SIGTERM, Signal::SIGKILL] {
+            // A group that is gone already is what is wanted.
+            let _ = killpg(group, signal);
+            let deadline = Instant::now() + Duration::from_secs(3);
+            while self.is_alive() && Instant::now() < deadline {
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
+        let _ = reaper::forget(self.id());
     }
 }
 

@@ -7,7 +7,6 @@
 //! The ratio compares two registrars that keep their contacts in memory alone. Rehome is measured
 //! once more with the file that a lone server writes.
 
-mod profile;
 mod servers;
 
 use std::path::{Path, PathBuf};
@@ -17,9 +16,9 @@ use serde_json::{Value, json};
 
 use super::load;
 use super::process::Server;
+use super::profile::Profile;
 use super::site::{Folder, udp, write};
 use crate::run;
-use profile::Profile;
 
 /// A registration may cost this many of Kamailio's, at the highest rate.
 const RATIO_MAX: f64 = 1.5;
@@ -78,7 +77,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
         if let Some(file) = options.profile.as_ref().filter(|_| rates.last() == Some(&rate)) {
             println!("once more for the profile:");
             let server = servers::rehome(&program, &folder, rate, false)?;
-            let profile = Profile::start(&server.0, file)?;
+            let profile = Profile::start(&[&server.0], file)?;
             load.measure(&server)?;
             drop(server);
             println!("{}", profile.top().unwrap_or_else(|why| format!("no profile: {why}")));

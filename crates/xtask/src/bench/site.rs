@@ -66,10 +66,14 @@ pub(crate) struct Etcd {
 
 impl Etcd {
     pub(crate) fn start(folder: &Folder) -> Result<Self, String> {
+        Self::start_in(&folder.below("etcd")?)
+    }
+
+    /// The same with a folder for its data alone.
+    pub(crate) fn start_in(data: &Path) -> Result<Self, String> {
         let [client, peer] = [port()?, port()?].map(|port| format!("http://127.0.0.1:{port}"));
-        let data = folder.below("etcd")?;
         let mut command = Command::new("etcd");
-        command.arg("--data-dir").arg(&data).args(["--name", "bench"]);
+        command.arg("--data-dir").arg(data).args(["--name", "bench"]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         command.args(["--initial-cluster", &format!("bench={peer}")]);
@@ -78,6 +82,11 @@ impl Etcd {
         let address = address.parse().map_err(|error| format!("{address}: {error}"))?;
         wait_until_taken(&mut server, address)?;
         Ok(Self { _server: server, endpoint: client })
+    }
+
+    /// Its process and its URL.
+    pub(crate) fn into_parts(self) -> (Server, String) {
+        (self._server, self.endpoint)
     }
 }
 

@@ -36,6 +36,16 @@ const NAME: &str = "tier";
 
 /// Runs the bench and prints its table.
 pub(crate) fn run(root: &Path, seconds: f64, json: bool) -> Result<(), String> {
+    let value = measure(root, seconds)?;
+    if json {
+        println!("{value}");
+        site::write(&root.join("bench/results"), "tier.json", &format!("{value}\n"))?;
+    }
+    Ok(())
+}
+
+/// Measures all stores and prints their table; returns what `--json` stores.
+pub(super) fn measure(root: &Path, seconds: f64) -> Result<serde_json::Value, String> {
     if !seconds.is_finite() || seconds <= 0.0 {
         return Err("`--seconds` is a length of time".to_owned());
     }
@@ -59,20 +69,15 @@ pub(crate) fn run(root: &Path, seconds: f64, json: bool) -> Result<(), String> {
         for _ in 0..ROUNDS {
             for (store, cell) in stores.iter_mut().zip(&mut row) {
                 store.round(depth, round, cell)?;
+                cell.end_round();
             }
             redis.round(depth, round, &mut peer)?;
+            peer.end_round();
         }
         cells.push((row, peer));
     }
     cell::print(bytes.len(), &cells);
-    if json {
-        let value = cell::to_json(bytes.len(), &cells);
-        println!("{value}");
-        let path = root.join("bench/results/tier.json");
-        std::fs::write(&path, format!("{value}\n"))
-            .map_err(|error| format!("{}: {error}", path.display()))?;
-    }
-    Ok(())
+    Ok(cell::to_json(bytes.len(), &cells))
 }
 
 /// A site, filled, and its client.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::bench::process::Server;
+use crate::bench::process::{Server, tie};
 use crate::bench::site::{SECRET, address, udp, wait_until_taken, write};
 use crate::{load, run};
 
@@ -105,7 +105,7 @@ impl Parts<'_> {
         let mut command = Command::new("python3");
         command.current_dir(self.folder).arg(self.root.join("bench/peers/connections.py"));
         command.arg(transport).arg(port.to_string()).args(load.map(|it| it.to_string()));
-        let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let child = tie(&mut command).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
         let mut phones = Phones(child.map_err(|error| format!("python3: {error}"))?);
         phones.line().map(|_| phones)
     }

@@ -15,12 +15,23 @@ pub(crate) struct Cell {
     /// Nanoseconds of each lock and get, and of each put.
     gets: Vec<u64>,
     puts: Vec<u64>,
+    /// The servers' microseconds per turn in each round.
+    rounds_us: Vec<f64>,
+    /// The servers' nanoseconds, and the turns, of all rounds that have ended.
+    ended: (u64, usize),
 }
 
 impl Cell {
     pub(crate) fn new(depth: usize, replicas: usize) -> Self {
         let (took, servers_ns, client_ns) = (Duration::ZERO, 0, 0);
-        Self { depth, replicas, took, servers_ns, client_ns, gets: Vec::new(), puts: Vec::new() }
+        let (gets, puts, rounds_us) = (Vec::new(), Vec::new(), Vec::new());
+        Self { depth, replicas, took, servers_ns, client_ns, gets, puts, rounds_us, ended: (0, 0) }
+    }
+
+    pub(crate) fn end_round(&mut self) {
+        let (ns, turns) = std::mem::replace(&mut self.ended, (self.servers_ns, self.gets.len()));
+        let turns = (self.gets.len() - turns).max(1);
+        self.rounds_us.push((self.servers_ns - ns) as f64 / turns as f64 / 1e3);
     }
 
     pub(crate) fn note(&mut self, get: Duration, put: Duration) {
@@ -53,11 +64,13 @@ impl Cell {
     fn to_json(&self, peer: &Self) -> Value {
         let (own, peer) = (self.figures(), peer.figures());
         let short = |number: f64| (number * 100.0).round() / 100.0;
+        let rounds: Vec<f64> = self.rounds_us.iter().map(|us| short(*us)).collect();
         json!({
             "store": self.name(),
             "in_flight": self.depth,
             "turns_per_s": own.turns_per_s.round(),
             "servers_cpu_us_per_turn": short(own.servers_us),
+            "servers_cpu_us_of_rounds": rounds,
             "client_cpu_us_per_turn": short(own.client_us),
             "get_us_p50": short(own.get_us.0),
             "get_us_p99": short(own.get_us.1),

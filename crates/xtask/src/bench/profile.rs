@@ -1,25 +1,29 @@
 //! Where a server spends its time, as `perf` sees it.
 
 use std::path::Path;
-use std::process::{Child, Command};
+use std::process::{Child, Command, Stdio};
 
-use crate::bench::process::Server;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use super::process::{Server, tie};
 use crate::run;
 
 /// Functions that are printed.
 const LINES: usize = 40;
 
-/// A recording, which ends when its server does.
+/// A recording, which goes on until its top is asked for.
 pub(super) struct Profile<'a> {
     perf: Child,
     file: &'a Path,
 }
 
 impl<'a> Profile<'a> {
-    pub(super) fn start(server: &Server, file: &'a Path) -> Result<Self, String> {
+    pub(super) fn start(servers: &[&Server], file: &'a Path) -> Result<Self, String> {
+        let ids: Vec<String> = servers.iter().map(|server| server.id().to_string()).collect();
         let mut perf = Command::new("perf");
-        perf.args(["record", "--quiet", "--no-buildid-cache", "--pid", &server.id().to_string()]);
-        let perf = perf.arg("--output").arg(file).spawn();
+        perf.args(["record", "--quiet", "--no-buildid-cache", "--pid", &ids.join(",")]);
+        let perf = tie(&mut perf).stdin(Stdio::null()).arg("--output").arg(file).spawn();
         let perf =
             perf.map_err(|error| format!("perf did not start: {error}; install linux-perf"))?;
         Ok(Self { perf, file })
@@ -27,6 +31,8 @@ impl<'a> Profile<'a> {
 
     /// The shares of the threads and of the kernel, and the functions that took longest.
     pub(super) fn top(mut self) -> Result<String, String> {
+        // It has ended by itself if its servers have.
+        let _ = kill(Pid::from_raw(self.perf.id().cast_signed()), Signal::SIGINT);
         self.perf.wait().map_err(|error| format!("perf: {error}"))?;
         let mut top = String::new();
         for by in ["comm,dso", "symbol"] {

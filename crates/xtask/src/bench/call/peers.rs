@@ -1,0 +1,111 @@
+//! The four servers of the bench, and how each is started.
+
+use std::path::Path;
+use std::process::Command;
+
+use clap::ValueEnum;
+
+use super::protected;
+use super::rig::{Backup, Ports, Rig, is_bound, kamcmd, serves, wait_until};
+use crate::bench::process::Server;
+use crate::bench::site::{Folder, SECRET, address, udp, write};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Peer {
+    /// A proxy with tm and dialog.
+    Kamailio,
+    /// Engine and state tier in one process.
+    Rehome,
+    /// The same proxy on two nodes, which copy their dialogs with DMQ.
+    KamailioDmq,
+    /// Two sites, each with an engine, two replicas, etcd and NATS.
+    RehomeProtected,
+}
+
+impl Peer {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Kamailio => "kamailio",
+            Self::Rehome => "rehome",
+            Self::KamailioDmq => "kamailio-dmq",
+            Self::RehomeProtected => "rehome-protected",
+        }
+    }
+
+    pub(super) fn is_rehome(self) -> bool {
+        matches!(self, Self::Rehome | Self::RehomeProtected)
+    }
+
+    /// Starts its processes, and waits until they serve. They log into `files`.
+    pub(super) fn start(
+        self,
+        (root, program): (&Path, &Path),
+        (folder, files): (&Folder, &Path),
+        ports: Ports,
+    ) -> Result<Rig, String> {
+        match self {
+            Self::Kamailio => {
+                let config = template(root, "kamailio.cfg", ports)?;
+                Ok(Rig { parts: vec![kamailio("node", files, ports, &config)?], backup: None })
+            }
+            Self::Rehome => combined(program, files, ports),
+            Self::KamailioDmq => two_nodes(root, files, ports),
+            Self::RehomeProtected => protected::start(root, program, (folder, files), ports),
+        }
+    }
+}
+
+fn combined(program: &Path, files: &Path, Ports { server, callee }: Ports) -> Result<Rig, String> {
+    let (data, admin) = (files.join("data"), address()?);
+    let config = format!(
+        "role = \"all\"\n[site]\nid = 1\ndata_dir = {data:?}\nsecret = \"{SECRET}\"\n\
+         [sip]\nlisten = \"127.0.0.1:{server}\"\nadvertise = \"127.0.0.1:{server}\"\n\
+         [b2bua]\nnext_hop = \"127.0.0.1:{callee}\"\n[admin]\nlisten = \"{admin}\"\n"
+    );
+    let mut parts = vec![protected::serve(program, "all", files, &config)?];
+    wait_until(&mut parts, "Rehome serves", || is_bound(server) && serves(admin))?;
+    Ok(Rig { parts, backup: None })
+}
+
+fn two_nodes(root: &Path, files: &Path, first: Ports) -> Result<Rig, String> {
+    let second = Ports { server: udp()?, ..first };
+    let controls = ["node-1.ctl", "node-2.ctl"].map(|name| files.join(name));
+    let mut parts = Vec::new();
+    for (name, ports, other, control) in
+        [("node 1", first, second, &controls[0]), ("node 2", second, first, &controls[1])]
+    {
+        let config = template(root, "kamailio-dmq.cfg", ports)?
+            .replace("@OTHER@", &format!("127.0.0.1:{}", other.server))
+            .replace("@CONTROL@", &control.to_string_lossy());
+        parts.push(kamailio(name, files, ports, &config)?);
+    }
+    wait_until(&mut parts, "the first node of Kamailio knows the second", || {
+        let nodes = kamcmd(&controls[0], "dmq.list_nodes");
+        nodes.is_ok_and(|nodes| nodes.matches("status: active").count() == 2)
+    })?;
+    let [_, control] = controls;
+    Ok(Rig { parts, backup: Some(Backup::Node(control)) })
+}
+
+fn template(root: &Path, name: &str, ports: Ports) -> Result<String, String> {
+    let file = root.join("bench/peers").join(name);
+    Ok(std::fs::read_to_string(&file)
+        .map_err(|error| format!("{}: {error}", file.display()))?
+        .replace("@LISTEN@", &format!("127.0.0.1:{}", ports.server))
+        .replace("@TARGET@", &format!("127.0.0.1:{}", ports.callee)))
+}
+
+fn kamailio(
+    name: &'static str,
+    files: &Path,
+    ports: Ports,
+    config: &str,
+) -> Result<Server, String> {
+    let file = write(files, &format!("{name}.cfg"), config)?;
+    let mut command = Command::new("kamailio");
+    command.args(["-DD", "-E", "-m", "256", "-M", "32", "-x", "tlsf", "-X", "tlsf"]);
+    command.arg("-w").arg(files).arg("-Y").arg(files).arg("-f").arg(&file);
+    let mut server = Server::start_logged(name, command, &file.with_extension("log"))?;
+    wait_until(std::slice::from_mut(&mut server), "Kamailio listens", || is_bound(ports.server))?;
+    Ok(server)
+}

@@ -1,0 +1,210 @@
+//! The rounds of each pair as a table, as JSON, and as the ratios that end the output.
+
+use serde_json::{Map, Value, json};
+
+use super::peers::Peer;
+use super::round::Round;
+use crate::bench::spread::{Spread, short};
+
+/// A call may cost this many of Kamailio's.
+const GOAL: f64 = 1.0;
+
+/// The rounds of Kamailio and Rehome at one rate, or of one of them.
+pub(super) struct Pair {
+    pub(super) rate: u32,
+    pub(super) rounds: Vec<Round>,
+}
+
+/// One server's rounds that count: the sustained ones, or all if there is none.
+struct Figure<'a> {
+    peer: Peer,
+    rounds: Vec<&'a Round>,
+    is_sustained: bool,
+    us: Spread,
+}
+
+impl Pair {
+    fn all(&self, is_rehome: bool) -> impl Iterator<Item = &Round> {
+        self.rounds.iter().filter(move |round| round.peer.is_rehome() == is_rehome)
+    }
+
+    fn figure(&self, is_rehome: bool) -> Option<Figure<'_>> {
+        let is_sustained = self.all(is_rehome).any(|round| round.fault.is_none());
+        let counts = |round: &&Round| round.fault.is_none() || !is_sustained;
+        let rounds: Vec<&Round> = self.all(is_rehome).filter(counts).collect();
+        let us = Spread::of(rounds.iter().map(|round| round.us()))?;
+        Some(Figure { peer: rounds.first()?.peer, rounds, is_sustained, us })
+    }
+
+    fn figures(&self) -> impl Iterator<Item = Figure<'_>> {
+        [false, true].into_iter().filter_map(|is_rehome| self.figure(is_rehome))
+    }
+
+    /// The ratio of the medians, with the least and the most that single rounds side by side gave.
+    fn ratio(&self) -> Option<Spread> {
+        let median = self.figure(true)?.us.median / self.figure(false)?.us.median;
+        let both = self.all(true).zip(self.all(false));
+        let both = both.filter(|(own, peer)| own.fault.is_none() && peer.fault.is_none());
+        let single = both.map(|(own, peer)| own.us() / peer.us());
+        Some(Spread { median, ..Spread::of(single.chain([median]))? })
+    }
+
+    /// Kamailio's dearest round against its cheapest, which only the machine makes differ.
+    fn noise(&self) -> Option<(Peer, f64)> {
+        let figure = self.figure(false).filter(|figure| figure.rounds.len() > 1)?;
+        Some((figure.peer, figure.us.most / figure.us.least))
+    }
+
+    fn json(&self) -> Value {
+        let mut row = json!({
+            "calls_per_s": self.rate,
+            "ratio": self.ratio().map(|ratio| short(ratio.median)),
+            "ratio_spread": self.ratio().map(|ratio| ratio.json()),
+            "noise": self.noise().map(|(_, noise)| short(noise)),
+        });
+        for figure in self.figures() {
+            let name = if figure.peer.is_rehome() { "rehome" } else { "kamailio" };
+            row[format!("{name}_us_per_call")] = json!(short(figure.us.median));
+            row[name] = figure.json();
+        }
+        row
+    }
+
+    fn is_protected(&self) -> bool {
+        self.rounds.iter().any(|round| round.copies.is_some())
+    }
+}
+
+impl Figure<'_> {
+    fn median(&self, of: impl Fn(&Round) -> f64) -> f64 {
+        Spread::of(self.rounds.iter().map(|round| of(round))).map_or(f64::NAN, |all| all.median)
+    }
+
+    fn set_up_ms(&self) -> [f64; 2] {
+        [0, 1].map(|nth| self.median(|round| round.set_up_ms[nth]))
+    }
+
+    fn parts(&self) -> impl Iterator<Item = (&'static str, f64)> {
+        let names = self.rounds[0].parts.iter().enumerate();
+        names.map(|(nth, (name, _))| (*name, self.median(|round| round.parts[nth].1)))
+    }
+
+    fn json(&self) -> Value {
+        let [p50, p99] = self.set_up_ms().map(short);
+        let parts: Map<String, Value> =
+            self.parts().map(|(name, us)| (name.to_owned(), json!(short(us)))).collect();
+        json!({
+            "us_per_call": self.us.json(),
+            "us_per_call_of_parts": parts,
+            "rounds": self.rounds.len(),
+            "sustained": self.is_sustained,
+            "set_up_ms_p50": p50,
+            "set_up_ms_p99": p99,
+            "calls_at_backup": self.rounds.iter().filter_map(|round| round.copies).min(),
+        })
+    }
+}
+
+pub(super) fn table(pairs: &[Pair]) -> String {
+    let mut text = "\nCPU time per call of all processes: the median of the rounds \
+                    (least to most)\n\
+                    server            calls/s  rounds  microseconds          \
+                    set-up ms: median     p99\n"
+        .to_owned();
+    let mut notes = String::new();
+    for pair in pairs {
+        for figure in pair.figures() {
+            let (name, [median, p99]) = (figure.peer.name(), figure.set_up_ms());
+            text += &format!(
+                "{name:<16} {:>8} {:>7}  {:<21} {median:>17.1} {p99:>7.1}{}\n",
+                pair.rate,
+                figure.rounds.len(),
+                figure.us.text(0),
+                if figure.is_sustained { "" } else { "  (not sustained)" }
+            );
+            let parts: Vec<_> =
+                figure.parts().map(|(name, us)| format!("{name}: {us:.0}")).collect();
+            if parts.len() > 1 {
+                notes += &format!("parts of {name}: {}\n", parts.join(", "));
+            }
+        }
+        if let Some((peer, noise)) = pair.noise() {
+            notes += &format!("noise: {} against itself is {noise:.2}\n", peer.name());
+        }
+    }
+    text + &notes
+}
+
+pub(super) fn verdicts(pairs: &[Pair]) -> String {
+    let verdict = |pair: &Pair| {
+        let (own, peer, ratio) = (pair.figure(true)?, pair.figure(false)?, pair.ratio()?);
+        let word = match (own.is_sustained && peer.is_sustained, ratio.median <= GOAL) {
+            (false, _) => "not sustained, so not compared with",
+            (true, true) => "at most",
+            (true, false) => "above",
+        };
+        let (own, peer, ratio) = (own.peer.name(), peer.peer.name(), ratio.text(2));
+        Some(format!("{own} / {peer} at {} calls/s: {ratio}, {word} {GOAL:.1}\n", pair.rate))
+    };
+    pairs.iter().filter_map(verdict).collect()
+}
+
+/// `rows` is the plain pair, `protected_rows` the other.
+pub(super) fn json(plateau: u32, seconds: u32, pairs: &[Pair]) -> Value {
+    let rows = |is_protected: bool| -> Vec<Value> {
+        pairs.iter().filter(|pair| pair.is_protected() == is_protected).map(Pair::json).collect()
+    };
+    json!({
+        "bench": "call",
+        "plateau_s": plateau,
+        "seconds": seconds,
+        "rows": rows(false),
+        "protected_rows": rows(true),
+    })
+}
+
+/// Fails if a server has sustained none of its rounds.
+pub(super) fn sustained(pairs: &[Pair]) -> Result<(), String> {
+    for pair in pairs {
+        if let Some(figure) = pair.figures().find(|figure| !figure.is_sustained) {
+            let (name, rate) = (figure.peer.name(), pair.rate);
+            return Err(format!("{name} did not sustain {rate} calls a second; try a lower rate"));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn round(peer: Peer, us: f64, is_sustained: bool) -> Round {
+        let fault = (!is_sustained).then(|| "late".to_owned());
+        let parts = vec![("one", us - 10.0), ("other", 10.0)];
+        Round { peer, parts, set_up_ms: [1.0, 2.0], copies: None, fault }
+    }
+
+    #[test]
+    fn the_ratio_is_of_sustained_rounds() {
+        let rounds = vec![
+            round(Peer::Kamailio, 100.0, true),
+            round(Peer::Rehome, 150.0, true),
+            round(Peer::Rehome, 20.0, false),
+            round(Peer::Kamailio, 200.0, true),
+        ];
+        let pairs = [Pair { rate: 400, rounds }];
+        let verdict = "rehome / kamailio at 400 calls/s: 1.00 (1.00 to 1.50), at most 1.0\n";
+        assert_eq!(verdicts(&pairs), verdict);
+        let row = &json(32, 8, &pairs)["rows"][0];
+        assert_eq!((&row["rehome_us_per_call"], &row["noise"]), (&json!(150.0), &json!(2.0)));
+        assert_eq!(sustained(&pairs), Ok(()));
+    }
+
+    #[test]
+    fn a_server_that_sustained_nothing_meets_no_goal() {
+        let rounds = vec![round(Peer::Kamailio, 100.0, true), round(Peer::Rehome, 50.0, false)];
+        let pairs = [Pair { rate: 400, rounds }];
+        assert!(verdicts(&pairs).contains("not sustained"));
+        assert!(sustained(&pairs).is_err());
+    }
+}

@@ -1,0 +1,87 @@
+//! Instructions of a call in the cores, beside those of an earlier commit.
+//!
+//! Callgrind counts `crates/engine/benches/turn.rs`, so a busy machine changes nothing. Both trees
+//! are built here, by one compiler, with the profile of the tests, whose dependencies are built
+//! already. That profile optimises little and has assertions: the counts are for comparing, and
+//! are higher than those of a release. A rise is told, and is no failure.
+
+mod counts;
+mod trees;
+
+use std::path::Path;
+use std::process::Command;
+
+use clap::Args;
+
+use super::site::Folder;
+use crate::{install, run};
+use counts::Counts;
+
+#[derive(Args)]
+pub(crate) struct Options {
+    /// The commit to compare with [default: HEAD if files are changed, else its parent].
+    #[arg(long, value_name = "COMMIT")]
+    against: Option<String>,
+}
+
+/// `cargo xtask bench instructions`, which always prints counts.
+pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
+    let earlier = match &options.against {
+        Some(name) => Some(trees::commit(root, name).ok_or(format!("`{name}` is no commit here"))?),
+        None => trees::commit_before(root),
+    };
+    if is_same(root, earlier.as_deref())? {
+        print!("{}", counts::table(&count(root, root)?, None));
+        return Ok(());
+    }
+    compare(root, earlier.as_deref())
+}
+
+/// The step `count` of the tests, which builds nothing unless there can be a difference.
+pub(crate) fn step(root: &Path, _: bool) -> Result<(), String> {
+    let earlier = trees::commit_before(root);
+    if is_same(root, earlier.as_deref())? { Ok(()) } else { compare(root, earlier.as_deref()) }
+}
+
+fn is_same(root: &Path, earlier: Option<&str>) -> Result<bool, String> {
+    let Some(commit) = earlier else { return Ok(false) };
+    let is_same = !trees::differs(root, commit)?;
+    if is_same {
+        println!("nothing to compare: what a call runs through is the same in {commit}");
+    }
+    Ok(is_same)
+}
+
+fn compare(root: &Path, earlier: Option<&str>) -> Result<(), String> {
+    let now = count(root, root)?;
+    let Some(commit) = earlier else {
+        println!("nothing to compare with: this clone lacks the commit before");
+        print!("{}", counts::table(&now, None));
+        return Ok(());
+    };
+    println!("comparing with {commit}");
+    // A commit that does not build must not fail the one that mends it.
+    let before = trees::export(root, commit).and_then(|tree| count(root, &tree));
+    let before = before.inspect_err(|why| println!("{commit} cannot be counted: {why}")).ok();
+    print!("{}", counts::table(&now, before.as_ref()));
+    if let Some(before) = before {
+        print!("{}", counts::verdict(&now, &before));
+    }
+    Ok(())
+}
+
+fn count(root: &Path, tree: &Path) -> Result<Counts, String> {
+    install::ensure(&[install::COUNTER])?;
+    let program = trees::build(root, tree)?;
+    let folder = Folder::new("instructions")?;
+    let files = folder.below("files")?;
+    let mut command = Command::new("valgrind");
+    command.current_dir(&files).args(["--tool=callgrind", "--toggle-collect=turn::carry*"]);
+    command.args(["--compress-strings=no", "--separate-recs=1", "--callgrind-out-file=counts"]);
+    command.arg(program).arg("one");
+    let said = run::capture(command)?;
+    let calls = said.split_once(" calls").and_then(|(number, _)| number.parse().ok());
+    let calls = calls.ok_or_else(|| format!("the bench does not say its calls: {said}"))?;
+    let text = std::fs::read_to_string(files.join("counts"));
+    Counts::read(&text.map_err(|error| format!("callgrind left no counts: {error}"))?, calls)
+}

@@ -1,0 +1,84 @@
+//! The table as SVG: two bars for each row, on one scale on which every peer is 1.
+//!
+//! It has a background of its own, because a page that shows it may be dark while the reader's
+//! system is light. All its text is ours, so nothing is escaped.
+
+use super::row::Row;
+use crate::bench::spread::Spread;
+
+const WIDTH: f64 = 800.0;
+/// Where the bars begin, and how long the longest is.
+const LEFT: f64 = 190.0;
+const LONGEST: f64 = 510.0;
+const TOP: f64 = 68.0;
+const ROW: f64 = 86.0;
+
+const STYLE: &str = "text{font:13px sans-serif;fill:#1f2328}.head{font-weight:bold}\
+    .note{fill:#59636e}.end{text-anchor:end}.ground{fill:#fff;stroke:#d1d9e0}\
+    .own{fill:#54aeff}.peer{fill:#afb8c1}path{stroke:#1f2328;fill:none}\
+    .goal{stroke:#cf222e;stroke-width:2;stroke-dasharray:4 2}\
+    @media(prefers-color-scheme:dark){text{fill:#f0f6fc}.note{fill:#9198a1}\
+    .ground{fill:#0d1117;stroke:#3d444d}.own{fill:#1f6feb}.peer{fill:#59636e}\
+    path{stroke:#f0f6fc}.goal{stroke:#ff7b72}}";
+
+pub(super) fn svg(rows: &[Row]) -> String {
+    let height = TOP + ROW * rows.len() as f64;
+    let reach = |row: &Row| (row.own.most.max(row.peer.most) / row.peer.median).max(row.goal);
+    let unit = LONGEST / rows.iter().map(reach).fold(1.0, f64::max);
+    let title = "CPU time of Rehome beside its peers: shorter is better";
+    let mut svg = format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{height}\" \
+         viewBox=\"0 0 {WIDTH} {height}\" role=\"img\">\n<title>{title}</title>\n\
+         <style>{STYLE}</style>\n\
+         <rect class=\"ground\" x=\"0.5\" y=\"0.5\" width=\"{}\" height=\"{}\" rx=\"6\"/>\n",
+        WIDTH - 1.0,
+        height - 1.0
+    );
+    svg += &text("head", 16.0, 26.0, title);
+    let note = "Bars are medians, whiskers the least and the most of the rounds. The dashed line \
+                is the goal.";
+    svg += &text("note", 16.0, 45.0, note);
+    for (nth, row) in rows.iter().enumerate() {
+        let top = TOP + ROW * nth as f64;
+        svg += &text("head", 16.0, top + 12.0, &row.what);
+        let verdict = format!("{:.2} times the peer; goal {}", row.ratio.median, row.verdict());
+        svg += &text("end", WIDTH - 16.0, top + 12.0, &verdict);
+        let goal = LEFT + row.goal * unit;
+        let scale = Scale { per_us: unit / row.peer.median, goal, digits: row.digits() };
+        svg += &scale.bar("own", "Rehome", row.own, top + 23.0);
+        svg += &scale.bar("peer", row.peer_name, row.peer, top + 45.0);
+        svg += &format!("<path class=\"goal\" d=\"M{goal:.1} {}v48\"/>\n", top + 19.0);
+    }
+    svg + "</svg>\n"
+}
+
+/// How the times of one row are drawn.
+struct Scale {
+    per_us: f64,
+    /// Where the line of the goal is.
+    goal: f64,
+    digits: usize,
+}
+
+impl Scale {
+    fn bar(&self, class: &str, name: &str, us: Spread, top: f64) -> String {
+        let [length, least, most] = [us.median, us.least, us.most].map(|us| us * self.per_us);
+        let mut svg = text("end", LEFT - 8.0, top + 14.0, name);
+        svg += &format!(
+            "<rect class=\"{class}\" x=\"{LEFT}\" y=\"{top}\" width=\"{length:.1}\" \
+             height=\"18\"/>\n"
+        );
+        let (from, to) = (LEFT + least, LEFT + most);
+        if from < to {
+            let top = top + 5.0;
+            svg += &format!("<path d=\"M{from:.1} {top}v8m0 -4H{to:.1}m0 -4v8\"/>\n");
+        }
+        // The figure steps over the line of the goal where that would cross it.
+        let left = if (to..to + 64.0).contains(&self.goal) { self.goal } else { to };
+        svg + &text("note", left + 8.0, top + 14.0, &format!("{:.*} µs", self.digits, us.median))
+    }
+}
+
+fn text(class: &str, x: f64, y: f64, words: &str) -> String {
+    format!("<text class=\"{class}\" x=\"{x:.1}\" y=\"{y}\">{words}</text>\n")
+}

@@ -1,0 +1,103 @@
+//! One comparison of the table, read from the JSON of a bench.
+
+use serde_json::{Value, json};
+
+use crate::bench::spread::{Spread, short};
+
+/// Turns in flight that the table shows: a site that is nearly idle, and a busy one.
+const DEPTHS: [u64; 2] = [1, 64];
+
+/// Microseconds of CPU of Rehome and of its peer for the same work.
+pub(super) struct Row {
+    pub(super) what: String,
+    pub(super) own: Spread,
+    pub(super) peer_name: &'static str,
+    pub(super) peer: Spread,
+    pub(super) ratio: Spread,
+    /// The peer's dearest round against its cheapest.
+    pub(super) noise: Option<f64>,
+    /// The highest ratio that is good enough.
+    pub(super) goal: f64,
+}
+
+impl Row {
+    pub(super) fn is_met(&self) -> bool {
+        self.ratio.median <= self.goal
+    }
+
+    pub(super) fn verdict(&self) -> String {
+        format!("at most {:.1}: {}", self.goal, if self.is_met() { "met" } else { "not met" })
+    }
+
+    /// Places after the point that its times deserve.
+    pub(super) fn digits(&self) -> usize {
+        usize::from(self.peer.median < 50.0)
+    }
+
+    pub(super) fn json(&self) -> Value {
+        json!({
+            "what": self.what,
+            "rehome_us": self.own.json(),
+            "peer": self.peer_name,
+            "peer_us": self.peer.json(),
+            "ratio": self.ratio.json(),
+            "noise": self.noise.map(short),
+            "goal": self.goal,
+            "met": self.is_met(),
+        })
+    }
+}
+
+/// The rows from the results of `bench call` and `bench tier`.
+pub(super) fn all(call: &Value, tier: &Value) -> Result<Vec<Row>, String> {
+    let lacks = |name: &str| {
+        format!("{name}.json lacks figures of the table; run `cargo xtask bench {name} --json`")
+    };
+    let mut rows = Vec::new();
+    for (key, what, peer) in [
+        ("rows", "A call in one process", "Kamailio, tm and dialog"),
+        ("protected_rows", "A call protected at two sites", "Kamailio, DMQ, 2 nodes"),
+    ] {
+        rows.push(of_call(&call[key][0], what, peer).ok_or_else(|| lacks("call"))?);
+    }
+    for depth in DEPTHS {
+        rows.push(of_turn(tier, depth).ok_or_else(|| lacks("tier"))?);
+    }
+    Ok(rows)
+}
+
+fn of_call(row: &Value, what: &str, peer_name: &'static str) -> Option<Row> {
+    Some(Row {
+        what: format!("{what}, {} calls/s", row["calls_per_s"].as_u64()?),
+        own: Spread::from_json(&row["rehome"]["us_per_call"])?,
+        peer_name,
+        peer: Spread::from_json(&row["kamailio"]["us_per_call"])?,
+        ratio: Spread::from_json(&row["ratio_spread"])?,
+        noise: row["noise"].as_f64(),
+        goal: 1.0,
+    })
+}
+
+fn of_turn(tier: &Value, depth: u64) -> Option<Row> {
+    let rounds = |store: &str| -> Option<Vec<f64>> {
+        let mut rows = tier["rows"].as_array()?.iter();
+        let row = rows.find(|row| row["store"] == store && row["in_flight"] == depth)?;
+        match row["servers_cpu_us_of_rounds"].as_array() {
+            Some(rounds) => rounds.iter().map(Value::as_f64).collect(),
+            None => Some(vec![row["servers_cpu_us_per_turn"].as_f64()?]),
+        }
+    };
+    let (own_rounds, peer_rounds) = (rounds("2 replicas")?, rounds("redis")?);
+    let (own, peer) = (Spread::of(own_rounds.clone())?, Spread::of(peer_rounds.clone())?);
+    let median = own.median / peer.median;
+    let single = own_rounds.iter().zip(&peer_rounds).map(|(own, peer)| own / peer);
+    Some(Row {
+        what: format!("A turn with 2 replicas, {depth} in flight"),
+        own,
+        peer_name: "Redis, GET and SET",
+        peer,
+        ratio: Spread { median, ..Spread::of(single.chain([median]))? },
+        noise: (peer_rounds.len() > 1).then(|| peer.most / peer.least),
+        goal: 2.0,
+    })
+}
