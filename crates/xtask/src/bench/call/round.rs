@@ -19,6 +19,11 @@ use crate::bench::site::{Folder, udp, write};
 const LEAD_S: u32 = 2;
 /// SIPp writes its statistics each second. If it does not for so long, it has ended or hangs.
 const SILENCE: Duration = Duration::from_secs(30);
+/// If half of the set-ups take longer, calls stand in a queue. The server then works in large
+/// batches, and its calls look cheaper than they are at a rate that anybody would run it at.
+const QUEUED_MS: f64 = 50.0;
+/// Seconds between two looks for such a queue, on the way to the plateau.
+const LOOK_S: u32 = 8;
 
 /// What a round is to do.
 #[derive(Clone, Copy)]
@@ -87,10 +92,14 @@ fn measure(
     let from = plan.plateau + LEAD_S;
     let mut round =
         Round { peer, parts: Vec::new(), set_up_ms: [0.0; 2], copies: None, fault: None };
-    let mut samples = Vec::new();
+    let (mut samples, mut looked) = (Vec::new(), 0);
     for second in 1..=from + plan.seconds {
         let outcome = caller.after(second)?;
-        let fault = fault_of(&outcome, plan, second);
+        let mut fault = fault_of(&outcome, plan, second);
+        if plan.gives_up && second < from && second % LOOK_S == 0 {
+            let since = std::mem::replace(&mut looked, caller.timed());
+            fault = fault.or(queue_of(set_up_ms(&caller.times(since, looked))));
+        }
         if let Some(fault) = fault.as_ref().filter(|_| plan.gives_up) {
             println!("{name:<16} {rate:>5} calls/s: not sustained after {second} s: {fault}");
             return Ok(Round { fault: Some(fault.clone()), ..round });
@@ -117,7 +126,7 @@ fn measure(
     }
     let ended = last.outcome.successful;
     let lack = copies.and_then(|copies| lack_of(copies, rate, ended));
-    round.fault = round.fault.or(lack);
+    round.fault = round.fault.or(lack).or(queue_of(round.set_up_ms));
     let [median, p99] = round.set_up_ms;
     let mut line = format!("{:.0} us/call, set-up {median:.1} ms, p99 {p99:.1} ms", round.us());
     if let Some(Copies { held, stored }) = copies {
@@ -150,6 +159,10 @@ fn fault_of(outcome: &Outcome, plan: &Plan<'_>, second: u32) -> Option<String> {
     } else {
         None
     }
+}
+
+fn queue_of([median, _]: [f64; 2]) -> Option<String> {
+    (median > QUEUED_MS).then(|| format!("half of the set-ups took {median:.0} ms or more"))
 }
 
 /// A server that falls behind with its copies saves work, and its figure must not count.

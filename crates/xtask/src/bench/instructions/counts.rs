@@ -108,12 +108,20 @@ pub(super) fn verdict(now: &Counts, before: &Counts) -> String {
     text += "the functions that grew most, in instructions a call:\n";
     let callers = growth(&now.calls, &before.calls);
     for (function, more) in growth(&now.own, &before.own).into_iter().take(PLACES) {
-        text += &format!("{more:>+9.0}  {function:.120}\n");
+        text += &format!("{more:>+9.0}  {}\n", short(function));
         if let Some(((caller, _), _)) = callers.iter().find(|((_, callee), _)| callee == function) {
-            text += &format!("{:>11}  most for {caller:.110}\n", "");
+            text += &format!("{:>11}  most for {}\n", "", short(caller));
         }
     }
     text
+}
+
+/// A long name loses its middle, where the parameters of its type are.
+fn short(name: &str) -> String {
+    match name.rsplit_once("::") {
+        Some((path, last)) if name.len() > 100 => format!("{path:.70}...::{last:.40}"),
+        Some(_) | None => name.to_owned(),
+    }
 }
 
 /// What has grown by an instruction or more, the most first.

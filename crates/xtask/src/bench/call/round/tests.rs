@@ -12,6 +12,8 @@ fn a_rate_is_sustained_without_failures_repetitions_or_delay() {
     assert_eq!(fault(900, 1, 0).unwrap(), "1 calls failed");
     assert_eq!(fault(900, 0, 41).unwrap(), "41 messages were repeated");
     assert_eq!(fault(799, 0, 0).unwrap(), "calls end more than a second late");
+    assert_eq!(queue_of([5.0, 300.0]), None);
+    assert!(queue_of([70.0, 80.0]).is_some());
 }
 
 #[test]
