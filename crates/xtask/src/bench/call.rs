@@ -29,7 +29,7 @@ const RATES: &[u32] = &[3_000, 2_500, 2_000, 1_600, 1_200, 1_000, 800, 600, 400,
 /// How much is measured.
 #[derive(Args)]
 pub(crate) struct Sizes {
-    /// Calls a second for kamailio and rehome [default: the highest that both sustain].
+    /// Calls a second for kamailio and rehome; without it, the highest that both sustain.
     #[arg(long, value_parser = value_parser!(u32).range(10..=50_000))]
     rate: Option<u32>,
     /// The same for kamailio-dmq and rehome-protected.

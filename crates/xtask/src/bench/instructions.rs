@@ -19,7 +19,7 @@ use counts::Counts;
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// The commit to compare with [default: HEAD if files are changed, else its parent].
+    /// The commit to compare with; without it, HEAD if files are changed, else its parent.
     #[arg(long, value_name = "COMMIT")]
     against: Option<String>,
 }

@@ -31,7 +31,7 @@ impl Row {
 
     /// Places after the point that its times deserve.
     pub(super) fn digits(&self) -> usize {
-        usize::from(self.peer.median < 50.0)
+        usize::from(self.own.most.max(self.peer.most) < 100.0)
     }
 
     pub(super) fn json(&self) -> Value {
