@@ -65,6 +65,17 @@ impl Cache {
     pub(crate) fn len(&self) -> usize {
         self.calls.len()
     }
+
+    /// Drops the calls whose deadline had come at `by`. Any engine may be handed a due call,
+    /// and the others never hear that it has changed or ended there.
+    pub(crate) fn drop_overdue(&mut self, by: vocab::Instant) {
+        let is_overdue = |call: &Call| call.next_deadline().is_some_and(|deadline| deadline <= by);
+        let overdue = self.calls.iter().filter(|(_, (_, cached))| is_overdue(&cached.call));
+        let overdue: Vec<CallKey> = overdue.map(|(key, _)| *key).collect();
+        for key in overdue {
+            self.remove(key);
+        }
+    }
 }
 
 #[cfg(test)]

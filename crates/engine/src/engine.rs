@@ -35,6 +35,9 @@ use crate::turn::{State, Turn};
 use crate::turns::Turns;
 use crate::{forward, receipt};
 
+/// Time between two searches of the cache for calls that have gone on at other engines.
+const CACHE_SWEEP_EVERY: Duration = Duration::from_secs(10);
+
 /// Hears which call is about to be stepped and under which lock, and `None` when the step is over.
 pub type OnStep = Box<dyn Fn(Option<(CallKey, vocab::LockToken)>) + Send + Sync>;
 
@@ -55,6 +58,8 @@ pub struct Engine {
     pub(crate) sites: Sites,
     pub(crate) inbox: SiteInbox,
     pub(crate) cache: Cache,
+    /// When the cache was last looked through for calls that are overdue.
+    pub(crate) cache_swept_at: Instant,
     pub(crate) bounds: Bounds,
     pub(crate) stats: Stats,
     pub(crate) refusals: Refusals,
@@ -80,6 +85,7 @@ impl Engine {
             sites: Sites::new(config.here, config.start),
             inbox: SiteInbox::default(),
             cache: Cache::new(config.limits.cache_calls_max),
+            cache_swept_at: Instant(0),
             bounds: Bounds::default(),
             stats: Stats::default(),
             refusals: Refusals::default(),
@@ -105,6 +111,11 @@ impl Engine {
     /// Takes one input in.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         self.bounds.sweep(now, &mut self.stats);
+        if now.since(self.cache_swept_at) >= CACHE_SWEEP_EVERY {
+            // A call that came due just now may be on its way to this very engine.
+            self.cache.drop_overdue(now - Duration::from_secs(1));
+            self.cache_swept_at = now;
+        }
         match input {
             Input::Datagram { source, bytes, offered_by } => {
                 let origin = offered_by.map_or(Origin::Outside, Origin::Offered);

@@ -52,6 +52,24 @@ fn only_so_many_calls_are_kept() {
     assert!(world.count(|stats| stats.cached) <= 6, "three for each engine");
 }
 
+#[test]
+fn a_call_that_ended_at_another_engine_leaves_the_cache() {
+    let mut world = world(10);
+    let cached_after = |world: &mut World, seconds| {
+        world.advance(Duration::from_secs(seconds));
+        for engine in [1, 2] {
+            world.deliver(engine, ALICE, Bytes::from_static(b"\r\n"));
+        }
+        world.count(|stats| stats.cached)
+    };
+    let mut alice = answered(&mut world, "ended").alice;
+    assert!(cached_after(&mut world, 60) >= 1, "a call that talks is kept");
+    world.deliver(1, ALICE, alice.request("INFO"));
+    world.deliver(2, ALICE, alice.request("BYE"));
+    assert_eq!(cached_after(&mut world, 120), 0);
+    assert_eq!(world.calls(), 0);
+}
+
 /// Two calls from their first message to their last timer; everything that was sent.
 fn story(world: &mut World) -> Vec<Bytes> {
     let mut sent = Vec::new();
