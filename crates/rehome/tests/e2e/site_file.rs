@@ -4,10 +4,14 @@ mod rig;
 
 use std::io;
 use std::net::{TcpListener, TcpStream};
+use std::process::Command;
 
 use sip_message::Method;
 
 use crate::harness::certificates::{Authority, CertificateFiles};
+use crate::harness::config::SECRET;
+use crate::harness::process::PROGRAM;
+use crate::harness::stage::Stage;
 use crate::harness::stream::{NAME, Stream};
 use crate::harness::wait_for;
 use rig::{PATIENCE, Rig, TOKEN};
@@ -205,4 +209,15 @@ fn a_lone_node_takes_its_own_file_and_with_a_token_any_other() {
         rig.start("lone");
         assert_eq!(rig.try_call("1"), Ok(usize::from(hop) - 1));
     }
+}
+
+#[test]
+fn the_example_for_16_cores_passes_the_check() {
+    let stage = Stage::new("site_of_16_cores");
+    let example = include_str!("../../../../docs/operating/examples/site-16-cores.toml");
+    let secret = format!("secret = \"{SECRET}\"");
+    let file = stage.write("site.toml", &example.replace("secret_file = \"secret.hex\"", &secret));
+    let output = Command::new(PROGRAM).arg("check").arg(file).current_dir(stage.folder()).output();
+    let output = output.expect("cargo built the program");
+    assert!(output.status.success(), "{output:?}");
 }
