@@ -9,6 +9,7 @@ mod load;
 mod memory;
 pub(crate) mod process;
 mod register;
+mod scale;
 pub(crate) mod site;
 mod subscriptions;
 mod tier;
@@ -75,6 +76,11 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench register --json\n  \
                   cargo xtask bench register --rates 5000 --profile target/register.perf")]
     Register(register::Options),
+    /// CPU of a turn by held calls and partitions; memory beside Kamailio; rate by engines.
+    #[command(after_help = "Examples:\n  cargo xtask bench scale --json\n  \
+                  cargo xtask bench scale --part calls --calls 1000,100000\n  \
+                  cargo xtask bench scale --part engines --engines 1,2,4,8")]
+    Scale(scale::Options),
     /// Memory and database bytes per set-top box, and the time and CPU of telling all of them.
     #[command(after_help = "Examples:\n  cargo xtask bench subscriptions --json\n  \
                   cargo xtask bench subscriptions --boxes 100000 --per-s 4000")]
@@ -102,6 +108,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
         Ok(Cli { what: What::Crossing(options) }) => crossing::run(root, &options),
         Ok(Cli { what: What::Memory { calls, json } }) => memory::run(root, calls, json),
         Ok(Cli { what: What::Register(options) }) => register::run(root, &options),
+        Ok(Cli { what: What::Scale(options) }) => scale::run(root, &options),
         Ok(Cli { what: What::Subscriptions(options) }) => subscriptions::run(root, &options),
         Ok(Cli { what: What::Tier { seconds, json } }) => tier::run(root, seconds, json),
         Err(help) => {

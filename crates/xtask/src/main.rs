@@ -1,5 +1,5 @@
 //! Every chore of the project is `cargo xtask ...`: test, tidy, sim, bench, load, dictionary, wan,
-//! package, install.
+//! soak, package, install.
 
 mod bench;
 mod dictionary;
@@ -26,6 +26,7 @@ use clap::{Parser, Subcommand};
                   cargo xtask sim --replay 42\n  cargo xtask bench call\n  \
                   cargo xtask bench crossing --short\n  \
                   cargo xtask bench memory\n  cargo xtask bench tier\n  \
+                  cargo xtask soak --minutes 30\n  \
                   cargo xtask load --help\n  \
                   cargo xtask wan --hosts a,b --delay-ms 40"
 )]
@@ -66,6 +67,8 @@ enum Chore {
     Dictionary(dictionary::Options),
     /// Joins network namespaces by a network with delay, loss and cuts, for end-to-end tests; root.
     Wan(wan::Options),
+    /// Kills, pauses and cuts parts of two sites under calls, and looks for losses and leaks; root.
+    Soak(test::soak::Options),
     /// Makes a Debian package and its checksum.
     Package(package::Options),
     /// Installs the programs that the tests need.
@@ -84,6 +87,7 @@ fn main() -> ExitCode {
         Chore::Load(options) => load::run(&options),
         Chore::Dictionary(options) => dictionary(&root, &options),
         Chore::Wan(options) => wan::run(&options),
+        Chore::Soak(options) => test::soak::run(&root, &options),
         Chore::Package(options) => package::run(&root, &options),
         Chore::Install => {
             install::ensure(install::TEST).and_then(|()| install::ensure(install::BENCH))
@@ -116,7 +120,9 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
         return run::cargo(root, &again, arguments);
     }
     install::ensure(install::BENCH)?;
-    run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
+    if !arguments.iter().any(|argument| argument.starts_with("--program")) {
+        run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
+    }
     bench::run(root, arguments)
 }
 

@@ -12,6 +12,7 @@ use crate::{install, run, sdk, tidy};
 
 mod author;
 mod programs;
+pub(crate) mod soak;
 mod times;
 mod turns;
 
@@ -57,6 +58,7 @@ const FIRST: &[(&str, usize)] = &[
     ("sweep::", 1),
     // A dozen processes each. An engine that waits for a processor loses calls to the other site.
     ("many_sites::", 3),
+    ("soak::d55", 3),
     ("upgrade::", 2),
     ("state_tier::", 2),
     ("tier_network::", 2),

@@ -54,6 +54,7 @@ mod site_killed_ringing;
 mod site_links;
 mod slow_callback;
 mod snmp;
+mod soak;
 mod spill;
 mod state_tier;
 mod steering;

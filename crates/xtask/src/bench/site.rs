@@ -61,7 +61,7 @@ impl Drop for Folder {
 /// One member of etcd, with its data in the bench's folder.
 pub(crate) struct Etcd {
     _server: Server,
-    endpoint: String,
+    pub(crate) endpoint: String,
 }
 
 impl Etcd {

@@ -54,6 +54,10 @@ pub(crate) struct Layout {
     pub(crate) certificates: Option<[CertificateFiles; 2]>,
     /// Whom the engines of site 2 call, where it is not whom those of site 1 call.
     pub(crate) callee_of_two: Option<SocketAddr>,
+    /// New calls go to both sites.
+    pub(crate) is_shared: bool,
+    /// More keys of `[balancer]`, each with its end of line.
+    pub(crate) balancer: &'static str,
 }
 
 impl Layout {
@@ -77,8 +81,8 @@ impl Layout {
 pub(crate) struct ManySite {
     id: u16,
     host: Option<Host>,
-    etcd: Etcd,
-    nats: Nats,
+    pub(crate) etcd: Etcd,
+    pub(crate) nats: Nats,
     postgres: Option<Postgres>,
     /// In order of partitions; with what is up.
     pub(crate) states: Vec<(Node, bool)>,
@@ -87,7 +91,7 @@ pub(crate) struct ManySite {
     pub(crate) tiers: Vec<SocketAddr>,
 }
 
-/// Balancer, site 1 and site 2. New calls go to site 1.
+/// Balancer, site 1 and site 2. New calls go to site 1, unless the layout shares them.
 pub(crate) struct ManySites {
     /// Where SIP is sent.
     pub(crate) edge: SocketAddr,
@@ -142,7 +146,9 @@ impl ManySites {
         let doors = layout.sites.each_ref().map(|host| Doors::of(stage, host.as_ref()));
         let [of_1, of_2] = doors.each_ref().map(|doors| &doors.engines[..]);
         let admin = stage.address();
-        let mut text = config::balancer(admin, edge, inner, &[(1, of_1, 1), (2, of_2, 0)]);
+        let behind = [(1, of_1, 1), (2, of_2, u32::from(layout.is_shared))];
+        let mut text = config::balancer(admin, edge, inner, &behind)
+            .replace("[balancer]\n", &format!("[balancer]\n{}", layout.balancer));
         if layout.auto_failover {
             let admins = [(1, &doors[0].admins[..]), (2, &doors[1].admins)];
             text = config::judging(&text, true, [DEAD_AFTER, HEALTHY_AFTER], &admins);
@@ -419,7 +425,7 @@ impl ManySite {
     }
 
     /// Calls as the primaries list them. `wanted`: `NAME=VALUE&`.
-    fn calls(&mut self, wanted: &str) -> Vec<CallLine> {
+    pub(crate) fn calls(&mut self, wanted: &str) -> Vec<CallLine> {
         let mut calls = Vec::new();
         for partition in 0..PARTITIONS {
             let primary = self.primary(partition);

@@ -136,6 +136,11 @@ impl Node {
         self.start_again();
     }
 
+    /// Its name, and the id of its process while it runs.
+    pub(crate) fn identity(&self) -> Option<(&str, u32)> {
+        Some((&self.name, self.child.as_ref()?.id()))
+    }
+
     /// Whether the process runs this program.
     pub(crate) fn runs(&self, program: &Path) -> bool {
         let id = self.child.as_ref().map_or(0, Child::id);

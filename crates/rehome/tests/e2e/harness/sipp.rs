@@ -152,6 +152,12 @@ impl Sipp {
         self.figures().expect("SIPp wrote its statistics")
     }
 
+    /// Has it place no more calls; it ends with the last of those that it has.
+    pub(crate) fn wind_down(&self) {
+        let sent = Command::new("kill").args(["-USR1", &self.child.id().to_string()]).status();
+        assert!(sent.expect("a system has kill").success(), "SIPp as {} is gone", self.name);
+    }
+
     /// Ends it, whatever its calls do, and reads its statistics.
     pub(crate) fn stop(&mut self) -> Figures {
         self.finish(Duration::ZERO)
@@ -169,16 +175,7 @@ impl Sipp {
 
     /// The key of each call that was answered, out of the tag that we minted for it.
     pub(crate) fn keys(&self) -> BTreeMap<u32, String> {
-        let mut secret = [0; 32];
-        for (byte, digits) in secret.iter_mut().zip(SECRET.as_bytes().chunks(2)) {
-            let digits = std::str::from_utf8(digits).expect("hexadecimal digits");
-            *byte = u8::from_str_radix(digits, 16).expect("hexadecimal digits");
-        }
-        let secret = TokenSecret::new(secret);
-        let key = |(number, tag): (u32, String)| {
-            let token = secret.read(tag.as_bytes()).expect("a tag of ours");
-            (number, token.key.to_string())
-        };
+        let key = |(number, tag): (u32, String)| (number, key_of(tag.as_bytes()));
         self.tags().into_iter().map(key).collect()
     }
 
@@ -239,6 +236,16 @@ impl Drop for Sipp {
         let _ended = self.child.kill();
         let _ended = self.child.wait();
     }
+}
+
+/// The key of the call for which we minted this tag.
+pub(crate) fn key_of(tag: &[u8]) -> String {
+    let mut secret = [0; 32];
+    for (byte, digits) in secret.iter_mut().zip(SECRET.as_bytes().chunks(2)) {
+        let digits = std::str::from_utf8(digits).expect("hexadecimal digits");
+        *byte = u8::from_str_radix(digits, 16).expect("hexadecimal digits");
+    }
+    TokenSecret::new(secret).read(tag).expect("a tag of ours").key.to_string()
 }
 
 /// Seconds since 1970, as SIPp's log lines have them.

@@ -1,0 +1,189 @@
+//! The faults of a soak, each from its beginning until both sites are whole again.
+
+use std::collections::BTreeSet;
+use std::fmt::{self, Display};
+use std::time::Duration;
+
+use admin_api::{ActivateOrder, OrderReply, StatusReply};
+
+use crate::harness::ground::Ground;
+use crate::harness::many_sites::{ManySite, ManySites};
+use crate::harness::process::Node;
+use crate::harness::sipp::clock;
+use crate::harness::{let_pass, netns, wait_for};
+
+/// Patience with calls that go home, and with copies that are made again.
+const SETTLED_WITHIN: Duration = Duration::from_secs(120);
+/// The only balancer is started again at once, as by a service manager.
+const BALANCER_AWAY: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    EngineKilled,
+    EnginePaused,
+    PrimaryKilled,
+    PrimaryPaused,
+    FollowerKilled,
+    EtcdPaused,
+    QueueKilled,
+    BalancerKilled,
+    LinkCut,
+    /// Always site 1, so that processes of site 2 live long enough to show a leak.
+    SiteLost,
+    /// The same, and an operator has all its calls woken.
+    SiteLostAndWoken,
+}
+
+impl Kind {
+    pub(super) const ALL: [Self; 11] = [
+        Self::EngineKilled,
+        Self::EnginePaused,
+        Self::PrimaryKilled,
+        Self::PrimaryPaused,
+        Self::FollowerKilled,
+        Self::EtcdPaused,
+        Self::QueueKilled,
+        Self::BalancerKilled,
+        Self::LinkCut,
+        Self::SiteLost,
+        Self::SiteLostAndWoken,
+    ];
+
+    /// Whether the promises cover only answered calls. The other faults may cost no call at all.
+    pub(super) fn may_cost_set_ups(self) -> bool {
+        !matches!(self, Self::EtcdPaused | Self::QueueKilled | Self::LinkCut)
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Fault {
+    pub(super) kind: Kind,
+    /// 0 for site 1, and 1 for site 2.
+    pub(super) site: usize,
+    /// The engine or the partition.
+    pub(super) which: usize,
+}
+
+impl Display for Fault {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (site, which) = (self.site + 1, self.which);
+        let partition = format!("partition {which} of site {site}");
+        match self.kind {
+            Kind::EngineKilled => write!(out, "engine {which} of site {site} is killed"),
+            Kind::EnginePaused => write!(out, "engine {which} of site {site} is paused"),
+            Kind::PrimaryKilled => write!(out, "the primary of {partition} is killed"),
+            Kind::PrimaryPaused => write!(out, "the primary of {partition} is paused"),
+            Kind::FollowerKilled => write!(out, "the follower of {partition} is killed"),
+            Kind::EtcdPaused => write!(out, "etcd of site {site} is paused"),
+            Kind::QueueKilled => write!(out, "NATS of site {site} is killed"),
+            Kind::BalancerKilled => write!(out, "the balancer is killed"),
+            Kind::LinkCut => write!(out, "the link between the sites is cut"),
+            Kind::SiteLost => write!(out, "site 1 is lost"),
+            Kind::SiteLostAndWoken => write!(out, "site 1 is lost, and its calls are woken"),
+        }
+    }
+}
+
+/// A fault that has happened. Times are seconds since 1970.
+pub(super) struct Struck {
+    pub(super) fault: Fault,
+    pub(super) began: f64,
+    /// Both sites were whole again.
+    pub(super) over: f64,
+    /// Of a lost site: the keys of the calls whose newest state had not crossed.
+    pub(super) at_risk: BTreeSet<String>,
+}
+
+/// Makes the fault, lets it last for `outage`, mends it, and waits until all is as before.
+pub(super) fn strike(ground: &mut Ground, fault: Fault, outage: Duration) -> Struck {
+    // On a busy machine a replica may have left its view since: its primary must not die then.
+    wait_whole(&mut ground.sites);
+    let began = clock();
+    let mut at_risk = BTreeSet::new();
+    let site = if fault.site == 0 { &mut ground.sites.one } else { &mut ground.sites.two };
+    let partition = u16::try_from(fault.which).expect("one of two");
+    match fault.kind {
+        Kind::EngineKilled => restart(&mut site.engines[fault.which], outage),
+        Kind::EnginePaused => pause(&site.engines[fault.which], outage),
+        Kind::PrimaryKilled => {
+            let primary = site.primary(partition);
+            restart(&mut site.states[primary].0, outage);
+        }
+        Kind::PrimaryPaused => {
+            let primary = site.primary(partition);
+            pause(&site.states[primary].0, outage);
+        }
+        Kind::FollowerKilled => {
+            let primary = site.primary(partition);
+            let follower = ManySite::replicas(partition).find(|index| *index != primary);
+            restart(&mut site.states[follower.expect("two replicas")].0, outage);
+        }
+        Kind::EtcdPaused => {
+            site.etcd.pause();
+            let_pass(outage);
+            netns::on(site.host(), || site.etcd.resume());
+        }
+        Kind::QueueKilled => {
+            site.nats.kill();
+            let_pass(outage);
+            netns::on(site.host().cloned().as_ref(), || site.nats.start_again());
+        }
+        Kind::BalancerKilled => restart(&mut ground.sites.balancer, BALANCER_AWAY),
+        Kind::LinkCut => {
+            ground.wan.say("cut one two");
+            let_pass(outage);
+            ground.wan.say("heal one two");
+        }
+        Kind::SiteLost => at_risk = lose_site(ground, outage, false),
+        Kind::SiteLostAndWoken => at_risk = lose_site(ground, outage, true),
+    }
+    wait_whole(&mut ground.sites);
+    wait_settled(&mut ground.sites);
+    Struck { fault, began, over: clock(), at_risk }
+}
+
+fn restart(node: &mut Node, outage: Duration) {
+    node.kill();
+    let_pass(outage);
+    node.start_again();
+}
+
+fn pause(node: &Node, outage: Duration) {
+    node.signal("-STOP");
+    let_pass(outage);
+    node.signal("-CONT");
+}
+
+/// The steps of `docs/operating/when-a-site-dies.md`. Returns the keys of what was at risk.
+fn lose_site(ground: &mut Ground, outage: Duration, is_woken: bool) -> BTreeSet<String> {
+    let marked = ground.lose_site_1();
+    if is_woken {
+        let order = ActivateOrder { site: 1, force: false };
+        wait_for("site 2 to take the order to wake", SETTLED_WITHIN, || {
+            ground.sites.two.keeper().post::<OrderReply>("/v1/backup/activate", &order).ok()
+        });
+    }
+    let_pass(outage);
+    ground.site_1_returns();
+    ground.sites.wait_engines_of(&[1]);
+    ground.sites.balancer.admin().route(1, 1, &[(1, 1), (2, 1)]);
+    marked.into_iter().map(|call| call.key).collect()
+}
+
+fn wait_whole(sites: &mut ManySites) {
+    sites.one.wait_ready(2);
+    sites.two.wait_ready(1);
+    sites.wait_engines_of(&[1, 2]);
+}
+
+/// Waits until nothing is left to be fetched or copied again.
+fn wait_settled(sites: &mut ManySites) {
+    let is_settled = |status: &StatusReply| {
+        status.refill_pending == 0 && status.at_risk.values().all(|risk| risk.to_refill == 0)
+    };
+    for site in [&mut sites.one, &mut sites.two] {
+        wait_for("calls to be fetched and copied again", SETTLED_WITHIN, || {
+            site.led().iter().all(is_settled).then_some(())
+        });
+    }
+}

@@ -1,0 +1,91 @@
+//! `cargo xtask soak`: the end-to-end test `soak::d55_*`, with sizes and a seed of one's own.
+//!
+//! It runs what `cargo xtask test` has built, so that nothing is compiled a second time.
+
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use clap::{Args, value_parser};
+use nix::unistd::Uid;
+
+use super::programs;
+use crate::install;
+
+/// The callee remembers some kilobytes of each call until the end of the run.
+const CALLS_MAX: u64 = 1_000_000;
+const RESULT: &str = "bench/results/soak.json";
+
+/// How long, and how hard.
+#[derive(Args)]
+#[command(after_help = "It exits with 1 when a call is lost against docs/promises.md, when \
+                  records differ from calls, or when memory or open files grow. Memory is judged \
+                  in runs of 6 minutes and more.\n\nExamples:\n  \
+                  sudo -E cargo xtask soak --minutes 30\n  \
+                  sudo -E cargo xtask soak --minutes 5 --every 10 --seed 42\n  \
+                  sudo -E cargo xtask soak --minutes 60 --program target/release/rehome")]
+pub(crate) struct Options {
+    /// For how long calls are placed.
+    #[arg(long, value_parser = value_parser!(u64).range(1..=10_080))]
+    minutes: u64,
+    /// Decides the faults and their order; a new one if there is none.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// New calls a second.
+    #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(1..=2_000))]
+    rate: u64,
+    /// Seconds from one fault to the next.
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    #[arg(value_parser = value_parser!(u64).range(1..))]
+    every: u64,
+    /// The program to run, in place of the one that is built for the tests.
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
+    /// Prints JSON after the report, and stores it under bench/results/.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Runs the soak, which prints its progress and its report.
+pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
+    let Options { minutes, seed, rate, every, program, json } = options;
+    let seconds = minutes * 60;
+    if seconds * rate > CALLS_MAX {
+        return Err(format!("a soak places at most {CALLS_MAX} calls: lower --rate or --minutes"));
+    }
+    if !Uid::effective().is_root() {
+        return Err("the networks of the sites take root: sudo -E cargo xtask soak".to_owned());
+    }
+    let whole = |file: &PathBuf| {
+        file.canonicalize().map_err(|error| format!("--program {}: {error}", file.display()))
+    };
+    let program = program.as_ref().map(whole).transpose()?;
+    install::ensure(install::TEST)?;
+    install::ensure_nats(root)?;
+    let tests = programs::build(root)?;
+    let test = tests.iter().find(|test| test.name() == "rehome-e2e");
+    let mut command = test.ok_or("cargo has built no end-to-end tests")?.command();
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let seed = seed.unwrap_or(now.as_secs());
+    let sizes = [("SECONDS", seconds), ("SEED", seed), ("RATE", *rate), ("EVERY", *every)];
+    let report = root.join(format!("target/soak-{}.json", std::process::id()));
+    command
+        .args(["soak::d55", "--nocapture", "--quiet"])
+        .env("REHOME_XTASK", root.join("target/quick/xtask"))
+        .env("REHOME_SOAK_JSON", &report)
+        .envs(sizes.map(|(name, value)| (format!("REHOME_SOAK_{name}"), value.to_string())))
+        .envs(program.map(|program| ("REHOME_SOAK_PROGRAM", program)));
+    let status = command.status().map_err(|error| format!("the soak did not start: {error}"))?;
+    let again = format!("--minutes {minutes} --seed {seed} --rate {rate} --every {every}");
+    let text = std::fs::read_to_string(&report)
+        .map_err(|_| format!("the soak broke off before its report; its faults are `{again}`"))?;
+    let _gone = std::fs::remove_file(&report);
+    if *json {
+        print!("{text}");
+        std::fs::write(root.join(RESULT), text).map_err(|error| format!("{RESULT}: {error}"))?;
+    }
+    if status.success() {
+        Ok(())
+    } else {
+        Err(format!("the soak failed; its faults are `{again}`"))
+    }
+}
