@@ -11,6 +11,7 @@ mod memory;
 pub(crate) mod process;
 mod profile;
 mod register;
+mod scale;
 pub(crate) mod site;
 mod spread;
 mod subscriptions;
@@ -93,6 +94,11 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench register --json\n  \
                   cargo xtask bench register --rates 5000 --profile target/register.perf")]
     Register(register::Options),
+    /// CPU of a turn by held calls and partitions; memory beside Kamailio; rate by engines.
+    #[command(after_help = "Examples:\n  cargo xtask bench scale --json\n  \
+                  cargo xtask bench scale --part calls --calls 1000,100000\n  \
+                  cargo xtask bench scale --part engines --engines 1,2,4,8")]
+    Scale(scale::Options),
     /// Memory and database bytes per set-top box, and the time and CPU of telling all of them.
     #[command(after_help = "Examples:\n  cargo xtask bench subscriptions --json\n  \
                   cargo xtask bench subscriptions --boxes 100000 --per-s 4000")]
@@ -130,6 +136,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
         Some(What::Instructions(options)) => instructions::run(root, &options),
         Some(What::Memory { calls, json }) => memory::run(root, calls, json),
         Some(What::Register(options)) => register::run(root, &options),
+        Some(What::Scale(options)) => scale::run(root, &options),
         Some(What::Subscriptions(options)) => subscriptions::run(root, &options),
         Some(What::Tier { seconds, json }) => tier::run(root, seconds, json),
     }
