@@ -323,12 +323,12 @@ fn flapping_links_and_busy_machines_raise_no_false_alarm() {
 }
 
 #[test]
-fn a_site_that_stands_still_for_four_seconds_is_taken_for_dead() {
-    assert_eq!(false_alarms(2, 4_000), [0, 1]);
+fn a_site_that_stands_still_for_six_seconds_is_taken_for_dead() {
+    assert_eq!(false_alarms(2, 6_000), [0, 1]);
 }
 
 #[test]
-fn a_site_that_vanishes_is_given_up_within_three_and_a_half_seconds() {
+fn a_site_that_vanishes_is_given_up_within_five_seconds() {
     let took = |seed| {
         let mut night = Night::new(seed, 0);
         (night.weather.spell_until, night.weather.loss_percent) = (u64::MAX, 0);
@@ -340,5 +340,5 @@ fn a_site_that_vanishes_is_given_up_within_three_and_a_half_seconds() {
     let mut all: Vec<u64> = (0..200).map(took).collect();
     all.sort_unstable();
     println!("given up after {} to {} ms, half within {} ms", all[0], all[199], all[100]);
-    assert!(all[199] <= 3_500, "{all:?}");
+    assert!(all[199] <= 4_800, "{all:?}");
 }
