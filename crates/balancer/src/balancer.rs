@@ -429,7 +429,7 @@ impl Balancer {
         {
             self.repeat_no_more(now, source, &bytes);
             let engine = self.engines.pick_by_id(token.site, engine);
-            return self.send_to(engine, source, None, bytes);
+            return self.send_to(engine, source, None, bytes, false);
         }
         // One that is aimed at nothing is a request like any other.
         let token = token.filter(|token| token.kind != TokenKind::Probe);
@@ -571,7 +571,7 @@ impl Balancer {
     fn send_to_site(&mut self, site: SiteId, offered_by: Option<SiteId>, message: Message) {
         let Message { source, bytes, call, copy } = message;
         let engine = self.engines.pick(site, call, copy, source.transport);
-        self.send_to(engine, source, offered_by, bytes);
+        self.send_to(engine, source, offered_by, bytes, copy > 0);
     }
 
     fn send_to(
@@ -580,6 +580,7 @@ impl Balancer {
         source: Remote,
         offered_by: Option<SiteId>,
         bytes: Bytes,
+        is_repeated: bool,
     ) {
         let Some(addr) = engine else {
             self.drops.no_engine += 1;
@@ -589,7 +590,9 @@ impl Balancer {
             true => EdgeFrame::Stream(StreamFrame::Inbound(source, offered_by, bytes)),
             false => EdgeFrame::Inbound { source: source.addr, offered_by, bytes },
         };
-        self.outputs.push_back(Output::ToEngine { addr, bytes: frame.encode(&self.config.secret) });
+        let encode = if is_repeated { EdgeFrame::encode_repeated } else { EdgeFrame::encode };
+        let bytes = encode(&frame, &self.config.secret);
+        self.outputs.push_back(Output::ToEngine { addr, bytes });
     }
 
     fn send_outside(&mut self, to: SocketAddr, bytes: Bytes) {

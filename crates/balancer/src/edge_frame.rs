@@ -52,6 +52,9 @@ const FLAG_OFFERED: u8 = 1;
 const FLAG_SERVING: u8 = 2;
 /// Of a pong: the engine reads a [`StreamFrame`].
 const FLAG_FLOWS: u8 = 4;
+/// Of a frame with a message from outside: the same message came before. An older release neither
+/// writes nor reads it.
+const FLAG_REPEATED: u8 = 8;
 
 /// One datagram between a balancer and an engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -201,6 +204,23 @@ impl EdgeFrame {
         let mut out = Vec::with_capacity(HEADER_BYTES + payload);
         self.encode_into(secret, &mut out);
         Bytes::from(out)
+    }
+
+    /// The same for a message from outside that came before, and may have gone to another engine.
+    #[must_use]
+    pub fn encode_repeated(&self, secret: &TokenSecret) -> Bytes {
+        let mut out = Vec::from(self.encode(secret));
+        let (header, rest) = out.split_first_chunk_mut::<COVERED>().expect("it was just written");
+        let (sent_mac, payload) = rest.split_at_mut(8);
+        header[5] |= FLAG_REPEATED;
+        sent_mac.copy_from_slice(&mac(secret, header, payload).to_be_bytes());
+        Bytes::from(out)
+    }
+
+    /// Whether a datagram that [`Self::decode`] has read was made by [`Self::encode_repeated`].
+    #[must_use]
+    pub fn is_repeated(bytes: &[u8]) -> bool {
+        bytes.get(5).is_some_and(|flags| flags & FLAG_REPEATED != 0)
     }
 
     /// Reads a datagram of the inner socket; the payload is a slice of `bytes`.

@@ -43,6 +43,8 @@ pub struct Limits {
     pub message: sip_message::Limits,
     /// Turns at once. Requests that begin calls are refused at three quarters of it.
     pub turns_max: usize,
+    /// When first requests are refused because messages wait too long.
+    pub backlog: Backlog,
     /// REGISTERs that begin something, in one second; more are refused, and told to come back later
     /// the more of them there were. No other message is counted.
     pub registrations_per_s: u32,
@@ -87,11 +89,31 @@ pub struct Limits {
     pub inbox_batch_bytes_max: usize,
 }
 
+/// The settings of the overload control.
+#[derive(Clone, Debug)]
+pub struct Backlog {
+    /// Once a delay stands, no first request is refused that has waited half of this, and each
+    /// that has waited all of it. Zero, the default, turns the control off: it needs somebody who
+    /// says [`crate::Input::Waited`].
+    pub wait_max: Duration,
+    /// Whether its 503 has a `Retry-After`.
+    pub says_retry_after: bool,
+    /// Namespaces and values of `Resource-Priority` with which the requests of peers are taken.
+    pub priority: Vec<String>,
+}
+
+impl Default for Backlog {
+    fn default() -> Self {
+        Self { wait_max: Duration::ZERO, says_retry_after: true, priority: Vec::new() }
+    }
+}
+
 impl Default for Limits {
     fn default() -> Self {
         Self {
             message: sip_message::Limits::default(),
             turns_max: 20_000,
+            backlog: Backlog::default(),
             registrations_per_s: 1_000,
             subscriptions_per_s: 1_000,
             registrations_max: 1_000,

@@ -2,6 +2,7 @@
 //! them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use admission::{Name, User};
 use bytes::Bytes;
@@ -24,6 +25,10 @@ pub enum Input {
         /// request without a token that finds no call here goes back, for this site.
         offered_by: Option<SiteId>,
     },
+    /// The datagrams that follow have waited so long for this engine.
+    Waited(Duration),
+    /// The next datagram is a repetition, whose first copy another engine may have got.
+    Repeats,
     /// A replica's message.
     Reply {
         /// The replica.

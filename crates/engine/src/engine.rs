@@ -22,6 +22,7 @@ use crate::held::Grant;
 use crate::ingress::{self, Ingress};
 use crate::lookups::Lookups;
 use crate::news::{self, Newsstand};
+use crate::overload::{Overload, Verdict};
 use crate::planted::Planted;
 use crate::reader::Answer;
 use crate::registrations::Registrations;
@@ -69,6 +70,7 @@ pub struct Engine {
     pub(crate) registrations: Registrations,
     /// A pace of their own, so that a storm of boxes keeps no phone from registering.
     pub(crate) subscriptions: Registrations,
+    pub(crate) overload: Overload,
     pub(crate) newsstand: Newsstand,
     pub(crate) takes: Takes,
     pub(crate) on_step: Option<OnStep>,
@@ -94,6 +96,7 @@ impl Engine {
             lookups: Lookups::default(),
             registrations: Registrations::new(config.limits.registrations_per_s),
             subscriptions: Registrations::new(config.limits.subscriptions_per_s),
+            overload: Overload::new(&config),
             newsstand: Newsstand::default(),
             takes: Takes::All,
             on_step: None,
@@ -119,8 +122,15 @@ impl Engine {
         match input {
             Input::Datagram { source, bytes, offered_by } => {
                 let origin = offered_by.map_or(Origin::Outside, Origin::Offered);
-                self.on_datagram(now, (source, receipt::wanted(source, &bytes)), bytes, origin);
+                let mark = receipt::wanted(source, &bytes);
+                if offered_by.is_none() && self.sheds(now, (source, mark), &bytes) {
+                    return;
+                }
+                self.overload.repeats = false;
+                self.on_datagram(now, (source, mark), bytes, origin);
             }
+            Input::Waited(time) => self.overload.waited = time,
+            Input::Repeats => self.overload.repeats = true,
             Input::Reply { from, view, reply } => self.on_reply(now, from, view, reply),
             Input::TierUp { replica } => {
                 for partition in self.tier.map.set_up(now, replica, true) {
@@ -161,6 +171,11 @@ impl Engine {
     /// Gives the next output; [`Output::WakeAt`] ends the drain.
     #[must_use]
     pub fn poll_output(&mut self) -> Output {
+        if self.overload.has_clients()
+            && let Some(Output::Transmit { bytes, .. }) = self.tier.out.front_mut()
+        {
+            self.overload.advise(bytes);
+        }
         self.tier.out.pop_front().unwrap_or_else(|| {
             let (at, reason) = self.turns.next_wake().min((self.lookups.wake_at(), Reason::Read));
             let entrance = self.entrance.as_ref().map_or(Instant::NEVER, Entrance::wake_at);
@@ -232,6 +247,21 @@ impl Engine {
         }
     }
 
+    /// Whether the overload control has dealt with a datagram.
+    fn sheds(&mut self, now: Instant, (source, mark): (Peer, Option<Mark>), bytes: &Bytes) -> bool {
+        let Self { overload, tier, config, stats, .. } = self;
+        match overload.screen((now, tier.last_number()), (source, bytes), config, stats) {
+            Verdict::Passes => return false,
+            Verdict::Ends => receipt::give(tier, source, mark),
+            Verdict::Refused(method, to, bytes) => {
+                self.refusals.count(method, StatusCode::SERVICE_UNAVAILABLE.code());
+                tier.push(Output::Transmit { to: Destination::Peer(to), bytes });
+            }
+        }
+        stats.datagrams += 1;
+        true
+    }
+
     fn on_datagram(
         &mut self,
         now: Instant,
@@ -248,6 +278,7 @@ impl Engine {
                         entrance.admission.recognise(source, Some(&incoming.request.headers));
                 }
                 incoming.mark = mark;
+                self.overload.note_taken(now, &incoming.request, &self.config);
                 return entering::enter(self, now, incoming, now);
             }
             Ingress::For(key, mut arrival) => {
@@ -405,6 +436,11 @@ impl Engine {
         if view != believed.number || !is_named {
             self.stats.other_view += 1;
             return;
+        }
+        if let Reply::Granted { cause: Cause::Asked { turn }, .. } | Reply::Unchanged { turn, .. } =
+            &reply
+        {
+            self.overload.hear_answer(*turn);
         }
         match reply {
             Reply::Granted { .. }

@@ -8,8 +8,9 @@
 //!
 //! ```text
 //! datagram ─ ingress ─ find_call ─ turn ───────────────────────────────► effects
-//!              │                    │  lock, homing, step, put, release
-//!              └ stateless answer   └ seek (other sites), forward
+//!         │    │                    │  lock, homing, step, put, release
+//!         │    └ stateless answer   └ seek (other sites), forward
+//!         └ overload: a 503 before anything is parsed
 //! replies, events ─ outside ─────── turn
 //! gate ────── site_inbox ─────────────────────────────────► dormant records
 //! ```
@@ -35,6 +36,7 @@ mod lookups;
 mod news;
 mod order;
 mod outside;
+mod overload;
 mod partition_map;
 mod planted;
 mod quarantine;
@@ -57,7 +59,7 @@ mod turns;
 mod unreachable;
 mod work;
 
-pub use config::{Config, Limits};
+pub use config::{Backlog, Config, Limits};
 pub use door::{Input, Output, Reason};
 pub use engine::{Engine, OnStep};
 #[doc(hidden)]

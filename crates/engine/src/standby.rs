@@ -41,6 +41,8 @@ impl Standby {
             Input::Gate(message) => matches!(message, GateMessage::Sites { .. }),
             Input::Reply { reply, .. } => matches!(reply, Reply::StaleView { .. }),
             Input::Datagram { .. }
+            | Input::Waited(_)
+            | Input::Repeats
             | Input::Replied { .. }
             | Input::Told(_)
             | Input::Is(..)

@@ -36,6 +36,12 @@ pub struct Stats {
     pub overtook: u64,
     /// Requests that begin calls, refused with 503.
     pub refused_overload: u64,
+    /// Of them, those refused because messages waited too long.
+    pub refused_backlog: u64,
+    /// How often messages began to wait too long.
+    pub backlogs: u64,
+    /// Emergency and priority calls that passed when they would have been refused for that.
+    pub urgent_in_backlog: u64,
     /// REGISTERs refused with 503, as more came than the engine takes.
     pub refused_registrations: u64,
     /// SUBSCRIBEs and PUBLISHes that were sent away in the same manner.

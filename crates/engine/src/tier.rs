@@ -35,6 +35,11 @@ impl Tier {
         self.out.push_back(output);
     }
 
+    /// The number of the last question.
+    pub(crate) fn last_number(&self) -> u64 {
+        self.last_number
+    }
+
     /// A number for a question.
     pub(crate) fn next_number(&mut self) -> u64 {
         self.last_number += 1;

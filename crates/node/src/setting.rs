@@ -225,6 +225,7 @@ pub(crate) fn engine(
     set(&mut setting.limits.activation_spread, spread);
     let mut limits = engine::Limits::default();
     set(&mut limits.turns_max, config.limits.turns_max);
+    limits.backlog = backlog(config);
     // With users, only REGISTERs with the right password get as far as this limit.
     set(&mut limits.registrations_per_s, config.users.as_ref().map(|_| 10_000));
     set(&mut limits.registrations_per_s, config.limits.registrations_per_s);
@@ -244,6 +245,23 @@ pub(crate) fn engine(
         redirects: redirects(config),
         limits,
     }
+}
+
+fn backlog(config: &Config) -> engine::Backlog {
+    engine::Backlog {
+        wait_max: backlog_max(config),
+        says_retry_after: config.limits.backlog_retry_after.unwrap_or(true),
+        priority: config.admission.iter().flat_map(|it| it.priority.clone()).collect(),
+    }
+}
+
+/// How long messages may wait before all first requests are refused; zero if they never are.
+pub(crate) fn backlog_max(config: &Config) -> Duration {
+    // The demo and the tests set this: their processes share a machine, and must refuse no call.
+    static IS_OFF: std::sync::LazyLock<bool> =
+        std::sync::LazyLock::new(|| std::env::var("REHOME_OVERLOAD").is_ok_and(|it| it == "off"));
+    let default = if *IS_OFF { 0 } else { 100 };
+    Duration::from_millis(config.limits.backlog_ms.unwrap_or(default).into())
 }
 
 fn own_edge(config: &Config) -> Edge {

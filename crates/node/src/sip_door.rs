@@ -147,13 +147,18 @@ impl SipDoor {
         };
         let mut pongs = Vec::new();
         let mut bad = 0;
-        let count = self.udp.receive(|from, bytes| match EdgeFrame::decode(&bytes, secret) {
-            Ok(EdgeFrame::Inbound { source, offered_by, bytes }) => {
-                let source = Remote::from(source).by(from);
-                take(engine::Input::Datagram { source, bytes, offered_by });
+        let mut inbound = |frame: &[u8], source, offered_by, bytes| {
+            if EdgeFrame::is_repeated(frame) {
+                take(engine::Input::Repeats);
             }
-            Ok(EdgeFrame::Stream(StreamFrame::Inbound(source, offered_by, bytes))) => {
-                take(engine::Input::Datagram { source: source.by(from), bytes, offered_by });
+            take(engine::Input::Datagram { source, bytes, offered_by });
+        };
+        let count = self.udp.receive(|from, bytes| match EdgeFrame::decode(&bytes, secret) {
+            Ok(EdgeFrame::Inbound { source, offered_by, bytes: message }) => {
+                inbound(&bytes, Remote::from(source).by(from), offered_by, message);
+            }
+            Ok(EdgeFrame::Stream(StreamFrame::Inbound(source, offered_by, message))) => {
+                inbound(&bytes, source.by(from), offered_by, message);
             }
             Ok(EdgeFrame::Ping { nonce, routed }) => {
                 if let Some(seen) = balancers.iter_mut().find(|seen| seen.address == from) {

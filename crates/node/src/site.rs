@@ -6,6 +6,7 @@
 //! in memory, and those to other processes over links. The owner decides nothing.
 
 mod answers;
+mod backlog;
 mod census;
 mod change;
 mod database;
@@ -156,6 +157,7 @@ pub(crate) struct Site {
     pub(crate) way_in: way_in::WayIn,
     pub(crate) notices: Notices,
     meter: load::Meter,
+    backlog: backlog::Backlog,
     messages: VecDeque<CoreInput>,
     pub(crate) was_serving: bool,
     is_draining: bool,
@@ -175,6 +177,7 @@ impl Site {
             way_in: way_in::WayIn::new(&config),
             notices: Notices::default(),
             meter: load::Meter::default(),
+            backlog: backlog::Backlog::default(),
             config,
             clock,
             start,
@@ -223,8 +226,24 @@ impl Site {
     /// Takes datagrams that wait; says how many.
     pub(crate) fn receive(&mut self, now: Instant) -> usize {
         let Some(seat) = &mut self.engine else { return 0 };
-        let messages = &mut self.messages;
-        messages.extend(seat.take_refusals(now).into_iter().map(CoreInput::Engine));
+        self.messages.extend(seat.take_refusals(now).into_iter().map(CoreInput::Engine));
+        let is_on = !crate::setting::backlog_max(&self.config).is_zero();
+        let mut count = 0;
+        for _ in 0..backlog::Backlog::reads_max(is_on) {
+            let read = if self.backlog.has_room() { self.read(now) } else { 0 };
+            count += read;
+            if read < crate::udp::BATCH {
+                break;
+            }
+        }
+        let to_engine = |input| self.messages.push_back(CoreInput::Engine(input));
+        count.max(self.backlog.hand_on(now, is_on, to_engine))
+    }
+
+    /// Reads one batch of datagrams into the backlog; says how many.
+    fn read(&mut self, now: Instant) -> usize {
+        let Some(seat) = &mut self.engine else { return 0 };
+        let (came_at, backlog) = (self.backlog.came_at(now), &mut self.backlog);
         let serving = seat.is_serving && !self.is_draining;
         let EngineSeat { door, peers, hops, capture, .. } = seat;
         let mut taken = Vec::new();
@@ -236,7 +255,7 @@ impl Site {
                     return taken.extend(mark);
                 }
             }
-            messages.push_back(CoreInput::Engine(input));
+            backlog.push(input, came_at);
         });
         // The engine never sees the answers of next hops to our questions, so it cannot say this.
         taken.into_iter().for_each(|(source, mark)| door.taken(now, source, mark));
@@ -280,6 +299,7 @@ impl Site {
         self.measure(now);
         self.flush(now);
         self.tell_serving();
+        self.backlog.note_turn(now, self.clock.now());
     }
 
     fn run(&mut self, now: Instant) {
@@ -514,9 +534,10 @@ impl Site {
         }
     }
 
-    /// Whether messages wait for the next turn: a link that broke while it was written to.
+    /// Whether messages wait for the next turn: a backlog, or a link that broke while it was
+    /// written to.
     pub(crate) fn has_messages(&self) -> bool {
-        !self.messages.is_empty()
+        !self.messages.is_empty() || !self.backlog.is_empty()
     }
 
     /// Says `ready` whenever this process begins to serve.

@@ -318,6 +318,7 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
         refused_poison,
         orphan_grants,
     );
+    counters!(map, "engine", stats, backlogs, refused_backlog, urgent_in_backlog);
     counters!(map, "engine", stats, batches_done, batches_deferred, batches_yielded);
     counters!(map, "engine", stats, batches_poison, entries_poison);
     counters!(map, "engine", stats, entries_stored, entries_stale, entries_superseded);

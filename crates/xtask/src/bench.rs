@@ -8,6 +8,7 @@ mod crossing;
 pub(crate) mod instructions;
 mod load;
 mod memory;
+mod overload;
 pub(crate) mod process;
 mod profile;
 mod register;
@@ -90,6 +91,13 @@ enum What {
         #[arg(long)]
         json: bool,
     },
+    /// Goodput at 1, 2, 5 and 10 times the peak, beside Kamailio with `pipelimit`; root.
+    ///
+    /// Each server gets a fifth of a core, by a control group that is removed afterwards. It takes
+    /// three to four minutes, and says which goals were missed.
+    #[command(after_help = "Examples:\n  sudo -E cargo xtask bench overload --json\n  \
+                  sudo -E cargo xtask bench overload --only rehome --seconds 40")]
+    Overload(overload::Options),
     /// CPU time per registration with a password, beside Kamailio; fails above the bound.
     #[command(after_help = "Examples:\n  cargo xtask bench register --json\n  \
                   cargo xtask bench register --rates 5000 --profile target/register.perf")]
@@ -135,6 +143,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
         Some(What::Crossing(options)) => crossing::run(root, &options),
         Some(What::Instructions(options)) => instructions::run(root, &options),
         Some(What::Memory { calls, json }) => memory::run(root, calls, json),
+        Some(What::Overload(options)) => overload::run(root, &options),
         Some(What::Register(options)) => register::run(root, &options),
         Some(What::Scale(options)) => scale::run(root, &options),
         Some(What::Subscriptions(options)) => subscriptions::run(root, &options),

@@ -127,6 +127,10 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "bench"];
         return Err(run::become_cargo(root, &again, arguments));
     }
+    // This one builds its own program, unless it is given one.
+    if arguments.first().is_some_and(|name| name == "overload") {
+        return install::ensure(&[install::PEER]).and_then(|()| bench::run(root, arguments));
+    }
     install::ensure(install::BENCH)?;
     if !arguments.iter().any(|argument| argument.starts_with("--program")) {
         run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;

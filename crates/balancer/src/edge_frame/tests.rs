@@ -188,3 +188,12 @@ fn nobody_else_can_name_a_connection() {
         assert_eq!(EdgeFrame::decode(&forged.into(), &secret()), Err(FrameError::NotOurs), "{at}");
     }
 }
+
+#[test]
+fn a_repeated_message_is_marked_and_reads_like_the_first() {
+    let (secret, source) = (secret(), addr("192.0.2.1:5060"));
+    let frame = EdgeFrame::Inbound { source, offered_by: Some(SiteId(2)), bytes: "INVITE".into() };
+    let (first, again) = (frame.encode(&secret), frame.encode_repeated(&secret));
+    assert!(!EdgeFrame::is_repeated(&first) && EdgeFrame::is_repeated(&again));
+    assert_eq!(EdgeFrame::decode(&again, &secret), Ok(frame));
+}

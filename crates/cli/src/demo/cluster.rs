@@ -180,6 +180,8 @@ impl Cluster {
             .arg("serve")
             .arg("--config")
             .arg(self.directory.join(format!("{name}.toml")))
+            // All processes share this machine, and a slow one is no reason to refuse a call.
+            .env("REHOME_OVERLOAD", "off")
             .stdin(Stdio::null())
             .stdout(out)
             .stderr(err)

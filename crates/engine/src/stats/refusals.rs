@@ -35,8 +35,12 @@ impl Refusals {
     /// Counts `datagram`, which leaves, if it is a refusal.
     pub fn note(&mut self, datagram: &[u8]) {
         let Some(refusal) = Refusal::of(datagram) else { return };
-        let status = refusal.status;
-        let mut pair = (refusal.method(), status);
+        self.count(refusal.method(), refusal.status);
+    }
+
+    /// Counts a refusal whose method and status are known.
+    pub(crate) fn count(&mut self, method: &'static str, status: u16) {
+        let mut pair = (method, status);
         if self.0.len() >= PAIRS_MAX && !self.0.contains_key(&pair) {
             // RFC 3261 §8.1.3.2: a status that is not known is "equivalent to the x00 response code
             // of that class".

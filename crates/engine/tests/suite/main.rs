@@ -17,6 +17,7 @@ mod missing;
 mod numbers;
 mod order;
 mod outside;
+mod overload;
 mod poison;
 mod quarantine;
 mod refused;

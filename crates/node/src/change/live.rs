@@ -44,7 +44,9 @@ const OF_SITES: [&str; 12] = [
 ];
 /// The keys of `[limits]` that change in a running replica, and in a running engine.
 const REPLICA_LIMITS: [&str; 3] = ["calls_max", "record_bytes_max", "waiters_per_call_max"];
-const ENGINE_LIMITS: [&str; 6] = [
+const ENGINE_LIMITS: [&str; 8] = [
+    "backlog_ms",
+    "backlog_retry_after",
     "headers_max",
     "message_bytes_max",
     "registrations_max",
@@ -192,6 +194,8 @@ fn limits(running: &Limits, new: &Limits) -> Limits {
         registrations_per_s: new.registrations_per_s,
         subscriptions_per_s: new.subscriptions_per_s,
         turns_max: new.turns_max,
+        backlog_ms: new.backlog_ms,
+        backlog_retry_after: new.backlog_retry_after,
         ..running.clone()
     }
 }

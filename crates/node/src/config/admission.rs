@@ -19,6 +19,8 @@ pub struct Admission {
     pub emergency_strangers_per_minute: usize,
     /// Calls to them that all strangers have at once.
     pub emergency_strangers_calls_max: u32,
+    /// Namespaces and values of Resource-Priority with which peers' calls pass an overload.
+    pub priority: Vec<String>,
     /// Calls at once from an address that is no peer.
     pub source_calls_max: Option<u32>,
     /// Calls from such an address that begin within a minute.
@@ -52,6 +54,7 @@ impl Default for Admission {
             emergency: default.emergency,
             emergency_strangers_per_minute: default.emergency_strangers_per_minute,
             emergency_strangers_calls_max: default.emergency_strangers_calls_max,
+            priority: Vec::new(),
             source_calls_max: None,
             source_calls_per_minute: None,
             algorithms: default.algorithms.iter().map(|it| it.as_str().into()).collect(),
@@ -254,6 +257,12 @@ pub(super) fn check_destinations(path: &[&str], list: &[String], findings: &mut 
     }
 }
 
+/// Whether it is a `namespace` or an `r-value` of RFC 4412 §3.1.
+fn is_priority(text: &str) -> bool {
+    let is_allowed = |it: char| it.is_ascii_alphanumeric() || "-!%*_+`'~".contains(it);
+    text.splitn(2, '.').all(|part| !part.is_empty() && part.chars().all(is_allowed))
+}
+
 fn check_section(section: &Admission, findings: &mut Findings<'_>) {
     let mut within = |key: &str, value: u64, range: RangeInclusive<u64>| {
         if !range.contains(&value) {
@@ -274,6 +283,10 @@ fn check_section(section: &Admission, findings: &mut Findings<'_>) {
     {
         let remedy = "write the host alone, like \"sip.example.com\": no `sip:`, user or port";
         findings.mistake(&["admission", "own_hosts"], format!("{host:?} is no host"), remedy);
+    }
+    for wrong in section.priority.iter().filter(|it| !is_priority(it)) {
+        let remedy = "write a namespace like \"ets\", or one value like \"wps.0\"";
+        findings.mistake(&["admission", "priority"], format!("{wrong:?} is no priority"), remedy);
     }
     let named: Vec<_> = section.algorithms.iter().map(|name| Algorithm::named(name)).collect();
     if !matches!(named[..], [Some(_)]) && !matches!(named[..], [Some(a), Some(b)] if a != b) {

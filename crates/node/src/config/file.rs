@@ -600,6 +600,10 @@ pub struct Limits {
     pub waiters_per_call_max: Option<usize>,
     /// Turns that an engine has open.
     pub turns_max: Option<usize>,
+    /// How long messages may wait for an engine before all first requests are refused; 0: for ever.
+    pub backlog_ms: Option<u16>,
+    /// Whether those refusals have a Retry-After.
+    pub backlog_retry_after: Option<bool>,
     /// REGISTERs that an engine takes in one second.
     pub registrations_per_s: Option<u32>,
     /// REGISTERs that an engine has in work.

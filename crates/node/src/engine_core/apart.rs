@@ -35,6 +35,8 @@ pub(crate) struct Apart {
     look_at: Instant,
     /// Inputs for which the mailbox had no room.
     dropped: u64,
+    /// How long the datagrams that are posted have waited for the owner.
+    waited: Duration,
 }
 
 /// The thread of the engine that serves.
@@ -63,6 +65,7 @@ impl Apart {
             outputs: VecDeque::new(),
             look_at: clock.now(),
             dropped: 0,
+            waited: Duration::ZERO,
         };
         apart.start_engine()?;
         Ok(apart)
@@ -87,8 +90,14 @@ impl Apart {
             }
             return;
         }
+        // The thread tells its engine the whole wait, with that in the mailbox.
+        if let Input::Waited(time) = input {
+            self.waited = time;
+            return;
+        }
         self.standby.note(now, &input);
-        let refused = self.mailbox.post(now, input);
+        let came_at = if let Input::Datagram { .. } = input { now - self.waited } else { now };
+        let refused = self.mailbox.post(came_at, input);
         self.dropped += u64::from(refused.is_some());
         if let Some(Input::Told(told)) = refused {
             self.outputs.push_back(Output::Heard { ticket: told.ticket, heard: Heard::NotNow });

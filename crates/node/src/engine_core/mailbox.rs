@@ -42,8 +42,8 @@ struct Content {
     /// What replicas and gate said, and when. It goes first and is never dropped: they answer what
     /// the engine has asked, and hand it a bounded number of calls and batches for each lease.
     inside: VecDeque<(Input, Instant)>,
-    /// All else, with its size. Replies of services stand in front.
-    outside: VecDeque<(Input, usize)>,
+    /// All else, with its size and when it came. Replies of services stand in front.
+    outside: VecDeque<(Input, usize, Instant)>,
     outside_bytes: usize,
     /// The datagram that the thread took last.
     last_datagram: Option<Bytes>,
@@ -57,6 +57,8 @@ struct Content {
 fn outside_bytes(input: &Input) -> Option<usize> {
     match input {
         Input::Datagram { bytes, .. } => Some(bytes.len()),
+        // It stays in front of its datagram.
+        Input::Repeats => Some(0),
         Input::Told(told) => Some(told.body.len()),
         Input::Replied { replied, .. } => {
             Some(replied.result.as_ref().map_or_else(String::len, |body| body.len()))
@@ -90,8 +92,8 @@ impl Mailbox {
         }
         content.outside_bytes += bytes;
         match input {
-            Input::Replied { .. } => content.outside.push_front((input, bytes)),
-            _ => content.outside.push_back((input, bytes)),
+            Input::Replied { .. } => content.outside.push_front((input, bytes, now)),
+            _ => content.outside.push_back((input, bytes, now)),
         }
         None
     }
@@ -143,7 +145,11 @@ impl Mailbox {
         let mut clocked = Clocked::new(engine);
         let (mut wake_at, mut batch_until) = (Instant::NEVER, Instant::default());
         while let Some((input, waited)) = self.next_input(number, clock, wake_at) {
-            clocked.handle_input(clock.now(), input.after(waited, lease));
+            let now = clock.now();
+            if let Input::Datagram { .. } = input {
+                clocked.handle_input(now, Input::Waited(waited));
+            }
+            clocked.handle_input(now, input.after(waited, lease));
             let (engine, mut content) = (&mut clocked.engine, lock(&self.content));
             if content.serving != number {
                 return;
@@ -167,27 +173,27 @@ impl Mailbox {
         }
     }
 
-    /// Waits for the next input. Of one from a replica it says how long it has waited.
+    /// Waits for the next input, and says how long that has waited.
     fn next_input(&self, number: u64, clock: Clock, wake_at: Instant) -> Option<(Input, Duration)> {
         let mut content = lock(&self.content);
         while content.serving == number {
             let now = clock.now();
             // A reply that came in time must not be overtaken by the deadline of its question.
-            let has_reply = matches!(content.outside.front(), Some((Input::Replied { .. }, _)));
+            let has_reply = matches!(content.outside.front(), Some((Input::Replied { .. }, ..)));
             if !has_reply && let Some((input, at)) = content.inside.pop_front() {
                 return Some((input, now.since(at)));
             }
             if wake_at <= now {
                 return Some((Input::Wake, Duration::ZERO));
             }
-            if let Some((input, bytes)) = content.outside.pop_front() {
+            if let Some((input, bytes, came_at)) = content.outside.pop_front() {
                 content.outside_bytes -= bytes;
                 content.last_datagram = match &input {
                     Input::Datagram { bytes, .. } if content.barred.contains(bytes) => continue,
                     Input::Datagram { bytes, .. } => Some(bytes.clone()),
                     _ => None,
                 };
-                return Some((input, Duration::ZERO));
+                return Some((input, now.since(came_at)));
             }
             let slept = self.for_engine.wait_timeout(content, wake_at.since(now).min(SLEEP_MAX));
             content = slept.unwrap_or_else(PoisonError::into_inner).0;

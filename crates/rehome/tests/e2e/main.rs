@@ -32,6 +32,7 @@ mod night;
 mod no_affinity;
 mod numbers;
 mod order;
+mod overload;
 mod package;
 mod prack;
 mod quarantine;

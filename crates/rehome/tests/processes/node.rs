@@ -67,6 +67,8 @@ impl Node {
         let mut child = Command::new(env!("CARGO_BIN_EXE_rehome"))
             .args(["serve", "--config"])
             .arg(&path)
+            // Other tests starve it, which is no reason to refuse a call.
+            .env("REHOME_OVERLOAD", "off")
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();

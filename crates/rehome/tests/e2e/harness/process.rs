@@ -100,6 +100,8 @@ impl Node {
         command
             .args(["serve", "--config"])
             .arg(&self.config)
+            // Other tests starve it. One that wants refusals sets `limits.backlog_ms`.
+            .env("REHOME_OVERLOAD", "off")
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log);
