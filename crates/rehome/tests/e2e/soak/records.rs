@@ -11,10 +11,12 @@ use super::plan::Plan;
 use crate::harness::many_sites::ManySites;
 use crate::harness::{let_pass, try_wait_for};
 
-/// Calls that are on their way between the sites have arrived after this.
-const EQUAL_WITHIN: Duration = Duration::from_secs(45);
+/// The copy of a call whose end was lost with its site talks until its session is refreshed, which
+/// is at most 40 s later.
+const EQUAL_WITHIN: Duration = Duration::from_secs(60);
 /// What is not equal after this is named, so that the wait is understood.
 const TOLD_AFTER: Duration = Duration::from_secs(3);
+const TOLD_MAX: usize = 5;
 /// Lists and statuses take the time of those that work the calls.
 const PAUSE: Duration = Duration::from_millis(250);
 
@@ -52,7 +54,7 @@ impl Records {
         try_wait_for(EQUAL_WITHIN, || {
             last = look(sites, callee, is_exempt);
             for (key, what) in last.wrong.iter().filter(|_| began.elapsed() > TOLD_AFTER) {
-                if slow.insert(key.clone()) {
+                if slow.len() < TOLD_MAX && slow.insert(key.clone()) {
                     println!("            waiting: call {key} {what}");
                 }
             }
