@@ -286,7 +286,9 @@ async fn run(
         if let Some(reason) = life.step(now, owner) {
             return tracing::info!(reason, "ended");
         }
-        if let Some(until) = gathering.after(now, taken, datagrams) {
+        if let Some(until) = gathering.after(now, taken, datagrams)
+            && !owner.has_messages()
+        {
             // The runtime's own sleep would be woken by every datagram.
             std::thread::sleep(until.since(clock.now()));
             // The runtime learns what has come. The links read it at the yield below.
