@@ -239,32 +239,8 @@ impl Job<'_> {
             }
             changed = changed.max(step.changed);
         };
-        let mut unreleased = Vec::new();
-        let mut done = 0;
-        let mut call = match self.start {
-            Start::Begin { salt } => Box::new(Call::begin(self.key, salt, self.now)),
-            Start::Ghost => {
-                at.set(Some(0));
-                let (call, step) = self.ghost().ok_or(Failure::NoGhost)?;
-                take(step);
-                done = 1;
-                Box::new(call)
-            }
-            Start::Active(record) => {
-                let (call, before) = decode(self.key, record, self.now)?;
-                unreleased = before;
-                Box::new(call)
-            }
-            Start::Cached(cached) => cached.call.clone(),
-            Start::Wake(record) => {
-                let (mut call, _) = decode(self.key, record, self.now)?;
-                if record.header.stamp.epoch.is_given_away(self.setting.here) {
-                    call.step_over(self.setting);
-                }
-                take(call.step(self.now, call::Input::Activate, self.setting));
-                Box::new(call)
-            }
-        };
+        let (mut call, unreleased) = self.begin(at, &mut take)?;
+        let done = usize::from(matches!(self.start, Start::Ghost));
         let kept;
         let before = match self.start {
             Start::Cached(cached) => &*cached.call,
@@ -302,6 +278,37 @@ impl Job<'_> {
             false => self.next(call, &effects, resume.then_some(&unreleased[..]), gained),
         };
         Ok(Outcome { effects, unreleased, changed, next, ahead: left, answered })
+    }
+
+    /// The call that the messages are stepped on, and the unreleased effects of its record.
+    fn begin(
+        &self,
+        at: &Cell<Option<usize>>,
+        mut take: impl FnMut(call::Step),
+    ) -> Result<(Box<Call>, Vec<Effect>), Failure> {
+        let call = match self.start {
+            Start::Begin { salt } => Box::new(Call::begin(self.key, salt, self.now)),
+            Start::Ghost => {
+                at.set(Some(0));
+                let (call, step) = self.ghost().ok_or(Failure::NoGhost)?;
+                take(step);
+                Box::new(call)
+            }
+            Start::Active(record) => {
+                let (call, unreleased) = decode(self.key, record, self.now)?;
+                return Ok((Box::new(call), unreleased));
+            }
+            Start::Cached(cached) => cached.call.clone(),
+            Start::Wake(record) => {
+                let (mut call, _) = decode(self.key, record, self.now)?;
+                if record.header.stamp.epoch.is_given_away(self.setting.here) {
+                    call.step_over(self.setting);
+                }
+                take(call.step(self.now, call::Input::Activate, self.setting));
+                Box::new(call)
+            }
+        };
+        Ok((call, Vec::new()))
     }
 
     /// Steps one message. Only here is it known whether an INVITE is a new call or a repetition.

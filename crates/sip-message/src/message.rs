@@ -8,7 +8,6 @@ use crate::grammar;
 use crate::header::{HeaderName, Headers};
 use crate::method::Method;
 use crate::number::print_number;
-use crate::parse::USUAL_LINES;
 use crate::status::StatusCode;
 use crate::uri::Uri;
 
@@ -119,7 +118,7 @@ impl From<Response> for Message {
 impl Request {
     /// A request without headers or body.
     pub fn new(method: Method, uri: Uri) -> Self {
-        Self { method, uri, headers: Headers::with_capacity(USUAL_LINES), body: Bytes::new() }
+        Self { method, uri, headers: Headers::with_usual_room(), body: Bytes::new() }
     }
 
     /// The request as it goes out.
@@ -172,7 +171,7 @@ impl Response {
     pub fn to_request(request: &Request, status: StatusCode) -> Self {
         let forms_dialog = request.method == Method::Invite && matches!(status.code(), 101..=299)
             || request.method == Method::Subscribe && status.is_success();
-        let mut headers = Headers::with_capacity(USUAL_LINES);
+        let mut headers = Headers::with_usual_room();
         for (name, value) in request.headers.iter() {
             let copied = match name {
                 HeaderName::Via

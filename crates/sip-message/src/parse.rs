@@ -16,9 +16,6 @@ use crate::status::StatusCode;
 use crate::uri::Uri;
 use crate::validate;
 
-/// Lines that a usual message has at most; more cost one more allocation.
-pub(crate) const USUAL_LINES: usize = 16;
-
 /// Reads one message from one datagram.
 ///
 /// What follows Content-Length octets of body is dropped (section 18.3). The message is complete
@@ -206,7 +203,7 @@ impl<'a> Reader<'a> {
 
     /// The header lines up to and with the empty line.
     fn headers(&mut self) -> Result<Headers, ParseErrorKind> {
-        let mut headers = Headers::with_capacity(USUAL_LINES);
+        let mut headers = Headers::with_usual_room();
         loop {
             let (line, start) = self.physical_line()?;
             if line.is_empty() {

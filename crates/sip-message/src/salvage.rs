@@ -18,7 +18,7 @@ pub(crate) fn reply_headers(datagram: &[u8], limits: &Limits) -> Option<Headers>
     if !is_answerable(&start) {
         return None;
     }
-    let mut reply = Headers::with_capacity(8);
+    let mut reply = Headers::with_usual_room();
     for line in lines {
         let Some(colon) = memchr::memchr(b':', &line) else { continue };
         let name = HeaderName::parse(grammar::trim(&line[..colon]));

@@ -66,8 +66,8 @@ mod tests {
 
     const EVERY: Duration = Duration::from_millis(2);
 
-    /// How many turns are taken in a second in which a datagram comes after each `gap`, and how long
-    /// one waits at most.
+    /// How many turns are taken in a second in which a datagram comes after each `gap`, and how
+    /// long one waits at most.
     fn turns(every: Duration, gap: Duration) -> (u32, Duration) {
         let mut gathering = Gathering { every, ..Gathering::default() };
         let (mut now, mut next, mut turns, mut longest) =

@@ -282,6 +282,10 @@ impl TierSeat {
         if may_wait && messages.front().is_some_and(is_another) {
             return;
         }
+        self.drain_replica(now, messages);
+    }
+
+    fn drain_replica(&mut self, now: Instant, messages: &mut VecDeque<CoreInput>) {
         loop {
             match self.replica.poll_output() {
                 replica::Output::Reply { reply: Reply::Got { key, record, .. }, .. }

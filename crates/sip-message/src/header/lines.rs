@@ -9,6 +9,9 @@ use super::HeaderName;
 use super::parsed::{Parsed, Places};
 use crate::grammar::{self, CommaSplit};
 
+/// Lines that a usual message has at most; more cost one more allocation.
+const USUAL_LINES: usize = 16;
+
 /// Ordered header lines. Cloning shares the bytes.
 ///
 /// ```
@@ -32,8 +35,8 @@ struct Line {
 }
 
 impl Headers {
-    pub(crate) fn with_capacity(lines: usize) -> Self {
-        Self { lines: Vec::with_capacity(lines), parsed: Parsed::default() }
+    pub(crate) fn with_usual_room() -> Self {
+        Self { lines: Vec::with_capacity(USUAL_LINES), parsed: Parsed::default() }
     }
 
     /// Keeps where the parser has seen the branch and the tags.
