@@ -103,6 +103,8 @@ impl Gate {
 
     fn close(&mut self) {
         self.is_open = false;
+        // The batches stay on the queue, where the next gatekeeper finds them.
+        self.inbox = Inbox::new(&self.config);
         // What was said to those who have another gatekeeper by now is not said any more.
         self.out.clear();
         self.out.push_back(GateOutput::Close);
