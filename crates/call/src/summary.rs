@@ -117,7 +117,7 @@ impl Call {
 
     fn deadlines(&self, now: Instant) -> Vec<String> {
         let mut told = Vec::new();
-        if let Some(at) = self.local.next_deadline() {
+        if let Some(at) = self.local.next_wake() {
             told.push(format!("transaction in {}", seconds(at, now)));
         }
         for leg in &self.crossing.legs {

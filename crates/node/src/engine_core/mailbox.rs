@@ -88,6 +88,10 @@ impl Mailbox {
         };
         if content.outside.len() >= OUTSIDE_MAX || content.outside_bytes + bytes > OUTSIDE_BYTES_MAX
         {
+            // The mark of a datagram must not pass on to the next one.
+            if matches!(input, Input::Datagram { .. }) {
+                content.outside.pop_back_if(|(last, ..)| matches!(last, Input::Repeats));
+            }
             return Some(input);
         }
         content.outside_bytes += bytes;

@@ -104,10 +104,10 @@ fn a_batch_of_a_keeper_that_may_be_replaced_is_refused_and_stays_marked() {
 fn a_gate_that_closes_acknowledges_nothing_any_more() {
     let mut bench = gatekeeper();
     let ask = asked(&queue(&mut bench, 1))[0];
-    assert_eq!(bench.gate.stats(bench.now).inbox_waiting, 1);
+    assert_eq!(bench.gate.stats(bench.now).inbox_bytes, 10);
     assert_eq!(bench.map(map([OTHER, ME], [0, 0], 0)), [GateOutput::Close]);
     let stats = bench.gate.stats(bench.now);
-    assert_eq!((stats.inbox_waiting, stats.inbox_bytes), (0, 0), "it is the next gatekeeper's");
+    assert_eq!((stats.inbox_offered, stats.inbox_bytes), (0, 0), "it is the next gatekeeper's");
     assert_eq!(is_gatekeeper(&mut bench, ask, true), []);
     bench.keep(map([ME, OTHER], [0, 0], 0));
     bench.up(THERE);
