@@ -36,15 +36,17 @@ impl Local {
 
 impl Serving {
     fn lingers_until(&self) -> Option<Instant> {
-        use invite_server::State::{Accepted, Confirmed};
+        use invite_server::State::{Accepted, Completed, Confirmed, Proceeding, Terminated};
         let end_at = match &self.machine {
             ServerMachine::Invite(machine) => match machine.state {
                 Accepted { end_at } | Confirmed { end_at } => end_at,
-                _ => return None,
+                Proceeding { .. } | Completed { .. } | Terminated => return None,
             },
             ServerMachine::Other(machine) => match machine.state {
                 server::State::Completed { end_at, .. } => end_at,
-                _ => return None,
+                server::State::Trying { .. }
+                | server::State::Proceeding { .. }
+                | server::State::Terminated => return None,
             },
         };
         let is_done = self.unacknowledged.is_none() && self.deferred_until.is_none();
@@ -54,16 +56,18 @@ impl Serving {
 
 impl Asking {
     fn lingers_until(&self) -> Option<Instant> {
-        use invite_client::State::{Accepted, Completed};
+        use invite_client::State::{Accepted, Calling, Completed, Proceeding, Terminated};
         let end_at = match &self.machine {
             ClientMachine::Invite(machine) => match machine.state {
                 Accepted { end_at } if self.is_acknowledged => end_at,
                 Completed { end_at, .. } => end_at,
-                _ => return None,
+                Calling { .. } | Proceeding | Accepted { .. } | Terminated => return None,
             },
             ClientMachine::Other(machine) => match machine.state {
                 client::State::Completed { end_at } => end_at,
-                _ => return None,
+                client::State::Trying { .. }
+                | client::State::Proceeding { .. }
+                | client::State::Terminated => return None,
             },
         };
         let is_done = self.fallback.is_none() && self.insecure_at.is_none();
