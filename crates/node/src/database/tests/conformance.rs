@@ -202,7 +202,10 @@ fn views(ground: &dyn Ground, site: u16) {
 
 fn clears(ground: &dyn Ground, site: u16) {
     const ROWS: u64 = 12_000;
-    let mut desk = Desk::open(&ground.settings(site));
+    // On a slow machine, one statement for hundreds of runs of slots takes more than a second.
+    let mut settings = ground.settings(site);
+    settings.timeout *= 10;
+    let mut desk = Desk::open(&settings);
     let of = |number, view| Row { view: ViewNumber(view), ..row(number, put(1)) };
     desk.clear(SlotSet::ALL, VIEW);
     let view = |number: u64| if number.is_multiple_of(6) { 8 } else { 7 };
