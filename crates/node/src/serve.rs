@@ -291,7 +291,8 @@ async fn run(
         {
             // The runtime's own sleep would be woken by every datagram.
             std::thread::sleep(until.since(clock.now()));
-            // The runtime learns what has come. The links read it at the yield below.
+            // At this yield the runtime finds the sockets that became readable during the sleep.
+            // At the one below, the tasks of the links read them, in time for the next turn.
             tokio::task::yield_now().await;
         }
         if taken > 0 || owner.has_messages() {

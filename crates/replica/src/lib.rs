@@ -108,7 +108,8 @@ impl Replica {
         self.partition.forget(key);
     }
 
-    /// Takes one input; drain [`Self::poll_output`] after it.
+    /// Takes one input; drain [`Self::poll_output`] after it. Several commands of engines may come
+    /// before one drain.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         self.partition.cx_mut().now = now;
         if self.view.is_expelled() {
