@@ -1,4 +1,4 @@
-//! What a replica is told at its start: who it is, its limits, and its paces.
+//! The configuration of a replica: its identity, its limits and its rates.
 //!
 //! The defaults are those of the configuration manual; nothing here is read from a file.
 

@@ -1,16 +1,17 @@
-//! Copies within a partition: what a joiner has yet to fetch, and how members are compared.
+//! Copies within a partition: how a joiner fetches the calls, and how members are compared.
 //!
-//! **Joining.** A joiner asks the primary for page after page while puts go on. A put reaches a
-//! joiner as it does a member, so what was copied before and what is put meanwhile meet: the newer
-//! stamp wins. The joiner decides the pace; a page that does not come is asked for again, of
-//! whoever leads by then.
+//! **Joining.** A joiner asks the primary for page after page while puts go on. Puts reach a joiner
+//! as they reach a member, so a copied record and a put can meet: the newer stamp wins. The joiner
+//! sets the pace. If a page does not come, the joiner asks again, of the replica that is the
+//! primary by then.
 //!
-//! **Comparing.** A put that was refused at the primary may have been taken by others: an engine
-//! that stood still, a link that was slow. What the primary holds counts, as every acknowledged put
-//! is there. Run by run of keys it tells a digest; a member that differs asks for the calls of the
-//! run, then for those that differ. Calls that change meanwhile look different and are settled by
-//! their tokens: what is held under a lock that may still be going on is kept. So is, for a while,
-//! a copy of another site's call, on its way from one engine to all members.
+//! **Comparing.** Followers may have stored a put that the primary refused, because an engine stood
+//! still or a link was slow. The primary's state counts, because it has every acknowledged put. The
+//! primary sends a digest of each range of keys. A member whose digest differs asks for the list of
+//! the range's calls, and then for the calls that differ. A call that changes meanwhile looks
+//! different too, so lock tokens decide: the member keeps a record whose lock may still be held.
+//! For a while it also keeps a copy of another site's call, which an engine may still be sending to
+//! the other members.
 
 use std::time::Duration;
 

@@ -1,20 +1,21 @@
 //! The messages between a replica and the database of long-lived call state.
 //!
-//! What the other side promises:
+//! The code that speaks with the database promises this:
 //!
-//! - A key has one row. `Store` leaves the newer of the row that is there and the one that is
-//!   brought, by stamp, and `Stored` says that one of the two is durable.
-//! - Writes about one key are carried out in the order in which they were said. A read sees every
-//!   write that was answered before it was asked for.
-//! - Each row of a `Store` and each other ask is answered once, by a message or by [`Refused`]; a
-//!   `Remove` that was carried out needs no answer. After a refusal nobody knows whether the ask
-//!   was carried out. Each may be repeated.
-//! - `Fetched` without a row means that there is none, or none that can be read. "I cannot say
-//!   now" is a refusal.
+//! - A key has one row. `Store` keeps the newer of the existing row and the given one, by stamp,
+//!   and `Stored` means that one of the two is durable.
+//! - Writes of one key are carried out in the order in which they were requested. A read sees every
+//!   write that was answered before the read was requested.
+//! - Each row of a `Store`, and each other request, is answered once, by a message or by
+//!   [`Refused`]; a `Remove` that was carried out needs no answer. After a refusal it is unknown
+//!   whether the request was carried out. Every request may be repeated.
+//! - `Fetched` without a row means that there is no row, or none that can be read. A database that
+//!   cannot answer at the moment gives a refusal instead.
 //! - A row keeps the view of the replica that wrote it, the highest if several did. `Remove` and
-//!   `Clear` leave rows of later views alone: what an earlier life asked may come late.
+//!   `Clear` leave rows of later views alone, because a request from an earlier life of the
+//!   partition may arrive late.
 //!
-//! Wall-clock times are the other side's business: here are durations only.
+//! That code also deals with wall-clock times; these messages hold only durations.
 
 use std::time::Duration;
 

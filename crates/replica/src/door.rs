@@ -1,8 +1,8 @@
-//! The replica's one door: what goes in, what comes out.
+//! The inputs and outputs of a replica.
 //!
-//! After each `handle_input` the caller drains `poll_output` until it returns
-//! [`Output::WakeAt`], and gives [`Input::Wake`] at that instant at the latest. Sockets, disks and
-//! clocks are on the other side of this door.
+//! After each `handle_input` the caller drains `poll_output` until it returns [`Output::WakeAt`],
+//! and gives [`Input::Wake`] at that instant at the latest. Sockets, disks and clocks belong to the
+//! caller.
 
 use tier_protocol::{Command, PeerMessage, Reply, SiteMap, SlotMove};
 pub use tier_protocol::{GateBound, Progress, SiteInput, SiteOrder, SiteStatus, Steering};

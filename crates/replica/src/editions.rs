@@ -1,12 +1,13 @@
-//! When a version of a resource may be told, and how other partitions and sites hear of it.
+//! When watchers may get a new version of a resource, and how other partitions and sites learn of
+//! it.
 //!
-//! A version that was put here is *withheld* until the backup site has it, and readers get the
-//! record before it. Otherwise a site that takes over could tell a watcher an older version than
-//! the one that it has heard.
+//! A version that was put here is *withheld* until the backup site has it; until then readers get
+//! the previous record. Otherwise a site that takes over could send a watcher an older version than
+//! the watcher already has.
 //!
-//! Then the version is *announced* through an engine. Nothing acknowledges that. It is repeated
-//! after a second, for subscriptions that were just beginning, and then in rounds over all
-//! resources, which mend whatever was lost with an engine, a primary or a link.
+//! Then the version is *announced* through an engine. An announcement is not acknowledged. It is
+//! repeated after a second, for subscriptions that were just beginning, and then in rounds over all
+//! resources. The rounds replace announcements that were lost with an engine, a primary or a link.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

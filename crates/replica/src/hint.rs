@@ -1,4 +1,5 @@
-//! What became of the hint on a call's newest put, and why: one byte a call, one number a reason.
+//! Whether a call's newest put crosses, and why not. Each call stores the decision in one byte, and
+//! each reason has a counter.
 //!
 //! ```text
 //!  put ──► CheckedOut ──lock ends──► Vetoed ──┐ the bound is reached ──► Forced ──┐
@@ -7,8 +8,8 @@
 //!                                                     InFlight ──► Crossed, or sent again
 //! ```
 //!
-//! Only the primary decides. What a mark waits for beside the decision (a link, an acknowledgement)
-//! is read from the mark when somebody asks.
+//! Only the primary decides. A mark may also wait for a link or an acknowledgement; that is not
+//! stored here, but read from the mark when an operator asks.
 
 use tier_protocol::Veto;
 

@@ -1,10 +1,10 @@
 //! Which site each call belongs to: what other sites do with their calls, what operators ordered,
 //! and what that means for the calls that are held here.
 //!
-//! The gate keeps the orders and tells them with each status, to every replica. So a new primary
-//! goes on with them, and the one that was told of a change begins the work over many calls that
-//! it asks for. A call moves by the same step, whether it goes home or is sent away: it is
-//! handed to an engine at a boundary, put with the other site's epoch, and kept asleep here.
+//! The gate keeps the orders, and sends them to every replica with each status. So a new primary
+//! goes on with them, and a primary that learns of a change begins the bulk work that the change
+//! requires. A call moves in the same way whether it goes home or is sent away: it is handed to an
+//! engine at a boundary, put with the other site's epoch, and kept dormant here.
 //!
 //! ```text
 //!             wanted, at a boundary      put with its epoch        acknowledged

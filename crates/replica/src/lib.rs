@@ -1,8 +1,8 @@
 //! One replica of one partition of a site's state tier.
 //!
-//! A replica holds calls as opaque records: it locks them, hands them to engines when they are due
-//! or broken, and lets them cross to other sites. It never decodes a call, and it has no clock, no
-//! socket and no disk: see [`Replica::handle_input`].
+//! A replica holds calls as opaque records: it locks them, hands them to engines when a deadline is
+//! due or a lock broke, and lets them cross to other sites. It never decodes a call, and it has no
+//! clock, no socket and no disk: see [`Replica::handle_input`].
 //!
 //! [`Replica`] routes inputs. What happens to calls is in `partition`, who serves them in `view`,
 //! and how a new member gets them in `copies`. Each of these types owns its state:

@@ -1,4 +1,4 @@
-//! A map that is kept by number: when one more would exceed the bound, the oldest entry goes.
+//! A map with a bounded number of entries: when one more would exceed the bound, the oldest goes.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

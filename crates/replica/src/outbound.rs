@@ -1,5 +1,5 @@
-//! What has yet to cross to other sites: a mark for each call that a site does not have as it is
-//! held here, batches on their way, and sweeps for what went wrong all the same.
+//! What has yet to cross to other sites: a mark for each call whose newest state a site lacks, the
+//! batches on their way, and the sweeps that find lost copies.
 
 mod crossing;
 mod hints;

@@ -1,4 +1,4 @@
-//! A pacer: so many a second, in small bursts, without a clock of its own.
+//! A rate limiter: it allows a number of actions each second, in small bursts, and has no clock.
 
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
-//! The calls of one partition, with everything that follows them: what has yet to cross, which site
-//! they belong to, which records are in the database, which calls are in quarantine.
+//! The calls of one partition, with all that depends on them: what has yet to cross, which site
+//! they belong to, which records are in the database, and which calls are in quarantine.
 //!
-//! Each of these is a value that owns its state. What needs several of them at once is a step of
-//! the partition: the end of a lock is the one place where everything that waited for it is looked
-//! at again.
+//! Each of these is a value that owns its state. Work that needs several of them is a method of the
+//! partition. Whatever waited for a lock is taken up in one place, at the end of that lock.
 
 mod answers;
 mod bulk;

@@ -1,8 +1,9 @@
-//! The order and the pace in which a primary has watchers told.
+//! The order and the rate in which a primary hands watchers to engines, which notify them.
 //!
-//! A push is a cursor over the watchers of one resource, or over all. Pushes take turns to fill a
-//! short line, so a lamp does not wait behind a million boxes. A push first passes over the
-//! watchers that are in the database, so that a database which is away delays no other.
+//! A push is a cursor over the watchers of one resource, or over all watchers. Pushes take turns to
+//! fill a short queue, so one busy lamp does not wait behind a million set-top boxes. A push at
+//! first skips the watchers that are in the database, so that an unreachable database delays no
+//! other watcher.
 //!
 //! Nothing here is replicated: a new primary goes through all watchers once.
 

@@ -1,4 +1,4 @@
-//! Quarantine: a call that breaks turn after turn is set aside, ended once, and never crosses.
+//! Quarantine: a call whose turns fail repeatedly is set aside, is ended once, and never crosses.
 //!
 //! ```text
 //!          strike             strike, lock over            put
@@ -6,11 +6,11 @@
 //!     ▲                │                            │                 │
 //!     └── a later put ─┘          no put, or Delete └──► removed ◄────┘ two more strikes
 //! ```
-//! A strike is a turn that panicked, which its engine tells everybody of the view, or a lock whose
-//! engine's link broke before anything was put, which the primary sees and tells the others. Each
-//! lock counts once, so both may be told again. A put of a later lock is a healthy turn and ends
-//! the suspicion. This folder remembers strikes and what is set aside; what becomes of the call is
-//! in `partition::judge`.
+//! There are two kinds of strikes. An engine reports a turn that panicked to every replica of the
+//! view. The primary reports to the other replicas when an engine's link broke while it held a lock
+//! and had put nothing. Each lock counts once, so both reports may be repeated. A put under a later
+//! lock is a healthy turn, and ends the suspicion. This folder remembers the strikes and the calls
+//! that are set aside; `partition::judge` decides what becomes of a call.
 
 mod kept;
 mod suspects;

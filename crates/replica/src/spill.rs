@@ -1,5 +1,5 @@
-//! Long-lived state leaves memory: a record that is steady for long goes to the database, and what
-//! its call needs to be found, compared and woken in time stays here.
+//! Long-lived state leaves memory: a record that is steady for long goes to the database. Memory
+//! keeps only what is needed to find the call, to compare it, and to serve its deadline in time.
 //!
 //! ```text
 //!            rest                            fetch
@@ -7,13 +7,13 @@
 //!                    (primary)       ▲ "spilled"        │ a later rest writes no row
 //!                                followers, too         ▼ unless a put came
 //! ```
-//! - Only the primary writes rows, and it lets go of a record when the very stamp that it holds is
-//!   durable. Then it tells the others, who let go of the same stamp.
-//! - A put happens under a lock, so at the primary on a record that is back in memory; a follower's
-//!   spilled call is replaced by it. The row that is left is older than any stamp that is known,
-//!   and the next store replaces it. So a crash at any point leaves the newest put in memory, or in
-//!   the row that is asked for.
-//! - The database may be slow or away: what is in memory goes on, and stays there.
+//! - Only the primary writes rows. It drops a record from memory when exactly that stamp is
+//!   durable. Then it tells the followers, which drop the same stamp.
+//! - A put needs a lock, so the primary has fetched the record before it; at a follower the put
+//!   replaces the spilled call. The remaining row is older than every known stamp, and the next
+//!   store replaces it. So after a crash at any point, the newest put is in memory or in the row
+//!   that a replica would fetch.
+//! - While the database is slow or away, the calls in memory go on, and stay in memory.
 
 mod fetch;
 mod in_flight;

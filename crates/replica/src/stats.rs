@@ -1,6 +1,7 @@
-//! What a replica tells an operator: counts, calls at risk, progress, and one call's story.
+//! What a replica reports to an operator: counts, calls at risk, progress, and the details of one
+//! call.
 //!
-//! Plain values; the node turns them into metrics and admin answers.
+//! These are plain values; the node turns them into metrics and admin answers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Plain values that the parts of a replica hand to each other. Whatever else a part owns is its
-//! own: `cargo xtask tidy` lets no other file of this crate open a field to another folder.
+//! Plain values that the parts of a replica pass to each other. All other state is private to its
+//! part: `cargo xtask tidy` lets only this file and `context` open a field to another folder.
 
 use tier_protocol::{Cause, CopiedState};
 use vocab::{EngineId, Epoch, Instant, LockToken, SiteId, Stamp};

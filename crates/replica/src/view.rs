@@ -1,4 +1,4 @@
-//! Who serves the partition: what a replica believes of its view and of the others in it.
+//! Who serves the partition: what a replica believes about its view and the other replicas in it.
 //!
 //! ```text
 //!             read map          it names me not          my copy is complete
@@ -10,10 +10,10 @@
 //!                                                  ▲ may have happened ▼
 //!                                                  └────── Unsure ◄────┘
 //! ```
-//! While it decides a replica answers no engine: the view in which it would answer may be over. It
-//! reads the map first, and a store that falls silent makes it answer again, so that a store that
-//! is away mutes nobody. After a compare-and-set that may or may not have been carried out only
-//! another one, or a later map, brings certainty.
+//! While a change is being decided, the replica answers no engine, because its view may be over. It
+//! reads the site map before it proposes a change, and answers engines again if the coordination
+//! store falls silent. So a store that is away stops no replica. If a compare-and-set may or may
+//! not have been carried out, only another compare-and-set or a later map brings certainty.
 //!
 //! Safety rests on view numbers alone. Signs of life decide when a change is proposed, never
 //! whether it is safe.

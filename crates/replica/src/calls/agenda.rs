@@ -1,9 +1,9 @@
-//! What is to happen to calls without being asked for, and when.
+//! The times at which the replica has to act on a call by itself, such as at its deadline.
 //!
-//! One queue by time for each kind. A call is in each at most once, and carries its own places
-//! ([`Armed`]), so that moving it costs two tree operations. Whether a call that comes up may be
-//! handed to an engine is for the partition to say: a locked one is dropped here and armed again
-//! when its lock ends.
+//! Each kind of action has one queue, ordered by time. A call is in each queue at most once, and
+//! stores its own positions ([`Armed`]), so that moving it costs two tree operations. The partition
+//! decides whether a call that is due may be handed to an engine: a locked call is dropped from the
+//! queue, and enters it again when its lock ends.
 
 use std::collections::BTreeSet;
 

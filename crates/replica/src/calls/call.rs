@@ -1,5 +1,5 @@
-//! One call in memory, and where it stands. Other folders read it by its methods; only this folder
-//! changes it.
+//! One call in memory, and its state. Other folders read a call through its methods; only this
+//! folder changes it.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,5 +1,7 @@
-//! What each record that lives here counts as. Engines say it with each put; what an older engine
-//! has put is judged by its header.
+//! Counts the records that are active here by their phase, such as talking or ringing.
+//!
+//! An engine names the phase with each put. An older engine does not, so the phase of its records
+//! is derived from their headers.
 
 use tier_protocol::{Census, Phase, RecordHeader, Veto};
 

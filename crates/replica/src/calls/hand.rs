@@ -1,8 +1,8 @@
-//! When a call is to be handed to an engine that did not ask, and to which one.
+//! Decides when a call is handed to an engine that did not ask for it, and to which engine.
 //!
-//! Engines take turns. With no engine up, or with too many calls handed already, everything waits
-//! where it is; nothing is lost by waiting, as each reason is read from the call again when its
-//! time comes.
+//! Engines take turns. While no engine is up, or too many calls are handed already, the calls wait
+//! where they are. Waiting loses nothing, because the reason to hand a call is read from the call
+//! again when its time comes.
 
 use std::ops::Bound;
 

@@ -1,4 +1,5 @@
-//! Locks: one holder a call, waiters first come first served.
+//! The locks of calls: each call has one holder at a time, and waiters are served in order of
+//! arrival.
 //!
 //! ```text
 //!   free ──LockAndGet, or handed──► locked ──Unlock, Delete──────────► next waiter, or free

@@ -1,4 +1,4 @@
-//! What puts, removals and other sites' records make of a call.
+//! How a put, a removal or a record from another site changes a call in memory.
 
 use tier_protocol::{CopiedState, PutFlags, Record, RecordHeader, Refusal, Tombstone, Veto};
 use vocab::{CallKey, Epoch, Instant, SiteId, Stamp, Version};

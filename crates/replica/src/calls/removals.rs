@@ -1,10 +1,11 @@
-//! What is remembered of calls that are gone, so that what comes late of them is refused.
+//! Remembers removed calls, so that late messages about them are refused.
 //!
-//! Of calls that other sites may know a tombstone is kept. Of others it is enough to answer a
-//! repeated `Delete` alike, and to refuse a put of a broken lock that comes after it.
+//! A call that other sites may know leaves a tombstone. For any other call it is enough to give a
+//! repeated `Delete` the same answer, and to refuse a later put under a broken lock.
 //!
-//! A joiner copies the primary's calls by rising key while puts reach it too. Removals of calls
-//! whose page has yet to come are remembered until then, or an old copy would bring them back.
+//! A joiner copies the primary's calls in the order of their keys, while puts reach it too. It
+//! remembers the removal of a call until that call's page has come, because an old copy on the page
+//! would otherwise bring the call back.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
-//! What stays in memory of calls whose records are in the database: 80 bytes, and a place among
-//! those that are due.
+//! What stays in memory of a call whose record is in the database: 80 bytes, and an entry in the
+//! order of deadlines.
 //!
-//! Calls stand in one ordered map for each [`Place`], so that pages by key, by home and by origin
-//! need no sets of their own. There are as many places as there are pairs of other sites, and few
-//! of them are ever used.
+//! There is one ordered map of calls for each [`Place`], so that listing them by key, by home or by
+//! origin needs no further sets. Each pair of other sites is a possible place, but few places are
+//! ever used.
 
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::ops::Bound;

@@ -1,8 +1,8 @@
 //! Tombstones: removals that forbid every older record of their call.
 //!
-//! A record that was overtaken by its own removal can come late: out of a queue's redelivery, a
-//! refill, a sweep. It is refused as long as the tombstone is kept. Tombstones are kept by number,
-//! oldest out first, never by time: how late a batch can be depends on how long a link was down.
+//! A record can arrive after its own removal, from a queue's redelivery, a refill or a sweep. It is
+//! refused as long as the tombstone is kept. The number of tombstones is bounded, and the oldest
+//! goes first. They do not expire by time, because a batch can be as late as a link was down.
 
 use tier_protocol::Tombstone;
 use vocab::{CallKey, Stamp};

@@ -1,8 +1,9 @@
-//! The subscriptions of the partition by the resources that they watch, and the newest version that
-//! is known of each resource.
+//! The subscriptions of the partition by the resources that they watch, and the newest known
+//! version of each resource.
 //!
-//! Every member keeps this index from the headers that it holds, also while the records are in the
-//! database. Who is yet to be told is never stored: it is whoever has an older version than that.
+//! Every member derives this index from the headers that it holds, also while the records are in
+//! the database. No list of watchers that await a NOTIFY is stored: they are those whose version is
+//! older than the resource's.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

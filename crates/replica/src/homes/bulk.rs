@@ -1,9 +1,9 @@
-//! Paced work over many calls: waking a site's calls, forgetting them, marking, giving away.
+//! Paced work over many calls: waking a site's calls, forgetting them, marking them or giving them
+//! away.
 //!
-//! The state of each is a cursor over an ordered set, so it may be stopped and begun again at any
-//! time, and an order that is repeated while it runs changes nothing. Calls that come behind the
-//! cursor are taken up by the events that bring them. What is done to each call is in
-//! `partition::bulk`.
+//! Each kind of work is a cursor over an ordered set. So it can be stopped and begun again at any
+//! time, and an order that is repeated while it runs changes nothing. A call that arrives behind
+//! the cursor is dealt with on its arrival. `partition::bulk` has what is done to each call.
 
 use vocab::{CallKey, Instant, SiteId};
 

@@ -1,10 +1,11 @@
 //! Which silent sites are given up, so that their calls may wake here by their own deadlines.
 //!
-//! A site that is silent may be dead, or cut off while it goes on serving. Its calls' deadlines
-//! pass in both cases, and in the second it keeps them itself: woken here, each call would live
-//! twice. What tells the cases apart is where the messages go. A dead site's are routed here and
-//! wake its calls, as does an operator's order; of one that is only cut off, no more than strays
-//! come. The calls of applications need not wait for this count: see `routed`.
+//! A silent site may be dead, or it may be cut off and still serving. The deadlines of its calls
+//! pass in both cases. But a site that is cut off serves them itself, so each call that woke here
+//! would live twice. The route of SIP messages tells the cases apart. The messages of a dead site
+//! are routed here and wake its calls, as an operator's order does. Of a site that is only cut off,
+//! only stray messages arrive. So a site is given up when one in ten of its calls has woken here.
+//! The calls of applications need not wait for this count: see `routed`.
 //!
 //! ```text
 //!              silent                    one in ten woken here

@@ -1,4 +1,4 @@
-//! What operators ordered of the calls that live here or sleep here, and how far it is.
+//! The operators' orders about the active and dormant calls here, and the progress of each order.
 
 use std::collections::BTreeSet;
 

@@ -1,11 +1,13 @@
-//! Refill: calls of ours that another site holds dormant come back, paced, after a return.
+//! Refill: a site that has returned fetches its calls that another site holds dormant, at a limited
+//! rate.
 //!
-//! The list is keys only, bounded like the calls themselves. A call whose message comes before
-//! its turn is pulled by its engine; the refill then finds it and asks no more.
+//! The list of these calls holds only keys, and has the same bound as the calls themselves. If a
+//! SIP message of a call arrives before the refill reaches it, the engine pulls the call, and the
+//! refill skips it.
 //!
-//! A call that is in the other site's database takes two questions: the first one has it fetched
-//! there. So the second one does not wait for the end of a long list, by which time the call would
-//! be in the database again.
+//! A call that is in the other site's database takes two requests: the first one makes that site
+//! fetch it. The second one does not wait for the end of a long list, because the call would be in
+//! the database again by then.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Coming home: what a returning site asks here, and what this site fetches when it returns.
+//! The return of a site: what a returning site asks of this one, and what this site fetches when it
+//! returns itself.
 
 use tier_protocol::{KeysetEntry, KeysetKind, PullAnswer};
 use vocab::{CallKey, Epoch, Instant, SiteId};

@@ -1,8 +1,9 @@
 //! Dormant calls wake for their deadlines while their silent home is routed here.
 //!
-//! Each ping of a balancer says so anew, through every engine. So nobody keeps or withdraws a
-//! route: it counts for a moment after it was last heard. The calls take the way of an operator's
-//! order, at its pace, so new calls never wait behind many of them.
+//! Each ping of a balancer names the homes that are routed here, and every engine passes that on.
+//! So a route is never stored or withdrawn: it is valid for a moment after it was last reported.
+//! The calls wake as they do by an operator's order, at the same rate, so new calls never wait
+//! behind many of them.
 
 use std::time::Duration;
 

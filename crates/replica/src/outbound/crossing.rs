@@ -1,11 +1,11 @@
-//! Crossing: when a marked call has settled, what a batch holds, what an acknowledgement means.
+//! Crossing: when a marked call has settled, what a batch holds, and what an acknowledgement means.
 //!
 //! A call crosses when its newest put was at a boundary, nothing vetoed it, and nobody took its
-//! lock for the settle time. One that was at a boundary once and keeps being busy crosses all the
-//! same when the bound is reached. One whose requests come close upon each other is left alone for
-//! longer, up to a bound of its own. One that never was at a boundary does not cross: a site could
-//! not resume it. Only unlocked records cross, and not while their effects have yet to leave: the
-//! other site would take them for sent.
+//! lock for the settle time. A call that was at a boundary once and stays busy crosses anyway after
+//! a time limit. A call whose requests follow each other closely must settle for longer, up to a
+//! limit of its own. A call that never was at a boundary does not cross, because no other site
+//! could go on with it. A record crosses only when it is unlocked and its effects have left,
+//! because the other site assumes that they were sent.
 
 use tier_protocol::batch::{self, Entry};
 use tier_protocol::{PeerMessage, Record, Veto};

@@ -1,8 +1,8 @@
-//! Batches that the youngest member builds, as the primary asks it to.
+//! Batches that the youngest member builds at the primary's request.
 //!
-//! The primary alone decides what goes: it knows the locks, the marks and what is in doubt. With
-//! `Sender::Youngest` it leaves the reading, the compression and the way to the gate to the
-//! member that joined last, which works for nobody else.
+//! The primary alone decides what is sent, because it knows the locks, the marks and the puts in
+//! doubt. With `Sender::Youngest` it leaves reading, compressing and sending to the member that
+//! joined last, which has no other work.
 //!
 //! ```text
 //! primary                         youngest                     gate, other site
@@ -12,10 +12,11 @@
 //!   BatchStored ◄───────────────────────────────────────────────
 //! ```
 //!
-//! A stamp that the primary found unlocked is safe to send wherever it is held: every member has
-//! it, and its effects have left. What is held of another stamp is not sent: it may be in doubt.
-//! An acknowledgement counts once it is known what was in the batch. A youngest that is silent, or
-//! lacks what it is asked for, costs a delay: the primary builds the batches itself for a while.
+//! A record whose stamp the primary found unlocked is safe to send from any member: every member
+//! has it, and its effects have left. A record with another stamp is not sent, because it may be in
+//! doubt. The primary counts an acknowledgement only when it knows what the batch contained. If the
+//! youngest member is silent or lacks a record, the batch is only delayed: the primary builds the
+//! batches itself for a while.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Sweeps between sites: what the backup site keeps of the calls that live here is compared by
-//! digest, and what it has older, or not at all, crosses again.
+//! Sweeps between sites: the calls that are active here are compared by digest with their copies at
+//! the backup site. A call whose copy is older or missing crosses again.
 //!
 //! ```text
 //!   Idle ──interval over, ordered, wanted──► going through the slots ──► Idle
@@ -7,12 +7,12 @@
 //!   a slot:  Digest ──Same───────────────────────────────► done
 //!              └──Differs──► Calls, run by run ──Lacks──► marked, and done after the last
 //! ```
-//! Marks say what has yet to cross as long as nothing goes wrong; this finds what went wrong: a
-//! copy that was lost with a queue, or that was never made. Only calls without a mark are compared.
-//! Nothing is removed for being absent here: only a tombstone removes anything.
+//! Marks are enough as long as nothing goes wrong. A sweep finds a copy that was lost with a queue,
+//! or that was never made. Only calls without a mark are compared. A copy is never removed because
+//! its call is absent here: only a tombstone removes anything.
 //!
-//! It is slow by default, stops while the site does not answer and goes on where it was. An answer
-//! that does not come costs its slot until the next sweep.
+//! A sweep is slow by default. It stops while the other site does not answer, and then goes on
+//! where it was. A slot whose answer does not come is skipped until the next sweep.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What has yet to cross to one site: dirty marks, not a log.
+//! What has yet to cross to one site: a mark for each changed call, not a log of changes.
 //!
 //! ```text
 //!            put                lock ends            settled           batch built
@@ -8,12 +8,12 @@
 //!  (clean) ◄──────────────────────────── acknowledged, unless a newer put came ─────────┘
 //! ```
 //!
-//! A mark holds no record: the newest version is read when the batch is built, so a call is in a
-//! batch once, however often it changed, and a link that is down for hours costs one mark a call.
-//! A removal's mark holds the tombstone, which is the whole of it. The mark of a call whose record
-//! is in the database is `Away`; a few of them are fetched ahead of each batch, and `Busy` then.
-//! When a site has lost everything, every call is marked at once, `Behind`, and so many a second
-//! become `Busy`.
+//! A mark holds no record: the newest version is read when the batch is built. So a call is in a
+//! batch once, however often it changed, and a link that is down for hours costs one mark for each
+//! call. The mark of a removal holds the tombstone, which is all that crosses. The mark of a call
+//! whose record is in the database is `Away`; a few such calls are fetched ahead of each batch, and
+//! become `Busy`. When the other site has lost everything, every call is marked `Behind` at once,
+//! and these marks become `Busy` at a limited rate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -1,7 +1,7 @@
-//! Calls as one replica gives them to another: to a joiner page by page, to a member that was found
-//! to hold something else, and to everybody when the primary took something over by itself.
+//! How one replica copies calls to another: page by page to a joiner, to a member whose calls were
+//! found to differ, and to all members when the primary changed a call without an engine.
 //!
-//! Of two states of a call the newer stamp wins, and a removal wins over what is older.
+//! Of two states of a call the newer stamp wins, and a removal wins over every older state.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

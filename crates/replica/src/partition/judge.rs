@@ -1,8 +1,8 @@
-//! What becomes of a call that breaks its turns.
+//! What becomes of a call whose turns fail again and again.
 //!
-//! A condemned call is given to an engine once, to be ended, and to nobody else. A call that sleeps
-//! here for another site is not ended: it is removed without a tombstone, as its home may have a
-//! better version, which then lifts the quarantine.
+//! A condemned call is handed to an engine once, to be ended, and to no engine after that. A
+//! dormant call of another site is not ended, but removed without a tombstone: its home may have a
+//! better version, whose arrival lifts the quarantine.
 
 use tier_protocol::{Cause, PeerMessage, SetAside, Tombstone};
 use vocab::{CallKey, Stamp, Version};

@@ -1,10 +1,11 @@
-//! Puts and removals by this site's engines, at the primary and at those that follow it.
+//! Puts and removals by this site's engines, at the primary and at its followers.
 //!
-//! The primary checks the lock and the base. The others follow: it gives locks in order, so a newer
-//! token is a newer put, and no base has to be compared. A record that the primary never had gives
-//! way to the next put, or to a comparison. A follower keeps the lock of a put as a shadow, so that
-//! it knows, should it come to lead, whose turn is not over. Locks under which nothing was put are
-//! not known to it; a new primary's view voids them.
+//! The primary checks the lock, and the base: the record that the put was made from. Followers
+//! check no base, because the primary grants locks in order, so a higher lock token is a newer put.
+//! A record that only a follower stored is replaced by the next put, or by a comparison. A follower
+//! remembers the lock of each put (a *shadow*), so that it knows which turns are open if it becomes
+//! the primary. It does not know locks under which nothing was put; a new primary's view makes them
+//! void.
 
 use tier_protocol::{PutFlags, Record, Refusal, Reply, Tombstone};
 use vocab::{CallKey, EngineId, Stamp};

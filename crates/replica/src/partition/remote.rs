@@ -1,11 +1,12 @@
-//! Records and removals from other sites: what wins when two copies of a call meet.
+//! Records and removals from other sites: which of two copies of a call wins.
 //!
-//! The higher epoch wins, then the higher stamp of the same epoch; a tombstone counts as the
-//! newest version of its epoch. Applying anything twice, or late, changes nothing.
+//! The higher epoch wins, then the higher stamp of the same epoch; a tombstone counts as the newest
+//! version of its epoch. Applying anything twice, or late, changes nothing.
 //!
-//! Stamps of one epoch are made at its home and compare, with one exception: the version by which
-//! a call was given back was made by the giver, with a token of the giver's. If its home woke the
-//! call by itself meanwhile, as behind a cut, the two are unrelated, and the home's version counts.
+//! The stamps of one epoch can be compared because its home makes them all, with one exception: the
+//! site that gives a call back makes that version, with its own lock token. If the home woke the
+//! call by itself meanwhile, as it may behind a cut link, the two versions are unrelated, and the
+//! home's version wins.
 
 use std::time::Duration;
 

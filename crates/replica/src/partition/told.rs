@@ -1,4 +1,4 @@
-//! What a replica tells of its calls: numbers, lists, and the story of one call.
+//! What a replica reports about its calls: numbers, lists, and the details of one call.
 
 use tier_protocol::{Load, Record, SetAside, Share};
 use vocab::{CallKey, Instant};

@@ -1,4 +1,4 @@
-//! What is set aside, within bounds: the oldest goes first.
+//! The calls that are kept in quarantine. Their room is bounded, and the oldest goes first.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! Strikes against calls that are not in quarantine yet, or that never got as far as a record.
+//! Strikes against calls that are not in quarantine yet, or that never had a record.
 //!
-//! Kept beside the calls, as a call that breaks its engine before its first put has no record. The
-//! oldest goes first.
+//! The strikes are kept apart from the calls, because a call that breaks its engine before its
+//! first put has no record. When there are too many, the oldest goes first.
 
 use std::time::Duration;
 

@@ -1,12 +1,12 @@
 //! Fetches: spilled calls come back for a turn, a deadline, bulk work or a crossing.
 //!
-//! Turns wait with the fetch, in order, each for a bounded time; then they are answered `Busy`,
-//! and the row is still awaited if it was asked for. Whatever is not asked for by an engine begins
-//! only while no turn waits for room, so that a sweep does not stand before a message.
+//! Turns wait for the fetch in order, each for a bounded time. After that time a turn is answered
+//! `Busy`, but a row that was requested is still awaited. Fetches that no engine asked for begin
+//! only while no turn waits for room, so that a sweep does not delay a SIP message.
 //!
-//! A row that is newer than the stamp that is known here was written by a primary whose put was
-//! complete and whose lock had ended: it counts. One that is older, unreadable or not there is a
-//! call lost: it is counted, and the call ends as if it had never been here.
+//! A row that is newer than the stamp known here is valid: a primary wrote it after its put was
+//! complete and its lock had ended. If the row is older, unreadable or missing, the call is lost.
+//! The loss is counted, and the call ends as if it had never been here.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

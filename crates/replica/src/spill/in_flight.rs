@@ -1,4 +1,4 @@
-//! What the database was asked and has not answered yet, by call and by time.
+//! The requests that the database has not answered yet, by call and by time.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,7 +6,8 @@
 //!    ▲                             │ touched     │ fetched, and not put since            ▲
 //!    └─────────────────────────────┘             └───────────────────────────────────────┘
 //! ```
-//! A call is listed once, with a time at or before that of its rest: a turn costs nothing here.
+//! A call is listed once, at a time no later than the one at which it may leave. A turn does not
+//! move the entry, so it costs nothing here.
 //!
 //! Only the primary writes calls to the database, and tells the followers. A follower looks at each
 //! call 30 s later than the primary; if it still holds the record, it missed the message and asks.

@@ -1,12 +1,13 @@
-//! Rows that nobody needs any more: of calls that are gone, and of a partition's earlier life.
+//! Removes the rows that are not needed any more: those of ended calls, and those of a partition's
+//! earlier life.
 //!
-//! A row is removed when every replica of the view has said that it does not need it. The primary
-//! may know that a call is over before the others do; were the row removed at once, and the
-//! primary then lost, the next one would look for it in vain. While a call lives its row stays,
-//! however old: the next store replaces it.
+//! A row is removed when every replica of the view has confirmed that it does not need the row. The
+//! primary may know before the others that a call is over. If it removed the row at once and then
+//! died, the next primary would look for the row in vain. While a call lives its row stays, however
+//! old it is: the next store replaces it.
 //!
-//! What is not removed, as after a crash, does no harm: rows are asked for by stamp. It goes when
-//! the partition is founded anew, before the first row of the new life is written.
+//! A row that is left behind, as after a crash, does no harm, because rows are fetched by stamp. It
+//! is removed when the partition is founded anew, before the first row of the new life is written.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Records are counted as what their engines say, wherever they are, and only while they live here.
+//! Records are counted in the phase that their engines name, in memory or in the database, and only
+//! while they are active here.
 
 use tier_protocol::{Census, Phase, Veto};
 

@@ -1,4 +1,4 @@
-//! What a primary says of a call to another site, and who has to agree.
+//! A primary's answers to another site about a call, and which replicas must confirm them.
 
 use tier_protocol::{KeysetEntry, KeysetKind, PeerMessage, PullAnswer};
 

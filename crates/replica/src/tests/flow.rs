@@ -1,7 +1,7 @@
-//! Flows: text scripts in `flows/*.flow`, each with the replica's words under every line.
+//! Flows: text scripts in `flows/*.flow`, each with the replica's outputs under every line.
 //!
-//! A line at the margin is an input, the indented lines under it are what the replica said. To
-//! write the answers of a new flow, run the test with `UPDATE_FLOWS=1` and review the difference.
+//! A line at the margin is an input, and the indented lines under it are the outputs. To write the
+//! answers of a new flow, run the test with `UPDATE_FLOWS=1` and review the difference.
 //!
 //! ```text
 //! a lock k1 [begins]            a|b: an engine; k1: a call

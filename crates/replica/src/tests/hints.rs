@@ -1,4 +1,4 @@
-//! What is told, and counted, of the hint on a call's newest put.
+//! How the decision whether a call's newest put crosses is reported and counted.
 
 use tier_protocol::Veto;
 

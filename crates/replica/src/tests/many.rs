@@ -1,5 +1,5 @@
-//! Several replicas of one partition, wired by hand: a store that carries out what it is asked, and
-//! messages that arrive when a test says so.
+//! Several replicas of one partition, wired by hand: a coordination store that carries out every
+//! request, and messages that arrive when the test delivers them.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,4 +1,4 @@
-//! Orders about the map that wait, and what ends them.
+//! Orders about the site map that wait for the coordination store, and what ends them.
 
 use super::shared::{ME, Seated, map_of};
 use super::*;

@@ -1,5 +1,5 @@
-//! Calls that break their turns: counted, set aside, ended once, never crossed; of one replica and
-//! of three.
+//! Calls whose turns fail are counted, set aside and ended once, and never cross; with one replica
+//! and with three.
 
 mod members;
 

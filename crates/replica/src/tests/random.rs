@@ -1,8 +1,9 @@
-//! Random engines and sites against one replica; what must hold after every input.
+//! Random engines and sites against one replica, with rules that must hold after every input.
 //!
-//! The engines remember what they were told. At most one believes that it holds a call's newest
-//! token; what was stored is held until something newer is; when all quiets down nothing is
-//! locked, nobody waits, no effect is unreleased, and the other site has what is held here.
+//! The engines remember the replies that they got. At most one engine believes that it holds a
+//! call's newest lock token. A stored record is held until a newer one is stored. When all is
+//! quiet, no call is locked, no turn waits, every effect has left, and the other site has what is
+//! held here.
 
 use std::collections::{BTreeMap, BTreeSet};
 

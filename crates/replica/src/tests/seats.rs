@@ -1,4 +1,4 @@
-//! Who waits for a partition, as those see it who serve.
+//! How the members of a view watch the processes that wait for a partition.
 
 use super::shared::{Seated, map_of};
 use super::*;

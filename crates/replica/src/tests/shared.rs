@@ -1,5 +1,5 @@
-//! A replica that shares its partition: what it makes of maps, of others, and of a store that does
-//! not answer.
+//! A replica that shares its partition: how it reacts to site maps, to other replicas, and to a
+//! coordination store that does not answer.
 
 use tier_protocol::{CopiedRun, PeerMessage, SiteMap};
 

@@ -1,4 +1,4 @@
-//! Several replicas and one database: who lets go of what, and who can have it back.
+//! Several replicas and one database: which replica drops a record, and which can fetch it again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,8 +1,8 @@
-//! Random turns, a database that fails at any point, messages that are lost, primaries that are
-//! lost: the newest acknowledged put of a call is in memory, or in the row that would be asked for.
+//! With random turns, a database that fails at any point, lost messages and lost primaries, the
+//! newest acknowledged put of a call is in memory, or in the row that a replica would fetch.
 //!
-//! Looked at after every step, and of every replica of the view. What an engine is granted is never
-//! older than what any engine was told is stored.
+//! The test checks that after every step, at every replica of the view. A record that an engine is
+//! granted is never older than one that was acknowledged to any engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,7 @@
-//! Three sites, each with a backup site of its own: which site has what, after whom.
+//! Three sites, each with a backup site of its own: which site holds which call as calls move.
 //!
-//! What one site's replica publishes is applied at the other, as engines do, and acknowledged.
+//! The test applies each batch of one site's replica at the other site, as engines do, and
+//! acknowledges it.
 
 use super::steering::steer;
 use super::*;

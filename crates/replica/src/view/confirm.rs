@@ -1,10 +1,10 @@
-//! Answers to other sites that count only when everybody else of the view has confirmed the view.
+//! Holds back answers to other sites until all other replicas of the view have confirmed the view.
 //!
-//! A primary that was voted out and has not heard of it would answer of a call that lives here that
-//! there is none, or hand out a copy that has been woken since. Its answer waits, as an engine's
-//! does that finds no call, until each of the others has told that the view is still theirs. One
-//! that is not confirmed in time is "ask later". What the gate has to be certain of it asks here,
-//! too.
+//! A primary may have been removed without knowing it. It could then deny a call that lives at this
+//! site, or hand out a copy that has been woken since. So its answer waits until each other replica
+//! has confirmed that the view is still valid, as an engine's answer does when it finds no call. An
+//! answer that is not confirmed in time becomes "ask later". The gate has its own messages
+//! confirmed here, too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! What an operator ordered of the site's map, and what ends an order before it is carried out.
+//! An operator's orders about the site map, and what ends an order before it is carried out.
 //!
-//! An order waits while the coordination store is away, and what it was given for may change
-//! meanwhile. To begin a partition anew loses its calls: that order ends with the view that it was
-//! given for, and with the first sign of life of a member of it.
+//! An order waits while the coordination store is away, and its reason may vanish meanwhile.
+//! Beginning a partition anew loses its calls. So that order ends when the view that it was given
+//! for ends, or when a member of that view shows a sign of life.
 
 use vocab::{ReplicaId, ViewNumber};
 

@@ -1,12 +1,13 @@
-//! Seats on the map whose replicas serve in no view: who waits, and is listened to for that.
+//! Watches the processes that have a seat on the site map but serve in no view.
 //!
 //! A waiting process belongs to no view, so nobody would notice its death. The members of one view
-//! ping it, and free its seat when it is silent for long. One that lives after all takes its seat
-//! again.
+//! ping it, and free its seat when it is silent for long. A process that lives after all takes its
+//! seat again.
 //!
-//! A process that starts takes a seat under its own name for an earlier life of its own, and puts
-//! it out of its view. Where that seat is at another address it listens first: if the other
-//! lives, two processes have one name, and the one that serves must not suffer for it.
+//! A starting process may find a seat with its own name. It assumes that the seat is from its
+//! earlier life, and removes that replica from its view. If the seat has another address, the
+//! process first waits for signs of life from there: two processes may have one name, and the one
+//! that serves must not be removed.
 
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
-//! What a spilled call takes in memory: of the process, as the kernel counts it, so that the slack
-//! of trees and of the allocator is in it.
+//! The memory that a spilled call takes. The test reads the kernel's count for the process, so that
+//! the slack of trees and of the allocator is included.
 //!
-//! A member is told of calls that its primary has spilled, in the order of their keys, as a copy
-//! and a comparison tell them, and in no order. The first is the worst for a tree: it leaves its
-//! leaves half full. Every call has a deadline.
+//! A member learns of calls that its primary has spilled: once in the order of their keys, as from
+//! a copy or a comparison, and once in no order. The first is the worst case for a tree, because it
+//! leaves the leaves half full. Every call has a deadline.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
-//! Replica and gate of two sites, joined: what neither can show alone.
+//! The replicas and gates of two sites together, for behaviour that neither can show alone.
 //!
-//! A site dies and its calls go on at the other; it returns, learns where its calls are, and gets
-//! them back. Random crashes, cuts and messages must heal: every call that lives is active at
-//! exactly one site and asleep, in the same version, at the other.
+//! A site dies and its calls go on at the other site; it returns, learns where its calls are, and
+//! gets them back. After random crashes, cuts and messages, every living call must be active at
+//! exactly one site, and dormant in the same version at the other.
 
 #[path = "../../src/tests/rng.rs"]
 mod rng;

@@ -1,5 +1,5 @@
-//! An engine as a site sees it: it does what an engine does with a call that it is given, without
-//! looking into it.
+//! A scripted engine: it sends the commands that a real engine sends for a call, but never looks
+//! into the record.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

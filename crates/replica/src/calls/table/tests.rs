@@ -1,4 +1,4 @@
-//! What is kept of a call is found again, in every order that is asked for.
+//! The entry of a spilled call is found again in each order in which calls are listed.
 
 use tier_protocol::CopiedState;
 use vocab::{LockToken, Version, ViewNumber};

@@ -1,4 +1,5 @@
-//! Spilled calls and other sites: what has yet to cross, what sleeps here, what comes over.
+//! Spilled calls and other sites: calls that have yet to cross, dormant calls, and arriving
+//! records.
 
 use super::*;
 use crate::stats::BulkKind;

@@ -1,4 +1,4 @@
-//! Lives of a map, change by change.
+//! Sequences of changes to a site map, checked change by change.
 
 mod protocol_model;
 

@@ -1,17 +1,17 @@
-//! The protocol of the state tier, small enough to look at every run of it.
+//! A model of the state tier's protocol, small enough to check every run of it.
 //!
-//! One call, two engines, three replicas, and views that change by compare-and-set: replicas join,
-//! are removed, rightly or not, die and come back; engines die; leases end too early. The checker
-//! visits every state and holds the properties against each; rules left out show that it would
-//! find one that is missing.
+//! It has one call, two engines, three replicas, and views that change by compare-and-set. Replicas
+//! join, are removed rightly or wrongly, die and come back; engines die; leases end too early. The
+//! checker visits every state and checks the properties in each. Runs with a rule left out show
+//! that it would notice a missing rule.
 //!
-//! A pause needs no action of its own: whoever is paused takes no step for a while, which every
-//! order of the steps contains, and anybody may take it for dead meanwhile. An answer on its way
-//! needs none either: an engine that acts late is the same. What an engine says waits on its link,
-//! in order; links overtake each other.
+//! A pause needs no action of its own: a paused process takes no step for a while, which some order
+//! of the steps already covers, and any other process may take it for dead meanwhile. A delayed
+//! answer needs no action either, because it equals an engine that acts late. An engine's messages
+//! wait on its link, in order; links overtake each other.
 //!
 //! The views change by the functions of production. All else is a model of the rules, not of the
-//! code: batches, timers and other sites are not in it. `REHOME_TEST_SIZE=full` looks at the larger
+//! code: batches, timers and other sites are not in it. `REHOME_TEST_SIZE=full` checks the larger
 //! scenarios too.
 
 mod engine;

@@ -1,6 +1,6 @@
-//! What is said in the model: tokens, copies of the record, and the messages on their way.
+//! The values of the model: lock tokens, copies of the record, and the messages on their way.
 //!
-//! Everything is a small number: a run of the checker keeps millions of these.
+//! Everything is a small number, because a run of the checker keeps millions of these.
 
 use std::fmt;
 

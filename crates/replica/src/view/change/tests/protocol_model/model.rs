@@ -1,8 +1,8 @@
 //! The state of the whole model, its actions, and the faults that it allows.
 //!
-//! What a replica answers reaches the engine at once: an answer only sets a mark there, and what
-//! the engine does about its marks is an action of its own, which may come at any later time. A
-//! slow answer is thus a slow engine. What an engine says waits on its link.
+//! A replica's answer reaches the engine at once, but only sets a flag there. The engine reacts to
+//! its flags in an action of its own, which may come at any later time. So a slow answer is
+//! modelled as a slow engine. An engine's messages wait on its link.
 
 use stateright::{Model, Property};
 

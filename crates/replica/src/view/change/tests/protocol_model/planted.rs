@@ -1,4 +1,4 @@
-//! Rules left out, one by one: the checker finds what each is there for.
+//! Leaves out the rules one by one: the checker must find the fault that each rule prevents.
 
 use stateright::{Checker, HasDiscoveries, Model};
 

@@ -1,4 +1,5 @@
-//! What every reachable state must keep, and what some state must show for the rest to mean much.
+//! The properties that every reachable state must have, and those that at least one state must
+//! have, to prove that the model reaches the interesting cases.
 
 use stateright::{Model, Property};
 
