@@ -4,8 +4,9 @@
 //! 0    1         2          10           18
 //! kind|transport|connection|site or mark|length|name|length|ours
 //! ```
-//! These *words* follow the header of an [edge frame](crate::edge_frame), whose address is the
-//! peer's. Its MAC covers them, so nobody else can name a connection. The message follows them.
+//! These fields (`words` in the code) follow the header of an [edge frame](crate::edge_frame),
+//! whose address is the peer's. That header's MAC covers them, so nobody else can name a
+//! connection. The SIP message follows them.
 
 use std::net::SocketAddr;
 

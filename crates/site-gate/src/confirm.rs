@@ -1,18 +1,19 @@
-//! What a gatekeeper says only when it is certain that it still is the gatekeeper.
+//! Holds back messages that only the current gatekeeper may send, until that role is confirmed.
 //!
-//! Whoever keeps the gate hears late that another one does by now, and what is on the queue then is
-//! known to the other one only in a while. A batch that is acknowledged in between is no longer
-//! marked at its home, and should that die, an older copy could wake here. So could one of a call
-//! that is denied meanwhile. Therefore the gatekeeper has its replica ask the others of its view
-//! first: nobody else keeps the gate as long as the view is theirs.
+//! A gatekeeper may have been replaced without knowing it, and its successor may not have read the
+//! whole queue yet. If the old gatekeeper acknowledged a batch then, the sender would remove its
+//! marks; should the sender die, an older copy could wake here. The same could happen to a call
+//! whose existence it denied. So the gatekeeper first has its replica ask the other replicas of the
+//! view: no other process can be the gatekeeper while that view is valid.
 //!
 //! ```text
 //!   said ─► Waiting ──nothing is asked──► Asked ──confirmed──► told
 //!              ▲                             │
 //!              └──── not confirmed: again ───┴── for too long: refused, or to be asked later
 //! ```
-//! One question is open at a time, and its answer covers all that was said before it was asked: a
-//! gate under load asks no more often than one that is not. A site of one process asks nobody.
+//! One question is open at a time, and its answer covers all messages that waited when it was
+//! asked. So a gate under load asks no more often than an idle one. A site of one process asks
+//! nobody.
 
 use std::time::Duration;
 

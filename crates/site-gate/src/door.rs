@@ -1,6 +1,6 @@
-//! The gate's one door: what goes in, what comes out.
+//! The inputs and outputs of the gate.
 //!
-//! The same drain rule as the replica's door: after each `handle_input`, `poll_output` until
+//! As with a replica, the caller drains `poll_output` after each `handle_input`, until it returns
 //! [`GateOutput::WakeAt`].
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,5 @@
-//! Who keeps the gate of a site of several processes, and what its map says of the site's lives.
+//! Opens and closes the gate in a site of several processes, as the site map says, and reads the
+//! site's life from that map.
 //!
 //! ```text
 //!            the map names this process's replica
@@ -6,15 +7,15 @@
 //!          ◄───────────────────────────────────────
 //!            it names another, or none
 //! ```
-//! Two processes may take themselves for the gatekeeper for a moment, as maps travel. That is
-//! harmless: a batch may be stored or applied twice, a question asked twice. What could lose a
-//! call, the message that it is nowhere, or that a batch is safe, waits until the replicas have
-//! confirmed it (`confirm`, `confirmed`).
+//! For a moment two processes may both believe that they are the gatekeeper, because maps take time
+//! to arrive. That is harmless: a batch may be stored or applied twice, or a question asked twice.
+//! Two messages could lose a call: that a call exists nowhere, and that a batch is stored. They
+//! wait until the replicas have confirmed the view (`confirm`).
 //!
-//! The site starts anew, for other sites, with each partition that begins without calls: its start
-//! is one more than its newest life. A gate that opens before the other sites have said what they
-//! hold of that life is returning; one that is open already goes on serving, and tells nobody
-//! meanwhile that a call does not exist.
+//! Whenever a partition begins without calls, other sites see a new start of this site: its start
+//! count is its newest life plus one. A gate that opens before the other sites have reported which
+//! calls they hold for that life is returning. A gate that is open already goes on serving, but
+//! denies no call until they have reported.
 
 use std::collections::BTreeSet;
 

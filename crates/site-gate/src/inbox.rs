@@ -1,4 +1,5 @@
-//! The inbound queue: durable, bounded, at least once, each batch with one engine at a time.
+//! The inbound queue: it is durable and bounded, and offers each batch at least once, to one engine
+//! at a time.
 //!
 //! ```text
 //!   Batch ─► Writing ──on disk, acknowledged──► Waiting ──offered──► WithEngine ──done──► gone
@@ -6,8 +7,9 @@
 //!               └──disk failed: refused            └──deferred, link ───┘  └──poison──► aside
 //!                                                     down, lease over
 //! ```
-//! The disk is behind the door; this is the order of its rows. Doing a batch twice is harmless, so
-//! a batch that was offered again counts as done by whoever says so first.
+//! The node writes the disk; this file keeps the order and the state of the batches. Applying a
+//! batch twice is harmless, so a batch that was offered again is done when the first engine reports
+//! it done.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

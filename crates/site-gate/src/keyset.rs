@@ -1,10 +1,10 @@
 //! The keyset: which of a returning site's calls other sites hold.
 //!
-//! A site that starts again holds nothing. Before it serves it asks every other site for the keys
-//! that it may miss, page by page, and deals them to its partitions. It serves when it has all of
-//! them, or when it waited long enough for a site that stays silent; that site's keyset is fetched
-//! when it answers after all, and until then nobody is told that a call does not exist. The other
-//! half is the answer to a site that asks: the partitions' pages, merged by rising key.
+//! A site that starts again holds no calls. Before it serves, it asks every other site for the keys
+//! that it may lack, page by page, and distributes them to its partitions. It serves when it has
+//! all keys, or when it has waited long enough for a silent site. That site's keyset is fetched
+//! when it answers after all, and until then the gate denies no call. This file also answers a site
+//! that asks: it merges the pages of the partitions in the order of their keys.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

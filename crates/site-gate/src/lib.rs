@@ -1,4 +1,4 @@
-//! The gate: one site's door to other sites.
+//! The gate: the part of a site that speaks with other sites.
 //!
 //! It keeps the order of the durable inbound queue, knows which sites answer, asks other sites for
 //! calls, and passes forwarded messages on. It never decodes a record, and it holds no call.
@@ -7,9 +7,9 @@
 //!   start 1, no peers ───────────────────────────────► Serving
 //!   start 2.. ──► Returning ──keyset of every peer fetched, or waited for long enough──► Serving
 //! ```
-//! A site of several processes has one gate at a time: its map says whose. In the others it is
-//! closed, and it opens with nothing: what has to outlive it is on the queue, in the replicas and
-//! on the map.
+//! In a site of several processes, the gate is open in the one process that the site map names, and
+//! closed in the others. A gate opens empty: all that must outlive it is on the queue, in the
+//! replicas and on the map.
 
 // A new state or input must break every place that has to think about it; tests may look for one.
 #![cfg_attr(not(test), deny(clippy::wildcard_enum_match_arm))]

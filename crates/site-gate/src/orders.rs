@@ -1,9 +1,9 @@
-//! Standing orders: what an operator orders of the calls that are kept for one other site, or sent
+//! Standing orders: an operator's orders about the calls that are kept for one other site, or sent
 //! to it.
 //!
-//! Such an order is part of the steering, which every replica is told, as long as it stands: a
-//! primary that begins, and a new gatekeeper, find it there. The gate drops it when every partition
-//! has told that it has carried the order out.
+//! While such an order stands, it is part of the steering, which the gate sends to every replica.
+//! So a new primary and a new gatekeeper find it there. The gate drops the order when every
+//! partition has reported that it has carried the order out.
 //!
 //! ```text
 //!            ordered                   told by every partition, of this very order

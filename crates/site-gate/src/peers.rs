@@ -1,7 +1,7 @@
-//! The other sites: links, greetings, and who answers.
+//! The other sites: their links, their greetings, and which of them answer.
 //!
-//! A site answers while its link is up, it greeted, and it said anything at all within
-//! `silent_after`. A broken link ends that at once; a site that is merely slow gets the time.
+//! A site *answers* while its link is up, it has greeted, and any message of it arrived within
+//! `silent_after`. A broken link ends that at once; a site that is merely slow gets the whole time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

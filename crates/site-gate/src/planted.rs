@@ -1,4 +1,4 @@
-//! Bugs that only the simulator puts back, to prove that it finds them. Nothing else sets one.
+//! Bugs that the simulator switches on to prove that it finds them. No other code switches one on.
 
 /// A bug in a gate.
 #[doc(hidden)]

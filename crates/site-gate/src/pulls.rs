@@ -1,11 +1,11 @@
-//! Pulls: one question to every site that answers, the best of their answers back.
+//! Pulls: the gate asks every answering site for one call, and returns the best answer.
 //!
-//! The answer with the higher epoch is the better one, as when two copies meet; at the same epoch
-//! a record is better than a place. A silent site counts as "no such call", which is only believed
-//! once this site has every keyset and what lay on its queue is applied. One that is merely slow,
-//! or whose link has just broken, does not count: the question is asked again.
+//! The answer with the higher epoch is better, as when two copies meet. At the same epoch, a record
+//! is better than an answer that only names the call's site. A silent site counts as "no such
+//! call", but only once this site has every keyset and has applied what lay on its queue. A site
+//! that is merely slow, or whose link has just broken, does not count so: it is asked again.
 //!
-//! Who only wants to read a call asks the same sites, and gets a copy of the newest record of all.
+//! A request that only reads a call goes to the same sites, and gets a copy of the newest record.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};

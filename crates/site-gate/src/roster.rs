@@ -1,4 +1,5 @@
-//! The engines whose links are up, taken in turn, and what each of them reads.
+//! The engines whose links are up, which get work in turn, and the dictionary and schema that each
+//! of them can read.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

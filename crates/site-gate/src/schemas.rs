@@ -1,8 +1,8 @@
 //! Which schema of records may be written: the newest one that all engines of all sites read.
 //!
-//! A site that is silent counts as it last spoke, and so does this one while it has no engine. A
-//! site that was never heard holds nothing back. So neither a start nor a disaster switches
-//! anything off. The node keeps what is known over restarts.
+//! A silent site counts with the schema that it last reported, and so does this site while it has
+//! no engine. A site that has never reported does not count. So neither a start nor the loss of a
+//! site switches a feature off. The node keeps these numbers over restarts.
 
 use std::collections::BTreeMap;
 

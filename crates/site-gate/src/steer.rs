@@ -1,8 +1,9 @@
-//! Steering: an operator's order about where the site's calls go.
+//! Steering: an operator's orders about where the site's calls go.
 //!
-//! It is kept here and told to every replica with the status of the sites, so that a new primary
-//! goes on with it. Closed gates of the site's other processes take note of what their replicas
-//! were told: one that opens goes on with that. A site that starts anew has forgotten it.
+//! The gate keeps the steering, and sends it to every replica with the status of the sites, so that
+//! a new primary goes on with it. The closed gates in the site's other processes remember what
+//! their replicas received, so a new gatekeeper goes on with it too. A site that starts anew has
+//! forgotten its steering.
 //!
 //! ```text
 //!                       pause                         abort

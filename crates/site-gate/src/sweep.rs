@@ -1,8 +1,8 @@
-//! Messages of sweeps on their way between partitions of two sites, slot by slot.
+//! Carries the messages of sweeps between the partitions of two sites, slot by slot.
 //!
-//! A slot is the same at both sites, whatever partition has it. Nothing is kept here: a message
-//! that is lost is said again by the home. Sites of before do not know these messages and are not
-//! told any.
+//! A slot is the same at both sites, whichever partition has it. Nothing is kept here: the home
+//! repeats the comparison if a message is lost. A site whose greeting does not name sweeps is sent
+//! none of these messages.
 
 use std::time::Duration;
 

@@ -5,9 +5,9 @@
 //! other, each behind its length. The content of the method with a dictionary begins with the
 //! dictionary's number (2 bytes).
 //!
-//! Similar records lie side by side in one zstd frame; the dictionary has what they have in common
-//! with those of other batches, which is most of a small batch. A batch is written with a
-//! dictionary that its receiver said it reads, and without one when nothing was said.
+//! Similar records lie side by side in one zstd frame. The dictionary has what they share with the
+//! records of other batches, which is most of a small batch. A batch is written with a dictionary
+//! that its receiver has announced, and without one if the receiver has announced none.
 //!
 //! The checksum finds damage on a disk or a link; it does not authenticate anybody.
 

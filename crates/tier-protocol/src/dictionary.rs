@@ -1,8 +1,9 @@
 //! The dictionaries that batches are compressed with.
 //!
-//! Each is a file under `dictionary/`, shipped in the program and named by its number, from 1. A
-//! file that is there is never changed: batches that were written with it lie on disks and cross
-//! between versions. A later one gets the next number; who reads a dictionary reads all before it.
+//! Each is a file under `dictionary/`, shipped in the program and named by its number, from 1. An
+//! existing file is never changed, because batches that were written with it lie on disks and cross
+//! between versions. A new dictionary gets the next number, and a program that has one dictionary
+//! also has all earlier ones.
 
 use std::io;
 use std::sync::LazyLock;

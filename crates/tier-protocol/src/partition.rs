@@ -1,7 +1,7 @@
 //! The messages between a site's gate and the replicas of its partitions.
 //!
-//! Where one process has the site's only replica they go by function call; else from the process
-//! that keeps the gate to the others, and back.
+//! If one process has the site's only replica, they are passed by function call. Otherwise they
+//! travel between the gatekeeper and the other state processes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! The messages between replicas of one partition: signs of life, copies for a joiner, comparison.
 //!
-//! All but the signs of life and the news of a map carry the view in which they are said; a replica
-//! that is in another drops them, and they are asked again.
+//! All but the signs of life and the news of a map carry the sender's view. A replica that is in
+//! another view drops them, and the sender asks again.
 
 use std::time::Duration;
 

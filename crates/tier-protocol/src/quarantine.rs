@@ -1,7 +1,7 @@
-//! What is kept of a call, or of a record of another site, that breaks whoever works it.
+//! What is kept of a call, or of another site's record, on which engines fail.
 //!
-//! Sections and messages are bytes here as everywhere in the tier: they are set aside so that
-//! somebody may look at them, and are decoded by nobody else.
+//! Sections and SIP messages are plain bytes here, as everywhere in the state tier. They are kept
+//! only so that an operator can inspect them.
 
 use std::time::Duration;
 

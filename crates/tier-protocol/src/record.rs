@@ -1,4 +1,4 @@
-//! A call's encoded state behind a header that every room may read.
+//! A record: a call's encoded state, behind a header that every crate may read.
 
 use std::time::Duration;
 

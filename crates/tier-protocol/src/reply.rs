@@ -1,4 +1,4 @@
-//! What a replica says to an engine. Expected refusals are words, not errors.
+//! The replies of a replica to an engine. An expected refusal is a reply, not an error.
 
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, ViewNumber};
 use wire::{List, Parts, element, message};

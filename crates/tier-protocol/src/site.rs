@@ -1,7 +1,8 @@
 //! The messages between sites, and between an engine and its own site's gate.
 //!
-//! The **gate** is a site's door to other sites. It keeps the inbound queue, knows which sites
-//! are alive, and moves forwarded messages and pulls; it never decodes a record.
+//! The **gate** is the part of a site that speaks with other sites. It keeps the inbound queue,
+//! knows which sites are alive, and carries forwarded messages and pulls; it never decodes a
+//! record.
 
 use std::net::SocketAddr;
 

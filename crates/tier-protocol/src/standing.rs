@@ -1,4 +1,4 @@
-//! What an operator's order changes of the orders that stand.
+//! How an operator's order changes the standing orders.
 
 use crate::partition::{SiteOrder, Standing};
 

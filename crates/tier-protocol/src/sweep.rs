@@ -1,5 +1,5 @@
-//! The messages of a sweep: a site compares, hash slot by hash slot, what another one keeps of its
-//! calls, and has cross again what is missing there.
+//! The messages of a sweep: a site compares its calls with their copies at the backup site, slot by
+//! slot, and sends again what is missing there.
 //!
 //! ```text
 //!   home                                              the site that keeps copies
@@ -8,8 +8,8 @@
 //!    │  Calls: the calls of the slot, run by run ─────────►  │
 //!    │  ◄──────────── Lacks: those that it has older, or not │
 //! ```
-//! Slots are the same at all sites, whatever partitions they are mapped to. What the other site
-//! has beyond is not spoken of: absence never deletes anything.
+//! Slots are the same at all sites, whichever partitions they are mapped to. Calls that only the
+//! backup site has are not reported, because absence never deletes anything.
 
 use std::hash::Hasher;
 

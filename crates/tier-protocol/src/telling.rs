@@ -2,7 +2,7 @@
 //! back.
 //!
 //! Both travel in a field of a forwarded message whose SIP bytes are empty. A release that does not
-//! know the field passes over it, and takes what is left for a keep-alive.
+//! know the field skips it, and takes the empty message for a keep-alive.
 
 use bytes::Bytes;
 use vocab::EngineId;

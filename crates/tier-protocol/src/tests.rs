@@ -1,4 +1,5 @@
-//! Any value of each message; records on their own, and how far hostile lists can blow up.
+//! Tests with arbitrary values of each message, with single records, and of how much memory a
+//! hostile list can take.
 
 use bytes::{Bytes, BytesMut};
 use proptest::collection::vec;

@@ -1,4 +1,5 @@
-//! A link that flaps flaps no site, one observer kills none, and a death is acted upon once.
+//! A flapping link does not make a site's state flap, one observer cannot declare a site dead, and
+//! a death is acted upon once.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Whom a probe reaches, who may aim, and what counts as an answer.
+//! Which site a probe reaches, who may choose that site, and what counts as an answer.
 
 use super::*;
 

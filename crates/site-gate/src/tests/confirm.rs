@@ -1,4 +1,5 @@
-//! What a gate of several processes says only as long as it is this process's to keep.
+//! Messages that a gate sends only after the replicas have confirmed that its process is still the
+//! gatekeeper.
 
 use super::gatekeeper::{ME, OTHER, map, shared};
 use super::*;

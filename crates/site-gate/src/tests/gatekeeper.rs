@@ -1,4 +1,4 @@
-//! The gate of a site of several processes: whose it is, and what a new gatekeeper knows.
+//! Which of a site's processes is the gatekeeper, and what a new gatekeeper knows.
 
 use tier_protocol::{PartitionView, Seat, SiteMap, SiteOrder, SlotSet, Steering};
 use vocab::ReplicaId;

@@ -1,4 +1,4 @@
-//! An operator steers: what other sites and the partitions hear, and who goes on with it.
+//! An operator's steering reaches other sites and the partitions, and outlives a gatekeeper.
 
 use tier_protocol::{
     PartitionView, Progress, Return, Seat, SiteMap, SiteOrder, Standing, Steering,

@@ -1,4 +1,4 @@
-//! What is kept is bounded, whatever was said.
+//! What is kept in quarantine is bounded, whatever an engine reports.
 
 use super::*;
 

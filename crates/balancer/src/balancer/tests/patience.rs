@@ -1,4 +1,5 @@
-//! A balancer that cannot know yet refuses nothing, and a new route is found without a repetition.
+//! A balancer that does not know its engines' health yet refuses nothing, and a datagram follows a
+//! new route without a retransmission.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Regions under orders, deaths and changes.
+//! How regions route under operators' orders, when sites die, and when the regions change.
 
 use super::*;
 use crate::{Detour, Pattern};

@@ -1,8 +1,8 @@
 //! The bytes of every message of version 1, kept for ever: `golden/v1/*.txt`, one message a line.
 //!
-//! Set `WRITE_GOLDEN=1` to write lines for messages that have none; a line that is there is never
-//! changed, as nodes of that version exist. When a message is written in another way from now on,
-//! its line moves to `older.txt`: it is read as ever.
+//! Set `WRITE_GOLDEN=1` to write lines for messages that have none. An existing line is never
+//! changed, because nodes of that version exist. When a message gets another encoding, its line
+//! moves to `older.txt`, and must still be readable.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
