@@ -1,4 +1,4 @@
-//! What happens next, ordered by time and then by order of making.
+//! The coming events, ordered by time and then by the order in which they were added.
 
 use std::collections::BTreeMap;
 

@@ -1,10 +1,10 @@
-//! One party of one simulated call: a SIP user agent of RFC 3261 as small as a caller or a callee
-//! can be.
+//! One party of one simulated call: the smallest SIP user agent of RFC 3261 that can call or be
+//! called.
 //!
-//! It writes its messages itself and only reads with `sip-message`, so that a mistake in our
-//! printer does not hide. It retransmits as RFC 3261 §17 asks over UDP and remembers what it was
-//! told: the oracle reads its [`Facts`]. It has no session timer of its own: refreshes are the
-//! site's.
+//! It writes its messages itself and only reads with `sip-message`, so that a mistake in Rehome's
+//! printer cannot hide. It retransmits as RFC 3261 §17 asks over UDP, and remembers what it
+//! received: the invariants read its [`Facts`]. It has no session timer of its own; the site sends
+//! the refreshes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -1,7 +1,8 @@
-//! The clock of one process: monotonic, its own, and at times too fast.
+//! The clock of one process: it is monotonic, belongs to that process alone, and at times runs too
+//! fast.
 //!
-//! No two processes count from the same moment. What a core takes for a moment of its own and
-//! gives to another would be hours off, and every invariant would tell.
+//! No two processes count from the same moment. So if a core passed one of its instants to another
+//! process, the instant would be hours off, and the invariants would notice.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The coordination store as replicas meet it: one document, compare-and-set, and silence.
+//! The simulated coordination store: one document that changes by compare-and-set. At times the
+//! store does not answer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! The database of long-lived call state as replicas meet it: one for the site, one row a key, and
-//! at times slow, away, or unwilling.
+//! The simulated database of long-lived call state: one for each site, with one row for each key.
+//! At times it is slow or away, or refuses requests.
 //!
-//! What it keeps to is written at the messages themselves, in `replica`. It outlives every replica.
-//! An ask whose process is dead by the time it arrives may be carried out all the same.
+//! Its promises are written beside its messages, in `replica`. It outlives every replica. A request
+//! may be carried out even if its process has died before it arrives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,10 +1,10 @@
-//! A site's inbound path under a storm of deliveries: each batch again and again, out of order,
-//! and long after it was overtaken.
+//! A site's inbound path under a storm of deliveries: each batch arrives again and again, out of
+//! order, and long after it was overtaken.
 //!
-//! The cores of production stand in a row, as in a process: the gate's queue, an engine that takes
-//! batches off it, and a replica that stores them. Links break and engines die on the way. Whatever
-//! came how often and when, the replica must hold in the end what one delivery of each batch in
-//! order gives: the newest version of each call, and nothing of those that ended.
+//! The cores of production are joined as in a process: the gate's queue, an engine that takes
+//! batches off it, and a replica that stores them. Links break and engines die meanwhile. In the
+//! end the replica must hold what one delivery of each batch in order would give: the newest
+//! version of each call, and nothing of the calls that ended.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

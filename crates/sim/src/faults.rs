@@ -1,4 +1,5 @@
-//! What is done to the site: triggers at puts, cuts, slow ways, flapping links, operators.
+//! The faults within a site: those that a put triggers, cut, slow and flapping links, and
+//! operators' orders.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The gate of each state process, and the messages between it, replicas and engines.
 //!
-//! As in `node`: messages between a process's own replica and gate wait in a row until what is
-//! under way is over; those of other processes travel on the replicas' links.
+//! As in `node`, messages between a process's own replica and gate wait in a queue until the
+//! current input is finished. Messages to other processes travel on the replicas' links.
 
 use site_gate::{Gate, GateInput, GateOutput};
 use tier_protocol::{GateBound, PartitionView, SiteInput, SiteMap};

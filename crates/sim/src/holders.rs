@@ -1,4 +1,5 @@
-//! Who holds which lock, as replicas granted them: evidence that two never hold one.
+//! Which engine holds which lock, as replicas granted them: evidence that no two engines hold the
+//! same lock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -6,7 +6,7 @@
 //! sites and links die and come back at any step. The invariants say what must be true of every
 //! run. Two runs of one seed are the same, event by event.
 //!
-//! Deliberately absent: `node`. What it does is done by the world, as simply as it can be.
+//! Deliberately absent: `node`. The world does its work, as simply as possible.
 
 mod agenda;
 pub mod agent;

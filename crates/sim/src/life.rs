@@ -1,4 +1,4 @@
-//! Processes start, die, stand still and are born again.
+//! Processes start, die, stand still and start again.
 
 use std::time::Duration;
 

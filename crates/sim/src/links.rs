@@ -1,7 +1,8 @@
-//! Links between processes: in order, each way by itself; cut, slow, half closed.
+//! Links between processes. Each direction delivers in order, and can be cut, slow or closed by
+//! itself.
 //!
-//! A cut way keeps what is said on it, as TCP does, and gives it when it heals, if the end that it
-//! is for still listens.
+//! A direction that is cut keeps the messages that are sent on it, as TCP does. It delivers them
+//! when it heals, if the receiver still listens.
 
 use std::collections::{BTreeMap, VecDeque};
 

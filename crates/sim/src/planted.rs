@@ -1,6 +1,6 @@
-//! Bugs put back on purpose, to prove that the simulator finds what it is there to find.
+//! Bugs that are switched on deliberately, to prove that the simulator finds them.
 //!
-//! The switches are fields of the cores' configurations that nothing but this room sets.
+//! The switches are fields of the cores' configurations, which only this crate sets.
 
 /// A size of the simulated world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,10 @@
-//! The durable queue of a site as `node` uses it: messages with numbers of their own, which outlive
-//! every process, and a way to them for whoever keeps the gate.
+//! The durable queue of a site as `node` uses it: numbered messages that outlive every process, and
+//! the gatekeeper's access to them.
 //!
-//! What a process ordered before it died, or kept the gate no more, may be carried out later. What
-//! it appended then is found by the one that keeps the gate now, as its number is unaccounted for.
-//! An append without an answer counts as refused, and is removed when it is found.
+//! A request may be carried out after its process has died or stopped being the gatekeeper. The
+//! current gatekeeper finds a message that was appended so, because it does not know the message's
+//! number. An append without an answer counts as refused, and its message is removed when it is
+//! found.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

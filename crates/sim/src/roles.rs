@@ -1,5 +1,5 @@
-//! Who looks at the world, and who steers it. The state of the world is one value; what is done
-//! with it has a type for each role.
+//! Two kinds of access to the world: observers read it, and operators change it. The world's state
+//! is one value, and each kind of access has a type of its own.
 
 use std::ops::Deref;
 

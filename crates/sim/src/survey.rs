@@ -1,4 +1,4 @@
-//! A look at all replicas at once, taken every second: what single events do not show.
+//! Inspects all replicas at once, every second, for what single events do not show.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What two sites know of each other's calls, as a look at both of them shows.
+//! Compares what two sites hold of each other's calls.
 
 mod scenario;
 mod scenes;

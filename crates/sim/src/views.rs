@@ -1,4 +1,4 @@
-//! Every view that was ever written, and what its writing tells.
+//! Every view that was ever written to the coordination store, as evidence for the invariants.
 
 use std::collections::BTreeMap;
 

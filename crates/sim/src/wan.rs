@@ -1,10 +1,10 @@
-//! Links between sites: dialled by whoever keeps a gate, to every process of the other site, and
-//! used once greeted.
+//! Links between sites: a gatekeeper dials every process of the other site, and uses a link once it
+//! is greeted there.
 //!
-//! As in `node`: the sender dials, and sends on what it dialled. A process that keeps no gate
-//! closes what is dialled to it. A message on an old link may come after one on the link that
-//! follows it. A way that is cut keeps what is said on it, as TCP does, until an end gives the link
-//! up.
+//! As in `node`, the sender dials, and sends on the link that it dialled. A process that is not the
+//! gatekeeper closes the links that are dialled to it. A message on an old link may arrive after
+//! one on the next link. A direction that is cut keeps the messages that are sent on it, as TCP
+//! does, until one end gives the link up.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,11 +1,11 @@
 //! What was seen at the links of the sites: evidence for the invariants.
 //!
-//! Nothing here comes from what a core says of itself: a core that forgot what it did is exactly
+//! Nothing here comes from a core's own reports, because a core that forgot what it did is exactly
 //! the defect that this looks for.
 //!
-//! A put is acknowledged when everybody of one view said `Stored` in it. The puts of a call form a
-//! tree by the records that they were made from; those that were acknowledged must lie on one
-//! branch, or one of them was lost.
+//! A put is acknowledged when every replica of one view has answered `Stored` in that view. The
+//! puts of a call form a tree by the records that they were made from. The acknowledged puts must
+//! lie on one branch, or one of them was lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 

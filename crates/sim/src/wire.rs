@@ -1,4 +1,4 @@
-//! Links at work: dialling, greeting, speaking, hearing, falling silent.
+//! What processes do with their links: they dial, greet, send, receive and notice silence.
 
 use std::time::Duration;
 

@@ -2,7 +2,8 @@
 //! on one thread.
 //!
 //! Every step takes the next event off the agenda, gives it to the core that it is for, and drains
-//! that core. This file stands where `node` stands in production, and decides as little.
+//! that core. This file takes the place of `node`, and like `node` it decides as little as
+//! possible.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;

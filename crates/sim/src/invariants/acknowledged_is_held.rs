@@ -1,8 +1,8 @@
 //! No acknowledged put is lost while a complete member lives.
 //!
-//! Seen twice: at the links, every put that everybody of one view stored was made, directly or not,
-//! from the one acknowledged before it; and every complete member that serves in the newest view
-//! holds it, or something newer. Source: decision 5.
+//! This is checked twice. At the links: every put that all replicas of one view stored was made,
+//! directly or not, from the put that was acknowledged before it. In the replicas: every complete
+//! member of the newest view holds that put, or a newer one. Source: decision 5.
 
 use super::Violation;
 use crate::world::World;

@@ -1,9 +1,9 @@
 //! An answered call goes on, whichever engines and replicas die, while a complete member of its
 //! partition's view lives.
 //!
-//! Seen by the agents: no request inside the dialog is ever refused as unknown; and once the site
-//! is healed, whoever hangs up is answered 200. While the site is not, requests may go unanswered.
-//! Source: the promises in README.
+//! The agents check it: no request inside the dialog is ever refused as unknown, and once the site
+//! is healed, each BYE is answered 200. Before the site is healed, requests may go unanswered.
+//! Source: `docs/promises.md`.
 
 use std::time::Duration;
 

@@ -1,13 +1,12 @@
-//! A peer that is answered once more hears the same answer: whoever repeats it, after a put that
-//! was refused or a lock that was lost, says it byte for byte.
+//! A response that is sent again has the same bytes, whichever engine repeats it, also after a
+//! refused put or a lost lock.
 //!
 //! Source: RFC 3261 §17.2.1, "the most recent provisional response that was received from the TU
 //! MUST be passed to the transport layer for retransmission", and the same of final ones.
 //!
-//! A site that takes a ringing call over makes the 200 anew, out of the callee's: what the lost
-//! site had answered did not cross, and the version of the session description goes up
-//! (`call::activate`). So only answers from before the first loss of a site are held against each
-//! other.
+//! A site that takes a ringing call over makes a new 200 from the callee's: the lost site's answer
+//! did not cross, and the version of the session description goes up (`call::activate`). So only
+//! responses from before the first loss of a site are compared.
 
 use vocab::Instant;
 

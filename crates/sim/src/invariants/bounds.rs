@@ -1,6 +1,7 @@
-//! Turns, locks and calls handed stay within their bounds.
+//! The numbers of turns, locks and handed calls stay within their bounds.
 //!
-//! Source: `docs/operating/limits.md`; one turn a call in an engine, one lock a call in a replica.
+//! Source: `docs/operating/limits.md`. A call has at most one turn in an engine, and one lock in a
+//! replica.
 
 use super::Violation;
 use crate::world::World;

@@ -1,7 +1,7 @@
-//! What a site takes to have crossed is at the other site, or a sweep has it cross again in time.
+//! A call that its home believes to have crossed is at the other site, or a sweep makes it cross
+//! again in time.
 //!
-//! Copies that were lost and nobody noticed are among the faults. Source: the sweeps of
-//! `replica::sweep`.
+//! The faults include copies that are lost unnoticed. Source: decision 13.
 
 use super::Violation;
 use crate::world::World;

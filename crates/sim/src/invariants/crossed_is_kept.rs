@@ -1,8 +1,8 @@
-//! What a call's home takes to be kept at the other site is there: in every complete member that
-//! serves, or on the queue.
+//! A state that a call's home believes to be kept at the other site is there: in every complete
+//! member that serves, or on the queue.
 //!
-//! Seen in the replicas of both sites, in runs in which the other site lost nothing as a whole.
-//! Source: "durable before acknowledged", and glossary, "dirty mark".
+//! This is checked in the replicas of both sites, in runs in which the other site lost nothing as a
+//! whole. Source: ARCHITECTURE, "What crosses to the other site, and when", and glossary, "mark".
 
 use super::Violation;
 use crate::world::World;

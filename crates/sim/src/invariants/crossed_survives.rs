@@ -1,10 +1,10 @@
 //! An answered call that had crossed when its site was killed goes on at the other site.
 //!
-//! Seen by the agents: after the kill no request inside such a dialog is refused as unknown, and
-//! none that an engine was given goes unanswered, until one of the parties hangs up. Calls that
-//! both sites owned behind a cut link are left to `one_active_home`. Sites of many machines are
-//! left to `answered_survives`: replicas fail there, too, and a request may find none for a while.
-//! Source: the promises in README.
+//! The agents check it: after the kill, no request inside such a dialog is refused as unknown, and
+//! none that reached an engine goes unanswered, until one of the parties hangs up. Calls that both
+//! sites owned behind a cut link are left to `one_active_home`. Sites of many machines are left to
+//! `answered_survives`: replicas fail there, too, and a request may find none for a while. Source:
+//! `docs/promises.md`.
 
 use std::time::Duration;
 

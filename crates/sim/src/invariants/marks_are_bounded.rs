@@ -1,6 +1,6 @@
 //! While the other site is away, a site never has more marks than calls.
 //!
-//! There is one mark for each call, however often the call changes. Source: glossary, "dirty mark".
+//! There is one mark for each call, however often the call changes. Source: glossary, "mark".
 
 use super::Violation;
 use crate::world::World;

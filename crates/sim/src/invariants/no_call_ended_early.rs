@@ -1,8 +1,8 @@
-//! The site ends no call by itself that was just answered and that nobody gave up.
+//! The site does not end a call by itself that was just answered and that no party hung up.
 //!
-//! An engine that believes that a call does not exist ends it at whoever answers: RFC 3261
-//! §13.2.2.4. Seen by the agents: a BYE that was not relayed, sooner after the answer than any
-//! session could run out. Source: decision 5, "answers without a put".
+//! An engine that believes that a call does not exist sends a BYE to the callee that answers it
+//! (RFC 3261 §13.2.2.4). The agents look for a BYE that no party sent, and that comes sooner after
+//! the answer than any session could expire. Source: decision 5, "answers without a put".
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! A deadline that passed is handed to an engine, once the site is healed.
 //!
-//! Seen in the primaries: an unlocked call whose deadline passed long ago. Source: the promises in
-//! README.
+//! The check looks in the primaries for an unlocked call whose deadline passed long ago. Source:
+//! `docs/promises.md`.
 
 use std::time::Duration;
 

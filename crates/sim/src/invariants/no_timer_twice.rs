@@ -1,9 +1,9 @@
-//! No timer fires twice: no leg sees two refreshes in less than half of their pause, nor two BYEs.
+//! No timer fires twice: no leg sees two refreshes within half of their interval, nor two BYEs.
 //!
-//! A repetition has the CSeq of the first and is no second firing. When a call's home changed in
-//! between, its last refresh may not have crossed, and one more is allowed. A call that both sites
-//! owned behind a cut link has two timers until the split is settled; such calls are counted, not
-//! judged. Source: the promises in README.
+//! A retransmission has the CSeq of the first request, and is no second firing. When a call's home
+//! changed in between, its last refresh may not have crossed, and one more is allowed. A call that
+//! both sites owned behind a cut link has two timers until the split is settled; such calls are
+//! counted, not judged. Source: `docs/promises.md`.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! A call is active at one site, or a split is settled in bounded time once the sites hear each
 //! other.
 //!
-//! While they do not see each other both may own a call (each was told that the other is gone).
-//! Once they can talk, the higher epoch wins. Source: `vocab::Epoch`.
+//! While the sites do not hear each other, both may own a call, because each was told that the
+//! other is gone. Once they hear each other, the higher epoch wins. Source: `vocab::Epoch`.
 
 use std::time::Duration;
 

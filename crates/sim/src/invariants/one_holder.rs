@@ -1,10 +1,11 @@
 //! A primary gives a call to one engine at a time.
 //!
-//! Seen at the replica's links: a second grant while the first holder neither unlocked, nor broke,
-//! nor let its lease pass; and, where a site has one replica, a put that was stored under a token
-//! below the newest that was granted. One of several replicas may hold such a put already, from a
-//! comparison with the others. That no two puts of one record are both acknowledged, whoever gave
-//! the locks, is `acknowledged_is_held`. Source: glossary, "lock, token".
+//! The check watches the replica's links for a second grant while the first holder has not
+//! unlocked, lost its link or let its lease expire. Where a site has one replica, it also looks for
+//! a put that was stored under a lower token than the newest granted one. With several replicas, a
+//! replica may hold such a put already, from a comparison with the others. `acknowledged_is_held`
+//! checks that no two puts from the same record are both acknowledged, whoever granted the locks.
+//! Source: glossary, "lock".
 
 use super::Violation;
 use crate::world::World;

@@ -1,9 +1,9 @@
 //! The peers see CSeq numbers that only rise, whichever site they came from.
 //!
-//! Source: RFC 3261 §12.2.2, and the gap that activation adds (ARCHITECTURE): the dead site may
-//! have used the next numbers. Reordered datagrams are the agents' network, not ours: a lower
-//! number counts only in fair weather. With the link between the sites cut both may own a call,
-//! and their requests cannot be ordered: such runs are left to `one_active_home`.
+//! Source: RFC 3261 §12.2.2, and the gap that waking adds because the dead site may have used the
+//! next numbers (decision 1). The network may reorder datagrams, so a lower number counts only
+//! while the network has no faults. With the link between the sites cut both may own a call, and
+//! their requests cannot be ordered: such runs are left to `one_active_home`.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! A record that left memory is in the database, for as long as a complete member may ask for it.
 //!
-//! Seen twice: the row of every call that a complete member of the newest view has let go of, as
-//! new as what was let go of; and that no such member asked for a row in vain. Source: decision 7,
-//! "lets go of it when the very stamp that it holds is durable".
+//! This is checked twice. Every call that a complete member of the newest view has dropped from
+//! memory has a row, at least as new as the dropped record. And no such member has asked for a row
+//! in vain. Source: decision 7.
 
 use super::Violation;
 use crate::world::World;

@@ -1,8 +1,8 @@
 //! A coordination store that does not answer stops changes of views, never calls.
 //!
-//! Seen in runs in which nothing else fails: no put waits for longer than a client of the store
-//! waits for its answer, and a view that was written is told to those who missed the news of it.
-//! Source: decision 6, "a store that is away silences nobody".
+//! This is checked in runs in which nothing else fails: no put waits for longer than the timeout of
+//! a request to the store, and replicas that missed a new view learn it from the others. Source:
+//! decision 6, "a store that is away silences nobody".
 
 use std::time::Duration;
 

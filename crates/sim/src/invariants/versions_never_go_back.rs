@@ -1,7 +1,7 @@
 //! The stamps that a primary stores for a call only rise.
 //!
-//! Followers may hold what a primary refused until they are mended; a primary may not. Source:
-//! glossary, "stamp": unique per put, used in every comparison.
+//! A follower may hold a put that the primary refused, until a comparison mends it; a primary may
+//! not. Source: glossary, "stamp".
 
 use super::Violation;
 use crate::world::World;

@@ -1,7 +1,7 @@
 //! Views change no more often than there is reason to: a link that flaps does not make them flap.
 //!
-//! A replica that is removed and joins again makes three views, and waits twice as long after each
-//! life that was cut short.
+//! A replica that is removed and joins again makes three views. Each time that it is removed soon
+//! after joining, it waits twice as long before it joins again.
 
 use super::Violation;
 use crate::scenario::Scenario;

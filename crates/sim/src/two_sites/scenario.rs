@@ -1,9 +1,9 @@
-//! What a seed asks of two sites: of many machines each, or with one replica each.
+//! The scenario that a seed draws for two sites, of many machines each or with one replica each.
 //!
-//! The faults of one site happen at either; beside them whole sites die and come back, the links
-//! between them break, their queues misbehave, and operators steer and send calls astray. Where a
-//! site has one replica, that one fails with its whole site alone, as every call would be lost with
-//! it; copies at the other site are lost without a trace instead, for a sweep to find.
+//! The faults of one site happen at either site. Also, whole sites die and come back, the links
+//! between them break, their queues misbehave, and operators steer calls, at times wrongly. A
+//! site's only replica fails only together with its whole site, because every call would be lost
+//! with it. In that size, copies at the other site are lost unnoticed instead, for a sweep to find.
 
 use std::time::Duration;
 

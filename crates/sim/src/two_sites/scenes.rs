@@ -1,5 +1,5 @@
-//! Named scenes of two sites: faults of which the catalogue says what must happen, each with as
-//! many seeds as one likes. Their names begin with the catalogue's.
+//! Named scenes of two sites, for faults of `docs/faults.md`. Each can be played with any number of
+//! seeds, and its name begins with the fault's number.
 
 use std::time::Duration;
 
