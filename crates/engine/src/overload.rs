@@ -179,14 +179,15 @@ impl Overload {
     /// Remembers a request that has passed. That begins before the overload, when the repetitions
     /// of these requests come.
     pub(crate) fn note_taken(&mut self, now: Instant, request: &Request, config: &Config) {
-        if config.limits.backlog.wait_max.is_zero()
-            || matches!(request.method, Method::Ack | Method::Bye | Method::Cancel)
-        {
+        if config.limits.backlog.wait_max.is_zero() || request.method == Method::Ack {
             return;
         }
-        if let Ok(call_id) = request.headers.call_id() {
+        if !matches!(request.method, Method::Bye | Method::Cancel)
+            && let Ok(call_id) = request.headers.call_id()
+        {
             self.taken.note(now, name_of(call_id, &config.setting.secret));
         }
+        // The response to any request with `oc` has to give it a value (RFC 7339 §4.1).
         if request.headers.parsed_via().is_some_and(|via| via.params.contains("oc")) {
             self.clients_until = now + CLIENTS_FOR;
         }

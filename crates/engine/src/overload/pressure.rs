@@ -22,7 +22,8 @@ const OPEN_MIN: u64 = 32;
 /// What clients of RFC 7339 are told.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Advice {
-    /// Of their new requests, that they are to hold back.
+    /// The share of first requests that were to be refused. RFC 7339 §5.3 has a client apply it to
+    /// all its requests, so the client holds back more than that, until the advice has fallen.
     pub(super) percent: u8,
     /// When it was given, so that the advice of all engines has one order.
     pub(super) wall_ms: u64,

@@ -119,6 +119,23 @@ fn a_refusal_repeats_lines_of_any_form_and_advises_the_first_hop_alone() {
 }
 
 #[test]
+fn only_a_client_that_may_be_told_a_loss_is_advised() {
+    let cases = [
+        (";oc", true),
+        (";oc;oc-algo=\"rate, loss\"", true),
+        (";oc-algo=\"LOSS\";OC", true),
+        (";oc;oc-algo=\"rate,lossy\"", false),
+        (";oc-algo=\"loss\"", false),
+        (";x=\"a;oc;b\"", false),
+    ];
+    for (params, is_advised) in cases {
+        let response = format!("SIP/2.0 200 OK\r\nVia: SIP/2.0/UDP a{params}\r\n\r\n");
+        let advised = via::advised(response.as_bytes(), pressure::Advice::default());
+        assert_eq!(advised.is_some(), is_advised, "{params}");
+    }
+}
+
+#[test]
 fn no_damage_to_a_request_makes_its_refusal_panic() {
     let source = Peer::from(std::net::SocketAddr::from(([192, 0, 2, 1], 7_000)));
     for at in 0..ODD.len() {

@@ -22,25 +22,23 @@ pub(super) struct Top<'a> {
     rest: &'a [u8],
     has_rport: bool,
     has_received: bool,
-    /// Its sender knows RFC 7339.
+    /// Its sender knows RFC 7339, and has not left `loss` out of its algorithms.
     pub(super) has_oc: bool,
 }
 
 impl<'a> Top<'a> {
     pub(super) fn of(line: &'a [u8]) -> Self {
-        // `oc-algo` has commas within its quotes.
-        let mut is_quoted = false;
-        let comma = memchr::memchr2_iter(b',', b'"', line).find(|at| {
-            is_quoted ^= line[*at] == b'"';
-            line[*at] == b',' && !is_quoted
-        });
-        let (value, rest) = line.split_at(comma.unwrap_or(line.len()));
+        let (value, rest) = line.split_at(outside_quotes(line, b',').next().unwrap_or(line.len()));
         let mut top = Self { value, rest, has_rport: false, has_received: false, has_oc: false };
-        for (name, _) in pieces(value).skip(1).map(parameter) {
+        let mut lacks_loss = false;
+        for (name, content) in pieces(value).skip(1).map(parameter) {
             top.has_rport |= name.eq_ignore_ascii_case(b"rport");
             top.has_received |= name.eq_ignore_ascii_case(b"received");
             top.has_oc |= name.eq_ignore_ascii_case(b"oc");
+            lacks_loss |= name.eq_ignore_ascii_case(b"oc-algo") && !lists_loss(content);
         }
+        // The server has to choose one of the client's algorithms (RFC 7339 §5.1).
+        top.has_oc &= !lacks_loss;
         top
     }
 
@@ -84,16 +82,32 @@ impl<'a> Top<'a> {
     }
 }
 
+/// Whether the value of an `oc-algo` has the only algorithm that is known here.
+fn lists_loss(list: &[u8]) -> bool {
+    let mut names = list.split(|byte| matches!(byte, b'"' | b','));
+    names.any(|name| name.trim_ascii().eq_ignore_ascii_case(b"loss"))
+}
+
+/// The places of a separator that are not within a quoted string (RFC 3261 §25.1).
+fn outside_quotes(text: &[u8], separator: u8) -> impl Iterator<Item = usize> {
+    let (mut is_quoted, mut escaped) = (false, None);
+    memchr::memchr3_iter(separator, b'"', b'\\', text).filter(move |&at| {
+        if escaped != Some(at) {
+            is_quoted ^= text[at] == b'"';
+            escaped = (is_quoted && text[at] == b'\\').then_some(at + 1);
+        }
+        text[at] == separator && !is_quoted
+    })
+}
+
 /// What stands between the semicolons.
 fn pieces(value: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut start = 0;
-    let ends = memchr::memchr_iter(b';', value).chain([value.len()]);
+    let ends = outside_quotes(value, b';').chain([value.len()]);
     ends.map(move |end| &value[std::mem::replace(&mut start, end + 1)..end])
 }
 
 /// The response with the advice in its top Via; `None` for a request, or a Via without `oc`.
-///
-/// Every client has to know the algorithm `loss`, so its list is not read.
 pub(super) fn advised(message: &[u8], advice: Advice) -> Option<Bytes> {
     message.strip_prefix(b"SIP/")?;
     let line = glance::values(message, "via", "v").next()?;
@@ -103,7 +117,7 @@ pub(super) fn advised(message: &[u8], advice: Advice) -> Option<Bytes> {
     out.extend_from_slice(&message[..start]);
     top.print_without(&["oc", "oc-algo", "oc-validity", "oc-seq"], &mut out);
     let Advice { percent, wall_ms } = advice;
-    // A validity of 0 ends the control at once.
+    // A validity of 0 ends the control at once (RFC 7339 §5.7).
     let valid_ms = if percent == 0 { 0 } else { VALID_MS };
     let (s, ms) = (wall_ms / 1000, wall_ms % 1000);
     write!(out, ";oc={percent};oc-algo=\"loss\";oc-validity={valid_ms};oc-seq={s}.{ms:03}")
