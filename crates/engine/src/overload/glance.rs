@@ -117,3 +117,6 @@ fn lines(message: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
         (line[colon] == b':').then_some((name, value))
     })
 }
+
+#[cfg(test)]
+mod tests;
