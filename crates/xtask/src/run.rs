@@ -4,10 +4,29 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
+/// What `cargo run` tells this program of its package. The build script of `ring` watches these, so
+/// a cargo that inherited them would build `ring`, and all that needs it, a second time.
+const OF_PACKAGE: [&str; 6] = [
+    "CARGO_MANIFEST_DIR",
+    "CARGO_PKG_NAME",
+    "CARGO_PKG_VERSION_MAJOR",
+    "CARGO_PKG_VERSION_MINOR",
+    "CARGO_PKG_VERSION_PATCH",
+    "CARGO_PKG_VERSION_PRE",
+];
+
+/// `cargo` as a shell would start it, so that both share what they have built.
+pub(crate) fn cargo_command() -> Command {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    for name in OF_PACKAGE {
+        command.env_remove(name);
+    }
+    command
+}
+
 /// Runs `cargo` with `arguments` and then `more`.
 pub(crate) fn cargo(root: &Path, arguments: &[&str], more: &[String]) -> Result<(), String> {
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let mut command = Command::new(cargo);
+    let mut command = cargo_command();
     command.args(arguments).args(more).current_dir(root);
     finish(command)
 }
@@ -15,8 +34,7 @@ pub(crate) fn cargo(root: &Path, arguments: &[&str], more: &[String]) -> Result<
 /// The same in place of this process, so that a signal to this process reaches what cargo runs.
 /// Returns only the reason why cargo did not start.
 pub(crate) fn become_cargo(root: &Path, arguments: &[&str], more: &[String]) -> String {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    let error = command.args(arguments).args(more).current_dir(root).exec();
+    let error = cargo_command().args(arguments).args(more).current_dir(root).exec();
     format!("cargo did not start: {error}")
 }
 

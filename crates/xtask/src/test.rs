@@ -3,7 +3,7 @@
 
 use std::io::Write;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use nix::unistd::Uid;
@@ -234,8 +234,7 @@ fn deny(root: &Path, _: bool) -> Result<(), String> {
 }
 
 fn doc(root: &Path, _: bool) -> Result<(), String> {
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let mut command = Command::new(cargo);
+    let mut command = run::cargo_command();
     command
         .args([
             "doc",

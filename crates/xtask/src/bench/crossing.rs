@@ -2,12 +2,11 @@
 //! on what the end-to-end tests stand on.
 
 use std::path::Path;
-use std::process::Command;
 
 use clap::{Args, ValueEnum};
 
 use super::process::tie;
-use crate::install;
+use crate::{install, run};
 
 /// How much of it.
 #[derive(Args)]
@@ -40,7 +39,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     install::ensure(install::TEST)?;
     install::ensure_nats(root)?;
     let own = std::env::current_exe().map_err(|error| format!("this program: {error}"))?;
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut command = run::cargo_command();
     tie(&mut command)
         .current_dir(root)
         .args(["bench", "--quiet", "-p", "rehome", "--bench", "crossing", "--"])

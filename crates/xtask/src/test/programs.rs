@@ -8,6 +8,8 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use crate::run;
+
 /// A test program.
 pub(super) struct Test {
     program: PathBuf,
@@ -50,8 +52,7 @@ pub(super) fn build_released(root: &Path) -> Result<Vec<Test>, String> {
 }
 
 fn build_some(root: &Path, which: &[&str]) -> Result<Vec<Test>, String> {
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let mut command = Command::new(cargo);
+    let mut command = run::cargo_command();
     if std::env::var_os("RUSTC_WRAPPER").is_none() {
         command.env("RUSTC_WRAPPER", root.join("crates/xtask/src/test/rustc.sh"));
     }

@@ -18,7 +18,7 @@ fn git(root: &Path, arguments: &[&str]) -> Command {
 }
 
 fn cargo(tree: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut command = run::cargo_command();
     command.current_dir(tree).args(arguments);
     command
 }
