@@ -19,7 +19,7 @@ mod subscriptions;
 mod table;
 mod tier;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand, value_parser};
 
@@ -87,6 +87,9 @@ enum What {
         /// Steady calls, clones of real ones; with fewer, what the allocator holds ahead shows.
         #[arg(long, default_value_t = 20_000, value_parser = value_parser!(u64).range(10_000..))]
         calls: u64,
+        /// An existing build of `rehome`, which is measured instead of a new one.
+        #[arg(long, value_name = "FILE")]
+        program: Option<PathBuf>,
         /// Prints JSON beside the table, and stores it under bench/results/.
         #[arg(long)]
         json: bool,
@@ -118,6 +121,9 @@ enum What {
         /// Seconds for each figure, dealt to three rounds.
         #[arg(long, default_value_t = 3.0)]
         seconds: f64,
+        /// An existing build of `rehome`, which is measured instead of a new one.
+        #[arg(long, value_name = "FILE")]
+        program: Option<PathBuf>,
         /// Prints JSON beside the table, and stores it under bench/results/.
         #[arg(long)]
         json: bool,
@@ -142,11 +148,15 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
         Some(What::Connections(options)) => connections::run(root, &options),
         Some(What::Crossing(options)) => crossing::run(root, &options),
         Some(What::Instructions(options)) => instructions::run(root, &options),
-        Some(What::Memory { calls, json }) => memory::run(root, calls, json),
+        Some(What::Memory { calls, program, json }) => {
+            memory::run(root, &site::program(root, program), calls, json)
+        }
         Some(What::Overload(options)) => overload::run(root, &options),
         Some(What::Register(options)) => register::run(root, &options),
         Some(What::Scale(options)) => scale::run(root, &options),
         Some(What::Subscriptions(options)) => subscriptions::run(root, &options),
-        Some(What::Tier { seconds, json }) => tier::run(root, seconds, json),
+        Some(What::Tier { seconds, program, json }) => {
+            tier::run(root, &site::program(root, program), seconds, json)
+        }
     }
 }

@@ -84,8 +84,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
 }
 
 /// Measures all servers and prints their table; returns what `--json` stores.
-pub(super) fn measure(root: &Path, sizes: &Sizes) -> Result<Value, String> {
-    let pairs = Bench { root, program: &register::build(root)?, sizes }.pairs(&[], None)?;
+pub(super) fn measure(root: &Path, program: &Path, sizes: &Sizes) -> Result<Value, String> {
+    let pairs = Bench { root, program, sizes }.pairs(&[], None)?;
     print!("{}", report::table(&pairs));
     report::sustained(&pairs).map(|()| report::json(sizes.plateau, sizes.seconds, &pairs))
 }

@@ -71,13 +71,13 @@ impl Row {
 }
 
 /// Runs the bench and prints its table.
-pub(crate) fn run(root: &Path, calls: u64, json: bool) -> Result<(), String> {
+pub(crate) fn run(root: &Path, program: &Path, calls: u64, json: bool) -> Result<(), String> {
     let folder = Folder::new("bench-memory")?;
-    let mut rows = measure(root, &folder, 1, None, calls)?;
+    let mut rows = measure((root, program), &folder, 1, None, calls)?;
     let etcd = Etcd::start(&folder)?;
-    rows.extend(measure(root, &folder, 3, Some(&etcd), calls)?);
+    rows.extend(measure((root, program), &folder, 3, Some(&etcd), calls)?);
     drop(etcd);
-    let spilled = spilled::measure(root, &folder, calls)?;
+    let spilled = spilled::measure((root, program), &folder, calls)?;
     print(calls, &rows, &spilled);
     if json {
         let text = to_json(calls, &rows, &spilled).to_string();
@@ -95,13 +95,13 @@ pub(crate) fn run(root: &Path, calls: u64, json: bool) -> Result<(), String> {
 
 /// Loads a site of `replicas` processes.
 fn measure(
-    root: &Path,
+    (root, program): (&Path, &Path),
     folder: &Folder,
     replicas: usize,
     etcd: Option<&Etcd>,
     calls: u64,
 ) -> Result<Vec<Row>, String> {
-    let site = Site::start(root, folder, replicas, etcd, calls + 1_000, "")?;
+    let site = Site::start((root, program), folder, replicas, etcd, calls + 1_000, "")?;
     let mut client = site.client()?;
     let originals = site.originals(&mut client, ORIGINALS)?;
     let before = site.at_rest()?;

@@ -97,6 +97,7 @@ pub(crate) struct Site {
     admin: SocketAddr,
     folder: PathBuf,
     root: PathBuf,
+    program: PathBuf,
     /// Complete replicas that it has.
     pub(crate) replicas: usize,
 }
@@ -105,7 +106,7 @@ impl Site {
     /// Starts `replicas` processes, which take at most `calls_max` calls; `more` is added to the
     /// configuration of each, which ends with `[limits]`.
     pub(crate) fn start(
-        root: &Path,
+        (root, program): (&Path, &Path),
         folder: &Folder,
         replicas: usize,
         etcd: Option<&Etcd>,
@@ -135,7 +136,7 @@ impl Site {
                 shared.unwrap_or_default()
             );
             let file = write(&folder, &format!("state-{replica}.toml"), &text)?;
-            states.push(serve(root, "rehome", &file)?);
+            states.push(serve(program, "rehome", &file)?);
             tiers.push(tier);
             admins.push(admin);
         }
@@ -143,7 +144,8 @@ impl Site {
         for (state, tier) in states.iter_mut().zip(&tiers) {
             wait_until_taken(state, *tier)?;
         }
-        Ok(Self { states, tiers, admin, folder, root: root.to_owned(), replicas })
+        let (root, program) = (root.to_owned(), program.to_owned());
+        Ok(Self { states, tiers, admin, folder, root, program, replicas })
     }
 
     /// A client of it, once all its replicas are complete.
@@ -249,7 +251,7 @@ impl Site {
             tiers.join(", ")
         );
         let file = write(&self.folder, "engine.toml", &text)?;
-        let mut engine = serve(&self.root, "rehome (engine)", &file)?;
+        let mut engine = serve(&self.program, "rehome (engine)", &file)?;
         wait_until_taken(&mut engine, admin)?;
         let deadline = Instant::now() + SOON;
         while clones::ask(admin, "/v1/status")?["state"] != "serving" {
@@ -351,8 +353,13 @@ pub(crate) struct Originals {
     callee: u16,
 }
 
-fn serve(root: &Path, name: &'static str, config: &Path) -> Result<Server, String> {
-    let mut command = Command::new(root.join("target/release/rehome"));
+/// The program that is measured: the one that was given, or else the release build.
+pub(crate) fn program(root: &Path, given: Option<PathBuf>) -> PathBuf {
+    given.unwrap_or_else(|| root.join("target/release/rehome"))
+}
+
+fn serve(program: &Path, name: &'static str, config: &Path) -> Result<Server, String> {
+    let mut command = Command::new(program);
     command.arg("serve").arg("--config").arg(config);
     Server::start_logged(name, command, &config.with_extension("log"))
 }

@@ -84,7 +84,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
 fn measure(root: &Path, round: u64, per_s: u32) -> Result<Row, String> {
     let (folder, boxes, sip) = (Folder::new("bench-subscriptions")?, round * ROUNDS, site::udp()?);
     let more = format!("notify_per_s = {per_s}\n{}", site::SPILLING);
-    let site = Site::start(root, &folder, 1, None, boxes + 1_000, &more)?;
+    let program = site::program(root, None);
+    let site = Site::start((root, &program), &folder, 1, None, boxes + 1_000, &more)?;
     let mut client = site.client()?;
     let (engine, admin) = site.engine_with(sip, "[notifier]\nopen = [\"update\"]\n")?;
     let failed = |error| site.with_log(format!("the boxes: {error}"));

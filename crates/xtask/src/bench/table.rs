@@ -6,12 +6,12 @@
 mod plot;
 mod row;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::site::write;
+use super::site::{self, write};
 use super::{call, tier};
 use row::Row;
 
@@ -25,6 +25,9 @@ pub(crate) struct Options {
     /// Measures nothing, and takes call.json and tier.json of bench/results/.
     #[arg(long, conflicts_with = "Sizes")]
     stored: bool,
+    /// An existing build of `rehome`, which is measured instead of a new one.
+    #[arg(long, value_name = "FILE", conflicts_with = "stored")]
+    program: Option<PathBuf>,
     /// Prints JSON beside the table, and stores it and the plot table.svg under bench/results/.
     #[arg(long)]
     json: bool,
@@ -33,6 +36,7 @@ pub(crate) struct Options {
 /// Runs the benches and prints the table.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let results = root.join("bench/results");
+    let program = site::program(root, options.program.clone());
     let take = |name: &str, measure: &dyn Fn() -> Result<Value, String>| {
         let file = format!("{name}.json");
         if options.stored {
@@ -44,8 +48,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
         }
         Ok(fresh)
     };
-    let call = take("call", &|| call::measure(root, &options.sizes))?;
-    let tier = take("tier", &|| tier::measure(root, TIER_S))?;
+    let call = take("call", &|| call::measure(root, &program, &options.sizes))?;
+    let tier = take("tier", &|| tier::measure(root, &program, TIER_S))?;
     let rows = row::all(&call, &tier)?;
     print!("\n{}", table(&rows));
     if options.json {

@@ -35,8 +35,8 @@ const ORIGINALS: usize = 4;
 const NAME: &str = "tier";
 
 /// Runs the bench and prints its table.
-pub(crate) fn run(root: &Path, seconds: f64, json: bool) -> Result<(), String> {
-    let value = measure(root, seconds)?;
+pub(crate) fn run(root: &Path, program: &Path, seconds: f64, json: bool) -> Result<(), String> {
+    let value = measure(root, program, seconds)?;
     if json {
         println!("{value}");
         site::write(&root.join("bench/results"), "tier.json", &format!("{value}\n"))?;
@@ -45,7 +45,11 @@ pub(crate) fn run(root: &Path, seconds: f64, json: bool) -> Result<(), String> {
 }
 
 /// Measures all stores and prints their table; returns what `--json` stores.
-pub(super) fn measure(root: &Path, seconds: f64) -> Result<serde_json::Value, String> {
+pub(super) fn measure(
+    root: &Path,
+    program: &Path,
+    seconds: f64,
+) -> Result<serde_json::Value, String> {
     if !seconds.is_finite() || seconds <= 0.0 {
         return Err("`--seconds` is a length of time".to_owned());
     }
@@ -54,7 +58,7 @@ pub(super) fn measure(root: &Path, seconds: f64) -> Result<serde_json::Value, St
     let mut stores = Vec::new();
     for &replicas in REPLICAS {
         let etcd = (replicas > 1).then_some(&etcd);
-        stores.push(Store::start(root, &folder, replicas, etcd)?);
+        stores.push(Store::start((root, program), &folder, replicas, etcd)?);
     }
     let record = stores.first().map(|store| store.record.clone()).ok_or("no store")?;
     let mut bytes = BytesMut::new();
@@ -91,12 +95,12 @@ struct Store {
 
 impl Store {
     fn start(
-        root: &Path,
+        (root, program): (&Path, &Path),
         folder: &Folder,
         replicas: usize,
         etcd: Option<&Etcd>,
     ) -> Result<Self, String> {
-        let site = Site::start(root, folder, replicas, etcd, 10 * CALLS, "")?;
+        let site = Site::start((root, program), folder, replicas, etcd, 10 * CALLS, "")?;
         let mut client = site.client()?;
         let originals = site.originals(&mut client, ORIGINALS)?.records;
         let record = originals.first().cloned().ok_or("SIPp set up no call")?;

@@ -15,8 +15,12 @@ use crate::load::Load;
 const ROUNDS: u64 = 20;
 const FIRST: u64 = 4;
 
-pub(super) fn measure(root: &Path, folder: &Folder, calls: u64) -> Result<Row, String> {
-    let site = Site::start(root, folder, 1, None, calls + 1_000, site::SPILLING)?;
+pub(super) fn measure(
+    (root, program): (&Path, &Path),
+    folder: &Folder,
+    calls: u64,
+) -> Result<Row, String> {
+    let site = Site::start((root, program), folder, 1, None, calls + 1_000, site::SPILLING)?;
     let mut client = site.client()?;
     let originals = site.originals(&mut client, ORIGINALS)?;
     let round = calls / ROUNDS;
