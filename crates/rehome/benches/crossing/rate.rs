@@ -17,9 +17,8 @@ use crate::tell;
 
 /// Milliseconds each way.
 pub(crate) const DELAYS_MS: [u32; 3] = [0, 40, 200];
-/// Rates that are tried, calls a second.
-const RATES: &[u32] =
-    &[50, 100, 150, 200, 300, 400, 500, 600, 800, 1_000, 1_200, 1_400, 1_700, 2_000];
+/// Rates that are tried, calls a second. Each takes more than half a minute.
+const RATES: &[u32] = &[50, 200, 500, 800, 1_100, 1_400, 1_700, 2_000];
 const HOLD: Duration = Duration::from_secs(1);
 /// After the last call of a slice: its state, and the notice of its end, cross.
 const REST: Duration = Duration::from_secs(3);
