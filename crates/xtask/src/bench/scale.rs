@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum, value_parser};
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
 use super::site::Folder;
 use rig::Rig;
@@ -53,7 +53,7 @@ pub(crate) struct Options {
     /// The program to measure, in place of a release build.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
-    /// Prints JSON beside the tables, and stores it under bench/results/ if all parts ran.
+    /// Prints JSON beside the tables, and stores each part under bench/results/ when it ends.
     #[arg(long)]
     json: bool,
 }
@@ -79,30 +79,40 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let is_wanted = |part| options.part.is_none_or(|only| only == part);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut result = json!({ "bench": "scale", "cores": cores });
+    let mut keep = |name: &str, figures: Value| {
+        result[name] = figures;
+        if options.json { store(&root.join(RESULT), &result) } else { Ok(()) }
+    };
     if is_wanted(Part::Calls) || is_wanted(Part::Partitions) {
         let turns = turns::Turns::new(&rig, options.rounds)?;
         if is_wanted(Part::Calls) {
-            result["calls"] = turns.by_calls(&options.calls)?;
+            keep("calls", turns.by_calls(&options.calls)?)?;
         }
         if is_wanted(Part::Partitions) {
-            result["partitions"] =
-                turns.by_partitions(&options.partitions, options.partitioned_calls)?;
+            let figures = turns.by_partitions(&options.partitions, options.partitioned_calls)?;
+            keep("partitions", figures)?;
         }
     }
     if is_wanted(Part::Memory) {
-        result["memory"] = held::measure(&rig, options.held)?;
+        keep("memory", held::measure(&rig, options.held)?)?;
     }
     if is_wanted(Part::Engines) {
-        result["engines"] = engines::search(&rig, &options.engines, options.rate_max, cores)?;
+        keep("engines", engines::search(&rig, &options.engines, options.rate_max, cores)?)?;
     }
     if options.json {
         println!("{result}");
-        if options.part.is_none() {
-            std::fs::write(root.join(RESULT), format!("{result}\n"))
-                .map_err(|error| format!("{RESULT}: {error}"))?;
-        }
     }
     Ok(())
+}
+
+/// Puts the parts that were measured in the place of those in the file, and leaves the others. So a
+/// part that fails costs no earlier one, and can be repeated alone.
+fn store(file: &Path, measured: &Value) -> Result<(), String> {
+    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let mut all: Map<String, Value> = serde_json::from_str(&text).unwrap_or_default();
+    all.extend(measured.as_object().cloned().unwrap_or_default());
+    std::fs::write(file, format!("{}\n", Value::Object(all)))
+        .map_err(|error| format!("{}: {error}", file.display()))
 }
 
 /// Asks until the answer is yes; `false` when `patience` is over first.
@@ -123,4 +133,18 @@ fn until(
 /// With two decimals, for JSON.
 fn short(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_part_that_is_stored_again_leaves_the_others() {
+        let folder = Folder::new("scale-store").unwrap();
+        let file = folder.below("results").unwrap().join("scale.json");
+        store(&file, &json!({ "calls": 1, "memory": 2 })).unwrap();
+        store(&file, &json!({ "memory": 3 })).unwrap();
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), "{\"calls\":1,\"memory\":3}\n");
+    }
 }

@@ -28,7 +28,8 @@ const START_WITHIN: Duration = Duration::from_secs(30);
 pub(super) enum Pace {
     /// As soon as earlier ones are answered: the server always has work, and never too much.
     Waits,
-    /// At this rate. Callers who obey RFC 7339 hold back what the server asks for.
+    /// At this rate. Callers who obey RFC 7339 hold back the share that the server names, of
+    /// their new calls alone.
     Offers { per_s: f64, obeys: bool },
 }
 

@@ -56,6 +56,11 @@ impl Rig {
              [admin]\nlisten = \"{admin}\"\n{sections}"
         );
         let mut command = Command::new(&self.program);
+        // This role holds the calls whose memory is measured. One refusal would end that part, and
+        // the tables of the overload control would count as memory of calls.
+        if role == "all" {
+            command.env("REHOME_OVERLOAD", "off");
+        }
         command.args(["serve", "--config"]).arg(site::write(&folder, "rehome.toml", &text)?);
         let log = folder.join("rehome.log");
         let mut server = Server::start_logged(role, command, &log)?;
