@@ -17,9 +17,11 @@ const EVERY_MS: u8 = 2;
 /// calls at the same moment.
 const BURST: u32 = 16;
 /// A turn with so many inputs has little to gain from more, and others may be waiting.
-const ENOUGH: usize = 64;
+const ENOUGH: usize = 128;
 /// With fewer datagrams after a pause, their sender probably waits for each answer.
 const WORTH_IT: usize = 2;
+/// Each pause that was worth it excuses one that is not, up to so many: traffic comes unevenly.
+const EXCUSES_MAX: u8 = 4;
 
 /// When the owner of a process pauses.
 #[derive(Debug, Default)]
@@ -28,6 +30,7 @@ pub(super) struct Gathering {
     /// Where the recent turns would have ended if each had taken one interval.
     paid_until: Instant,
     has_paused: bool,
+    excuses: u8,
 }
 
 impl Gathering {
@@ -44,8 +47,12 @@ impl Gathering {
         inputs: usize,
         datagrams: usize,
     ) -> Option<Instant> {
-        if std::mem::take(&mut self.has_paused) && datagrams < WORTH_IT {
-            self.paid_until = began;
+        if std::mem::take(&mut self.has_paused) {
+            match self.excuses.checked_sub(1) {
+                _ if datagrams >= WORTH_IT => self.excuses = EXCUSES_MAX.min(self.excuses + 1),
+                Some(left) => self.excuses = left,
+                None => self.paid_until = began,
+            }
         }
         if datagrams == 0 || self.every.is_zero() {
             return None;
@@ -102,6 +109,14 @@ mod tests {
         let mut gathering = Gathering { every: EVERY, ..Gathering::default() };
         assert!((0..1000).all(|at| gathering.after(Instant(at), ENOUGH, 10).is_none()));
         assert!(gathering.after(Instant(1000), ENOUGH - 1, 10).is_some());
+    }
+
+    #[test]
+    fn a_short_lull_does_not_end_the_pauses_and_a_long_one_does() {
+        let mut gathering = Gathering { every: EVERY, ..Gathering::default() };
+        (0..100).for_each(|at| _ = gathering.after(Instant(at), 10, 10));
+        let pauses = (100..110).map_while(|at| gathering.after(Instant(at), 1, 1)).count();
+        assert_eq!(pauses, usize::from(EXCUSES_MAX));
     }
 
     #[test]
