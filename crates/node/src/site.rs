@@ -318,6 +318,8 @@ impl Site {
                 }
             }
         }
+        // The ring begins at its start again, which is still in the processor's cache.
+        self.messages.clear();
     }
 
     fn run_engine(&mut self, now: Instant, input: engine::Input) {

@@ -71,6 +71,8 @@ pub struct Replica {
     partition: Partition,
     view: View,
     copies: Copies,
+    /// Commands have come since [`Self::run`], which is done once for all that share a drain.
+    owes_run: bool,
 }
 
 impl Replica {
@@ -78,7 +80,7 @@ impl Replica {
     #[must_use]
     pub fn new(now: Instant, config: Config) -> Self {
         let partition = Partition::new(now, config);
-        Self { partition, view: View::new(now), copies: Copies::default() }
+        Self { partition, view: View::new(now), copies: Copies::default(), owes_run: false }
     }
 
     /// The next life of a replica that the others went on without: empty, under another id.
@@ -86,7 +88,7 @@ impl Replica {
     pub fn reborn(&self, now: Instant, replica: ReplicaId) -> Self {
         let config = self.view.next_life(now, &self.partition.cx().config, replica);
         let partition = self.partition.reborn(now, config);
-        Self { partition, view: View::new(now), copies: Copies::default() }
+        Self { partition, view: View::new(now), copies: Copies::default(), owes_run: false }
     }
 
     /// Takes other bounds on calls, their bytes and their waiters. What is beyond them stays.
@@ -111,6 +113,9 @@ impl Replica {
     /// Takes one input; drain [`Self::poll_output`] after it. Several commands of engines may come
     /// before one drain.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
+        if self.owes_run && !matches!(input, Input::Command { .. }) {
+            self.run();
+        }
         self.partition.cx_mut().now = now;
         if self.view.is_expelled() {
             return;
@@ -128,6 +133,8 @@ impl Replica {
                     self.hear(Muted::Command(engine, command));
                 }
                 self.partition.cx_mut().answer_in_old_view(view);
+                self.owes_run = true;
+                return;
             }
             Input::Site(input) => self.hear_gate(input),
             Input::Order(order) => self.order(order),
@@ -146,6 +153,7 @@ impl Replica {
 
     /// What time, or the input, lets happen.
     fn run(&mut self) {
+        self.owes_run = false;
         let is_copied = self.copies.is_copied();
         self.view.run(self.partition.cx_mut(), is_copied);
         self.copies.ask_page(&mut self.partition);
@@ -160,8 +168,13 @@ impl Replica {
 
     /// The next output; [`Output::WakeAt`] ends the drain.
     pub fn poll_output(&mut self) -> Output {
+        if self.owes_run {
+            self.run();
+        }
         let output = self.partition.cx_mut().out.pop_front();
         output.unwrap_or_else(|| {
+            // The ring begins at its start again, which is still in the processor's cache.
+            self.partition.cx_mut().out.clear();
             let (at, reason) = self.next_wake();
             Output::WakeAt(at.max(self.partition.cx().now), reason)
         })
