@@ -38,6 +38,10 @@ pub struct Answered {
     pub status: Option<u16>,
 }
 
+/// What callers had heard at some moment: the last status of each first INVITE, by its name.
+#[derive(Clone, Debug)]
+pub struct Statuses(Vec<(u16, Option<u16>)>);
+
 /// Who calls whom, as URIs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Parties {
@@ -76,12 +80,19 @@ impl Call {
         self.local.servings.iter().filter(|serving| serving.is_initial && serving.is_invite())
     }
 
-    /// What callers have heard since the call was `before`. A repeated response is no news.
+    /// What callers have heard so far, for [`Self::answered_since`].
     #[must_use]
-    pub fn answered_since(&self, before: &Self, now: Instant) -> Answered {
+    pub fn statuses(&self) -> Statuses {
+        Statuses(self.first_invites().map(|serving| (serving.id, last_status(serving))).collect())
+    }
+
+    /// What callers have heard since `before`. A repeated response is no news.
+    #[must_use]
+    pub fn answered_since(&self, before: &Statuses, now: Instant) -> Answered {
         let mut answered = Answered::default();
         for serving in self.first_invites() {
-            let earlier = before.local.serving(serving.id).map_or(Some(0), last_status);
+            let earlier = before.0.iter().find(|(id, _)| *id == serving.id);
+            let earlier = earlier.map_or(Some(0), |(_, status)| *status);
             let Some((earlier, status)) = earlier.zip(last_status(serving)) else { continue };
             if earlier <= 100 && status > 100 {
                 answered.set_up_in = Some(now.since(self.crossing.begun_at));

@@ -125,7 +125,13 @@ impl Call {
     /// The call as bytes, with the effects that were decided and not yet released.
     #[must_use]
     pub fn encode(&self, now: Instant, unreleased: &[Effect]) -> Encoded {
-        let room = &mut BytesMut::with_capacity(USUAL_BYTES);
+        self.encode_in(&mut BytesMut::with_capacity(USUAL_BYTES), now, unreleased)
+    }
+
+    /// The same, for whoever encodes many calls and keeps one `room` to write them in, which then
+    /// stays in the processor's cache.
+    #[must_use]
+    pub fn encode_in(&self, room: &mut BytesMut, now: Instant, unreleased: &[Effect]) -> Encoded {
         Encoded {
             schema: self.schema(),
             crossing: section(room, now, |out| {

@@ -217,45 +217,9 @@ impl Stepper<'_> {
         dialog: Option<(u16, u16)>,
         application: u16,
     ) -> Option<u16> {
-        let to = Destination::Peer(reply_peer(request, source));
         let trying = Response::to_request(request, StatusCode::TRYING).print();
-        let machine = if request.method == Method::Invite {
-            let mut machine = InviteServer::begin(key, to, Reliability::Unreliable);
-            let respond =
-                invite_server::Input::Respond { status: StatusCode::TRYING, bytes: trying };
-            let outcome = machine.step(self.now, respond, &self.setting.timers);
-            self.carry_out(&outcome);
-            ServerMachine::Invite(machine)
-        } else {
-            let timers = &self.setting.timers;
-            let machine = Server::begin(key, to, Reliability::Unreliable, trying, self.now, timers);
-            ServerMachine::Other(machine)
-        };
-        let tag = if dialog.is_none() { self.call.crossing.fresh_ordinal() } else { 0 };
-        let id = self.call.local.fresh_serving();
-        self.call.local.servings.push(Serving {
-            id,
-            machine,
-            leg: dialog.map(|(leg, _)| leg),
-            fork: dialog.map_or(0, |(_, fork)| fork),
-            application,
-            cseq: request.headers.cseq().ok()?.number,
-            call_id: request.headers.call_id().ok()?.clone(),
-            from_tag: crate::call::from_tag(&request.headers)?,
-            is_initial: dialog.is_none(),
-            asked: match dialog {
-                Some(_) => 0,
-                None => asked_for(&self.setting.secret, request),
-            },
-            tag,
-            site: self.setting.here,
-            request: Some(trimmed(request)),
-            unacknowledged: None,
-            reliable: Sending::required_by(request, self.setting),
-            is_deferred: false,
-            deferred_until: None,
-            newer: Bytes::new(),
-        });
+        let id = begin_serving(self, request, key, source, (dialog, application), trying)?;
+        self.call.local.serving_mut(id)?.request = Some(trimmed(request));
         Some(id)
     }
 
@@ -343,6 +307,67 @@ impl Stepper<'_> {
             self.hear(leg, fork, heard, Some(headers));
         }
     }
+}
+
+/// As [`Stepper::serve`], for a request other than INVITE that gets its final response from
+/// [`Stepper::respond_to`] in this step. It needs no `100 Trying`, and is not kept.
+pub(crate) fn serve_at_once(
+    step: &mut Stepper<'_>,
+    request: &Request,
+    key: ServerKey,
+    source: Peer,
+    dialog: (u16, u16),
+    application: u16,
+) -> Option<u16> {
+    begin_serving(step, request, key, source, (Some(dialog), application), Bytes::new())
+}
+
+fn begin_serving(
+    step: &mut Stepper<'_>,
+    request: &Request,
+    key: ServerKey,
+    source: Peer,
+    (dialog, application): (Option<(u16, u16)>, u16),
+    trying: Bytes,
+) -> Option<u16> {
+    let to = Destination::Peer(reply_peer(request, source));
+    let machine = if request.method == Method::Invite {
+        let mut machine = InviteServer::begin(key, to, Reliability::Unreliable);
+        let respond = invite_server::Input::Respond { status: StatusCode::TRYING, bytes: trying };
+        let outcome = machine.step(step.now, respond, &step.setting.timers);
+        step.carry_out(&outcome);
+        ServerMachine::Invite(machine)
+    } else {
+        let timers = &step.setting.timers;
+        let machine = Server::begin(key, to, Reliability::Unreliable, trying, step.now, timers);
+        ServerMachine::Other(machine)
+    };
+    let tag = if dialog.is_none() { step.call.crossing.fresh_ordinal() } else { 0 };
+    let id = step.call.local.fresh_serving();
+    step.call.local.servings.push(Serving {
+        id,
+        machine,
+        leg: dialog.map(|(leg, _)| leg),
+        fork: dialog.map_or(0, |(_, fork)| fork),
+        application,
+        cseq: request.headers.cseq().ok()?.number,
+        call_id: request.headers.call_id().ok()?.clone(),
+        from_tag: crate::call::from_tag(&request.headers)?,
+        is_initial: dialog.is_none(),
+        asked: match dialog {
+            Some(_) => 0,
+            None => asked_for(&step.setting.secret, request),
+        },
+        tag,
+        site: step.setting.here,
+        request: None,
+        unacknowledged: None,
+        reliable: Sending::required_by(request, step.setting),
+        is_deferred: false,
+        deferred_until: None,
+        newer: Bytes::new(),
+    });
+    Some(id)
 }
 
 /// An ordinal that belongs to the same request and to no other.

@@ -7,7 +7,7 @@ use vocab::{Token, TokenKind};
 use crate::Peer;
 use crate::call::{from_tag, to_tag};
 use crate::chain::News;
-use crate::compose::{Answer, reply_peer};
+use crate::compose::{self, Answer, reply_peer};
 use crate::crossing::LegState;
 use crate::initial::unsupported;
 use crate::link;
@@ -110,23 +110,22 @@ impl Stepper<'_> {
         };
         let (application, peer, is_steered) = (leg.application, leg.peer, leg.is_steered);
         if let Some(refusal) = self.known().refusal_within(request, id, fork) {
-            return match refusal {
-                Refusal::Final(answer) => self.refuse(request, source, answer),
-                Refusal::ForNow(status) => self.refuse_for_now(request, source, status),
-            };
+            return refusal.send(self, request, source);
         }
-        let Some(serving) = self.serve(request, key, source, Some((id, fork)), application) else {
-            return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));
-        };
-        let close_for = self.setting.timers.t1 * 2;
-        self.call.local.note_request(self.now, close_for);
-        let cseq = request.headers.cseq().ok().map(|cseq| cseq.number);
-        if let Some(dialog) = self.call.crossing.dialog_mut(id, fork) {
-            dialog.remote_cseq = cseq;
-        }
-        self.hear(id, fork, reply_peer(request, source), None);
         let is_bye = request.method == Method::Bye;
         let is_passed_first = is_bye && self.known().is_passed_first(peer, request);
+        let serving = match is_bye && !is_passed_first {
+            true => compose::serve_at_once(self, request, key, source, (id, fork), application),
+            false => self.serve(request, key, source, Some((id, fork)), application),
+        };
+        let Some(serving) = serving else {
+            return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));
+        };
+        self.call.local.note_request(self.now, self.setting.timers.t1 * 2);
+        if let Some(dialog) = self.call.crossing.dialog_mut(id, fork) {
+            dialog.remote_cseq = request.headers.cseq().ok().map(|cseq| cseq.number);
+        }
+        self.hear(id, fork, reply_peer(request, source), None);
         if is_bye && !is_passed_first {
             // §15.1.2: "the UAS core … MUST generate a 2xx response to the BYE", at once: the other
             // leg's answer decides nothing.
@@ -225,4 +224,13 @@ enum Refusal {
     Final(Answer),
     /// With Retry-After.
     ForNow(StatusCode),
+}
+
+impl Refusal {
+    fn send(self, step: &mut Stepper<'_>, request: &Request, source: Peer) {
+        match self {
+            Self::Final(answer) => step.refuse(request, source, answer),
+            Self::ForNow(status) => step.refuse_for_now(request, source, status),
+        }
+    }
 }

@@ -18,6 +18,17 @@ impl Call {
         self.local.servings.retain(|serving| !is_spent(serving.lingers_until()));
         self.local.askings.retain(|asking| !is_spent(asking.lingers_until()));
     }
+
+    /// Whether the call is over at its next deadline, with nothing to send or to tell, unless a
+    /// message comes first.
+    #[must_use]
+    pub fn only_lingers(&self) -> bool {
+        let Self { crossing, local, .. } = self;
+        crossing.is_empty()
+            && crossing.next_deadline().or(crossing.next_ping()).is_none()
+            && local.servings.iter().all(|serving| serving.lingers_until().is_some())
+            && local.askings.iter().all(|asking| asking.lingers_until().is_some())
+    }
 }
 
 impl Local {

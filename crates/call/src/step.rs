@@ -67,14 +67,17 @@ impl Call {
     /// One step: pure and total, no input panics.
     pub fn step(&mut self, now: Instant, input: Input<'_>, setting: &Setting) -> Step {
         let before = self.clone();
-        self.step_since(&before, now, input, setting)
+        self.step_since(Some(&before), now, input, setting)
     }
 
     /// As [`Call::step`], where the caller has the call as it was: at this step, or at the first of
     /// several. [`Step::changed`] counts from there.
+    ///
+    /// `before` may be left out if [`Call::is_moved_on_by`] holds for the first of the steps. Each
+    /// step is then taken to have changed the crossing section.
     pub fn step_since(
         &mut self,
-        before: &Call,
+        before: Option<&Call>,
         now: Instant,
         input: Input<'_>,
         setting: &Setting,
@@ -111,7 +114,7 @@ impl Call {
     /// so.
     pub(crate) fn stepped(
         &mut self,
-        before: &Call,
+        before: Option<&Call>,
         now: Instant,
         setting: &Setting,
         run: impl FnOnce(&mut Stepper<'_>),
@@ -140,7 +143,12 @@ impl Call {
         let accounts = stepper.accounts.into_iter();
         effects.extend(accounts.map(|account| Effect::Account(Box::new(account))));
         self.local.sweep();
-        let changed = if self.has_new_rseq(before) {
+        let changed = before.map_or(Changed::Crossing, |it| self.changed_since(it, setting));
+        Step { effects, changed }
+    }
+
+    fn changed_since(&self, before: &Self, setting: &Setting) -> Changed {
+        if self.has_new_rseq(before) {
             Changed::Crossing
         } else if self.crossing == before.crossing {
             match self.local == before.local {
@@ -151,8 +159,7 @@ impl Call {
             Changed::Local
         } else {
             Changed::Crossing
-        };
-        Step { effects, changed }
+        }
     }
 }
 

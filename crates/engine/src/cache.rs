@@ -5,6 +5,7 @@
 //! cache about changes, and an entry can be dropped at any moment. A call is not in the cache while
 //! a turn works on it.
 
+use std::cell::RefCell;
 use std::collections::VecDeque;
 
 use call::Call;
@@ -20,6 +21,20 @@ const USES_PER_CALL: usize = 4;
 pub(crate) struct Cached {
     pub(crate) header: RecordHeader,
     pub(crate) call: Box<Call>,
+}
+
+/// A call from the cache that is stepped itself, without a copy. If that work fails, the call is
+/// gone, and its record is asked for.
+#[derive(Debug)]
+pub(crate) struct Lent {
+    pub(crate) header: RecordHeader,
+    pub(crate) call: RefCell<Option<Box<Call>>>,
+}
+
+impl From<Cached> for Lent {
+    fn from(Cached { header, call }: Cached) -> Self {
+        Self { header, call: RefCell::new(Some(call)) }
+    }
 }
 
 /// The calls last worked; the one not used for longest makes room.

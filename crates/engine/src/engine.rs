@@ -1,9 +1,10 @@
 //! The [`Engine`] itself: hands each input to the part that it is for, and gives out the outputs.
 
+use std::cell::RefCell;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use call::{Destination, Heard, Peer};
 use sip_message::StatusCode;
 use tier_protocol::{Cause, Command, GateMessage, Reply, SCHEMA_FIRST};
@@ -61,6 +62,8 @@ pub struct Engine {
     pub(crate) cache: Cache,
     /// When the cache was last looked through for calls that are overdue.
     pub(crate) cache_swept_at: Instant,
+    /// Where calls are encoded.
+    pub(crate) room: RefCell<BytesMut>,
     pub(crate) bounds: Bounds,
     pub(crate) stats: Stats,
     pub(crate) refusals: Refusals,
@@ -88,6 +91,7 @@ impl Engine {
             inbox: SiteInbox::default(),
             cache: Cache::new(config.limits.cache_calls_max),
             cache_swept_at: Instant(0),
+            room: RefCell::default(),
             bounds: Bounds::default(),
             stats: Stats::default(),
             refusals: Refusals::default(),
@@ -177,6 +181,8 @@ impl Engine {
             self.overload.advise(bytes);
         }
         self.tier.out.pop_front().unwrap_or_else(|| {
+            // The ring begins at its start again, which is still in the processor's cache.
+            self.tier.out.clear();
             let (at, reason) = self.turns.next_wake().min((self.lookups.wake_at(), Reason::Read));
             let entrance = self.entrance.as_ref().map_or(Instant::NEVER, Entrance::wake_at);
             let (at, reason) = (at, reason).min((entrance, Reason::Admission));

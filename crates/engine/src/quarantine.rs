@@ -92,7 +92,10 @@ impl Engine {
         match failure {
             Failure::Panicked { .. } => self.stats.panics += 1,
             Failure::Undecodable { .. } | Failure::UnknownSchema => self.stats.undecodable += 1,
-            Failure::NoGhost | Failure::ForAnother { .. } | Failure::Hindered { .. } => {}
+            Failure::NoGhost
+            | Failure::Spent
+            | Failure::ForAnother { .. }
+            | Failure::Hindered { .. } => {}
         }
     }
 

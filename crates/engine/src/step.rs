@@ -2,10 +2,11 @@
 //!
 //! A panic is caught here. It costs the message that caused it, and the engine goes on.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use bytes::BytesMut;
 use call::{Call, Changed, DecodeError, Destination, Effect, Encoded, Question, Replied, Setting};
 use interface::host::said;
 use sip_message::{Message, Request};
@@ -15,7 +16,7 @@ use vocab::{CallKey, Instant, Label, TokenSecret};
 
 use crate::arrival::{Arrival, Content};
 use crate::bounds::{Bounds, Hindrance};
-use crate::cache::Cached;
+use crate::cache::{Cached, Lent};
 
 /// A deadline is never nearer than this: a call that stays due cannot keep an engine busy without
 /// time passing.
@@ -32,6 +33,8 @@ pub(crate) enum Start<'a> {
     Active(&'a Record),
     /// The same, and this engine still has it decoded.
     Cached(&'a Cached),
+    /// The same, and the first message changes it for sure.
+    Lent(&'a Lent),
     /// The call was dormant: it wakes first.
     Wake(&'a Record),
 }
@@ -53,6 +56,8 @@ pub(crate) struct Job<'a> {
     /// The record is to be put again, whatever changes.
     pub(crate) restores: bool,
     pub(crate) arrivals: &'a [Arrival],
+    /// Where the call is encoded.
+    pub(crate) room: &'a RefCell<BytesMut>,
 }
 
 /// What the work came to.
@@ -65,6 +70,19 @@ pub(crate) struct Outcome {
     /// Messages, by rising index, that were left out: they wait for what came before them.
     pub(crate) ahead: Vec<usize>,
     pub(crate) answered: call::Answered,
+}
+
+impl Outcome {
+    fn of_lapse() -> Self {
+        Self {
+            effects: Vec::new(),
+            unreleased: Vec::new(),
+            changed: Changed::Local,
+            next: Next::Over,
+            ahead: Vec::new(),
+            answered: call::Answered::default(),
+        }
+    }
 }
 
 /// The call after the work.
@@ -106,6 +124,8 @@ pub(crate) enum Failure {
     Hindered { index: usize, by: Hindrance },
     /// The 2xx names nothing that could be ended.
     NoGhost,
+    /// The call was lent to an earlier attempt, which failed.
+    Spent,
 }
 
 /// Does the work of one turn. `resume`: the effects of the put before are stored again with those
@@ -128,7 +148,8 @@ pub(crate) fn tear_down(
     let torn = catch_unwind(AssertUnwindSafe(|| {
         let (mut call, _) = decode(key, record, now)?;
         let step = call.tear_down(now, setting);
-        let form = (!call.is_over()).then(|| form(Box::new(call), now, &step.effects));
+        let room = &mut BytesMut::new();
+        let form = (!call.is_over()).then(|| form(Box::new(call), now, &step.effects, room));
         Ok((step.effects, form))
     }));
     torn.unwrap_or_else(|panic| {
@@ -140,7 +161,7 @@ pub(crate) fn tear_down(
 pub(crate) fn form_at_rest(key: CallKey, record: &Record, now: Instant) -> Option<Form> {
     let form = catch_unwind(AssertUnwindSafe(|| {
         let (call, _) = decode(key, record, now).ok()?;
-        Some(form(Box::new(call), now, &[]))
+        Some(form(Box::new(call), now, &[], &mut BytesMut::new()))
     }));
     let form = form.ok().flatten()?;
     let steady = !form.hints.is_empty() && form.hints.iter().all(|(_, hint)| *hint == Hint::Steady);
@@ -213,7 +234,7 @@ impl<'a> Start<'a> {
     /// Whether the call is active here already.
     pub(crate) fn is_active(&self) -> bool {
         match self {
-            Self::Active(_) | Self::Cached(_) => true,
+            Self::Active(_) | Self::Cached(_) | Self::Lent(_) => true,
             Self::Begin { .. } | Self::Ghost | Self::Wake(_) => false,
         }
     }
@@ -223,6 +244,7 @@ impl<'a> Start<'a> {
         match self {
             Self::Active(record) | Self::Wake(record) => Some(&record.header),
             Self::Cached(cached) => Some(&cached.header),
+            Self::Lent(lent) => Some(&lent.header),
             Self::Begin { .. } | Self::Ghost => None,
         }
     }
@@ -230,6 +252,9 @@ impl<'a> Start<'a> {
 
 impl Job<'_> {
     fn run(&self, at: &Cell<Option<usize>>, resume: bool) -> Result<Outcome, Failure> {
+        if !resume && self.has_lapsed() {
+            return Ok(Outcome::of_lapse());
+        }
         let mut effects = Vec::new();
         let mut changed = Changed::Nothing;
         let mut take = |step: call::Step| {
@@ -243,12 +268,14 @@ impl Job<'_> {
         let done = usize::from(matches!(self.start, Start::Ghost));
         let kept;
         let before = match self.start {
-            Start::Cached(cached) => &*cached.call,
+            Start::Cached(cached) => Some(&*cached.call),
+            Start::Lent(_) => None,
             Start::Begin { .. } | Start::Ghost | Start::Active(_) | Start::Wake(_) => {
                 kept = Call::clone(&call);
-                &kept
+                Some(&kept)
             }
         };
+        let statuses = call.statuses();
         call.forget_spent(self.now);
         let mut left: Vec<usize> = (done..self.arrivals.len()).collect();
         for input in self.due_inputs(&mut left) {
@@ -265,7 +292,7 @@ impl Job<'_> {
         if let Some(news) = self.news {
             take(call.step_since(before, self.now, call::Input::News(news), self.setting));
         }
-        let answered = call.answered_since(before, self.now);
+        let answered = call.answered_since(&statuses, self.now);
         // Effects of a state that is already stored need no put, unless others have to leave with
         // them: then both are kept until all have left.
         let same = changed == Changed::Nothing
@@ -278,6 +305,19 @@ impl Job<'_> {
             false => self.next(call, &effects, resume.then_some(&unreleased[..]), gained),
         };
         Ok(Outcome { effects, unreleased, changed, next, ahead: left, answered })
+    }
+
+    /// Whether the header alone says that the call is over now. That is so in the last turn of
+    /// nearly every call.
+    fn has_lapsed(&self) -> bool {
+        let Start::Active(record) = self.start else { return false };
+        let has_lapsed = self.due && self.arrivals.is_empty() && record.header.has_lapsed();
+        let lives_on = |(mut call, _): (Call, _)| {
+            call.forget_spent(self.now);
+            !call.is_over()
+        };
+        debug_assert!(!has_lapsed || !decode(self.key, record, self.now).is_ok_and(lives_on));
+        has_lapsed
     }
 
     /// The call that the messages are stepped on, and the unreleased effects of its record.
@@ -299,6 +339,7 @@ impl Job<'_> {
                 return Ok((Box::new(call), unreleased));
             }
             Start::Cached(cached) => cached.call.clone(),
+            Start::Lent(lent) => lent.call.take().ok_or(Failure::Spent)?,
             Start::Wake(record) => {
                 let (mut call, _) = decode(self.key, record, self.now)?;
                 if record.header.stamp.epoch.is_given_away(self.setting.here) {
@@ -315,7 +356,7 @@ impl Job<'_> {
     fn arrive(
         &self,
         call: &mut Call,
-        before: &Call,
+        before: Option<&Call>,
         index: usize,
         gained: &mut Vec<(Label, u64)>,
     ) -> Result<call::Step, Failure> {
@@ -358,7 +399,8 @@ impl Job<'_> {
             return Next::Over;
         }
         let all = resumed.map(|resumed| [resumed, effects].concat());
-        let form = form(call, self.now, all.as_deref().unwrap_or(effects));
+        let unreleased = all.as_deref().unwrap_or(effects);
+        let form = form(call, self.now, unreleased, &mut self.room.borrow_mut());
         Next::Lives(Box::new(Form { gained, ..form }))
     }
 
@@ -391,8 +433,8 @@ fn decode(key: CallKey, record: &Record, now: Instant) -> Result<(Call, Vec<Effe
     })
 }
 
-fn form(call: Box<Call>, now: Instant, unreleased: &[Effect]) -> Form {
-    let mut encoded = call.encode(now, unreleased);
+fn form(call: Box<Call>, now: Instant, unreleased: &[Effect], room: &mut BytesMut) -> Form {
+    let mut encoded = call.encode_in(room, now, unreleased);
     encoded.deadline = encoded.deadline.map(|after| after.max(DEADLINE_MIN));
     encoded.crossing_deadline = encoded.crossing_deadline.map(|after| after.max(DEADLINE_MIN));
     let (veto, ended) = (call.veto(), call.has_ended());
@@ -400,6 +442,11 @@ fn form(call: Box<Call>, now: Instant, unreleased: &[Effect]) -> Form {
     let hints = call.hints_when(boundary).into_iter();
     let mut hints: Vec<_> = hints.map(|(number, hint)| (number, hint_word(hint))).collect();
     hints.extend(call.keeps_alive().then_some((RecordHeader::KEEPS_ALIVE, Hint::Steady)));
+    if ended && call.only_lingers() {
+        // Whether all hints are steady stays as it is, also for replicas that do not know this one.
+        let hint = hints.first().map_or(Hint::Busy, |(_, hint)| *hint);
+        hints.push((RecordHeader::ONLY_LINGERS, hint));
+    }
     let veto = veto.map(veto_word);
     Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), call }
 }

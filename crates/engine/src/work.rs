@@ -13,7 +13,7 @@ use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, TokenSecret, Vers
 
 use crate::arrival::Arrival;
 use crate::bounds::{self, Hindrance};
-use crate::cache::Cached;
+use crate::cache::{Cached, Lent};
 use crate::counting;
 use crate::engine::Engine;
 use crate::entrance::is_probe;
@@ -221,6 +221,10 @@ impl Engine {
     ) {
         let kept = grant.base.and_then(|stamp| self.cache.take(key, stamp));
         match kept {
+            Some(cached) if is_moved_on(&cached.call, &turn) => {
+                self.stats.cache_hits += 1;
+                self.step(now, key, turn, grant, Start::Lent(&Lent::from(cached)));
+            }
             Some(cached) => self.work_cached(now, key, turn, grant, &cached),
             None if turn.arrivals.is_empty() => self.unlock(key, grant.token),
             None if grant.cause == (Cause::Asked { turn: turn.number }) => {
@@ -255,9 +259,11 @@ impl Engine {
             }
             let setting = &self.config.setting;
             let restores = resume && !self.tier.map.is_alone(key);
-            let (arrivals, bounds) = (&turn.arrivals, &self.bounds);
-            let job =
-                Job { key, now, setting, bounds, start, due, nudged, news, restores, arrivals };
+            let (arrivals, bounds, room) = (&turn.arrivals, &self.bounds, &self.room);
+            #[rustfmt::skip]
+            let job = Job {
+                key, now, setting, bounds, start, due, nudged, news, restores, arrivals, room,
+            };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
             let worked = step::work(&job, resume);
             self.on_step.iter().for_each(|tell| tell(None));
@@ -272,7 +278,7 @@ impl Engine {
                     match start {
                         Start::Begin { .. } => return self.work_nothing(now, key, turn, grant),
                         Start::Ghost => return self.unlock(key, grant.token),
-                        Start::Active(_) | Start::Cached(_) | Start::Wake(_) => {}
+                        Start::Active(_) | Start::Cached(_) | Start::Lent(_) | Start::Wake(_) => {}
                     }
                 }
                 Err(Failure::Panicked { over: None, what }) => {
@@ -296,6 +302,7 @@ impl Engine {
                 Err(Failure::Hindered { index, by }) => {
                     return go_on_without(self, now, turn, &work, index, by);
                 }
+                Err(Failure::Spent) => return self.work_unchanged(now, key, turn, grant),
                 Err(Failure::NoGhost) => {
                     self.stats.strays += 1;
                     self.tier.out.extend(receipt::all(&turn.arrivals));
@@ -368,7 +375,7 @@ impl Engine {
             (Next::Lives(form), base) => {
                 let became = match start {
                     Start::Begin { .. } | Start::Ghost => Became::Begun,
-                    Start::Active(_) | Start::Cached(_) => Became::Stepped,
+                    Start::Active(_) | Start::Cached(_) | Start::Lent(_) => Became::Stepped,
                     Start::Wake(_) => Became::Activated,
                 };
                 let flags = PutFlags {
@@ -403,6 +410,12 @@ impl Engine {
             Start::Active(record) => Believed::Granted { grant, record: Some(record.clone()) },
             Start::Cached(cached) => {
                 self.cache.insert(key, cached.clone());
+                Believed::Unchanged { grant }
+            }
+            Start::Lent(Lent { header, call }) => {
+                if let Some(call) = call.take() {
+                    self.cache.insert(key, Cached { header: header.clone(), call });
+                }
                 Believed::Unchanged { grant }
             }
             Start::Wake(record) => {
@@ -505,6 +518,13 @@ pub(crate) struct Work<'a> {
     pub(crate) start: Start<'a>,
     pub(crate) due: bool,
     pub(crate) resume: bool,
+}
+
+/// Whether the turn's first message changes the call for sure. A stranger has no token, and so
+/// cannot cause puts in this way.
+fn is_moved_on(call: &Call, turn: &Turn) -> bool {
+    let first = turn.arrivals.first().filter(|arrival| arrival.has_token);
+    first.and_then(Arrival::sip).is_some_and(|(message, _)| call.is_moved_on_by(message))
 }
 
 /// What a put says of the state itself, whatever was there before it.

@@ -154,11 +154,20 @@ impl RecordHeader {
     /// A number among `hints` that no application has. Its record pings phones behind NAT, so a
     /// copy wakes as soon as its silent home is routed to the site that keeps it.
     pub const KEEPS_ALIVE: u16 = 2;
+    /// Another such number. Nothing is left of its record at `deadline`, so an engine removes it
+    /// then without decoding it. Every put writes `hints` anew, so this is never out of date.
+    pub const ONLY_LINGERS: u16 = 3;
 
     /// Whether this number is among `hints`.
     #[must_use]
     pub fn has_hint_of(&self, application: u16) -> bool {
         self.hints.iter().any(|(number, _)| *number == application)
+    }
+
+    /// Whether the record only lingered, and its time is over.
+    #[must_use]
+    pub fn has_lapsed(&self) -> bool {
+        self.has_hint_of(Self::ONLY_LINGERS) && self.deadline.is_some_and(|it| it <= self.age)
     }
 
     /// The site that owns the call.

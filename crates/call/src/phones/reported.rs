@@ -14,8 +14,8 @@ use crate::step::Stepper;
 const PACKAGE: &str = "reg";
 
 /// Tells the phones, if this step has changed them.
-pub(crate) fn after(step: &mut Stepper<'_>, before: &Call) -> Option<()> {
-    let (was, is) = (of_registrar(before), of_registrar(step.call));
+pub(crate) fn after(step: &mut Stepper<'_>, before: Option<&Call>) -> Option<()> {
+    let (was, is) = (before.and_then(of_registrar), of_registrar(step.call));
     let any = is.into_iter().chain(was).flat_map(|state| &state.phones).next()?;
     step.setting.packages.iter().find(|package| package.name() == PACKAGE)?;
     if was.map(|state| &state.timers) == is.map(|state| &state.timers) {

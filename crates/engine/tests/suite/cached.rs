@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::Limits;
+use tier_protocol::{Record, RecordHeader};
 use vocab::SiteId;
 
 use crate::basic::{Answered, answered};
-use crate::ua::{names, requests};
+use crate::ua::{Ua, names, requests, responses};
 use crate::world::{ALICE, BOB, World, b2bua};
 
 fn world(cache_calls_max: usize) -> World {
@@ -19,6 +20,47 @@ fn world(cache_calls_max: usize) -> World {
 fn what_is_sent_does_not_depend_on_what_is_kept() {
     assert_eq!(story(&mut world(0)), story(&mut world(1_000)));
     assert_eq!(story(&mut world(0)), story(&mut world(1)));
+}
+
+#[test]
+fn what_is_stored_of_a_call_at_one_engine_does_not_depend_on_what_is_kept() {
+    let stored = |cache_calls_max| {
+        let mut world = world(cache_calls_max);
+        ended_at_one_engine(&mut world);
+        (world.puts.clone(), world.count(|stats| stats.cache_hits))
+    };
+    let ((decoded, _), (kept, hits)) = (stored(0), stored(10));
+    assert_eq!((kept.len(), hits), (6, 5));
+    assert_eq!(decoded, kept);
+}
+
+#[test]
+fn a_call_that_only_lingered_is_removed_without_being_decoded() {
+    let mut world = world(10);
+    ended_at_one_engine(&mut world);
+    let lingers = |record: &Record| record.header.has_hint_of(RecordHeader::ONLY_LINGERS);
+    let (last, earlier) = world.puts.split_last().expect("something was put");
+    assert!(lingers(last) && !earlier.iter().any(lingers));
+    world.garbles = Some(last.header.key);
+    // RFC 3261 §17.2.2: the BYE's transaction absorbs repetitions for 64 T1.
+    world.advance(Duration::from_millis(31_999));
+    assert_eq!(world.calls(), 1);
+    world.advance(Duration::from_millis(1));
+    assert_eq!((world.calls(), world.count(|stats| stats.ended)), (0, 1));
+    assert_eq!(world.count(|stats| stats.undecodable), 0);
+}
+
+#[test]
+fn a_repeated_ack_or_bye_is_not_stored() {
+    let mut world = world(10);
+    let mut alice = answered(&mut world, "repeated").alice;
+    let puts = world.puts.len();
+    world.deliver(2, ALICE, alice.ack());
+    let bye = alice.request("BYE");
+    world.deliver(2, ALICE, bye.clone());
+    world.deliver(2, ALICE, bye);
+    assert_eq!(names(&world.take(ALICE)), ["200", "200"]);
+    assert_eq!(world.puts.len(), puts + 1);
 }
 
 #[test]
@@ -68,6 +110,21 @@ fn a_call_that_ended_at_another_engine_leaves_the_cache() {
     world.deliver(2, ALICE, alice.request("BYE"));
     assert_eq!(cached_after(&mut world, 120), 0);
     assert_eq!(world.calls(), 0);
+}
+
+/// INVITE, 180, 200, ACK, BYE and 200, all at the first engine.
+fn ended_at_one_engine(world: &mut World) {
+    let mut alice = Ua::caller("alice", ALICE, "one-engine");
+    world.deliver(1, ALICE, alice.request("INVITE"));
+    let invite = requests(world.take(BOB)).pop().expect("Bob is called");
+    let bob = Ua::callee("bob", BOB, &invite);
+    world.deliver(1, BOB, bob.answer(&invite, 180));
+    world.deliver(1, BOB, bob.answer(&invite, 200));
+    alice.learn(&responses(world.take(ALICE)).pop().expect("Bob's answer is relayed"));
+    world.deliver(1, ALICE, alice.ack());
+    world.deliver(1, ALICE, alice.request("BYE"));
+    let bye = requests(world.take(BOB)).pop().expect("Bob hears of the end");
+    world.deliver(1, BOB, bob.answer(&bye, 200));
 }
 
 /// Two calls from their first message to their last timer; everything that was sent.

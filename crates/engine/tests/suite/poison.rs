@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine::{Input, Limits, Output};
 use servlet::{Application, Cx, Decision, NextHop, OutboundLeg};
-use sip_message::{Method, Request};
+use sip_message::{HeaderName, Method, Request};
 use tier_protocol::{Cause, Entry, Reply};
 use vocab::{EngineId, LockToken, ReplicaId, SiteId, ViewNumber};
 
@@ -14,7 +14,7 @@ use crate::inbox::{apply, records};
 use crate::ua::{Ua, names};
 use crate::world::{ALICE, BOB, World};
 
-/// Relays calls to Bob, panics over calls to mallory and over every INFO and timer.
+/// Relays calls to Bob, panics over calls to mallory, every INFO and timer, and a Subject.
 struct Fragile;
 
 impl Application for Fragile {
@@ -32,6 +32,7 @@ impl Application for Fragile {
 
     fn on_request(&self, cx: &mut Cx<'_>, request: &Request) {
         assert!(request.method != Method::Info, "on purpose");
+        assert!(!request.headers.contains(&HeaderName::Subject), "on purpose");
         cx.relay();
     }
 
@@ -76,6 +77,36 @@ fn a_message_that_panics_leaves_its_call_alone() {
     world.deliver(2, ALICE, alice.request("BYE"));
     assert_eq!(names(&world.take(ALICE)), ["200"]);
     assert_eq!(names(&world.take(BOB)), ["BYE"]);
+}
+
+#[test]
+fn a_bye_that_panics_in_a_kept_call_leaves_it_as_it_was_stored() {
+    let mut world = fragile();
+    let mut alice = answered(&mut world, "lent").alice;
+    let (puts, hits) = (world.puts.len(), world.count(|stats| stats.cache_hits));
+    let bye = String::from_utf8(alice.request("BYE").to_vec()).expect("ASCII");
+    world.deliver(2, ALICE, bye.replace("CSeq:", "Subject: boom\r\nCSeq:").into());
+    assert_eq!(world.count(|stats| stats.cache_hits), hits + 1);
+    assert_eq!(names(&world.take(ALICE)), ["500"], "the 200 of that step never leaves");
+    assert_eq!(world.puts.len(), puts);
+    world.deliver(2, ALICE, alice.request("BYE"));
+    assert_eq!(names(&world.take(ALICE)), ["200"]);
+    assert_eq!(names(&world.take(BOB)), ["BYE"]);
+}
+
+#[test]
+fn a_message_behind_one_that_panics_in_a_kept_call_is_stepped_on_the_record() {
+    let mut world = fragile();
+    let mut alice = answered(&mut world, "behind").alice;
+    let bad = String::from_utf8(alice.request("BYE").to_vec()).expect("ASCII");
+    let bad = bad.replace("CSeq:", "Subject: boom\r\nCSeq:").into();
+    // The first message arrives without any output being carried, so that both share a turn.
+    let first = Input::Datagram { source: ALICE.into(), bytes: bad, offered_by: None };
+    world.site.to_engine(EngineId(2), first);
+    world.deliver(2, ALICE, alice.request("BYE"));
+    assert_eq!(names(&world.take(ALICE)), ["500", "200"]);
+    assert_eq!(names(&world.take(BOB)), ["BYE"]);
+    assert_eq!(world.count(|stats| stats.panics), 1);
 }
 
 #[test]

@@ -133,6 +133,7 @@ impl Site {
         // reach the process that keeps them.
         let decodes = self.engine.is_some();
         let mut story = status::call_story(now, &story, record.as_ref(), decodes);
+        story.hints.retain(|hint| hint.application != RecordHeader::ONLY_LINGERS);
         for hint in &mut story.hints {
             hint.name = match hint.application {
                 RecordHeader::KEEPS_ALIVE => Some("keep-alive".into()),

@@ -13,7 +13,10 @@ const WHOLE: &str = "whole call";
 const PARTS: &[(&str, &[(&str, &str)])] = &[
     ("parse", &[("sip_message::", "parse_datagram")]),
     ("step", &[("::Call>", "step"), ("::Call>", "step_since")]),
-    ("put", &[("::Call>", "encode"), ("replica::Replica", "handle_input")]),
+    (
+        "put",
+        &[("::Call>", "encode"), ("::Call>", "encode_in"), ("replica::Replica", "handle_input")],
+    ),
     ("print", &[("sip_message::message::", "print"), ("sip_message::message::", "print_into")]),
 ];
 

@@ -1,0 +1,46 @@
+//! Tells, before a step, that a message carries the set-up or the end of a call forward.
+//!
+//! An engine copies a call before a step, to find out afterwards whether it has to be stored and
+//! sent to other sites. A call that is being set up or ended has to be, so for these messages the
+//! copy is saved. A mistake here is harmless: it costs a put that was not needed.
+
+use sip_message::{Message, Method, Request};
+
+use crate::Call;
+use crate::crossing::LegState;
+use crate::local::{Asking, Serving};
+use crate::registrations::of_registrar;
+
+impl Call {
+    /// Whether the step of this message needs no copy of the call: see [`Call::step_since`].
+    #[must_use]
+    pub fn is_moved_on_by(&self, message: &Message) -> bool {
+        let legs = &self.crossing.legs;
+        // A call that crosses while it rings would cross again for each repeated response. The
+        // registrar tells what has changed, for which it needs the copy.
+        if legs.iter().any(|leg| leg.is_early) || of_registrar(self).is_some() {
+            return false;
+        }
+        match message {
+            Message::Request(request) if request.method == Method::Ack => {
+                self.local.servings.iter().any(|serving| is_first_ack(serving, request))
+            }
+            Message::Request(request) if request.method == Method::Bye => {
+                let is_bye = |serving: &Serving| serving.key().method == Method::Bye;
+                !legs.is_empty() && !self.local.servings.iter().any(is_bye)
+            }
+            Message::Request(_) => false,
+            Message::Response(_) => {
+                let is_set_up = legs.iter().all(|leg| leg.state == LegState::Opening);
+                let is_passing = !legs.is_empty() && is_set_up || self.crossing.is_empty();
+                is_passing && self.local.askings.iter().any(Asking::is_pending)
+            }
+        }
+    }
+}
+
+fn is_first_ack(serving: &Serving, ack: &Request) -> bool {
+    serving.is_initial
+        && serving.unacknowledged.is_some()
+        && ack.headers.cseq().is_ok_and(|cseq| cseq.number == serving.cseq)
+}
