@@ -231,7 +231,7 @@ impl Local {
 
     /// Forgets the transactions that ended, and the requests that are not sent again: once there is
     /// a final response, neither a repetition nor a CANCEL is made of them.
-    pub(crate) fn sweep(&mut self) {
+    pub(crate) fn prune(&mut self) {
         self.servings
             .retain(|serving| serving.unacknowledged.is_some() || !serving.machine.is_terminated());
         self.askings.retain(|asking| !asking.machine.is_terminated());

@@ -142,7 +142,7 @@ impl Call {
         let mut effects = stepper.effects;
         let accounts = stepper.accounts.into_iter();
         effects.extend(accounts.map(|account| Effect::Account(Box::new(account))));
-        self.local.sweep();
+        self.local.prune();
         let changed = before.map_or(Changed::Crossing, |it| self.changed_since(it, setting));
         Step { effects, changed }
     }

@@ -77,7 +77,7 @@ struct Question {
 pub(crate) struct Bounds {
     sums: BTreeMap<Label, Sum>,
     questions: BTreeMap<u64, Question>,
-    swept_at: Instant,
+    pruned_at: Instant,
 }
 
 impl Bounds {
@@ -133,13 +133,13 @@ impl Bounds {
     }
 
     /// Forgets questions whose time is over, and sums that nobody needs.
-    pub(crate) fn sweep(&mut self, now: Instant, stats: &mut Stats) {
+    pub(crate) fn prune(&mut self, now: Instant, stats: &mut Stats) {
         while let Some(late) = self.questions.first_entry().filter(|it| it.get().until <= now) {
             late.remove();
             stats.bound_uncounted += 1;
         }
-        if !self.sums.is_empty() && now.since(self.swept_at) > KEPT_FOR {
-            self.swept_at = now;
+        if !self.sums.is_empty() && now.since(self.pruned_at) > KEPT_FOR {
+            self.pruned_at = now;
             self.sums.retain(|_, sum| now.since(sum.asked_at) < KEPT_FOR);
         }
     }

@@ -38,7 +38,7 @@ use crate::turns::Turns;
 use crate::{forward, receipt};
 
 /// Time between two searches of the cache for calls that have gone on at other engines.
-const CACHE_SWEEP_EVERY: Duration = Duration::from_secs(10);
+const CACHE_PRUNE_EVERY: Duration = Duration::from_secs(10);
 
 /// Hears which call is about to be stepped and under which lock, and `None` when the step is over.
 pub type OnStep = Box<dyn Fn(Option<(CallKey, vocab::LockToken)>) + Send + Sync>;
@@ -61,7 +61,7 @@ pub struct Engine {
     pub(crate) inbox: SiteInbox,
     pub(crate) cache: Cache,
     /// When the cache was last looked through for calls that are overdue.
-    pub(crate) cache_swept_at: Instant,
+    pub(crate) cache_pruned_at: Instant,
     /// Where calls are encoded.
     pub(crate) room: RefCell<BytesMut>,
     pub(crate) bounds: Bounds,
@@ -90,7 +90,7 @@ impl Engine {
             sites: Sites::new(config.here, config.start),
             inbox: SiteInbox::default(),
             cache: Cache::new(config.limits.cache_calls_max),
-            cache_swept_at: Instant(0),
+            cache_pruned_at: Instant(0),
             room: RefCell::default(),
             bounds: Bounds::default(),
             stats: Stats::default(),
@@ -117,11 +117,11 @@ impl Engine {
 
     /// Takes one input in.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
-        self.bounds.sweep(now, &mut self.stats);
-        if now.since(self.cache_swept_at) >= CACHE_SWEEP_EVERY {
+        self.bounds.prune(now, &mut self.stats);
+        if now.since(self.cache_pruned_at) >= CACHE_PRUNE_EVERY {
             // A call that came due just now may be on its way to this very engine.
             self.cache.drop_overdue(now - Duration::from_secs(1));
-            self.cache_swept_at = now;
+            self.cache_pruned_at = now;
         }
         match input {
             Input::Datagram { source, bytes, offered_by } => {

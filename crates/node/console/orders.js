@@ -100,14 +100,14 @@ export function propose(overview, step) {
     asCommand(step.command),
   ];
   confirm(step.title, content, "Confirm", async () => {
-    const keeper = site?.processes.find((it) => it.keeps_gate);
-    if (!keeper)
+    const gatekeeper = site?.processes.find((it) => it.keeps_gate);
+    if (!gatekeeper)
       throw new Error(
         `No process of site ${step.site} that takes orders can be reached from here. Use ` +
           "the command.",
       );
     /** @type {{ accepted: string }} */
-    const { accepted } = await ask(keeper.prefix + step.path, "POST", order);
+    const { accepted } = await ask(gatekeeper.prefix + step.path, "POST", order);
     return `Site ${step.site}: ${accepted}.`;
   });
 }
@@ -176,11 +176,11 @@ function atBalancer(overview, site) {
 export function orders(overview, { site, sites, backup, processes }) {
   if (!may(overview, "operate")) return [];
   const steps = atBalancer(overview, site);
-  const keeper = processes.find((it) => it.keeps_gate);
-  if (!keeper || !sites || Object.keys(sites.peers).length === 0) return steps;
+  const gatekeeper = processes.find((it) => it.keeps_gate);
+  if (!gatekeeper || !sites || Object.keys(sites.peers).length === 0) return steps;
   /** @type {(title: string, effect: string, path: string, body: object, words: string) => void} */
   const add = (title, effect, path, body, words) => {
-    const command = `rehome ${words} ${admin(overview, keeper.address)}`;
+    const command = `rehome ${words} ${admin(overview, gatekeeper.address)}`;
     steps.push({ title, effect, site, path: `/v1/${path}`, body: JSON.stringify(body), command });
   };
   for (const [number, { alive }] of Object.entries(sites.peers)) {

@@ -469,29 +469,29 @@ impl Site {
                 }
                 engine::Input::TierDown { replica }
             }
-            News::Said(from, TierFrame::Reply { partition: _, view, reply }) => {
+            News::Message(from, TierFrame::Reply { partition: _, view, reply }) => {
                 engine::Input::Reply { from, view, reply }
             }
-            News::Said(from, TierFrame::Gate(message)) => {
+            News::Message(from, TierFrame::Gate(message)) => {
                 // One that keeps the gate no more may not have heard of it.
                 if self.uplinks.as_ref().and_then(Uplinks::gatekeeper) != Some(from) {
                     return;
                 }
                 engine::Input::Gate(message)
             }
-            News::Said(_, TierFrame::View(view)) => {
+            News::Message(_, TierFrame::View(view)) => {
                 if let Some(uplinks) = &mut self.uplinks {
                     uplinks.note_view(&view);
                 }
                 engine::Input::NewView(view)
             }
-            News::Said(from, TierFrame::Seats(seats)) => {
+            News::Message(from, TierFrame::Seats(seats)) => {
                 let uplinks = self.uplinks.as_mut();
                 let lost = uplinks.map(|uplinks| uplinks.note_seats(from, &seats));
                 lost.into_iter().flatten().for_each(|news| self.take_uplink_news(news));
                 return;
             }
-            News::Said(
+            News::Message(
                 replica,
                 TierFrame::Hello { .. }
                 | TierFrame::Command { .. }
@@ -505,7 +505,7 @@ impl Site {
                 | TierFrame::ToPartition(_)
                 | TierFrame::ToGate { .. },
             ) => {
-                tracing::warn!(%replica, "the state tier sent a word that is not for engines");
+                tracing::warn!(%replica, "the state tier sent a message that is not for engines");
                 return;
             }
         };

@@ -69,7 +69,7 @@ pub enum PeerNews {
         is_replaced: bool,
     },
     /// It says something.
-    Said(PeerMessage),
+    Message(PeerMessage),
 }
 
 /// The coordination store's messages.

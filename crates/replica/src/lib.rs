@@ -140,7 +140,7 @@ impl Replica {
             Input::Order(order) => self.order(order),
             Input::Peer { replica, news } => {
                 self.view.hear_peer(self.partition.cx_mut(), replica, &news);
-                if let PeerNews::Said(message) = news {
+                if let PeerNews::Message(message) = news {
                     self.hear_peer(replica, message);
                 }
             }

@@ -172,7 +172,7 @@ impl Links {
     }
 
     /// Forgets links that both ends have closed.
-    pub(crate) fn sweep(&mut self) {
+    pub(crate) fn prune(&mut self) {
         let before = self.all.len();
         self.all.retain(|_, link| link.ends.iter().any(|end| end.is_open));
         if self.all.len() < before {

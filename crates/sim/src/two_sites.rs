@@ -56,7 +56,7 @@ impl Seen<'_> {
                 unsettled.insert(format!("site {site}: {what}"), format!("site {site}: {seen}"));
             };
             let [gatekeeper] = self.gatekeepers(site)[..] else {
-                note("keeper", format!("{} keepers", self.gatekeepers(site).len()));
+                note("gatekeeper", format!("{} gatekeepers", self.gatekeepers(site).len()));
                 continue;
             };
             let gate = self.places[gatekeeper].process.as_ref().and_then(|one| one.gate.as_ref());

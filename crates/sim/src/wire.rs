@@ -127,7 +127,7 @@ impl World {
                 if let Some(text) = lines::peer(&message) {
                     self.trace.note(self.now, format_args!("  r{me} <- r{replica}  {text}"));
                 }
-                self.peer_news(place, replica, PeerNews::Said(message));
+                self.peer_news(place, replica, PeerNews::Message(message));
             }
             (Message::EngineGate(message), Some(Party::Engine(engine))) => {
                 let text = lines::engine(&message);
@@ -213,7 +213,7 @@ impl World {
         let to_gate = match &news {
             PeerNews::Up => Some(GateInput::ReplicaUp { replica }),
             PeerNews::Down | PeerNews::Gone { .. } => Some(GateInput::ReplicaDown { replica }),
-            PeerNews::Said(_) => None,
+            PeerNews::Message(_) => None,
         };
         if let Some(input) = to_gate {
             self.gate(place, input);
@@ -293,7 +293,7 @@ impl World {
 
     pub(crate) fn tick(&mut self) {
         self.close_silent();
-        self.links.sweep();
+        self.links.prune();
         self.wan_tick();
         for engine in 0..self.engines.len() {
             self.dial_for_engine(engine);

@@ -305,7 +305,7 @@ impl Client {
                 self.tell(replica, &TierFrame::Engine(EngineMessage::BatchDeferred { id }));
             }
             (Some(_), TierFrame::Gate(_) | TierFrame::Pong) => {}
-            (Some(_), _) => return Err("it sent a word that is not for engines".to_owned()),
+            (Some(_), _) => return Err("it sent a message that is not for engines".to_owned()),
         }
         Ok(())
     }

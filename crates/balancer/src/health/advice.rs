@@ -50,10 +50,10 @@ pub(super) fn of(judge: &Judge, site: SiteId) -> Option<Advice> {
     match standing {
         Standing::Dead if served_by == site => Some(fail_over(judge, site)),
         Standing::Dead => {
-            let keeper = judge.config.backups.get(&site);
+            let backup = judge.config.backups.get(&site);
             Some(Advice {
                 what: format!("site {number} is dead; its calls are served by site {by}"),
-                steps: keeper.map(|&at| Step::Activate { home: site, at }).into_iter().collect(),
+                steps: backup.map(|&at| Step::Activate { home: site, at }).into_iter().collect(),
             })
         }
         Standing::Recovering if served_by != site => Some(Advice {

@@ -71,7 +71,7 @@ pub fn inquiry(trunk: &str, ticket: u64, is_anew: bool) -> Told {
 }
 
 /// The work on a registration, which is taken out of its record meanwhile.
-struct Keeper<'s, 'a> {
+struct Registrant<'s, 'a> {
     step: &'s mut Stepper<'a>,
     trunk: &'a Trunk,
     rules: Register,
@@ -79,12 +79,12 @@ struct Keeper<'s, 'a> {
 }
 
 /// Works the registration of a record. It ends if its trunk no longer asks for one.
-fn keep<T>(step: &mut Stepper<'_>, work: impl FnOnce(&mut Keeper<'_, '_>) -> T) -> Option<T> {
+fn keep<T>(step: &mut Stepper<'_>, work: impl FnOnce(&mut Registrant<'_, '_>) -> T) -> Option<T> {
     let state = step.call.crossing.registration.take()?;
     let trunk = named(step.setting, state.trunk.as_bytes())?;
-    let mut keeper = Keeper { step, trunk, rules: trunk.register?, state };
-    let result = work(&mut keeper);
-    keeper.step.call.crossing.registration = Some(keeper.state);
+    let mut registrant = Registrant { step, trunk, rules: trunk.register?, state };
+    let result = work(&mut registrant);
+    registrant.step.call.crossing.registration = Some(registrant.state);
     Some(result)
 }
 
@@ -100,11 +100,11 @@ pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
             ..Registration::default()
         }));
     }
-    let standing = keep(step, |keeper| {
+    let standing = keep(step, |registrant| {
         if begins || told.body == ANEW {
-            keeper.register(0);
+            registrant.register(0);
         }
-        keeper.standing()
+        registrant.standing()
     });
     let heard = match standing.and_then(|standing| serde_json::to_string(&standing).ok()) {
         Some(call) => Heard::Taken { call, is_repeated: false },
@@ -115,16 +115,18 @@ pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
 
 /// The record has come to this site. The carrier may know only a way to the site that is gone.
 pub(crate) fn take_over(step: &mut Stepper<'_>) {
-    keep(step, |keeper| keeper.register(0));
+    keep(step, |registrant| registrant.register(0));
 }
 
 /// Does what is due.
 pub(crate) fn fire(step: &mut Stepper<'_>) {
     let now = step.now;
-    keep(step, |keeper| match keeper.state.attempt {
-        Some(_) if keeper.state.due_at <= now => keeper.try_next("the carrier does not answer"),
-        None if keeper.state.due_at <= now => keeper.register(0),
-        None if keeper.state.pings.next_at.is_some_and(|at| at <= now) => keeper.ping(),
+    keep(step, |registrant| match registrant.state.attempt {
+        Some(_) if registrant.state.due_at <= now => {
+            registrant.try_next("the carrier does not answer")
+        }
+        None if registrant.state.due_at <= now => registrant.register(0),
+        None if registrant.state.pings.next_at.is_some_and(|at| at <= now) => registrant.ping(),
         Some(_) | None => {}
     });
 }
@@ -132,27 +134,27 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
 /// A response to the REGISTER that is under way.
 pub(crate) fn on_response(step: &mut Stepper<'_>, response: &Response) {
     if response.status.is_final() {
-        keep(step, |keeper| keeper.on_final(response));
+        keep(step, |registrant| registrant.on_final(response));
     }
 }
 
 /// A response to a ping. If it comes by another edge, the registered one is gone.
 pub(crate) fn on_pong(step: &mut Stepper<'_>, response: &Response) {
     let flow = step.heard.and_then(|heard| heard.flow);
-    keep(step, |keeper| {
-        let state = &mut keeper.state;
+    keep(step, |registrant| {
+        let state = &mut registrant.state;
         let is_current = response.headers.cseq().is_ok_and(|it| it.number == state.cseq);
         let is_open = response.status.code() != FLOW_FAILED
             && matches!(state.way, Some(Destination::Peer(way)) if way.flow == flow);
         match is_current && state.pings.next_at.is_some() {
             true if is_open => state.pings.unanswered = Some(0),
-            true => keeper.on_way_closed(),
+            true => registrant.on_way_closed(),
             false => {}
         }
     });
 }
 
-impl Keeper<'_, '_> {
+impl Registrant<'_, '_> {
     fn expires_s(&self) -> u32 {
         self.rules.expires_s.max(self.state.expires_min_s)
     }

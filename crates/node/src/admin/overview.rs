@@ -188,14 +188,14 @@ async fn gather(site: u16, sources: &[Source<'_>]) -> SiteOverview {
         looks.push(source.look(site, place));
     }
     let processes = join_all(looks).await;
-    let keeper = processes.iter().position(|process| process.keeps_gate);
+    let gatekeeper = processes.iter().position(|process| process.keeps_gate);
     let mut site = SiteOverview { site, processes, ..SiteOverview::default() };
     site.numbers = sum(&primaries(&site));
-    if let Some(keeper) = keeper.map(|place| sources[place]) {
+    if let Some(gatekeeper) = gatekeeper.map(|place| sources[place]) {
         let (sites, backup, partitions) = tokio::join!(
-            keeper.get("/v1/sites", Ask::Sites),
-            keeper.get("/v1/backup", Ask::Backup),
-            keeper.get("/v1/partitions", Ask::Partitions),
+            gatekeeper.get("/v1/sites", Ask::Sites),
+            gatekeeper.get("/v1/backup", Ask::Backup),
+            gatekeeper.get("/v1/partitions", Ask::Partitions),
         );
         (site.sites, site.backup, site.partitions) = (sites.ok(), backup.ok(), partitions.ok());
     }

@@ -124,7 +124,7 @@ where
         is_closed: false,
         answers,
         life: RandomState::new().build_hasher().finish(),
-        keeper: None,
+        server_life: None,
         is_loaded: false,
         held: BTreeMap::new(),
         last_row: 0,
@@ -253,7 +253,7 @@ enum Plan {
 /// What a connection begins with.
 struct Ready {
     session: Session,
-    keeper: Life,
+    server_life: Life,
     /// All that is held, or what lies above the point from which something is in doubt.
     found: Vec<Found>,
     is_all: bool,
@@ -267,7 +267,7 @@ struct Worker<E> {
     answers: Answers<E>,
     life: u64,
     /// The life of the server that kept the stream last.
-    keeper: Option<Life>,
+    server_life: Option<Life>,
     is_loaded: bool,
     held: BTreeMap<u64, Place>,
     /// Of those that were found on the stream; far below the gate's own.
@@ -310,8 +310,8 @@ impl<E: From<Told>> Worker<E> {
                 self.back_off = (self.back_off * 2).clamp(BACK_OFF_MIN, BACK_OFF_MAX);
                 why
             }
-            Ok(Ready { session, keeper, found, is_all }) => {
-                self.note_keeper(keeper).await;
+            Ok(Ready { session, server_life, found, is_all }) => {
+                self.note_server_life(server_life).await;
                 self.take_found(found, is_all).await;
                 let began = Instant::now();
                 let Some(why) = self.serve(Arc::new(session)).await else { return };
@@ -356,10 +356,10 @@ impl<E: From<Told>> Worker<E> {
 
     /// A server that was started again, or one that took its place, may lack the end of what had
     /// been acknowledged.
-    async fn note_keeper(&mut self, keeper: Life) {
-        let known = self.keeper.take();
-        let is_another = known.as_ref().is_some_and(|known| !keeper.may_be(known));
-        self.keeper = Some(if is_another { keeper } else { keeper.with(known) });
+    async fn note_server_life(&mut self, server_life: Life) {
+        let known = self.server_life.take();
+        let is_another = known.as_ref().is_some_and(|known| !server_life.may_be(known));
+        self.server_life = Some(if is_another { server_life } else { server_life.with(known) });
         if is_another {
             tracing::warn!("another life of the queue's server answers: sweeps are asked for");
             self.tell(Answer::Restarted).await;
@@ -587,7 +587,7 @@ impl<E: From<Told>> Worker<E> {
                     return Err(why);
                 }
                 // What it has of the stream is to be looked at: a new connection begins with that.
-                if self.keeper.as_ref().is_some_and(|known| !look.life.may_be(known)) {
+                if self.server_life.as_ref().is_some_and(|known| !look.life.may_be(known)) {
                     return Err("another server keeps the stream now".into());
                 }
                 if let Some((first, last)) = self.ledger.note_newest(look.newest) {
@@ -727,13 +727,13 @@ async fn open_session(
     if let Some(why) = look.fault() {
         return Err(why);
     }
-    let keeper = look.life;
+    let server_life = look.life;
     if let Plan::Above { newest, above } = plan
         && session.has(newest.sequence, newest.key).await?
     {
         let found = session.read_from(above + 1, false).await?;
-        return Ok(Ready { session, keeper, found, is_all: false });
+        return Ok(Ready { session, server_life, found, is_all: false });
     }
     let found = session.read_all(matches!(plan, Plan::Load)).await?;
-    Ok(Ready { session, keeper, found, is_all: true })
+    Ok(Ready { session, server_life, found, is_all: true })
 }

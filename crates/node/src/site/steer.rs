@@ -279,15 +279,15 @@ impl Site {
 
     /// Compares the copies at the site that keeps them, at once.
     pub(super) fn sweep(&mut self, now: Instant, order: SweepOrder) -> Answer {
-        let keeper = self.backup_to(now);
-        let Some(site) = order.site.or(keeper) else {
+        let backup = self.backup_to(now);
+        let Some(site) = order.site.or(backup) else {
             let error = "no site keeps copies of this site's calls: set `sites.backup_to`";
             return Err(Refusal::conflict(error.into()));
         };
         let seat = self.tier()?;
         self.peer(SiteId(site))?;
         keeps_gate(seat)?;
-        if keeper != Some(site) {
+        if backup != Some(site) {
             let error = format!("site {site} keeps no copies of this site's calls");
             return Err(Refusal::conflict(error));
         }

@@ -566,7 +566,7 @@ impl TierSeat {
                 self.myself().encode_into(self.link_buffer(link));
             }
             (Some(Dialler::Replica(replica)), TierFrame::Peer(message)) => {
-                let news = PeerNews::Said(message);
+                let news = PeerNews::Message(message);
                 messages.push_back(CoreInput::Replica(replica::Input::Peer { replica, news }));
             }
             (Some(Dialler::Replica(_)), TierFrame::ToPartition(message)) => {
@@ -597,7 +597,7 @@ impl TierSeat {
                 self.lose_engine(link, messages);
             }
             (_, _) => {
-                tracing::warn!(link, "an engine sent a word that is not due");
+                tracing::warn!(link, "an engine sent a message that is not due");
                 self.lose_engine(link, messages);
             }
         }
@@ -681,7 +681,7 @@ fn link_news(replica: ReplicaId, news: &PeerNews) -> Option<GateInput> {
     match news {
         PeerNews::Up => Some(GateInput::ReplicaUp { replica }),
         PeerNews::Down | PeerNews::Gone { .. } => Some(GateInput::ReplicaDown { replica }),
-        PeerNews::Said(_) => None,
+        PeerNews::Message(_) => None,
     }
 }
 

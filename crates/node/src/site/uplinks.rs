@@ -30,7 +30,7 @@ pub(crate) enum News {
     /// A replica cannot be reached.
     Down(ReplicaId),
     /// A replica says something.
-    Said(ReplicaId, TierFrame),
+    Message(ReplicaId, TierFrame),
 }
 
 struct Uplink {
@@ -185,9 +185,9 @@ impl Uplinks {
                 self.lose(link)
             }
             (Some(_), TierFrame::Pong) => None,
-            (Some(replica), frame) => Some(News::Said(replica, frame)),
+            (Some(replica), frame) => Some(News::Message(replica, frame)),
             (None, _) => {
-                tracing::warn!("the state tier sent a word before it said who it is");
+                tracing::warn!("the state tier sent a message before it said who it is");
                 self.lose(link)
             }
         }

@@ -85,7 +85,7 @@ impl Keys {
         };
         let is_wanted = |key: &Key| key.cursor > after && asked_at.duration_since(key.at) <= back;
         let keys = pressed.wait_for(|keys| keys.back().is_some_and(is_wanted)).await;
-        let keys = keys.expect("a party that is waited for is not swept");
+        let keys = keys.expect("a party that is waited for is not pruned");
         Done {
             digits: keys.iter().filter(|key| is_wanted(key)).map(|key| key.name).collect(),
             cursor: keys.back().map_or(after, |key| key.cursor),
@@ -93,7 +93,7 @@ impl Keys {
         }
     }
 
-    pub(super) fn sweep(&self) {
+    pub(super) fn prune(&self) {
         lock(&self.by_party).retain(|_, pressed| {
             pressed.receiver_count() > 0
                 || pressed.borrow().back().is_some_and(|key| key.at.elapsed() < KEPT_FOR)

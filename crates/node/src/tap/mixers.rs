@@ -25,7 +25,7 @@ use crate::setting;
 
 const PING_EVERY: Duration = Duration::from_millis(250);
 /// A room that is empty twice in a row is removed: it costs its mixer a thread.
-const SWEEP_EVERY: Duration = Duration::from_secs(5);
+const PRUNE_EVERY: Duration = Duration::from_secs(5);
 
 /// `[[media.mixers]]`. Each is known by its place in that list.
 pub(crate) struct Mixers {
@@ -109,7 +109,7 @@ impl Mixers {
         let mut empty = BTreeSet::new();
         loop {
             let began = Instant::now();
-            while began.elapsed() < SWEEP_EVERY {
+            while began.elapsed() < PRUNE_EVERY {
                 janus.stay(PING_EVERY).await?;
             }
             let before = std::mem::take(&mut empty);

@@ -147,9 +147,9 @@ impl Orders {
     }
 
     /// Forgets what has ended.
-    pub(super) fn sweep(&self) {
+    pub(super) fn prune(&self) {
         lock(&self.parties).retain(|_, heard| !heard.ear.running.is_over());
-        self.keys.sweep();
-        self.recordings.sweep();
+        self.keys.prune();
+        self.recordings.prune();
     }
 }

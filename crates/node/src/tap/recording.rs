@@ -137,7 +137,7 @@ impl Recordings {
     }
 
     /// What nobody keeps is not stored: its call may have recorded under that key elsewhere since.
-    pub(super) fn sweep(&self) {
+    pub(super) fn prune(&self) {
         lock(&self.all).retain(|_, recording| {
             if !recording.work.is_over() {
                 recording.busy_at = Instant::now();

@@ -20,7 +20,7 @@ use crate::tap_link::datagram::{self, BYTES_MAX, HOLD, Pulse, Reply, Request};
 
 /// Orders that are worked on. Those that wait for keys may take half of the places.
 const ORDERS_MAX: usize = 16_384;
-const SWEEP_EVERY: Duration = Duration::from_secs(1);
+const PRUNE_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) struct Server {
     socket: UdpSocket,
@@ -51,7 +51,7 @@ impl Server {
     pub(super) async fn run(self) {
         let server = Arc::new(self);
         let mut area = vec![0; BYTES_MAX];
-        let mut sweep = interval(SWEEP_EVERY);
+        let mut prune = interval(PRUNE_EVERY);
         loop {
             tokio::select! {
                 received = server.socket.recv_from(&mut area) => {
@@ -59,7 +59,7 @@ impl Server {
                         server.take(&area[..read], from).await;
                     }
                 }
-                _ = sweep.tick() => server.orders.sweep(),
+                _ = prune.tick() => server.orders.prune(),
             }
         }
     }

@@ -112,7 +112,7 @@ fn gatekeepers_killed() {
     held.sites.one.kill_state(sender);
     held.sites.wait_crossed(u64::from(calls));
     held.lose_site_1();
-    held.finish(&stage, "the keeper of each gate killed while they crossed, then site 1");
+    held.finish(&stage, "each gatekeeper killed while they crossed, then site 1");
 }
 
 /// Inside TLS: all that crosses, and all that a returning site asks for.
@@ -151,9 +151,9 @@ fn many_site_evacuated() {
     let mut held = held(&stage, calls, Duration::from_secs(u64::from(calls / 100) + 14));
     let all = u64::from(calls);
     let_pass(Duration::from_secs(1));
-    let keeper = held.sites.one.primary(0);
+    let gatekeeper = held.sites.one.primary(0);
     let order = EvacuateOrder { from: 1, to: Some(2) };
-    let admin = held.sites.one.states[keeper].0.admin();
+    let admin = held.sites.one.states[gatekeeper].0.admin();
     admin.post::<OrderReply>("/v1/evacuate", &order).expect("site 2 takes calls");
     wait_for("all calls at site 2", Duration::from_secs(30), || {
         (held.sites.two.active() == all && held.sites.one.active() == 0).then_some(())

@@ -109,7 +109,7 @@ fn look(site: &mut ManySite, half: u64) {
     let urls: Vec<_> = urls.iter().map(|address| format!("http://{address}")).collect();
     let arguments = ["resources", "firmware", "--wait", "--admin", &urls.join(",")];
     wait_for("all watchers in the list", SOON, || {
-        let list: Value = crate::cli::ask(&site.keeper(), &arguments);
+        let list: Value = crate::cli::ask(&site.gatekeeper(), &arguments);
         let counts = ["watchers", "told", "dormant", "dormant_told"];
         counts.iter().all(|count| list["resources"][0][count] == half).then_some(())
     });

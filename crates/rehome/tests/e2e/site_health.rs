@@ -72,7 +72,7 @@ fn a_dead_site_is_given_up_by_itself_where_that_is_allowed() {
     ));
 }
 
-/// The same of sites of many processes, where the first keeper of the gate is gone: who keeps it by
+/// The same of sites of many processes, where the first gatekeeper is gone: who keeps the gate by
 /// then is found and ordered.
 #[test]
 fn a_dead_site_of_many_processes_is_given_up_by_itself() {
@@ -86,8 +86,8 @@ fn a_dead_site_of_many_processes_is_given_up_by_itself() {
     let load = Load { calls, per_second: 100, hold: Duration::ZERO };
     let load = Load { hold: load.placing() + Duration::from_secs(14), ..load };
     let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, sites.edge, &load);
-    let keeper = sites.two.primary(0);
-    sites.two.kill_state(keeper);
+    let gatekeeper = sites.two.primary(0);
+    sites.two.kill_state(gatekeeper);
     sites.two.primary(0);
     sites.wait_crossed(all);
     sites.balancer.wait_until("finds both healthy", Duration::from_secs(20), |status| {
@@ -107,7 +107,7 @@ fn a_dead_site_of_many_processes_is_given_up_by_itself() {
     let heard = caller.finish(load.hold + Duration::from_secs(45));
     let reached = callee.finish(Duration::from_secs(10));
     stage.say(&format!(
-        "{calls} calls held; the keeper of site 2's gate killed, then every process of site 1: \
+        "{calls} calls held; the gatekeeper of site 2 killed, then every process of site 1: \
          nobody ordered anything, all awake after {awake_after:.1?}, {} BYEs answered, {} reached \
          the callee",
         heard.successful, reached.successful

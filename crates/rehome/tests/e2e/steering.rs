@@ -105,7 +105,7 @@ fn site_1_lost(stage: &Stage, states: &'static str, calls: usize) -> (ManySites,
 }
 
 fn returning(site: &mut ManySite) -> ReturnStatus {
-    let reply: SitesReply = ask(&site.keeper(), &["sites"]);
+    let reply: SitesReply = ask(&site.gatekeeper(), &["sites"]);
     reply.returning
 }
 
@@ -132,28 +132,28 @@ fn the_way_home_is_paused_aborted_and_started() {
     );
     let (mut sites, mut pair, mut talks) = site_1_lost(&stage, states, calls);
     let _woken: BackupReply =
-        ask(&sites.two.keeper(), &["backup", "activate", "--site", "1", "--wait"]);
+        ask(&sites.two.gatekeeper(), &["backup", "activate", "--site", "1", "--wait"]);
     assert_eq!(sites.two.active(), all, "not all calls are awake");
 
     sites.one.start_again();
     sites.wait_engines_of(&[1]);
     wait_for("calls on their way", SOON, || (sites.one.active() > 0).then_some(()));
-    let _order: OrderReply = ask(&sites.two.keeper(), &["return", "pause"]);
+    let _order: OrderReply = ask(&sites.two.gatekeeper(), &["return", "pause"]);
     assert_eq!(returning(&mut sites.two).state, "paused");
     let paused = at_rest(&mut sites.one);
     assert!(paused < all, "all calls were at home before the pause");
 
-    let _order: OrderReply = ask(&sites.two.keeper(), &["return", "abort"]);
-    let keeper = sites.two.primary(0);
-    sites.two.kill_state(keeper);
+    let _order: OrderReply = ask(&sites.two.gatekeeper(), &["return", "abort"]);
+    let gatekeeper = sites.two.primary(0);
+    sites.two.kill_state(gatekeeper);
     sites.two.primary(0);
     sites.two.wait_linked_to(1);
-    wait_for("the order, from the next keeper", SOON, || {
+    wait_for("the order, from the next gatekeeper", SOON, || {
         (returning(&mut sites.two).state == "aborted").then_some(())
     });
     assert_eq!(at_rest(&mut sites.one), paused, "a call went home although it was aborted");
 
-    let reply: SitesReply = ask(&sites.two.keeper(), &["return", "start", "--wait"]);
+    let reply: SitesReply = ask(&sites.two.gatekeeper(), &["return", "start", "--wait"]);
     assert_eq!(reply.returning.state, "runs");
     wait_for("all calls at home", SOON, || {
         (sites.one.active() == all && sites.two.active() == 0).then_some(())
@@ -162,7 +162,7 @@ fn the_way_home_is_paused_aborted_and_started() {
     pair.hang_up_all(&mut talks);
     stage.say(&format!(
         "{all} calls woken at site 2, site 1 back: paused with {paused} at home, aborted, the \
-         keeper of the gate killed, none went; started: all home, {all} BYEs answered"
+         the gatekeeper killed, none went; started: all home, {all} BYEs answered"
     ));
 }
 
@@ -180,17 +180,17 @@ fn a_site_that_cannot_ask_serves_by_order() {
     assert!(marked.is_empty(), "everything had crossed: {marked:?}");
     ground.sites.two.wait_silent(1);
     let woken: BackupReply =
-        ask(&ground.sites.two.keeper(), &["backup", "activate", "--site", "1", "--wait"]);
+        ask(&ground.sites.two.gatekeeper(), &["backup", "activate", "--site", "1", "--wait"]);
     assert_eq!(ground.sites.two.active(), all, "not all calls are awake: {woken:?}");
 
     // The way between the sites stays cut.
     ground.wan.say("heal one edge");
     ground.sites.one.start_processes();
-    let keeper = ground.sites.one.keeper();
+    let gatekeeper = ground.sites.one.gatekeeper();
     let state = |site: &mut ManySite| site.led().first().map(|status| status.state.clone());
     let_pass(Duration::from_secs(2));
     assert_eq!(state(&mut ground.sites.one).as_deref(), Some("returning"), "it asked nobody");
-    let _order: OrderReply = ask(&keeper, &["return", "start", "--without-keyset"]);
+    let _order: OrderReply = ask(&gatekeeper, &["return", "start", "--without-keyset"]);
     wait_for("a site that serves", SOON, || {
         let led = ground.sites.one.led();
         (led.len() == 2 && led.iter().all(|status| status.state == "serving")).then_some(())
@@ -236,7 +236,7 @@ fn an_order_to_wake_all_outlives_those_who_carry_it_out() {
     let all = calls as u64;
     let states = sized("[crossing]\nactivate_per_s = 4\n\n", "[crossing]\nactivate_per_s = 15\n\n");
     let (mut sites, mut pair, mut talks) = site_1_lost(&stage, states, calls);
-    let _order: OrderReply = ask(&sites.two.keeper(), &["backup", "activate", "--site", "1"]);
+    let _order: OrderReply = ask(&sites.two.gatekeeper(), &["backup", "activate", "--site", "1"]);
     let mut left = Vec::new();
     for partition in [1, 0] {
         wait_for("half of what is left", SOON, || {
@@ -251,7 +251,7 @@ fn an_order_to_wake_all_outlives_those_who_carry_it_out() {
     assert!(left[1] > 0, "all were awake before the second one died: {left:?}");
     wait_for("all calls awake", SOON, || (sites.two.active() == all).then_some(()));
     wait_for("the end of the order", SOON, || {
-        let reply: BackupReply = ask(&sites.two.keeper(), &["backup", "stats"]);
+        let reply: BackupReply = ask(&sites.two.gatekeeper(), &["backup", "stats"]);
         let kept = reply.kept.get(&1).cloned().unwrap_or_default();
         (!kept.activating && kept.order_pending == 0 && kept.calls == 0).then_some(())
     });

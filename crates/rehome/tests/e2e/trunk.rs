@@ -91,11 +91,9 @@ fn wait_trunk(site: &mut Node, what: &str, is: impl Fn(&TrunkStatus) -> bool) ->
     site.wait_until(what, PATIENCE, |status| status.trunks.iter().any(&is)).trunks.remove(0)
 }
 
-fn wait_kept_by(site: &mut Node, keeper: u16) {
-    wait_trunk(site, &format!("knows that site {keeper} has registered"), |trunk| {
-        trunk.state == TrunkState::Registered
-            && trunk.site == Some(keeper)
-            && trunk.next_in_s > Some(0)
+fn wait_kept_by(site: &mut Node, by: u16) {
+    wait_trunk(site, &format!("knows that site {by} has registered"), |trunk| {
+        trunk.state == TrunkState::Registered && trunk.site == Some(by) && trunk.next_in_s > Some(0)
     });
 }
 

@@ -45,7 +45,7 @@ fn d38_both_sites_are_told_to_take_over() {
     for (site, other) in [(&mut *one, "2"), (&mut *two, "1")] {
         site.wait_silent(other.parse().expect("a number"));
         let _woken: BackupReply =
-            ask(&site.keeper(), &["backup", "activate", "--site", other, "--wait"]);
+            ask(&site.gatekeeper(), &["backup", "activate", "--site", other, "--wait"]);
         assert_eq!(site.active(), all, "not every call lives at each site");
     }
     ground.sites.balancer.admin().routes(&[(1, 2), (2, 2)], &[(1, 0), (2, 1)]);

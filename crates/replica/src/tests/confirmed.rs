@@ -37,7 +37,7 @@ fn asked(said: &[Output]) -> Option<u64> {
 
 fn same(bench: &mut Seated, view: u64, ask: u64) -> Vec<Output> {
     let message = PeerMessage::ViewSame { view: ViewNumber(view), ask };
-    bench.peer(2, PeerNews::Said(message)).to_vec()
+    bench.peer(2, PeerNews::Message(message)).to_vec()
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn a_follower_confirms_its_view_and_denies_no_call() {
     let mut bench = Seated::new("t2", MEMBER);
     bench.map(true, 5, &map_of(5, &[1, 2]));
     bench.peer(1, PeerNews::Up);
-    let ask = |view| PeerNews::Said(PeerMessage::ViewAsk { view: ViewNumber(view), ask: 3 });
+    let ask = |view| PeerNews::Message(PeerMessage::ViewAsk { view: ViewNumber(view), ask: 3 });
     let message = PeerMessage::ViewSame { view: ViewNumber(5), ask: 3 };
     assert_eq!(bench.peer(1, ask(5)), [Output::Peer { replica: ReplicaId(1), message }]);
     assert_eq!(bench.peer(1, ask(4)), []);
@@ -135,7 +135,7 @@ fn where_a_call_went_the_others_learn_at_once() {
     let told = told.expect("the other is told").clone();
     let mut other = Seated::new("t2", MEMBER);
     other.map(true, 5, &map_of(5, &[1, 2]));
-    other.peer(1, PeerNews::Said(told));
+    other.peer(1, PeerNews::Message(told));
     let held = other.replica.get(other.now, key(1)).expect("it has it");
     assert!(held.summary.is_stub);
 }

@@ -142,7 +142,7 @@ impl Site {
 
     pub(super) fn carry_messages(&mut self) {
         while let Some((from, to, message)) = self.messages.pop_front() {
-            let (replica, news) = (ReplicaId(from), PeerNews::Said(message));
+            let (replica, news) = (ReplicaId(from), PeerNews::Message(message));
             self.input(to, Input::Peer { replica, news });
         }
     }

@@ -5,7 +5,7 @@ use super::*;
 use crate::{Lapse, PeerNews, StoreAsk, StoreMessage};
 use tier_protocol::{PeerMessage, SlotMove, SlotSet};
 
-const PONG: PeerNews = PeerNews::Said(PeerMessage::Pong { number: 1 });
+const PONG: PeerNews = PeerNews::Message(PeerMessage::Pong { number: 1 });
 const AWAY: Input = Input::Store(StoreMessage::Away { may_have_happened: false });
 
 /// A replica that waits for the partition of two others, and was told to begin it anew while the

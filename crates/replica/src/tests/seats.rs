@@ -30,7 +30,7 @@ fn asked_within(bench: &mut Seated, seconds: u64, lives: bool) -> Option<StoreAs
                 if *replica == ReplicaId(WAITING))
         });
         if lives && pinged {
-            bench.peer(WAITING, PeerNews::Said(PeerMessage::Pong { number: 1 }));
+            bench.peer(WAITING, PeerNews::Message(PeerMessage::Pong { number: 1 }));
         }
     }
     None
@@ -142,7 +142,7 @@ fn a_map_tells_who_is_heard() {
         (Some(true), Some(false), Some(false))
     );
     [2, 4].into_iter().for_each(|id| drop(bench.peer(id, PeerNews::Up).to_vec()));
-    bench.peer(2, PeerNews::Said(PeerMessage::Pong { number: 1 }));
+    bench.peer(2, PeerNews::Message(PeerMessage::Pong { number: 1 }));
     assert_eq!((heard(&bench, 2), heard(&bench, 4)), (Some(true), None), "nobody pings it here");
     bench.now = bench.now + ms(1_500);
     assert_eq!(heard(&bench, 2), Some(false));

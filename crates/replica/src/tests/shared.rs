@@ -153,10 +153,10 @@ fn news_of_a_view_come_from_others_too() {
     assert_eq!(news, PeerMessage::News { revision: 6, store_revision: 6, map: map.clone() });
     let mut other = Seated::new("t2", ReplicaId(2));
     other.map(true, 5, &map_of(5, &[1, 2]));
-    other.peer(1, PeerNews::Said(news.clone()));
+    other.peer(1, PeerNews::Message(news.clone()));
     assert_eq!(other.replica.view().number, ViewNumber(6));
     assert!(other.said.contains(&Output::Map(map)), "its engines are told");
-    other.peer(1, PeerNews::Said(news));
+    other.peer(1, PeerNews::Message(news));
     assert!(other.said.is_empty(), "news only once");
 }
 
@@ -198,7 +198,7 @@ fn a_put_of_a_call_that_went_before_the_copy_does_not_bring_it_back() {
     let view = ViewNumber(5);
     let (after, run, next, total, floor) = (None, CopiedRun::default(), None, 0, token(9));
     let page = PeerMessage::CopyPage { view, after, run, next, total, floor };
-    bench.peer(1, PeerNews::Said(page));
+    bench.peer(1, PeerNews::Message(page));
     assert!(bench.replica.calls(None, 9).is_empty(), "the primary has no such call");
     for number in [1, 2] {
         assert!(matches!(
@@ -218,7 +218,7 @@ fn whoever_does_not_hear_what_became_of_its_change_goes_on_in_the_view_it_knows(
     let view = ViewNumber(5);
     let (after, run, next, total, floor) = (None, CopiedRun::default(), None, 0, token(1));
     let page = PeerMessage::CopyPage { view, after, run, next, total, floor };
-    bench.peer(1, PeerNews::Said(page));
+    bench.peer(1, PeerNews::Message(page));
     let mut map = map_of(5, &[1]);
     map.partitions[0].joining = vec![ReplicaId(2)];
     let next = bench.proposed(5, &map).expect("it has the copy");
@@ -291,7 +291,7 @@ fn answer_of_primary() -> PeerNews {
     let mut primary = Bench::new();
     primary.store_dormant(copy_of(1, 2));
     let older = primary.replica.partition.told().copied(key(1)).expect("it sleeps there");
-    PeerNews::Said(PeerMessage::Repaired {
+    PeerNews::Message(PeerMessage::Repaired {
         view: ViewNumber(5),
         calls: vec![older],
         spilled: Vec::new(),
@@ -331,7 +331,7 @@ fn a_copy_that_came_before_its_page_is_kept_by_a_joiner() {
     let view = ViewNumber(5);
     let (after, run, next, total, floor) = (None, CopiedRun::default(), None, 0, token(9));
     let page = PeerMessage::CopyPage { view, after, run, next, total, floor };
-    bench.peer(1, PeerNews::Said(page));
+    bench.peer(1, PeerNews::Message(page));
     assert_eq!(held(&bench, 1), Some(Version(4)));
 }
 
@@ -347,6 +347,6 @@ fn a_copy_that_came_before_its_page_and_is_over_goes() {
     let run = CopiedRun { removed, ..CopiedRun::default() };
     let (after, next, total, floor) = (None, None, 0, token(9));
     let page = PeerMessage::CopyPage { view, after, run, next, total, floor };
-    bench.peer(1, PeerNews::Said(page));
+    bench.peer(1, PeerNews::Message(page));
     assert_eq!((held(&bench, 1), held(&bench, 2)), (None, Some(Version(4))));
 }

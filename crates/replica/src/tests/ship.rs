@@ -150,7 +150,7 @@ fn what_is_in_doubt_at_the_youngest_is_not_sent() {
 }
 
 fn peer(from: u64, message: PeerMessage) -> Input {
-    Input::Peer { replica: ReplicaId(from), news: crate::door::PeerNews::Said(message) }
+    Input::Peer { replica: ReplicaId(from), news: crate::door::PeerNews::Message(message) }
 }
 
 #[test]

@@ -103,7 +103,7 @@ impl Tier {
     pub(super) fn run(&mut self) {
         loop {
             if let Some((from, to, message)) = self.messages.pop_front() {
-                self.input(to, Input::Peer { replica: from, news: PeerNews::Said(message) });
+                self.input(to, Input::Peer { replica: from, news: PeerNews::Message(message) });
             } else if let Some((of, ask)) = self.asks.pop_front() {
                 if let Some(message) = self.disk.carry_out(self.now, ask) {
                     self.input(of, Input::Database(message));
@@ -328,7 +328,7 @@ fn a_word_of_an_older_record_lets_go_of_nothing() {
     tier.turn(key(1));
     let (view, calls) = (VIEW, vec![(key(1), old)]);
     let message = PeerMessage::Spilled { view, calls };
-    tier.input(SECOND, Input::Peer { replica: FIRST, news: PeerNews::Said(message) });
+    tier.input(SECOND, Input::Peer { replica: FIRST, news: PeerNews::Message(message) });
     assert_eq!(tier.spilled(SECOND), 0);
 }
 

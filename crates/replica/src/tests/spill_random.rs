@@ -154,7 +154,7 @@ impl World {
     fn message(&mut self) {
         let Some((from, to, message)) = self.tier.messages.pop_front() else { return };
         if !self.rng.once_in(6) {
-            self.tier.input(to, Input::Peer { replica: from, news: PeerNews::Said(message) });
+            self.tier.input(to, Input::Peer { replica: from, news: PeerNews::Message(message) });
         }
     }
 

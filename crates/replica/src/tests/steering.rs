@@ -191,22 +191,22 @@ fn the_copy_of_the_backup_site_is_void_once_a_third_site_has_the_call() {
     assert_eq!(crossed.len(), 2, "each is said once");
 
     // The backup site: its copy goes, one that was woken there meanwhile stays.
-    let mut keeper = Bench::new();
-    keeper.store_dormant(record(key(1), stamp(65_536, THERE, 1), THERE));
+    let mut backup = Bench::new();
+    backup.store_dormant(record(key(1), stamp(65_536, THERE, 1), THERE));
     let of_asleep = Stamp { epoch: Epoch { n: 65_536, site: THERE }.given_to(THIRD), ..held };
     let void = Stamp { epoch: of_asleep.epoch.below(), ..of_asleep };
-    keeper.store_dormant(record(key(2), stamp(65_536, THERE, 1), THERE));
-    let (token, old) = keeper.lock(A, key(2));
-    keeper.activate(key(2), token, old.expect("dormant"), BOUNDARY);
-    keeper.unlock(A, key(2), token);
-    assert_eq!(keeper.store_tombstone(key(1), void), DormantOutcome::Stored);
-    assert_eq!(keeper.held(key(1)), None);
+    backup.store_dormant(record(key(2), stamp(65_536, THERE, 1), THERE));
+    let (token, old) = backup.lock(A, key(2));
+    backup.activate(key(2), token, old.expect("dormant"), BOUNDARY);
+    backup.unlock(A, key(2), token);
+    assert_eq!(backup.store_tombstone(key(1), void), DormantOutcome::Stored);
+    assert_eq!(backup.held(key(1)), None);
     let late = record(key(1), stamp(65_536, THERE, 2), THERE);
-    assert_eq!(keeper.store_dormant(late), DormantOutcome::Stale, "a late batch changes nothing");
+    assert_eq!(backup.store_dormant(late), DormantOutcome::Stale, "a late batch changes nothing");
     let woken = Epoch { n: 65_538, site: HERE };
-    let outcome = keeper.store_tombstone(key(2), void);
+    let outcome = backup.store_tombstone(key(2), void);
     assert_eq!(outcome, DormantOutcome::Superseded { held: woken });
-    assert_eq!(keeper.replica.stats(keeper.now).active, 1, "it is nobody's to end");
+    assert_eq!(backup.replica.stats(backup.now).active, 1, "it is nobody's to end");
 }
 
 #[test]
@@ -343,10 +343,10 @@ fn a_keeper_that_was_replaced_is_not_believed() {
     tell(&mut bench, 7, &[], Some(THERE));
     assert_eq!(knows(&bench), (true, None));
     bench.site(SiteInput::LinkDown { view: ViewNumber(7), site: THERE });
-    assert_eq!(knows(&bench), (true, None), "its links broke, those of the keeper did not");
+    assert_eq!(knows(&bench), (true, None), "its links broke, those of the gatekeeper did not");
     assert_eq!(bench.replica.stats(bench.now).counts.old_keeper, 2);
     tell(&mut bench, 8, &[THERE], Some(THERE));
-    assert_eq!(knows(&bench), (true, Some(THERE)), "the keeper of now");
+    assert_eq!(knows(&bench), (true, Some(THERE)), "the gatekeeper of now");
     // Of a release that says no view.
     tell(&mut bench, 0, &[], None);
     assert_eq!(knows(&bench), (false, None));

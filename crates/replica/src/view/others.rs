@@ -80,7 +80,7 @@ impl View {
                 other.is_replaced |= is_replaced;
                 other.gone_since.get_or_insert(cx.now);
             }
-            PeerNews::Said(_) => {
+            PeerNews::Message(_) => {
                 other.unanswered = 0;
                 other.heard_at = Some(cx.now);
                 other.gone_since = None;

@@ -90,7 +90,7 @@ fn bytes_each(keys: &[u64], call: impl Fn(u64) -> SpilledCall) -> (Replica, usiz
         let (calls, gone) = (Vec::new(), Vec::new());
         let floor = LockToken { view: VIEW, counter: 1 };
         let message = PeerMessage::Repaired { view: VIEW, calls, spilled, gone, floor };
-        let news = PeerNews::Said(message);
+        let news = PeerNews::Message(message);
         member.handle_input(Instant(1), Input::Peer { replica: PRIMARY, news });
         while !matches!(member.poll_output(), Output::WakeAt(..)) {}
     }

@@ -58,7 +58,7 @@ fn it_is_closed_until_the_map_names_this_process_and_again_when_it_names_another
     bench.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
     assert_eq!(bench.input(GateInput::LinkUp { site: THERE }), []);
     assert_eq!(bench.wake.0, Instant::NEVER);
-    assert_eq!(bench.map(map([OTHER, ME], [0, 0], 0)), [], "the second primary is no keeper");
+    assert_eq!(bench.map(map([OTHER, ME], [0, 0], 0)), [], "the second primary is no gatekeeper");
     assert!(!bench.gate.stats(bench.now).is_open);
 
     let said = bench.keep(map([ME, OTHER], [0, 0], 0));

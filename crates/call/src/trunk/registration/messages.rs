@@ -2,13 +2,13 @@
 
 use sip_message::{CSeq, HeaderName, Method, NameAddr, Request, Response, Uri};
 
-use super::Keeper;
+use super::Registrant;
 use crate::compose::MAX_FORWARDS;
 
 /// The parameter of our Contact that names the trunk. Calls from the carrier bring it back.
 const LINE: &str = "line";
 
-impl Keeper<'_, '_> {
+impl Registrant<'_, '_> {
     fn request(&self, method: Method, branch: u16, id: u64) -> Request {
         let account = &self.trunk.account;
         let domain = account.host().map(|host| Uri::sip(None, host.clone(), account.port()));

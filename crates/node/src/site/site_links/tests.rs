@@ -205,12 +205,12 @@ async fn of_a_site_of_two_processes_the_link_counts_that_is_greeted() {
     let mut here = Here::new(&[one, two]);
     here.take_until(is_up).await;
     here.take_until(is_up).await;
-    let [idle, mut keeper] = [taken(&mut first).await, taken(&mut second).await];
+    let [idle, mut gatekeeper] = [taken(&mut first).await, taken(&mut second).await];
     here.send();
     assert!(here.told().is_empty() && here.sites.is_encrypted(TWO).is_none());
 
-    hello(TWO).encode_into(keeper.buffer());
-    keeper.flush().unwrap();
+    hello(TWO).encode_into(gatekeeper.buffer());
+    gatekeeper.flush().unwrap();
     assert_eq!(here.take_until(is_frame).await, LinkId::ToSite(TWO, 1));
     assert_eq!(here.told(), ["up 2"]);
     here.send();
@@ -229,7 +229,7 @@ async fn of_a_site_of_two_processes_the_link_counts_that_is_greeted() {
     next_gatekeeper.flush().unwrap();
     assert_eq!(here.take_until(is_frame).await, LinkId::ToSite(TWO, 0));
     assert_eq!(here.told(), ["up 2"]);
-    drop(keeper);
+    drop(gatekeeper);
     here.send();
     assert!(matches!(next(&mut first).await.1, LinkMessage::Frame(frame) if frame == message()));
     assert!(here.told().is_empty());

@@ -92,7 +92,7 @@ async fn a_partition_is_begun_anew_only_when_nobody_has_its_calls() {
     let mut site = waiting(&scratch, 0);
     told(&mut site, map());
     hear(&mut site, PeerNews::Up);
-    hear(&mut site, PeerNews::Said(PeerMessage::Pong { number: 1 }));
+    hear(&mut site, PeerNews::Message(PeerMessage::Pong { number: 1 }));
     let now = site.clock.now();
     let refusal = refused(&mut site, now, Ask::Refound);
     assert_eq!(refusal.status, 409);

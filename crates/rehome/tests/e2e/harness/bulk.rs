@@ -158,8 +158,8 @@ fn set_up_originals(ground: &mut Ground) -> [Answering; 2] {
 
 /// What a living site owns is not taken over without force (D57, at the size of D32).
 fn refuse_while_home_lives(ground: &mut Ground) {
-    let keeper = ground.sites.two.primary(0);
-    let admin = ground.sites.two.states[keeper].0.admin();
+    let gatekeeper = ground.sites.two.primary(0);
+    let admin = ground.sites.two.states[gatekeeper].0.admin();
     let order = ActivateOrder { site: 1, force: false };
     let told = admin.post::<OrderReply>("/v1/backup/activate", &order);
     assert!(told.is_err_and(|told| told.contains("409")), "site 1 lives");
@@ -194,8 +194,8 @@ fn wait_dormant(ground: &mut Ground, calls: u64) {
 /// `rehome backup activate --site 1 --wait`, and the same order again while it runs and after it.
 /// Seconds until all were awake.
 fn order_and_wait(ground: &mut Ground, dormant: u64) -> f64 {
-    let keeper = ground.sites.two.primary(0);
-    let admin = ground.sites.two.states[keeper].0.admin();
+    let gatekeeper = ground.sites.two.primary(0);
+    let admin = ground.sites.two.states[gatekeeper].0.admin();
     let mut command = Command::new(PROGRAM);
     command.args(["backup", "activate", "--site", "1", "--wait", "--admin"]);
     command.arg(format!("http://{}", admin.address));

@@ -275,7 +275,7 @@ impl ManySite {
         });
     }
 
-    /// Whether the keeper of the gate has an encrypted link to the other site, and nobody another.
+    /// Whether the gatekeeper has an encrypted link to the other site, and nobody another.
     pub(crate) fn link_is_encrypted(&mut self, other: u16) -> bool {
         let told = self.statuses();
         let links = told.iter().filter_map(|status| status.peers.get(&other)?.encrypted);
@@ -306,7 +306,7 @@ impl ManySite {
     }
 
     /// Where the process is asked that keeps the site's gate.
-    pub(crate) fn keeper(&mut self) -> Admin {
+    pub(crate) fn gatekeeper(&mut self) -> Admin {
         let first = self.primary(0);
         self.states[first].0.admin()
     }

@@ -160,7 +160,7 @@ fn lose_site(ground: &mut Ground, outage: Duration, is_woken: bool) -> BTreeSet<
     if is_woken {
         let order = ActivateOrder { site: 1, force: false };
         wait_for("site 2 to take the order to wake", SETTLED_WITHIN, || {
-            ground.sites.two.keeper().post::<OrderReply>("/v1/backup/activate", &order).ok()
+            ground.sites.two.gatekeeper().post::<OrderReply>("/v1/backup/activate", &order).ok()
         });
     }
     let_pass(outage);

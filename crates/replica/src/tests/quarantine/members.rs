@@ -65,7 +65,7 @@ impl Group {
                 match replica.poll_output() {
                     Output::Reply { reply, .. } => self.replies.push((to, reply)),
                     Output::Peer { replica, message } if !self.is_cut => {
-                        let news = PeerNews::Said(message);
+                        let news = PeerNews::Message(message);
                         inputs.insert(0, (replica, Input::Peer { replica: to, news }));
                     }
                     Output::Peer { .. }
@@ -266,7 +266,7 @@ fn a_put_that_overtakes_the_quarantine_is_what_lingers() {
     group.is_cut = false;
     let aside = group.replicas[&IDS[0]].quarantined(group.now).remove(0);
     let message = PeerMessage::Quarantined { view: group.view.number, aside };
-    let news = PeerNews::Said(message);
+    let news = PeerNews::Message(message);
     group.input(IDS[1], Input::Peer { replica: IDS[0], news });
     assert!(group.replicas[&IDS[1]].get(group.now, key(1)).expect("held").is_set_aside);
     group.lose_primary();
