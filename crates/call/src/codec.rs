@@ -87,14 +87,12 @@ impl From<wire::DecodeError> for DecodeError {
 /// Few sections are larger.
 const USUAL_BYTES: usize = 4096;
 
-/// A section is written to `room` and copied from there, so that it keeps no memory that it does
-/// not fill.
-fn section(room: &mut BytesMut, now: Instant, write: impl FnOnce(&mut Writer<'_>)) -> Bytes {
-    room.clear();
+/// Appends a section to `room`, and says where it ends.
+fn section(room: &mut BytesMut, now: Instant, write: impl FnOnce(&mut Writer<'_>)) -> usize {
     let mut out = Writer::new(room);
     out.clock.now = now;
     write(&mut out);
-    Bytes::copy_from_slice(room)
+    room.len()
 }
 
 impl Call {
@@ -132,16 +130,21 @@ impl Call {
     /// stays in the processor's cache.
     #[must_use]
     pub fn encode_in(&self, room: &mut BytesMut, now: Instant, unreleased: &[Effect]) -> Encoded {
+        room.clear();
+        let crossing_len = section(room, now, |out| {
+            self.crossing.write_fields(0, out);
+            if let Some(early) = self.early_transactions() {
+                out.message(EARLY, |out| local::write(&early, &[], out));
+            }
+            self.crossing.write_rest(out);
+        });
+        section(room, now, |out| local::write(&self.local, unreleased, out));
+        // The sections share one copy, which keeps no memory that they do not fill.
+        let mut local = Bytes::copy_from_slice(room);
         Encoded {
             schema: self.schema(),
-            crossing: section(room, now, |out| {
-                self.crossing.write_fields(0, out);
-                if let Some(early) = self.early_transactions() {
-                    out.message(EARLY, |out| local::write(&early, &[], out));
-                }
-                self.crossing.write_rest(out);
-            }),
-            local: section(room, now, |out| local::write(&self.local, unreleased, out)),
+            crossing: local.split_to(crossing_len),
+            local,
             deadline: self.next_deadline().map(|at| at.since(now)),
             crossing_deadline: self.crossing_deadline().map(|at| at.since(now)),
         }
