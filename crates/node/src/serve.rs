@@ -134,6 +134,12 @@ trait Owner {
     fn turn(&mut self, now: Instant);
     fn wake_at(&self) -> Instant;
     fn has_messages(&self) -> bool;
+    /// Has SIP wake the process no more, until [`Self::listen`]. `false` from an owner that has
+    /// little else to serve, and sleeps instead.
+    fn gather(&mut self) -> bool {
+        false
+    }
+    fn listen(&mut self) {}
     fn drain(&mut self);
     /// Whether its connections are closed after [`Self::drain`].
     fn has_left(&self) -> bool {
@@ -167,6 +173,13 @@ impl Owner for Site {
     }
     fn has_messages(&self) -> bool {
         Site::has_messages(self)
+    }
+    fn gather(&mut self) -> bool {
+        self.watch_door(false);
+        true
+    }
+    fn listen(&mut self) {
+        self.watch_door(true);
     }
     fn drain(&mut self) {
         Site::drain(self);
@@ -264,6 +277,7 @@ async fn run(
 ) {
     let sleep = tokio::time::sleep(Duration::ZERO);
     tokio::pin!(sleep);
+    let mut gathers_until = Instant(0);
     loop {
         let now = clock.now();
         let mut taken = 0;
@@ -273,34 +287,36 @@ async fn run(
             owner.take(now, event);
             taken += 1;
         }
-        let mut datagrams = 0;
-        for _ in 0..RECEIVES_PER_TURN {
-            let received = owner.receive(now);
-            datagrams += received;
-            if received < crate::udp::BATCH {
-                break;
-            }
-        }
-        taken += datagrams;
+        let may_read = now >= gathers_until;
+        let datagrams = if may_read { receive(owner, now) } else { 0 };
         owner.turn(now);
         if let Some(reason) = life.step(now, owner) {
             return tracing::info!(reason, "ended");
         }
-        if let Some(until) = gathering.after(now, taken, datagrams)
-            && !owner.has_messages()
-        {
-            // The runtime's own sleep would be woken by every datagram.
-            std::thread::sleep(until.since(clock.now()));
-            // At this yield the runtime finds the sockets that became readable during the sleep.
-            // At the one below, the tasks of the links read them, in time for the next turn.
-            tokio::task::yield_now().await;
+        if may_read && let Some(until) = gathering.after(now, taken + datagrams, datagrams) {
+            gathers_until = if owner.has_messages() { now } else { until };
         }
-        if taken > 0 || owner.has_messages() {
+        let gathers = now < gathers_until;
+        if gathers && !owner.gather() {
+            // The runtime's own sleep would be woken by every datagram.
+            std::thread::sleep(std::mem::replace(&mut gathers_until, now).since(clock.now()));
+            // At the first yield the runtime finds the sockets that became readable during the
+            // sleep. At the second, the tasks of connections read them, in time for the next turn.
+            tokio::task::yield_now().await;
+            tokio::task::yield_now().await;
+            continue;
+        }
+        if !gathers && datagrams == 0 {
+            owner.listen();
+        }
+        let wake_at = owner.wake_at().min(life.wake_at());
+        let has_more = taken == EVENTS_PER_TURN || taken > 0 && wake_at <= now;
+        if has_more || datagrams > 0 && !gathers || owner.has_messages() {
             // Links and sockets get their turn even while there is always more to do.
             tokio::task::yield_now().await;
             continue;
         }
-        let wake_at = owner.wake_at().min(life.wake_at());
+        let wake_at = if gathers { wake_at.min(gathers_until) } else { wake_at };
         sleep.as_mut().reset(clock.to_tokio(wake_at));
         tokio::select! {
             biased;
@@ -313,6 +329,19 @@ async fn run(
             () = life.signalled() => {}
         }
     }
+}
+
+/// Takes the datagrams of one turn; says how many.
+fn receive(owner: &mut impl Owner, now: Instant) -> usize {
+    let mut datagrams = 0;
+    for _ in 0..RECEIVES_PER_TURN {
+        let received = owner.receive(now);
+        datagrams += received;
+        if received < crate::udp::BATCH {
+            break;
+        }
+    }
+    datagrams
 }
 
 async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {

@@ -80,6 +80,11 @@ impl SipDoor {
         }
     }
 
+    /// As [`Udp::watch`].
+    pub(crate) fn watch(&mut self, is_watched: bool) {
+        self.udp.watch(is_watched);
+    }
+
     /// The edge in this process, if no balancers are in front.
     pub(crate) fn own_edge(&self) -> Option<&OwnEdge> {
         match &self.mode {

@@ -161,6 +161,8 @@ pub(crate) struct Site {
     messages: VecDeque<CoreInput>,
     pub(crate) was_serving: bool,
     is_draining: bool,
+    /// SIP wakes the process.
+    is_door_watched: bool,
 }
 
 impl Site {
@@ -187,6 +189,7 @@ impl Site {
             messages: VecDeque::new(),
             was_serving: false,
             is_draining: false,
+            is_door_watched: true,
         }
     }
 
@@ -216,11 +219,18 @@ impl Site {
         match &self.engine {
             Some(seat) => tokio::select! {
                 biased;
-                () = seat.door.ready() => {}
+                () = seat.door.ready(), if self.is_door_watched => {}
                 () = seat.core.ready() => {}
             },
             None => std::future::pending().await,
         }
+    }
+
+    /// Says whether SIP is to wake the process. Replies of replicas, applications and services
+    /// always do.
+    pub(crate) fn watch_door(&mut self, is_watched: bool) {
+        self.is_door_watched = is_watched;
+        self.engine.iter_mut().for_each(|seat| seat.door.watch(is_watched));
     }
 
     /// Takes datagrams that wait; says how many.
@@ -265,7 +275,7 @@ impl Site {
     /// When a core wants to be woken.
     pub(crate) fn wake_at(&self) -> Instant {
         let engine = self.engine.as_ref();
-        let edge = engine.and_then(|seat| seat.door.own_edge());
+        let edge = engine.and_then(|seat| seat.door.own_edge()).filter(|_| self.is_door_watched);
         let edge = edge.map_or(Instant::NEVER, |edge| edge.wake_at());
         let engine = engine.map_or(Instant::NEVER, |seat| seat.wake_at.min(seat.hops.wake_at()));
         let tier = self.tier.as_ref().map_or(Instant::NEVER, TierSeat::wake_at);

@@ -5,8 +5,9 @@
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut};
-use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
+use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6, UdpSocket};
 use std::os::fd::AsRawFd;
+use std::time::Duration;
 
 use bytes::Bytes;
 use nix::errno::Errno;
@@ -16,7 +17,6 @@ use nix::sys::socket::{
     setsockopt, sockopt,
 };
 use tokio::io::Interest;
-use tokio::net::UdpSocket;
 
 /// Datagrams in one system call.
 pub(crate) const BATCH: usize = 32;
@@ -24,9 +24,15 @@ pub(crate) const BATCH: usize = 32;
 const DATAGRAM_BYTES_MAX: usize = 65_536;
 /// Datagrams that wait to be sent.
 const QUEUE_MAX: usize = 16_384;
+/// A socket that cannot be watched, for lack of descriptors, is looked at so often.
+const LOOK_EVERY: Duration = Duration::from_millis(1);
+
+/// A second descriptor of the socket, which the runtime watches.
+type Watched = tokio::net::UdpSocket;
 
 pub(crate) struct Udp {
     socket: UdpSocket,
+    watched: Option<Watched>,
     area: Box<[u8]>,
     headers_in: MultiHeaders<SockaddrStorage>,
     headers_out: MultiHeaders<SockaddrStorage>,
@@ -53,8 +59,10 @@ impl Udp {
         }
         socket.set_nonblocking(true)?;
         socket.bind(&address.into())?;
+        let socket = UdpSocket::from(socket);
         Ok(Self {
-            socket: UdpSocket::from_std(socket.into())?,
+            watched: Some(Watched::from_std(socket.try_clone()?)?),
+            socket,
             area: vec![0; BATCH * DATAGRAM_BYTES_MAX].into_boxed_slice(),
             headers_in: MultiHeaders::preallocate(BATCH, None),
             headers_out: MultiHeaders::preallocate(BATCH, None),
@@ -85,7 +93,7 @@ impl Udp {
         let socket = &self.socket;
         loop {
             // The kernel gives the refused datagram back; of it only the destination matters.
-            let outcome = socket.try_io(Interest::ERROR, || {
+            let outcome = try_io(self.watched.as_ref(), Interest::ERROR, || {
                 let (mut payload, mut control) = ([0; 64], nix::cmsg_space!(Refusal));
                 let mut slices = [IoSliceMut::new(&mut payload)];
                 let flags = MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT;
@@ -114,8 +122,19 @@ impl Udp {
         self.socket.local_addr()
     }
 
+    /// Says whether datagrams are to wake the process. A socket that the runtime watches wakes it
+    /// for each one, even if no task waits. All else works in either case.
+    pub(crate) fn watch(&mut self, is_watched: bool) {
+        if !is_watched {
+            self.watched = None;
+        } else if self.watched.is_none() {
+            self.watched = self.socket.try_clone().and_then(Watched::from_std).ok();
+        }
+    }
+
     /// Completes when datagrams wait, or when a full kernel buffer has room again.
     pub(crate) async fn ready(&self) {
+        let Some(watched) = &self.watched else { return tokio::time::sleep(LOOK_EVERY).await };
         let mut interest = Interest::READABLE;
         if self.is_stuck {
             interest |= Interest::WRITABLE;
@@ -123,7 +142,7 @@ impl Udp {
         if self.hears_refusals {
             interest |= Interest::ERROR;
         }
-        if let Err(error) = self.socket.ready(interest).await {
+        if let Err(error) = watched.ready(interest).await {
             tracing::warn!(%error, "a UDP socket cannot be waited for");
         }
     }
@@ -132,7 +151,7 @@ impl Udp {
     pub(crate) fn receive(&mut self, mut take: impl FnMut(SocketAddr, Bytes)) -> usize {
         let (socket, area, headers) = (&self.socket, &mut self.area, &mut self.headers_in);
         let mut count = 0;
-        let outcome = socket.try_io(Interest::READABLE, || {
+        let outcome = try_io(self.watched.as_ref(), Interest::READABLE, || {
             let mut slices: Vec<[IoSliceMut<'_>; 1]> = area
                 .chunks_exact_mut(DATAGRAM_BYTES_MAX)
                 .map(|chunk| [IoSliceMut::new(chunk)])
@@ -216,7 +235,7 @@ impl Udp {
             batch().map(|(_, bytes)| [IoSlice::new(bytes)]).collect();
         let addresses: Vec<Option<SockaddrStorage>> =
             batch().map(|(to, _)| Some(SockaddrStorage::from(*to))).collect();
-        socket.try_io(Interest::WRITABLE, || {
+        try_io(self.watched.as_ref(), Interest::WRITABLE, || {
             let sent = sendmmsg(
                 socket.as_raw_fd(),
                 headers,
@@ -228,6 +247,18 @@ impl Udp {
             .map_err(|errno| if errno == Errno::ENOBUFS { Errno::EAGAIN } else { errno })?;
             Ok(sent.count())
         })
+    }
+}
+
+/// Makes a system call, unless the runtime knows that it would block.
+fn try_io<T>(
+    watched: Option<&Watched>,
+    interest: Interest,
+    call: impl FnOnce() -> io::Result<T>,
+) -> io::Result<T> {
+    match watched {
+        Some(watched) => watched.try_io(interest, call),
+        None => call(),
     }
 }
 
@@ -297,6 +328,22 @@ mod tests {
         assert!(got.iter().all(|(source, _)| *source == from));
         assert_eq!(got.into_iter().map(|(_, bytes)| bytes).collect::<Vec<_>>(), texts);
         assert_eq!(one.dropped(), 0);
+    }
+
+    #[tokio::test(flavor = "current_thread")]
+    async fn what_came_to_a_socket_that_was_not_watched_is_read_or_wakes_afterwards() {
+        let mut udp = Udp::bind("127.0.0.1:0".parse().unwrap(), 1 << 20).unwrap();
+        let itself = udp.local_address().unwrap();
+        for is_watched_again in [false, true] {
+            udp.watch(false);
+            udp.send(itself, Bytes::from_static(b"hello"));
+            udp.flush();
+            assert!(udp.queue.is_empty(), "it leaves without a wait for the runtime");
+            udp.watch(is_watched_again);
+            while udp.receive(|_, bytes| assert_eq!(bytes, "hello")) == 0 {
+                udp.ready().await;
+            }
+        }
     }
 
     #[tokio::test(flavor = "current_thread")]

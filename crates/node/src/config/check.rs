@@ -254,7 +254,7 @@ fn gathering(config: &Config, findings: &mut Findings<'_>) {
         findings.mistake(
             &["limits", "gather_ms"],
             "a longer pause than 10 ms saves little, and every message waits for it".into(),
-            "2 is the default; 0 answers each datagram at once",
+            "the default is 8 in an engine and 2 in a balancer; 0 answers each datagram at once",
         );
     }
 }

@@ -2,7 +2,7 @@
 //! (`docs/decisions/0036-a-busy-process-gathers.md`).
 //!
 //! A turn costs several system calls, and wakes whoever it sends to, whether it has one message or
-//! twenty. So a process that gets datagrams all the time takes one turn in each interval. One that
+//! twenty. So a process that gets datagrams all the time reads them once in each interval. One that
 //! has little to do, or too much, answers at once.
 
 use std::time::Duration;
@@ -11,23 +11,26 @@ use vocab::Instant;
 
 use crate::config::Config;
 
-/// The interval, unless configured.
-const EVERY_MS: u8 = 2;
-/// Turns that may come faster than the interval before the first pause. They are enough for a few
-/// calls at the same moment.
-const BURST: u32 = 16;
+/// The interval of an engine, unless configured.
+const ENGINE_MS: u8 = 8;
+/// That of a balancer, which a message passes twice, and which has less to gain.
+const BALANCER_MS: u8 = 2;
+/// A process is busy when datagrams come closer than this, as they do from 170 calls a second on.
+const SPACING: Duration = Duration::from_millis(1);
+/// Datagrams that may come closer before the first pause. They are enough for a few calls at the
+/// same moment.
+const BURST: u32 = 32;
 /// A turn with so many inputs has little to gain from more, and others may be waiting.
 const ENOUGH: usize = 128;
-/// With fewer datagrams after a pause, their sender probably waits for each answer.
-const WORTH_IT: usize = 2;
-/// Each pause that was worth it excuses one that is not, up to so many: traffic comes unevenly.
+/// Each pause that was busy excuses one that is not, up to so many: traffic comes unevenly. Without
+/// an excuse such a pause is the last one, as the senders may be waiting for their answers.
 const EXCUSES_MAX: u8 = 4;
 
 /// When the owner of a process pauses.
 #[derive(Debug, Default)]
 pub(super) struct Gathering {
     every: Duration,
-    /// Where the recent turns would have ended if each had taken one interval.
+    /// When the recent datagrams would have ended at one for each [`SPACING`].
     paid_until: Instant,
     has_paused: bool,
     excuses: u8,
@@ -35,7 +38,8 @@ pub(super) struct Gathering {
 
 impl Gathering {
     pub(super) fn of(config: &Config) -> Self {
-        let every = Duration::from_millis(config.limits.gather_ms.unwrap_or(EVERY_MS).into());
+        let usual = if config.role.has_engine() { ENGINE_MS } else { BALANCER_MS };
+        let every = Duration::from_millis(config.limits.gather_ms.unwrap_or(usual).into());
         Self { every, ..Self::default() }
     }
 
@@ -47,9 +51,12 @@ impl Gathering {
         inputs: usize,
         datagrams: usize,
     ) -> Option<Instant> {
+        let paid_for = SPACING * u32::try_from(datagrams).unwrap_or(u32::MAX);
         if std::mem::take(&mut self.has_paused) {
             match self.excuses.checked_sub(1) {
-                _ if datagrams >= WORTH_IT => self.excuses = EXCUSES_MAX.min(self.excuses + 1),
+                _ if paid_for >= self.every.max(2 * SPACING) => {
+                    self.excuses = EXCUSES_MAX.min(self.excuses + 1);
+                }
                 Some(left) => self.excuses = left,
                 None => self.paid_until = began,
             }
@@ -57,10 +64,10 @@ impl Gathering {
         if datagrams == 0 || self.every.is_zero() {
             return None;
         }
-        self.paid_until = self.paid_until.max(began) + self.every;
-        if self.paid_until.since(began) > self.every * BURST {
+        self.paid_until = self.paid_until.max(began) + paid_for;
+        if self.paid_until.since(began) > SPACING * BURST {
             // It stays busy although a pause, or a turn, takes longer than the interval.
-            self.paid_until = began + self.every * 2 * BURST;
+            self.paid_until = began + SPACING * 2 * BURST;
             self.has_paused = inputs < ENOUGH;
         }
         self.has_paused.then(|| began + self.every)
@@ -94,13 +101,13 @@ mod tests {
     #[test]
     fn a_busy_process_takes_one_turn_in_each_interval() {
         let (turns, longest) = turns(EVERY, Duration::from_micros(100));
-        assert!((500..520).contains(&turns), "{turns}");
+        assert!((500..540).contains(&turns), "{turns}");
         assert!(longest <= EVERY, "{longest:?}");
     }
 
     #[test]
     fn a_process_with_little_to_do_or_without_an_interval_never_pauses() {
-        assert_eq!(turns(EVERY, EVERY), (500, Duration::ZERO));
+        assert_eq!(turns(4 * EVERY, SPACING), (1000, Duration::ZERO));
         assert_eq!(turns(Duration::ZERO, Duration::from_micros(100)), (10_000, Duration::ZERO));
     }
 
@@ -123,6 +130,6 @@ mod tests {
     fn a_sender_that_waits_for_each_answer_is_seldom_held_up() {
         let mut gathering = Gathering { every: EVERY, ..Gathering::default() };
         let pauses = (0..1700).filter_map(|at| gathering.after(Instant(at), 1, 1)).count();
-        assert!((90..=110).contains(&pauses), "{pauses}");
+        assert!((45..=55).contains(&pauses), "{pauses}");
     }
 }
