@@ -45,7 +45,7 @@ pub mod stats;
 mod values;
 mod view;
 
-use tier_protocol::{PartitionView, PeerMessage, Progress, Record, SetAside, SiteMap};
+use tier_protocol::{Command, PartitionView, PeerMessage, Progress, Record, SetAside, SiteMap};
 use vocab::{CallKey, Instant, ReplicaId};
 
 pub use config::{Config, Limits, Pace, Sender, Shared, Spill, SpillAfter};
@@ -71,8 +71,30 @@ pub struct Replica {
     partition: Partition,
     view: View,
     copies: Copies,
-    /// Commands have come since [`Self::run`], which is done once for all that share a drain.
-    owes_run: bool,
+    owed: Owed,
+}
+
+/// What commands have left for [`Replica::run`], which is done once for many of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Owed {
+    Nothing,
+    /// It is to run before the drain, and before any input that is no command.
+    Run,
+    /// A call may have become free, so it is also to run before the next lock is asked for.
+    /// Otherwise a call that is locked again and again would never be handed for its timers.
+    RunBeforeLock,
+}
+
+impl Owed {
+    fn after(command: &Command) -> Self {
+        let frees_nothing = matches!(command, Command::LockAndGet { .. } | Command::Put { .. });
+        if frees_nothing { Self::Run } else { Self::RunBeforeLock }
+    }
+
+    fn is_due_before(self, input: &Input) -> bool {
+        let Input::Command { command, .. } = input else { return self != Self::Nothing };
+        self == Self::RunBeforeLock && matches!(command, Command::LockAndGet { .. })
+    }
 }
 
 impl Replica {
@@ -80,7 +102,7 @@ impl Replica {
     #[must_use]
     pub fn new(now: Instant, config: Config) -> Self {
         let partition = Partition::new(now, config);
-        Self { partition, view: View::new(now), copies: Copies::default(), owes_run: false }
+        Self { partition, view: View::new(now), copies: Copies::default(), owed: Owed::Nothing }
     }
 
     /// The next life of a replica that the others went on without: empty, under another id.
@@ -88,7 +110,7 @@ impl Replica {
     pub fn reborn(&self, now: Instant, replica: ReplicaId) -> Self {
         let config = self.view.next_life(now, &self.partition.cx().config, replica);
         let partition = self.partition.reborn(now, config);
-        Self { partition, view: View::new(now), copies: Copies::default(), owes_run: false }
+        Self { partition, view: View::new(now), copies: Copies::default(), owed: Owed::Nothing }
     }
 
     /// Takes other bounds on calls, their bytes and their waiters. What is beyond them stays.
@@ -113,7 +135,7 @@ impl Replica {
     /// Takes one input; drain [`Self::poll_output`] after it. Several commands of engines may come
     /// before one drain.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
-        if self.owes_run && !matches!(input, Input::Command { .. }) {
+        if self.owed.is_due_before(&input) {
             self.run();
         }
         self.partition.cx_mut().now = now;
@@ -129,11 +151,11 @@ impl Replica {
             Input::Routed { homes } => self.partition.cx_mut().note_routed(&homes),
             Input::Command { engine, command } => {
                 let view = command.view();
+                self.owed = self.owed.max(Owed::after(&command));
                 if self.partition.knows_engine(engine) {
                     self.hear(Muted::Command(engine, command));
                 }
                 self.partition.cx_mut().answer_in_old_view(view);
-                self.owes_run = true;
                 return;
             }
             Input::Site(input) => self.hear_gate(input),
@@ -153,7 +175,7 @@ impl Replica {
 
     /// What time, or the input, lets happen.
     fn run(&mut self) {
-        self.owes_run = false;
+        self.owed = Owed::Nothing;
         let is_copied = self.copies.is_copied();
         self.view.run(self.partition.cx_mut(), is_copied);
         self.copies.ask_page(&mut self.partition);
@@ -168,7 +190,7 @@ impl Replica {
 
     /// The next output; [`Output::WakeAt`] ends the drain.
     pub fn poll_output(&mut self) -> Output {
-        if self.owes_run {
+        if self.owed != Owed::Nothing {
             self.run();
         }
         let output = self.partition.cx_mut().out.pop_front();

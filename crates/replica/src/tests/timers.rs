@@ -39,6 +39,19 @@ fn a_deadline_that_passes_under_a_lock_is_handed_after_it_if_still_due() {
 }
 
 #[test]
+fn a_due_call_is_handed_between_an_unlock_and_a_lock_that_share_a_drain() {
+    let mut bench = Bench::new();
+    bench.turn(key(1), BUSY, due_in(500));
+    let (token, _) = bench.lock(A, key(1));
+    assert!(bench.pass(ms(2_000)).is_empty());
+    let command = Command::Unlock { view: VIEW, key: key(1), token };
+    bench.replica.handle_input(bench.now, Input::Command { engine: A, command });
+    bench.ask(A, key(1), false);
+    let causes: Vec<_> = grants(&bench.said).iter().map(|grant| grant.3).collect();
+    assert_eq!(causes, [Cause::Due]);
+}
+
+#[test]
 fn a_due_call_whose_engine_dies_goes_to_another() {
     let mut bench = Bench::new();
     bench.turn(key(1), BUSY, due_in(500));
