@@ -357,7 +357,7 @@ impl Client {
                     Reply::NotHere { turn: of, .. } if of == turn => return Ok(None),
                     Reply::Granted { key: of, token, record, resume, .. } if of == key => {
                         self.give_back(from, key, token, resume);
-                        return Ok(record);
+                        return self.flush(patience).map(|()| record);
                     }
                     _ => {}
                 }
