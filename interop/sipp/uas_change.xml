@@ -2,7 +2,7 @@
 <!--
   A callee who answers at once, agrees to one re-INVITE and waits for the caller to hang up.
 
-  It succeeds when both answers were acknowledged and the BYE came.
+  It succeeds when the BYE came. It logs a BYE that overtook the ACK of the re-INVITE (-trace_logs).
 -->
 <scenario name="callee: answer at once, agree to a change">
   <recv request="INVITE" rrs="true"/>
@@ -80,9 +80,14 @@ a=rtpmap:8 PCMA/8000
     ]]>
   </send>
 
+  <!-- If the ACK is lost, the BYE may come before the 200 is repeated. -->
+  <recv request="BYE" optional="true" next="bye">
+    <action><log message="overtaken [call_number] [timestamp]"/></action>
+  </recv>
   <recv request="ACK"/>
   <recv request="BYE"/>
 
+  <label id="bye"/>
   <send>
     <![CDATA[
 

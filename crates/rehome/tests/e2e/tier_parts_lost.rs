@@ -66,6 +66,7 @@ fn d07_one_of_two_engines_is_killed_with_a_thousand_calls_held() {
     assert!(changed.first().is_some_and(|first| *first > killed), "a call changed before the kill");
     assert_eq!([changed.len(), ended.len()], [calls as usize; 2]);
     assert_eq!([reached.successful, reached.failed], [u64::from(calls), 0]);
+    assert!(times(&callee.steps(), |step| step.overtaken).is_empty(), "an ACK was lost");
 }
 
 /// Half the session interval: when both ends of a call are refreshed.

@@ -66,6 +66,7 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     let patience = Duration::from_secs(u64::from(calls / per_second)) + HOLD;
     let heard = caller.finish(patience + Duration::from_secs(45));
     let reached = callee.finish(Duration::from_secs(10));
+    let overtaken = callee.steps().values().filter(|step| step.overtaken.is_some()).count();
     let [undecodable, newer] = ["engine_undecodable", "engine_needs_newer"].map(|counter| {
         let told = many.engines.iter_mut().filter_map(Node::try_status);
         told.map(|status| status.counters.get(counter).copied().unwrap_or_default()).sum::<u64>()
@@ -74,7 +75,7 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
         "{calls} calls at {per_second}/s, each changed and hung up after {} s; the balancer, 2 \
          engines and 3 replicas replaced one by one, {name} to this version in {:.1} s, and back \
          in {:.1} s, {placed} calls placed by then; {} succeeded, {} failed, {} messages repeated \
-         by SIPp; {} records could not be read",
+         by SIPp, {overtaken} BYEs before their ACK; {} records could not be read",
         HOLD.as_secs(),
         up.as_secs_f64(),
         back.as_secs_f64(),
@@ -86,6 +87,8 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     assert!(placed < calls as usize, "the load ended before the last process was replaced");
     // A 5xx, or any other answer that the scenario does not want, fails the call.
     assert_eq!([heard.successful, reached.successful], [u64::from(calls); 2]);
+    // The only balancer loses what is on its way when it ends, and no ACK is repeated by itself.
+    assert!(overtaken <= calls as usize / 100, "more ACKs were lost than a restart explains");
     assert_eq!(undecodable + newer, 0);
 }
 

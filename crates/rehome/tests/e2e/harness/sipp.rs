@@ -51,6 +51,8 @@ pub(crate) struct Steps {
     pub(crate) again: Option<f64>,
     /// The callee was asked to end before it answered.
     pub(crate) cancelled: Option<f64>,
+    /// At the callee: the BYE came before the ACK of the re-INVITE.
+    pub(crate) overtaken: Option<f64>,
     pub(crate) ended: Option<f64>,
 }
 
@@ -223,6 +225,7 @@ impl Sipp {
                 "changed" => steps.changed = Some(seconds),
                 "again" => steps.again = Some(seconds),
                 "cancelled" => steps.cancelled = Some(seconds),
+                "overtaken" => steps.overtaken = Some(seconds),
                 "ended" => steps.ended = Some(seconds),
                 _ => {}
             }
