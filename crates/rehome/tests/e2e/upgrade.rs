@@ -51,7 +51,9 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     // At the short size other tests keep the machine busy.
     let (calls, per_second) = sized((1_500, 50), (10_000, 100));
     let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
-    let shape = Shape { partitions: 1, ..Shape::default() };
+    // Otherwise the balancer gives up the only engine that is left when that waits for a processor.
+    let balancer = sized("down_after_ms = 4000\n", "");
+    let shape = Shape { partitions: 1, balancer, ..Shape::default() };
     let mut many = Many::start(&stage, callee_at, shape);
     assert!(many.engines.iter().all(|engine| engine.runs(&old)));
     let mut callee = Sipp::callee(&stage, "uas_change", callee_at, calls);

@@ -47,6 +47,8 @@ pub(crate) struct Shape {
     pub(crate) engines: String,
     /// More of the state processes' configuration.
     pub(crate) states: String,
+    /// More of the section `[balancer]`.
+    pub(crate) balancer: &'static str,
     pub(crate) places: Places,
 }
 
@@ -58,6 +60,7 @@ impl Default for Shape {
             is_tapped: false,
             engines: String::new(),
             states: String::new(),
+            balancer: "",
             places: Places::default(),
         }
     }
@@ -103,6 +106,7 @@ impl Many {
         let engine = |index: usize| netns::at(places.engines.get(index), stage.address());
         let [edge_1, edge_2] = [engine(0), engine(1)];
         let text = config::balancer(front, edge, inner, &[(1, &[edge_1, edge_2], 1)]);
+        let text = text.replace("[balancer]\n", &format!("[balancer]\n{}", shape.balancer));
         let balancer = Node::start_on(in_front, stage, "balancer", &text, front);
         let (places, partitions) = (places.clone(), shape.partitions);
         let mut many = Self {
