@@ -21,6 +21,7 @@ mod search;
 mod sending;
 mod shared;
 mod site_links;
+mod slack;
 pub(crate) mod steer;
 mod tier_seat;
 mod uplinks;
@@ -58,6 +59,10 @@ pub(crate) use site_links::SiteLinks;
 pub(crate) use tier_seat::TierSeat;
 use uplinks::News;
 pub(crate) use uplinks::Uplinks;
+
+/// Datagrams that go through lock, step and put together. What so few of them allocate stays in the
+/// processor's cache, and the next ones use it again.
+const GROUP: usize = 8;
 
 /// A message on its way to a core of this process.
 pub(crate) enum CoreInput {
@@ -158,6 +163,8 @@ pub(crate) struct Site {
     pub(crate) notices: Notices,
     meter: load::Meter,
     backlog: backlog::Backlog,
+    /// What the backlog has given to this turn.
+    arrived: VecDeque<engine::Input>,
     messages: VecDeque<CoreInput>,
     pub(crate) was_serving: bool,
     is_draining: bool,
@@ -186,6 +193,7 @@ impl Site {
             engine,
             tier,
             uplinks,
+            arrived: VecDeque::new(),
             messages: VecDeque::new(),
             was_serving: false,
             is_draining: false,
@@ -246,8 +254,7 @@ impl Site {
                 break;
             }
         }
-        let to_engine = |input| self.messages.push_back(CoreInput::Engine(input));
-        count.max(self.backlog.hand_on(now, is_on, to_engine))
+        count.max(self.backlog.hand_on(now, is_on, |input| self.arrived.push_back(input)))
     }
 
     /// Reads one batch of datagrams into the backlog; says how many.
@@ -286,6 +293,11 @@ impl Site {
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
     pub(crate) fn turn(&mut self, now: Instant) {
+        while !self.arrived.is_empty() {
+            let group = self.arrived.drain(..GROUP.min(self.arrived.len()));
+            self.messages.extend(group.map(CoreInput::Engine));
+            self.run(now);
+        }
         let silent = self.uplinks.as_mut().map(|uplinks| uplinks.ping(now)).unwrap_or_default();
         silent.into_iter().for_each(|news| self.take_uplink_news(news));
         if self.engine.as_ref().is_some_and(|seat| seat.wake_at <= now || seat.core.has_outputs()) {
