@@ -16,9 +16,8 @@ use std::path::{Path, PathBuf};
 use clap::{Args, value_parser};
 use serde_json::Value;
 
-use super::register;
 use super::site::write;
-use crate::install;
+use crate::{install, release};
 use peers::Peer;
 use report::Pair;
 use round::{Plan, Round};
@@ -69,7 +68,7 @@ pub(crate) struct Options {
 /// Runs the bench and prints its table.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let Options { sizes, only, program, profile, json } = options;
-    let program = program.clone().map_or_else(|| register::build(root), Ok)?;
+    let program = release::unless_given(root, program.as_deref())?;
     let pairs = Bench { root, program: &program, sizes }.pairs(only, profile.as_deref())?;
     print!("{}", report::table(&pairs));
     if *json {

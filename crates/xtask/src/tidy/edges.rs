@@ -60,6 +60,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "balancer",
             "applications",
             "joined-cores",
+            "admission",
+            "user-agent",
         ],
     ),
     (
