@@ -21,7 +21,6 @@ mod search;
 mod sending;
 mod shared;
 mod site_links;
-mod slack;
 pub(crate) mod steer;
 mod tier_seat;
 mod uplinks;

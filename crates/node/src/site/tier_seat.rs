@@ -18,7 +18,6 @@ use super::partitions::{conflicts, dropped_text};
 use super::peers::Myself;
 use super::shared::{Shared, new_replica_id};
 use super::site_links::SiteLinks;
-use super::slack::Slack;
 use super::{CoreInput, database};
 use crate::config::Config;
 use crate::coordination::Told;
@@ -57,7 +56,6 @@ pub(crate) struct TierSeat {
     pub(crate) sites: SiteLinks,
     pub(crate) loads: Loads,
     replica_wake_at: Instant,
-    slack: Slack,
     gate_wake_at: Instant,
     /// The call that [`Self::record`] asks for at this moment: its answer goes to no engine.
     asked: Option<CallKey>,
@@ -133,7 +131,6 @@ impl TierSeat {
             sites,
             loads: Loads::default(),
             replica_wake_at: Instant::NEVER,
-            slack: Slack::default(),
             gate_wake_at: Instant::NEVER,
             asked: None,
             got: None,
@@ -275,9 +272,6 @@ impl TierSeat {
                 }
         );
         let may_wait = matches!(input, replica::Input::Command { .. }) && self.asked.is_none();
-        if may_wait {
-            self.slack.note_command(now);
-        }
         self.replica.handle_input(now, input);
         if may_conflict {
             self.note_conflicts();
@@ -334,8 +328,8 @@ impl TierSeat {
                     messages.extend(refused.map(replica::Input::Database).map(CoreInput::Replica));
                 }
                 replica::Output::Gate(output) => self.tell_gate(output, messages),
-                replica::Output::WakeAt(at, reason) => {
-                    self.replica_wake_at = self.slack.wake_at(now, at, reason);
+                replica::Output::WakeAt(at, _) => {
+                    self.replica_wake_at = at;
                     return;
                 }
             }
