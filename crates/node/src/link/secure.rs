@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use rustls::PeerIncompatible::NoCertificateRequestSignatureSchemesInCommon;
-use rustls::{AlertDescription, CertificateError, Error};
+use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 use tier_protocol::frame::Decoder;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
@@ -155,8 +155,11 @@ fn why(error: &Error) -> Why {
             | AlertDescription::AccessDenied,
         )
         | Error::PeerIncompatible(NoCertificateRequestSignatureSchemesInCommon) => Why::Certificate,
-        // What is no record at all: the other end is plain.
-        Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType) => Why::Plain,
+        // What is no record at all: the other end is plain. Its first bytes are random, and one
+        // time in fifty they begin with the type of a record.
+        Error::InvalidMessage(
+            InvalidMessage::InvalidContentType | InvalidMessage::UnknownProtocolVersion,
+        ) => Why::Plain,
         _ => Why::Broken,
     }
 }

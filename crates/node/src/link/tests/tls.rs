@@ -269,6 +269,22 @@ async fn plain_and_tls_do_not_meet() {
 }
 
 #[tokio::test(flavor = "current_thread")]
+async fn a_nonce_that_begins_like_a_record_counts_as_plain() {
+    let scratch = Scratch::new("link_tls_nonce");
+    let files = Authority::new("nonce").issue(&folder(&scratch, "site1"), "site1.rehome");
+    let (here, _inbox) = end(tls(&files, &[2]));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let _plain = tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        stream.write_all(&[0x16; 32]).await.unwrap();
+        closed(stream).await;
+    });
+    assert!(dial(&here, address).await.is_err());
+    counted(&here, Way::Dialled, Why::Plain).await;
+}
+
+#[tokio::test(flavor = "current_thread")]
 async fn a_silent_peer_that_gives_up_first_counts_as_plain() {
     let scratch = Scratch::new("link_tls_gives_up");
     let (there, _inbox, address) = listening(&scratch, &Authority::new("gives up")).await;
