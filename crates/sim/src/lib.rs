@@ -6,8 +6,6 @@
 //! sites and links die and come back at any step. The invariants say what must be true of every
 //! run. Two runs of one seed are the same, event by event.
 //!
-//! [`traffic`] has no faults. It shows the compiler of a release what is hot.
-//!
 //! Deliberately absent: `node`. The world does its work, as simply as possible.
 
 mod agenda;
@@ -39,7 +37,6 @@ mod scenario;
 mod site;
 mod survey;
 mod trace;
-pub mod traffic;
 mod two_sites;
 mod views;
 mod wan;

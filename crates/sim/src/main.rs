@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::{Parser, ValueEnum};
-use sim::{Planted, Size, run, traffic};
+use sim::{Planted, Size, run};
 
 mod scenes;
 mod tally;
@@ -25,10 +25,6 @@ const FOUND_BY: &[(Planted, Size, u64)] =
     &[(Planted::OldViewAccepted, Size::Tier, 338), (Planted::KeysetOfOnePartition, Size::Wide, 81)];
 /// Seeds are run side by side.
 const WORKERS: usize = 2;
-/// The ordinary calls of a training, and its seeds of each world. The seeds add what only several
-/// replicas and sites do.
-const TRAINING: (u64, [(Size, u64); 3]) =
-    (20_000, [(Size::Sites, 40), (Size::Tier, 40), (Size::Wide, 10)]);
 
 #[derive(Parser)]
 #[command(
@@ -64,9 +60,6 @@ struct Cli {
     /// Puts each bug back in turn and fails unless each is found.
     #[arg(long)]
     prove_the_tester: bool,
-    /// Plays what the profile of a release is made of: ordinary calls and logins, and a few seeds.
-    #[arg(long, exclusive = true)]
-    train: bool,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -99,8 +92,6 @@ fn main() -> ExitCode {
         let from = cli.replay.or(cli.from).unwrap_or(0);
         let seeds = if cli.replay.is_some() { 1 } else { cli.seeds };
         scenes::play(name, from..from + seeds, cli.replay.is_some())
-    } else if cli.train {
-        train()
     } else if cli.prove_the_tester {
         prove(sizes)
     } else if let Some(seed) = cli.replay {
@@ -117,15 +108,6 @@ fn main() -> ExitCode {
 fn fresh() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
     u64::try_from(since.as_millis()).unwrap_or(0) * 1_000
-}
-
-/// Runs on one thread, as threads would spoil each other's counts.
-fn train() -> bool {
-    let (calls, worlds) = TRAINING;
-    let seeds = worlds.into_iter().flat_map(|(size, seeds)| (0..seeds).map(move |it| (size, it)));
-    let mut violations = seeds.filter_map(|(size, seed)| run(size, seed, false, None).violation);
-    let trained = violations.next().map_or_else(|| traffic::run(calls), |it| Err(it.to_string()));
-    trained.inspect_err(|why| eprintln!("error: the training failed: {why}")).is_ok()
 }
 
 fn replay(size: Size, seed: u64, planted: Option<Planted>) -> bool {

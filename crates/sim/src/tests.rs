@@ -100,8 +100,3 @@ fn d40_no_clock_is_shared_by_two_processes() {
 fn d41_one_clock_that_runs_twice_too_fast_loses_nothing() {
     scene("d41_one_clock_runs_twice_too_fast", 8);
 }
-
-#[test]
-fn the_traffic_of_a_training_goes_as_it_should() {
-    assert_eq!(crate::traffic::run(400), Ok(()));
-}

@@ -23,8 +23,6 @@ use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand, value_parser};
 
-use crate::release;
-
 #[derive(Parser)]
 #[command(
     name = "cargo xtask bench",
@@ -151,14 +149,14 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<(), String> {
         Some(What::Crossing(options)) => crossing::run(root, &options),
         Some(What::Instructions(options)) => instructions::run(root, &options),
         Some(What::Memory { calls, program, json }) => {
-            memory::run(root, &release::unless_given(root, program.as_deref())?, calls, json)
+            memory::run(root, &site::program(root, program), calls, json)
         }
         Some(What::Overload(options)) => overload::run(root, &options),
         Some(What::Register(options)) => register::run(root, &options),
         Some(What::Scale(options)) => scale::run(root, &options),
         Some(What::Subscriptions(options)) => subscriptions::run(root, &options),
         Some(What::Tier { seconds, program, json }) => {
-            tier::run(root, &release::unless_given(root, program.as_deref())?, seconds, json)
+            tier::run(root, &site::program(root, program), seconds, json)
         }
     }
 }

@@ -17,8 +17,7 @@ use tier_protocol::batch::{self, Entry};
 use tier_protocol::{Record, dictionary};
 use vocab::SiteId;
 
-use crate::bench::site::{Folder, Held, Site};
-use crate::release;
+use crate::bench::site::{self, Folder, Held, Site};
 use dice::Dice;
 use shapes::{SHAPES, Shape};
 
@@ -124,7 +123,7 @@ fn take(root: &Path, shape: &Shape, dice: &mut Dice) -> Result<Vec<Record>, Stri
     };
     let caller = side("caller", include_str!("dictionary/caller.xml"), dice)?;
     let callee = side("callee", include_str!("dictionary/callee.xml"), dice)?;
-    let program = release::build(root)?;
+    let program = site::program(root, None);
     let site = Site::start((root, &program), &folder, 1, None, 1_000, "")?;
     let mut client = site.client()?;
     let held = Held { caller: Some(caller), callee: Some(callee), count: CALLS };

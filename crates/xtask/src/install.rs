@@ -10,10 +10,10 @@ use std::process::{Command, Stdio};
 use crate::run;
 
 /// A program and the Debian package that brings it.
-pub(crate) struct Program<'a> {
-    name: &'a str,
-    package: &'a str,
-    what_for: &'a str,
+pub(crate) struct Program {
+    name: &'static str,
+    package: &'static str,
+    what_for: &'static str,
 }
 
 /// What `cargo xtask test` drives.
@@ -153,13 +153,6 @@ pub(crate) fn ensure(programs: &[Program]) -> Result<(), String> {
     let mut arguments = vec!["install", "-y", "-q", "--no-install-recommends"];
     arguments.extend(&packages);
     apt(&arguments).map_err(|error| format!("{error}\ninstall by hand: {by_hand}"))
-}
-
-/// Installs `llvm-profdata` of this major version of LLVM, and says what it is called.
-pub(crate) fn ensure_profdata(major: &str) -> Result<String, String> {
-    let (name, package) = (format!("llvm-profdata-{major}"), format!("llvm-{major}"));
-    ensure(&[Program { name: &name, package: &package, what_for: "the profile of a release" }])?;
-    Ok(name)
 }
 
 /// Leaves nats-server in `target/tools`, unless it is there, on the PATH, or told by

@@ -1,12 +1,11 @@
 //! Every chore of the project is `cargo xtask ...`: test, tidy, sim, bench, load, dictionary, wan,
-//! soak, release, package, install.
+//! soak, package, install.
 
 mod bench;
 mod dictionary;
 mod install;
 mod load;
 mod package;
-mod release;
 mod run;
 mod sdk;
 mod test;
@@ -71,8 +70,6 @@ enum Chore {
     Wan(wan::Options),
     /// Kills, pauses and cuts parts of two sites under calls, and looks for losses and leaks; root.
     Soak(test::soak::Options),
-    /// Builds the program as it is packaged and measured, with a profile, and prints its path.
-    Release,
     /// Makes a Debian package and its checksum.
     Package(package::Options),
     /// Installs the programs that the tests need.
@@ -92,7 +89,6 @@ fn main() -> ExitCode {
         Chore::Dictionary(options) => dictionary(&root, &options),
         Chore::Wan(options) => wan::run(&options),
         Chore::Soak(options) => test::soak::run(&root, &options),
-        Chore::Release => release::build(&root).map(|program| println!("{}", program.display())),
         Chore::Package(options) => package::run(&root, &options),
         Chore::Install => {
             install::ensure(install::TEST).and_then(|()| install::ensure(install::BENCH))
@@ -131,10 +127,14 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "bench"];
         return Err(run::become_cargo(root, &again, arguments));
     }
+    // This one builds its own program, unless it is given one.
     if arguments.first().is_some_and(|name| name == "overload") {
         return install::ensure(&[install::PEER]).and_then(|()| bench::run(root, arguments));
     }
     install::ensure(install::BENCH)?;
+    if !arguments.iter().any(|argument| argument.starts_with("--program")) {
+        run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
+    }
     bench::run(root, arguments)
 }
 
@@ -142,6 +142,7 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
 fn dictionary(root: &Path, options: &dictionary::Options) -> Result<(), String> {
     if options.needs_servers() {
         install::ensure(install::TEST)?;
+        run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
     }
     if cfg!(debug_assertions) && options.measure {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "dictionary", "--measure"];

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::{install, release, run};
+use crate::{install, run};
 
 /// Files and folders of the repository, and their places in the package.
 const COPIED: &[(&str, &str)] = &[
@@ -57,8 +57,13 @@ pub(crate) struct Options {
 
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     install::ensure(install::PACKAGE)?;
-    let program = release::unless_given(root, options.program.as_deref())?;
-    let out = options.out.clone().unwrap_or_else(|| run::target(root).join("package"));
+    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    let target = root.join(target);
+    if options.program.is_none() {
+        run::cargo(root, &["build", "--release", "--locked", "-p", "rehome"], &[])?;
+    }
+    let program = options.program.clone().unwrap_or_else(|| target.join("release/rehome"));
+    let out = options.out.clone().unwrap_or_else(|| target.join("package"));
     let out = std::path::absolute(&out).map_err(at(&out))?;
     let tree = out.join(format!(".tree-{}", std::process::id()));
     let packed = pack(root, &program, &tree, &out, options);

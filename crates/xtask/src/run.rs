@@ -1,7 +1,7 @@
 //! Child processes of the chores: run in the workspace root, output passed through.
 
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 /// What `cargo run` tells this program of its package. The build script of `ring` watches these, so
@@ -22,11 +22,6 @@ pub(crate) fn cargo_command() -> Command {
         command.env_remove(name);
     }
     command
-}
-
-/// The folder that cargo builds in.
-pub(crate) fn target(root: &Path) -> PathBuf {
-    root.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
 /// Runs `cargo` with `arguments` and then `more`.

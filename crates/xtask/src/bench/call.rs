@@ -16,8 +16,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, value_parser};
 use serde_json::Value;
 
+use super::register;
 use super::site::write;
-use crate::{install, release};
+use crate::install;
 use peers::Peer;
 use report::Pair;
 use round::{Plan, Round};
@@ -68,7 +69,7 @@ pub(crate) struct Options {
 /// Runs the bench and prints its table.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let Options { sizes, only, program, profile, json } = options;
-    let program = release::unless_given(root, program.as_deref())?;
+    let program = program.clone().map_or_else(|| register::build(root), Ok)?;
     let pairs = Bench { root, program: &program, sizes }.pairs(only, profile.as_deref())?;
     print!("{}", report::table(&pairs));
     if *json {

@@ -14,7 +14,6 @@ use serde_json::json;
 use super::load::Callee;
 use super::process::Server;
 use super::site::{Folder, udp, write};
-use crate::release;
 use parts::Parts;
 
 const TRANSPORTS: [&str; 3] = ["udp", "tcp", "tls"];
@@ -53,7 +52,7 @@ struct Cost {
 
 /// Runs the bench and prints its tables.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
-    let program = release::unless_given(root, options.program.as_deref())?;
+    let program = options.program.clone().map_or_else(|| super::register::build(root), Ok)?;
     let kept = Folder::new("bench-connections")?;
     let folder = kept.below("files")?;
     let sockets_max = options.idle.max(options.connections) + 100;

@@ -19,8 +19,8 @@ use clap::{Args, value_parser};
 use serde_json::{Value, json};
 
 use super::process::Server;
+use super::register::build;
 use super::site::{Folder, udp, write};
-use crate::release;
 use callers::{Outcome, Pace};
 use share::Share;
 
@@ -143,7 +143,7 @@ impl Row {
 /// Runs the bench and prints its table.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let share = Share::new(options.percent)?;
-    let program = release::unless_given(root, options.program.as_deref())?;
+    let program = options.program.clone().map_or_else(|| build(root), Ok)?;
     let folder = Folder::new("bench-overload")?;
     let rig = Rig { root, folder: &folder.below("files")?, program: &program, share: &share };
     let (seconds, mut rows) = (options.seconds, Vec::new());

@@ -18,7 +18,7 @@ use super::load;
 use super::process::Server;
 use super::profile::Profile;
 use super::site::{Folder, udp, write};
-use crate::release;
+use crate::run;
 
 /// A registration may cost this many of Kamailio's, at the highest rate.
 const RATIO_MAX: f64 = 1.5;
@@ -58,7 +58,7 @@ struct Figure {
 
 /// Runs the bench and prints its table.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
-    let program = release::unless_given(root, options.program.as_deref())?;
+    let program = options.program.clone().map_or_else(|| build(root), Ok)?;
     let kept = Folder::new("bench-register")?;
     let folder = kept.below("files")?;
     let fields = servers::write_users(&folder, options.users)?;
@@ -84,6 +84,11 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
         }
     }
     report(root, options, &rows)
+}
+
+pub(super) fn build(root: &Path) -> Result<PathBuf, String> {
+    run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
+    Ok(root.join("target/release/rehome"))
 }
 
 struct Load<'a> {

@@ -16,7 +16,6 @@ use clap::{Args, ValueEnum, value_parser};
 use serde_json::{Map, Value, json};
 
 use super::site::Folder;
-use crate::release;
 use rig::Rig;
 
 const RESULT: &str = "bench/results/scale.json";
@@ -73,7 +72,7 @@ enum Part {
 
 /// Runs the bench and prints its tables.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
-    let program = release::unless_given(root, options.program.as_deref())?;
+    let program = options.program.clone().unwrap_or_else(|| root.join("target/release/rehome"));
     let program =
         program.canonicalize().map_err(|error| format!("{}: {error}", program.display()))?;
     let rig = Rig::new(root, program, Folder::new("bench-scale")?);

@@ -353,6 +353,11 @@ pub(crate) struct Originals {
     callee: u16,
 }
 
+/// The program that is measured: the one that was given, or else the release build.
+pub(crate) fn program(root: &Path, given: Option<PathBuf>) -> PathBuf {
+    given.unwrap_or_else(|| root.join("target/release/rehome"))
+}
+
 fn serve(program: &Path, name: &'static str, config: &Path) -> Result<Server, String> {
     let mut command = Command::new(program);
     command.arg("serve").arg("--config").arg(config);

@@ -11,9 +11,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::site::write;
+use super::site::{self, write};
 use super::{call, tier};
-use crate::release;
 use row::Row;
 
 /// Seconds for each figure of the state tier.
@@ -37,7 +36,7 @@ pub(crate) struct Options {
 /// Runs the benches and prints the table.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let results = root.join("bench/results");
-    let program = || release::unless_given(root, options.program.as_deref());
+    let program = site::program(root, options.program.clone());
     let take = |name: &str, measure: &dyn Fn() -> Result<Value, String>| {
         let file = format!("{name}.json");
         if options.stored {
@@ -49,8 +48,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
         }
         Ok(fresh)
     };
-    let call = take("call", &|| call::measure(root, &program()?, &options.sizes))?;
-    let tier = take("tier", &|| tier::measure(root, &program()?, TIER_S))?;
+    let call = take("call", &|| call::measure(root, &program, &options.sizes))?;
+    let tier = take("tier", &|| tier::measure(root, &program, TIER_S))?;
     let rows = row::all(&call, &tier)?;
     print!("\n{}", table(&rows));
     if options.json {

@@ -60,8 +60,6 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "balancer",
             "applications",
             "joined-cores",
-            "admission",
-            "user-agent",
         ],
     ),
     (
