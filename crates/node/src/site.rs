@@ -59,8 +59,8 @@ pub(crate) use tier_seat::TierSeat;
 use uplinks::News;
 pub(crate) use uplinks::Uplinks;
 
-/// Datagrams that go through lock, step and put together. What so few of them allocate stays in the
-/// processor's cache, and the next ones use it again.
+/// So many datagrams go through lock, step and put together. The group is small so that its memory
+/// can stay in the processor's cache, and be used again by the next group.
 const GROUP: usize = 8;
 
 /// A message on its way to a core of this process.

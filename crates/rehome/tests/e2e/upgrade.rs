@@ -89,7 +89,8 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     assert!(placed < calls as usize, "the load ended before the last process was replaced");
     // A 5xx, or any other answer that the scenario does not want, fails the call.
     assert_eq!([heard.successful, reached.successful], [u64::from(calls); 2]);
-    // The only balancer loses what is on its way when it ends, and no ACK is repeated by itself.
+    // Datagrams are lost while the only balancer restarts. A lost ACK is sent again only when the
+    // callee repeats its 200, and the BYE may come before that.
     assert!(overtaken <= calls as usize / 100, "more ACKs were lost than a restart explains");
     assert_eq!(undecodable + newer, 0);
 }
