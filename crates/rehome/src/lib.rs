@@ -34,6 +34,7 @@
 //! derive `Serialize` and `Deserialize`, either depend on `serde`, or take them from
 //! [`rehome::serde`](serde) and add `#[serde(crate = "rehome::serde")]`.
 
+mod allocator;
 mod apply;
 mod check;
 mod command_line;
@@ -41,6 +42,7 @@ mod program;
 mod test_application;
 mod users;
 
+pub use allocator::Allocator;
 pub use bytes::{self, Bytes};
 pub use interface::{
     Application, Begin, Body, CALLER, Call, Caller, Event, EventKind, Ims, Key, LegState, NEXT,
@@ -48,11 +50,6 @@ pub use interface::{
     Target, USERS, Unanswered, Value, Verb, Why, json,
 };
 pub use interface::{Intervals, Package, user_resource};
-/// The allocator of the program `rehome`. A turn allocates many small things and frees them soon,
-/// which with the system's allocator is a tenth of a call's cost. A program chooses it with
-/// `#[global_allocator] static ALLOCATOR: rehome::Allocator = rehome::Allocator;`.
-#[doc(inline)]
-pub use mimalloc::MiMalloc as Allocator;
 pub use program::{Program, program};
 #[doc(inline)]
 pub use testkit;
