@@ -383,12 +383,8 @@ pub(crate) fn complete(response: &mut Response, answer: Answer, tag: impl FnOnce
     // §8.2.6.2: "if the To header field in the request did not contain a tag … the UAS MUST add a
     // tag to the To header field in the response (with the exception of the 100 (Trying) response,
     // in which a tag MAY be present)".
-    if response.status != StatusCode::TRYING
-        && !response.headers.to_tag().is_ok_and(|tag| tag.is_some())
-        && let Ok(to) = response.headers.to()
-        && to.tag().is_none()
-    {
-        response.headers.set(HeaderName::To, to.with_tag(&tag()).print());
+    if response.status != StatusCode::TRYING {
+        response.headers.add_to_tag(tag);
     }
     response.headers.append(answer.headers);
     response.body = answer.body;

@@ -20,8 +20,9 @@ use tokio::io::Interest;
 
 /// Datagrams in one system call.
 pub(crate) const BATCH: usize = 32;
-/// Bytes of a datagram.
-const DATAGRAM_BYTES_MAX: usize = 65_536;
+/// Room for one datagram. It is more than the largest has, because places that are 64 KiB apart
+/// would push each other out of the processor's cache.
+const SLOT_BYTES: usize = 65_536 + 1_088;
 /// Datagrams that wait to be sent.
 const QUEUE_MAX: usize = 16_384;
 /// A socket that cannot be watched, for lack of descriptors, is looked at so often.
@@ -63,7 +64,7 @@ impl Udp {
         Ok(Self {
             watched: Some(Watched::from_std(socket.try_clone()?)?),
             socket,
-            area: vec![0; BATCH * DATAGRAM_BYTES_MAX].into_boxed_slice(),
+            area: vec![0; BATCH * SLOT_BYTES].into_boxed_slice(),
             headers_in: MultiHeaders::preallocate(BATCH, None),
             headers_out: MultiHeaders::preallocate(BATCH, None),
             queue: VecDeque::new(),
@@ -152,10 +153,8 @@ impl Udp {
         let (socket, area, headers) = (&self.socket, &mut self.area, &mut self.headers_in);
         let mut count = 0;
         let outcome = try_io(self.watched.as_ref(), Interest::READABLE, || {
-            let mut slices: Vec<[IoSliceMut<'_>; 1]> = area
-                .chunks_exact_mut(DATAGRAM_BYTES_MAX)
-                .map(|chunk| [IoSliceMut::new(chunk)])
-                .collect();
+            let mut slices: Vec<[IoSliceMut<'_>; 1]> =
+                area.chunks_exact_mut(SLOT_BYTES).map(|chunk| [IoSliceMut::new(chunk)]).collect();
             let received = recvmmsg(
                 socket.as_raw_fd(),
                 headers,

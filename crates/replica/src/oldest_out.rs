@@ -1,8 +1,8 @@
 //! A map with a bounded number of entries: when one more would exceed the bound, the oldest goes.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 
+use hashbrown::HashMap;
 use vocab::CallKey;
 
 #[derive(Debug)]
@@ -15,14 +15,14 @@ struct Entry<V> {
 #[derive(Debug)]
 pub(crate) struct OldestOut<V> {
     max: usize,
-    entries: BTreeMap<CallKey, Entry<V>>,
+    entries: HashMap<CallKey, Entry<V>>,
     by_order: BTreeMap<u64, CallKey>,
     next_order: u64,
 }
 
 impl<V> OldestOut<V> {
     pub(crate) fn new(max: usize) -> Self {
-        Self { max, entries: BTreeMap::new(), by_order: BTreeMap::new(), next_order: 0 }
+        Self { max, entries: HashMap::new(), by_order: BTreeMap::new(), next_order: 0 }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -44,10 +44,11 @@ impl<V> OldestOut<V> {
     /// Puts a value in as the newest, in the place of any that is there. Returns the call that left
     /// for lack of room.
     pub(crate) fn insert(&mut self, key: CallKey, value: V) -> Option<CallKey> {
-        self.remove(key);
         let order = self.next_order;
         self.next_order += 1;
-        self.entries.insert(key, Entry { value, order });
+        if let Some(replaced) = self.entries.insert(key, Entry { value, order }) {
+            self.by_order.remove(&replaced.order);
+        }
         self.by_order.insert(order, key);
         if self.entries.len() <= self.max {
             return None;
@@ -61,12 +62,6 @@ impl<V> OldestOut<V> {
         if let Some(entry) = self.entries.remove(&key) {
             self.by_order.remove(&entry.order);
         }
-    }
-
-    /// Calls after `cursor`, by rising key.
-    pub(crate) fn keys_after(&self, cursor: Option<CallKey>) -> impl Iterator<Item = CallKey> {
-        let from = cursor.map_or(Bound::Unbounded, Bound::Excluded);
-        self.entries.range((from, Bound::Unbounded)).map(|(key, _)| *key)
     }
 
     /// Every call, the oldest first.

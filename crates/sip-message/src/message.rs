@@ -186,7 +186,7 @@ impl Response {
                 _ => false,
             };
             if copied {
-                headers.push_checked(name.clone(), value.clone());
+                headers.push_unread(name.clone(), value.clone());
             }
         }
         let reason = Bytes::from_static(status.default_reason().as_bytes());

@@ -177,6 +177,7 @@ struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     /// The next line without its CRLF, and where it starts.
+    #[inline]
     fn physical_line(&mut self) -> Result<(&'a [u8], usize), ParseErrorKind> {
         let start = self.at;
         let rest = &self.bytes[start..];
@@ -212,21 +213,28 @@ impl<'a> Reader<'a> {
             if headers.len() == self.limits.headers_max {
                 return Err(ParseErrorKind::TooManyHeaders);
             }
-            let (name, rest) = grammar::take_token(line);
-            // HCOLON = *( SP / HTAB ) ":" SWS. Any other byte here could make a header that one
-            // element sees and the next does not.
-            let value = grammar::trim_start(rest).strip_prefix(b":");
-            let (false, Some(value)) = (name.is_empty(), value) else {
+            let Some((name, value)) = HeaderName::take_usual(line).or_else(|| self.name(line))
+            else {
                 return Err(ParseErrorKind::HeaderLine);
             };
-            let name = HeaderName::parse_in(self.bytes, name);
             let value = if self.folded() {
                 self.unfold(value, start)?
             } else {
-                self.bytes.slice_ref(grammar::trim(value))
+                let value = grammar::trim_start(value);
+                let at = start + line.len() - value.len();
+                self.bytes.slice(at..at + grammar::trim_end(value).len())
             };
-            headers.push_checked(name, value);
+            headers.push_unread(name, value);
         }
+    }
+
+    /// The name of a header line, and what follows its colon.
+    fn name(&self, line: &'a [u8]) -> Option<(HeaderName, &'a [u8])> {
+        let (name, rest) = grammar::take_token(line);
+        // HCOLON = *( SP / HTAB ) ":" SWS. Any other byte here could make a header that one element
+        // sees and the next does not.
+        let value = grammar::trim_start(rest).strip_prefix(b":").filter(|_| !name.is_empty())?;
+        Some((HeaderName::parse_in(self.bytes, name), value))
     }
 
     /// Whether the next line continues this one.

@@ -186,6 +186,7 @@ impl Form<Bytes> for Plain {
         out.bytes(number, value);
     }
 
+    #[inline]
     fn write_unless_absent(value: &Bytes, number: u32, out: &mut Writer<'_>) {
         if !value.is_empty() {
             out.bytes(number, value);

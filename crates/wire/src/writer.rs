@@ -101,15 +101,28 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes the length of the fields since `start` into the byte before them.
-    ///
+    #[inline]
+    fn close(&mut self, start: usize) {
+        match self.out.len() - start {
+            length @ ..0x80 => self.out[start - 1] = length as u8,
+            length @ ..0x4000 => self.close_with_two_bytes(start, length),
+            _ => self.close_long(start),
+        }
+    }
+
     /// The fields of a message of more than 127 bytes are moved to make room: that takes fewer
     /// steps than to move those of short ones.
-    fn close(&mut self, start: usize) {
+    #[inline(never)]
+    fn close_with_two_bytes(&mut self, start: usize, length: usize) {
+        self.out.extend_from_slice(&[0]);
+        let message = &mut self.out[start - 1..];
+        message.copy_within(1..=length, 2);
+        message[..2].copy_from_slice(&[length as u8 | 0x80, (length >> 7) as u8]);
+    }
+
+    #[cold]
+    fn close_long(&mut self, start: usize) {
         let end = self.out.len();
-        if let Ok(length @ ..0x80) = u8::try_from(end - start) {
-            self.out[start - 1] = length;
-            return;
-        }
         let (prefix, width) = spread((end - start) as u64).expect("no memory has 2^56 bytes");
         self.put_first([0; 8], width - 1);
         self.out.copy_within(start..end, start - 1 + width);
@@ -118,6 +131,7 @@ impl<'a> Writer<'a> {
     }
 
     /// A key and the number behind it, which mostly have a byte each.
+    #[inline]
     fn pair(&mut self, key: u64, value: u64) {
         if (key | value) < 0x80 {
             self.out.extend_from_slice(&[key as u8, value as u8]);
@@ -128,6 +142,10 @@ impl<'a> Writer<'a> {
 
     #[inline(never)]
     fn long_pair(&mut self, key: u64, value: u64) {
+        if key < 0x80 && value < 0x4000 {
+            // Its key is short, so the value is what needs two bytes.
+            return self.put_first([key as u8, value as u8 | 0x80, (value >> 7) as u8, 0], 3);
+        }
         match spread(value) {
             Some((bytes, length @ ..8)) if key < 0x80 => {
                 self.put_first((bytes << 8 | key).to_le_bytes(), 1 + length);

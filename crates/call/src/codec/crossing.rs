@@ -231,13 +231,20 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { bill, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
     let trunk = &leg.trunk;
     let is_ours = &(*side == Side::Uac);
-    let local = &peer.is_none_or(|peer| peer.remote != *local).then(|| local.clone());
-    let remote = &peer.is_none_or(|peer| peer.local != *remote).then(|| remote.clone());
     write_each!(
         0, out,
         id: u16 = 1, site: SiteId = 2, is_ours: bool = 3, state: LegState = 4,
-        linked: Option<u16> = 5, application: u16 = 6, call_id: Option<Bytes> = 7,
-        local: Option<Bytes> = 8, remote: Option<Bytes> = 9, dialogs: Vec<Dialog> = 10,
+        linked: Option<u16> = 5, application: u16 = 6, call_id: Option<Bytes> = 7
+    );
+    if peer.is_none_or(|peer| peer.remote != *local) {
+        out.bytes(8, local);
+    }
+    if peer.is_none_or(|peer| peer.local != *remote) {
+        out.bytes(9, remote);
+    }
+    write_each!(
+        0, out,
+        dialogs: Vec<Dialog> = 10,
         sdp: Bytes = 11, sdp_offset: u64 = 12, is_update_allowed: bool = 13, min_se_s: u32 = 14,
         timer: Option<SessionTimer> = 15, is_early: bool = 16, answered_at: Option<Instant> = 17,
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,

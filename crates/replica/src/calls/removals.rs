@@ -7,7 +7,7 @@
 //! remembers the removal of a call until that call's page has come, because an old copy on the page
 //! would otherwise bring the call back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tier_protocol::Tombstone;
 use vocab::{CallKey, LockToken, Stamp};
@@ -40,6 +40,8 @@ impl Joining {
 #[derive(Debug)]
 pub(crate) struct Removals {
     tombs: Tombs,
+    /// The calls of `tombs`, for the pages that a joiner copies.
+    buried: BTreeSet<CallKey>,
     repeats: Tombs,
     /// Locks, with older tokens, of calls that the copy of this replica did not have are over.
     floor: LockToken,
@@ -49,7 +51,7 @@ pub(crate) struct Removals {
 impl Removals {
     pub(super) fn new(tombstones_max: usize) -> Self {
         let (tombs, repeats) = (Tombs::new(tombstones_max), Tombs::new(REPEATS_MAX));
-        Self { tombs, repeats, floor: LockToken::default(), joining: None }
+        Self { tombs, buried: BTreeSet::new(), repeats, floor: LockToken::default(), joining: None }
     }
 
     /// The stamp of the call's tombstone.
@@ -68,12 +70,15 @@ impl Removals {
 
     /// Calls after `cursor` that have a tombstone, by rising key.
     pub(crate) fn keys_after(&self, cursor: Option<CallKey>) -> impl Iterator<Item = CallKey> {
-        self.tombs.keys_after(cursor)
+        super::after(&self.buried, cursor)
     }
 
     /// Keeps a tombstone. Returns the call whose tombstone left for lack of room.
     pub(crate) fn bury(&mut self, tombstone: Tombstone) -> Option<CallKey> {
-        self.tombs.insert(tombstone)
+        self.buried.insert(tombstone.key);
+        let lost = self.tombs.insert(tombstone)?;
+        self.buried.remove(&lost);
+        Some(lost)
     }
 
     /// Keeps the removal of a call of which no other site has heard.
@@ -88,6 +93,7 @@ impl Removals {
             None => false,
             Some(removed) if removed < stamp => {
                 self.tombs.remove(key);
+                self.buried.remove(&key);
                 false
             }
             Some(_) => true,

@@ -11,7 +11,7 @@ use crate::oldest_out::OldestOut;
 
 /// The tombstones kept.
 #[derive(Debug)]
-pub(super) struct Tombs(OldestOut<Tombstone>);
+pub(super) struct Tombs(OldestOut<Stamp>);
 
 impl Tombs {
     pub(super) fn new(max: usize) -> Self {
@@ -23,7 +23,7 @@ impl Tombs {
     }
 
     pub(super) fn stamp(&self, key: CallKey) -> Option<Stamp> {
-        self.0.get(key).map(|tombstone| tombstone.stamp)
+        self.0.get(key).copied()
     }
 
     /// Keeps `tombstone` unless a newer one is kept. Returns the key that left for lack of room.
@@ -32,17 +32,13 @@ impl Tombs {
         if self.stamp(key).is_some_and(|kept| kept >= tombstone.stamp) {
             return None;
         }
-        self.0.insert(key, tombstone)
+        self.0.insert(key, tombstone.stamp)
     }
 
     /// The tombstones that were kept last, at most `count`.
     pub(super) fn newest(&self, count: usize) -> Vec<Tombstone> {
-        self.0.keys().rev().take(count).filter_map(|key| self.0.get(key)).copied().collect()
-    }
-
-    /// Calls after `cursor` that have a tombstone, by rising key.
-    pub(super) fn keys_after(&self, cursor: Option<CallKey>) -> impl Iterator<Item = CallKey> {
-        self.0.keys_after(cursor)
+        let keys = self.0.keys().rev().take(count);
+        keys.filter_map(|key| Some(Tombstone { key, stamp: self.stamp(key)? })).collect()
     }
 
     pub(super) fn remove(&mut self, key: CallKey) {

@@ -45,9 +45,14 @@ impl Headers {
     }
 
     /// Adds a line whose value is known to hold no line end.
-    #[inline]
-    pub(crate) fn push_checked(&mut self, name: HeaderName, value: Bytes) {
+    fn push_checked(&mut self, name: HeaderName, value: Bytes) {
         self.parsed.forget(&name);
+        self.push_unread(name, value);
+    }
+
+    /// The same for new headers, of which no value has been parsed and kept yet.
+    #[inline(always)]
+    pub(crate) fn push_unread(&mut self, name: HeaderName, value: Bytes) {
         self.lines.push(Line { name, value });
     }
 
@@ -67,6 +72,7 @@ impl Headers {
     }
 
     /// The value of the first line of this name.
+    #[inline]
     pub fn get(&self, name: &HeaderName) -> Option<&Bytes> {
         self.lines.iter().find(|line| line.name == *name).map(|line| &line.value)
     }

@@ -133,6 +133,24 @@ impl HeaderName {
         HeaderName::known(bytes).unwrap_or_else(|| HeaderName::Other(Bytes::copy_from_slice(bytes)))
     }
 
+    /// A name that nearly every message has, if `line` begins with its usual spelling and a colon;
+    /// and the rest of the line.
+    #[inline]
+    pub(crate) fn take_usual(line: &[u8]) -> Option<(HeaderName, &[u8])> {
+        let take = |start: &[u8], name| Some((name, line.strip_prefix(start)?));
+        match line {
+            [b'V', ..] => take(b"Via:", HeaderName::Via),
+            [b'F', ..] => take(b"From:", HeaderName::From),
+            [b'T', ..] => take(b"To:", HeaderName::To),
+            [b'M', ..] => take(b"Max-Forwards:", HeaderName::MaxForwards),
+            [b'C', b'a', ..] => take(b"Call-ID:", HeaderName::CallId),
+            [b'C', b'S', ..] => take(b"CSeq:", HeaderName::CSeq),
+            _ => take(b"Contact:", HeaderName::Contact)
+                .or_else(|| take(b"Content-Length:", HeaderName::ContentLength))
+                .or_else(|| take(b"Content-Type:", HeaderName::ContentType)),
+        }
+    }
+
     /// As [`HeaderName::parse`], sharing the bytes of `parent`, which `bytes` is a part of.
     pub(crate) fn parse_in(parent: &Bytes, bytes: &[u8]) -> HeaderName {
         HeaderName::known(bytes).unwrap_or_else(|| HeaderName::Other(parent.slice_ref(bytes)))
@@ -140,11 +158,13 @@ impl HeaderName {
 }
 
 impl PartialEq for HeaderName {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
-        match (self, other) {
-            (HeaderName::Other(one), HeaderName::Other(two)) => one.eq_ignore_ascii_case(two),
-            (one, two) => std::mem::discriminant(one) == std::mem::discriminant(two),
-        }
+        std::mem::discriminant(self) == std::mem::discriminant(other)
+            && match (self, other) {
+                (HeaderName::Other(one), HeaderName::Other(two)) => one.eq_ignore_ascii_case(two),
+                _ => true,
+            }
     }
 }
 

@@ -159,6 +159,19 @@ impl<'a> NameAddrScan<'a> {
         ParamScan::new(self.params).value("tag")
     }
 
+    /// Whether `value`, which this was found in, is a sound address without parameters, and is
+    /// written as [`NameAddr::print`] would write it.
+    pub(crate) fn is_plain(&self, value: &[u8]) -> bool {
+        let before_uri = match self.display {
+            None => value.strip_prefix(b"<"),
+            Some(name) => {
+                value.strip_prefix(&*display_name(name)).and_then(|rest| rest.strip_prefix(b" <"))
+            }
+        };
+        before_uri.and_then(|rest| rest.strip_suffix(b">")) == Some(self.uri)
+            && UriScan::new(self.uri).is_ok()
+    }
+
     /// Checks the URI and the parameters. A tag has a value, so that no element takes a request for
     /// part of a dialog and the next one does not.
     pub(crate) fn check(self) -> Result<Option<&'a [u8]>, HeaderErrorKind> {

@@ -131,7 +131,7 @@ impl Params {
 }
 
 /// Quotes a value that could be read as something else; a value already quoted stays.
-fn plain_or_quoted(value: Bytes) -> Bytes {
+pub(super) fn plain_or_quoted(value: Bytes) -> Bytes {
     let quoted = value.first() == Some(&b'"')
         && grammar::take_quoted(&value).is_ok_and(|(_, rest)| rest.is_empty());
     if quoted || grammar::is_param_value(&value) {

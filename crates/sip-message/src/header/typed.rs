@@ -99,6 +99,34 @@ impl Headers {
         self.tag(HeaderName::To, self.parsed.places.to_tag)
     }
 
+    /// Gives To the tag that `tag` makes, unless To has one or is broken.
+    ///
+    /// ```
+    /// use sip_message::{HeaderName, Headers};
+    /// let mut headers = Headers::default();
+    /// headers.push(HeaderName::To, "Bob <sip:bob@example.com>");
+    /// headers.add_to_tag(|| "7".into());
+    /// headers.add_to_tag(|| "8".into());
+    /// assert_eq!(headers.get(&HeaderName::To), Some(&"Bob <sip:bob@example.com>;tag=7".into()));
+    /// ```
+    pub fn add_to_tag(&mut self, tag: impl FnOnce() -> String) {
+        let Some(line) = self.get(&HeaderName::To) else { return };
+        let scan = NameAddrScan::new(line).ok();
+        if scan.as_ref().is_some_and(|scan| matches!(scan.tag(), Ok(Some(_)))) {
+            return;
+        }
+        // Most addresses would be printed as they are written, so they need not be taken apart.
+        let tagged = if scan.is_some_and(|scan| scan.is_plain(line)) {
+            let tag = super::params::plain_or_quoted(tag().into());
+            [line, &b";tag="[..], &tag].concat().into()
+        } else if let Some(to) = self.to().ok().filter(|to| to.tag().is_none()) {
+            to.with_tag(&tag()).print()
+        } else {
+            return;
+        };
+        self.set(HeaderName::To, tagged);
+    }
+
     /// Call-ID, which is mandatory.
     pub fn call_id(&self) -> Result<&Bytes, HeaderError> {
         let missing = || HeaderErrorKind::Missing.of(HeaderName::CallId);

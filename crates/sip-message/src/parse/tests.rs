@@ -223,3 +223,14 @@ fn errors_name_the_header() {
     let expect = HeaderErrorKind::Empty.of(HeaderName::CSeq);
     assert_eq!(error.map_err(|error| error.kind), Err(ParseErrorKind::Header(expect)));
 }
+
+#[test]
+fn a_usual_name_is_read_as_any_other_spelling_of_it() {
+    let usual = "Via From To Call-ID CSeq Contact Max-Forwards Content-Length Content-Type";
+    for name in usual.split(' ') {
+        let line = format!("{name}: 1");
+        let wanted = (HeaderName::parse(name.to_lowercase().as_bytes()), &b" 1"[..]);
+        assert_eq!(HeaderName::take_usual(line.as_bytes()), Some(wanted));
+        assert_eq!(HeaderName::take_usual(format!("{name}s: 1").as_bytes()), None);
+    }
+}

@@ -176,3 +176,23 @@ fn tags_and_branches_without_the_rest() {
     assert!(branch("SIP/2.0/UDP a;branch=").is_err());
     assert_eq!(Headers::default().top_branch(), Ok(None));
 }
+
+#[test]
+fn a_tag_is_added_to_an_address_as_to_its_parts() {
+    let names = ["", " ", "Bob ", "Bob", "Bob  ", "\"Bob\" ", "\"<\"", "Zoë ", "a, b ", "\"\" "];
+    let uris = ["<sip:b@e>", "sip:b@e", "<sip:b@e;;x>", "<tel:1>", "< sip:b@e>", "<b>", "<sip:b@e"];
+    let ends = ["", ";x=1", ";tag=1", ";TAG=1;;", ";tag", ";", ">"];
+    let lines = names.map(|name| uris.map(|uri| ends.map(|end| format!("{name}{uri}{end}"))));
+    for line in lines.as_flattened().as_flattened() {
+        for tag in ["7", "not plain"] {
+            let mut headers = Headers::default();
+            headers.push(HeaderName::To, line.clone());
+            let mut wanted = headers.clone();
+            if let Some(to) = headers.to().ok().filter(|to| to.tag().is_none()) {
+                wanted.set(HeaderName::To, to.with_tag(tag).print());
+            }
+            headers.add_to_tag(|| tag.into());
+            assert_eq!(headers, wanted, "{line}");
+        }
+    }
+}
