@@ -250,11 +250,11 @@ fn registrations(config: &Config, findings: &mut Findings<'_>) {
 }
 
 fn gathering(config: &Config, findings: &mut Findings<'_>) {
-    if config.limits.gather_ms.is_some_and(|ms| ms > 10) {
+    if config.limits.gather_ms.is_some_and(|ms| ms > 20) {
         findings.mistake(
             &["limits", "gather_ms"],
-            "a longer pause than 10 ms saves little, and every message waits for it".into(),
-            "the default is 8 in an engine and 2 in a balancer; 0 answers each datagram at once",
+            "a longer pause than 20 ms saves little, and every message waits for it".into(),
+            "the default is 16 in an engine and 2 in a balancer; 0 answers each datagram at once",
         );
     }
 }

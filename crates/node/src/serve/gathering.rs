@@ -11,8 +11,8 @@ use vocab::Instant;
 
 use crate::config::Config;
 
-/// The interval of an engine, unless configured.
-const ENGINE_MS: u8 = 8;
+/// The longest interval of an engine, unless configured.
+const ENGINE_MS: u8 = 16;
 /// That of a balancer, which a message passes twice, and which has less to gain.
 const BALANCER_MS: u8 = 2;
 /// A process is busy when datagrams come closer than this, as they do from 170 calls a second on.
@@ -22,6 +22,9 @@ const SPACING: Duration = Duration::from_millis(1);
 const BURST: u32 = 32;
 /// A turn with so many inputs has little to gain from more, and others may be waiting.
 const ENOUGH: usize = 128;
+/// A pause is shortened so that about this many datagrams gather. They fit into the receive buffer
+/// that Linux grants unless it is configured otherwise.
+const GATHERED_MAX: u32 = 160;
 /// Each pause that was busy excuses one that is not, up to so many: traffic comes unevenly. Without
 /// an excuse such a pause is the last one, as the senders may be waiting for their answers.
 const EXCUSES_MAX: u8 = 4;
@@ -34,6 +37,9 @@ pub(super) struct Gathering {
     paid_until: Instant,
     has_paused: bool,
     excuses: u8,
+    /// When the last pause began, and the datagrams since then.
+    paused_at: Instant,
+    counted: u32,
 }
 
 impl Gathering {
@@ -51,7 +57,9 @@ impl Gathering {
         inputs: usize,
         datagrams: usize,
     ) -> Option<Instant> {
-        let paid_for = SPACING * u32::try_from(datagrams).unwrap_or(u32::MAX);
+        let count = u32::try_from(datagrams).unwrap_or(u32::MAX);
+        self.counted = self.counted.saturating_add(count);
+        let paid_for = SPACING * count;
         if std::mem::take(&mut self.has_paused) {
             match self.excuses.checked_sub(1) {
                 _ if paid_for >= self.every.max(2 * SPACING) => {
@@ -70,7 +78,14 @@ impl Gathering {
             self.paid_until = began + SPACING * 2 * BURST;
             self.has_paused = inputs < ENOUGH;
         }
-        self.has_paused.then(|| began + self.every)
+        self.has_paused.then(|| self.pause(began))
+    }
+
+    /// The end of a pause that begins now. The traffic since the last one predicts its own.
+    fn pause(&mut self, now: Instant) -> Instant {
+        let passed = now.since(std::mem::replace(&mut self.paused_at, now));
+        let spacing = passed / std::mem::take(&mut self.counted).max(1);
+        now + self.every.min(spacing * GATHERED_MAX)
     }
 }
 
@@ -103,6 +118,14 @@ mod tests {
         let (turns, longest) = turns(EVERY, Duration::from_micros(100));
         assert!((500..540).contains(&turns), "{turns}");
         assert!(longest <= EVERY, "{longest:?}");
+    }
+
+    #[test]
+    fn the_pause_is_shorter_where_more_would_gather_than_a_small_buffer_holds() {
+        const GAP: Duration = Duration::from_micros(25);
+        let (_, longest) = turns(Duration::from_millis(ENGINE_MS.into()), GAP);
+        let gathered = longest.as_micros() / GAP.as_micros();
+        assert!((150..=165).contains(&gathered), "{gathered}");
     }
 
     #[test]
