@@ -1,11 +1,12 @@
 //! What crosses between two sites, and taking over: `crates/rehome/benches/crossing`, which stands
 //! on what the end-to-end tests stand on.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
 use super::process::tie;
+use super::register;
 use crate::{install, run};
 
 /// How much of it.
@@ -17,6 +18,9 @@ pub(crate) struct Options {
     /// One part alone.
     #[arg(long)]
     part: Option<Part>,
+    /// An existing build of `rehome`, which is measured instead of a new one.
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
     /// Prints JSON beside the table, and stores it under bench/results/ if the run was whole.
     #[arg(long)]
     json: bool,
@@ -39,10 +43,16 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     install::ensure(install::TEST)?;
     install::ensure_nats(root)?;
     let own = std::env::current_exe().map_err(|error| format!("this program: {error}"))?;
+    let program = options.program.clone().map_or_else(|| register::build(root), Ok)?;
+    let program =
+        program.canonicalize().map_err(|error| format!("{}: {error}", program.display()))?;
     let mut command = run::cargo_command();
+    // The bench only starts processes and asks them, so it shares the build of the tests.
     tie(&mut command)
         .current_dir(root)
-        .args(["bench", "--quiet", "-p", "rehome", "--bench", "crossing", "--"])
+        .args(["bench", "--quiet", "--profile", "quick", "--workspace", "--bench", "crossing"])
+        .arg("--")
+        .env("REHOME_PROGRAM", program)
         .env("REHOME_XTASK", own)
         .args(options.short.then_some("--short"))
         .args(options.json.then_some("--json"));

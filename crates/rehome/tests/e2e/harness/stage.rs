@@ -87,10 +87,12 @@ impl Stage {
         told.map(|(_, more)| more.as_str()).collect()
     }
 
-    /// What is started as the process of this name.
+    /// What is started as the process of this name. Unless the test says which, that is the program
+    /// in `REHOME_PROGRAM`, or else the one that was built with the test.
     pub(crate) fn program(&self, name: &str) -> PathBuf {
         let told = self.programs.iter().find(|(names, _)| name.starts_with(names));
-        told.map_or_else(|| PROGRAM.into(), |(_, program)| program.clone())
+        let usual = || std::env::var_os("REHOME_PROGRAM").unwrap_or_else(|| PROGRAM.into()).into();
+        told.map_or_else(usual, |(_, program)| program.clone())
     }
 
     /// From here on SIPp writes a line about each message.
