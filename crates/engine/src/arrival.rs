@@ -36,7 +36,6 @@ pub(crate) enum Kind {
 
 /// What has arrived.
 #[derive(Clone, Debug)]
-#[expect(clippy::large_enum_variant, reason = "most are SIP")]
 pub(crate) enum Content {
     /// A SIP message, and who sent it.
     Sip(Message, Peer),
@@ -67,7 +66,7 @@ pub(crate) struct Arrival {
     /// What the request names was found: it is written for the phone that has the dialog.
     pub(crate) is_aimed: bool,
     /// How that phone is reached.
-    pub(crate) aimed_at: Option<Destination>,
+    pub(crate) aimed_at: Option<Box<Destination>>,
     /// Equal for repetitions of the same message (keyed: nobody outside can aim for it). Of a
     /// response it is only the length: see [`Self::repeats`].
     pub(crate) identity: u64,

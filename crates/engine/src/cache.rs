@@ -19,7 +19,7 @@ const USES_PER_CALL: usize = 4;
 /// A call, decoded, and the header of its record.
 #[derive(Clone, Debug)]
 pub(crate) struct Cached {
-    pub(crate) header: RecordHeader,
+    pub(crate) header: Box<RecordHeader>,
     pub(crate) call: Box<Call>,
 }
 
@@ -27,7 +27,7 @@ pub(crate) struct Cached {
 /// gone, and its record is asked for.
 #[derive(Debug)]
 pub(crate) struct Lent {
-    pub(crate) header: RecordHeader,
+    pub(crate) header: Box<RecordHeader>,
     pub(crate) call: RefCell<Option<Box<Call>>>,
 }
 
@@ -163,6 +163,6 @@ mod tests {
             newer: tier_protocol::Newer::default(),
         };
         let call = Call::begin(key(number), 0, Instant(0));
-        Cached { header, call: Box::new(call) }
+        Cached { header: Box::new(header), call: Box::new(call) }
     }
 }

@@ -50,7 +50,7 @@ pub enum Input {
         replica: ReplicaId,
     },
     /// A partition's view, told before any message that is said in it.
-    NewView(PartitionView),
+    NewView(Box<PartitionView>),
     /// The gate's message.
     Gate(GateMessage),
     /// The reply to an [`Output::Ask`] of this engine or of another one.

@@ -144,7 +144,7 @@ impl Engine {
             Input::TierDown { replica } => self.on_tier_down(now, replica),
             Input::NewView(view) => {
                 let partition = view.partition;
-                if self.tier.map.adopt(view) {
+                if self.tier.map.adopt(*view) {
                     self.repeat_in_view(now, partition);
                 }
             }

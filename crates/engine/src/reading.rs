@@ -200,7 +200,7 @@ impl Engine {
         match aim {
             Aim::At(aimed, to) => {
                 *request = *aimed;
-                arrival.aimed_at = to;
+                arrival.aimed_at = to.map(Box::new);
                 arrival.is_aimed = true;
             }
             // The call refuses it, unless it repeats one that was served before.

@@ -44,7 +44,9 @@ pub(crate) fn answer(
 ) -> (Destination, Bytes) {
     let mut response = Response::to_request(request, answer.status);
     response.reason = answer.reason;
-    add_to_tag(&mut response, request, secret);
+    // RFC 3261 §8.2.6.2: the UAS MUST add a tag to the To header; §8.2.7: a stateless UAS MUST
+    // generate the same one for the same request.
+    response.headers.add_to_tag(|| tag(request, secret));
     for (name, value) in answer.headers.iter() {
         response.headers.push(name.clone(), value.clone());
     }
@@ -75,22 +77,6 @@ pub(crate) fn return_path(via: &Via, source: Option<Peer>) -> Destination {
         (None, Host::Ip(ip)) => at(*ip),
         (None, Host::Name(name)) => Destination::host(name.clone(), port),
     }
-}
-
-/// RFC 3261 §8.2.6.2: the UAS MUST add a tag to the To header; §8.2.7: a stateless UAS MUST
-/// generate the same one for the same request.
-fn add_to_tag(response: &mut Response, request: &Request, secret: &TokenSecret) {
-    // An address that ends with its bracket has no parameters, and need not be parsed.
-    if let Some(to) = request.headers.get(&HeaderName::To).filter(|to| to.ends_with(b">")) {
-        let tagged = [to, &b";tag="[..], tag(request, secret).as_bytes()].concat();
-        return response.headers.set(HeaderName::To, tagged);
-    }
-    let Ok(mut to) = request.headers.to() else { return };
-    if to.tag().is_some() {
-        return;
-    }
-    to.set_tag(&tag(request, secret));
-    response.headers.set(HeaderName::To, to.print());
 }
 
 /// The To tag of such an answer, by which its ACK is known.

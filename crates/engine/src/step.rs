@@ -491,7 +491,7 @@ fn is_for_another(call: &Call, arrival: &Arrival, setting: &Setting) -> bool {
 fn input(arrival: &Arrival) -> call::Input<'_> {
     match &arrival.content {
         Content::Sip(Message::Request(request), source) if arrival.is_aimed => {
-            call::Input::Aimed { request, source: *source, to: arrival.aimed_at.as_ref() }
+            call::Input::Aimed { request, source: *source, to: arrival.aimed_at.as_deref() }
         }
         Content::Sip(Message::Request(request), source) => {
             call::Input::Request { request, source: *source }

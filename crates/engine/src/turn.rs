@@ -86,7 +86,6 @@ pub(crate) struct Confirming {
 
 /// The primary's message.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "kept in a box, and most are `Granted`")]
 pub(crate) enum Believed {
     /// No such call.
     NotHere,
@@ -174,7 +173,6 @@ impl Storing {
 
 /// The put or removal itself, to be sent again in another view.
 #[derive(Clone, Debug)]
-#[expect(clippy::large_enum_variant, reason = "kept in a box, and most are `Put`")]
 pub(crate) enum What {
     Put { record: Record, base: Option<Stamp>, flags: PutFlags },
     Delete { tombstone: Tombstone, base: Stamp },

@@ -364,7 +364,7 @@ impl Engine {
             (Next::Same(call), _) => {
                 self.release_unchanged(key, grant, effects);
                 if let Some(header) = start.header() {
-                    self.cache.insert(key, Cached { header: header.clone(), call });
+                    self.cache.insert(key, Cached { header: Box::new(header.clone()), call });
                 }
                 return;
             }
@@ -506,7 +506,10 @@ impl Engine {
             newer: before.map(|before| before.newer.clone()).unwrap_or_default(),
         };
         header.set_topic(news::topic(&call));
-        (Record { header, crossing: encoded.crossing, local: encoded.local }, call)
+        (
+            Record { header: Box::new(header), crossing: encoded.crossing, local: encoded.local },
+            call,
+        )
     }
 }
 

@@ -57,7 +57,6 @@ pub enum Input {
 
 /// What is heard of another replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "moved once; links come and go rarely")]
 pub enum PeerNews {
     /// The link to it is up.
     Up,

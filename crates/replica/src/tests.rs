@@ -93,7 +93,7 @@ fn record(key: CallKey, stamp: Stamp, origin: SiteId) -> Record {
         newer: tier_protocol::Newer::default(),
     };
     let crossing = Bytes::from(format!("dialog of {} at {:?}", key.0[0], stamp.version));
-    Record { header, crossing, local: Bytes::from_static(b"transactions") }
+    Record { header: Box::new(header), crossing, local: Bytes::from_static(b"transactions") }
 }
 
 fn from_there(number: u8, version: u64) -> Record {
@@ -261,7 +261,7 @@ impl Bench {
         let next = Stamp { epoch, token, version };
         let mut record = match old {
             Some(old) => Record {
-                header: RecordHeader { stamp: next, age: Duration::ZERO, ..old.header },
+                header: Box::new(RecordHeader { stamp: next, age: Duration::ZERO, ..*old.header }),
                 crossing: Bytes::from(format!("dialog of {} at {version:?}", key.0[0])),
                 local: old.local,
             },

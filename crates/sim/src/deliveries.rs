@@ -191,7 +191,7 @@ fn record(key: CallKey, stamp: Stamp) -> Record {
         labels: Box::default(),
         newer: tier_protocol::Newer::default(),
     };
-    Record { header, crossing: Bytes::from(text), local: Bytes::new() }
+    Record { header: Box::new(header), crossing: Bytes::from(text), local: Bytes::new() }
 }
 
 /// The inbound path of a site.

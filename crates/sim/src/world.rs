@@ -383,7 +383,7 @@ impl World {
                 process.views.insert(view.partition, view.clone());
             }
         }
-        self.engine(place, engine::Input::NewView(view));
+        self.engine(place, engine::Input::NewView(Box::new(view)));
     }
 
     // ---- replicas --------------------------------------------------------------------------

@@ -46,7 +46,6 @@ pub fn parse_printed(bytes: &Bytes) -> Option<Message> {
     Some(start.with(headers, bytes.slice(reader.at..)))
 }
 
-#[expect(clippy::large_enum_variant, reason = "one at a time, on the stack of one parse")]
 enum Start {
     Request { method: Method, uri: Uri },
     Response { status: StatusCode, reason: Bytes },

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::str::FromStr;
+use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -76,7 +77,11 @@ impl std::error::Error for UriError {}
 /// assert_eq!(uri.to_string(), "sip:alice@example.com:5070;transport=tcp");
 /// ```
 #[derive(Clone)]
-pub struct Uri {
+pub struct Uri(Arc<Parts>);
+
+/// The parts are shared, because a URI never changes, and the messages and addresses that hold one
+/// are moved and copied often.
+struct Parts {
     bytes: Bytes,
     scheme_len: usize,
     sip: Option<SipParts>,
@@ -131,12 +136,12 @@ impl Uri {
 
     /// The scheme as written.
     pub fn scheme(&self) -> &[u8] {
-        &self.bytes[..self.scheme_len]
+        &self.0.bytes[..self.0.scheme_len]
     }
 
     /// Whether the scheme is sip or sips, so that the URI has a host.
     pub fn is_sip(&self) -> bool {
-        self.sip.is_some()
+        self.0.sip.is_some()
     }
 
     /// Whether the scheme is sips.
@@ -146,7 +151,7 @@ impl Uri {
 
     /// The user part as written, without a password.
     pub fn user(&self) -> Option<&Bytes> {
-        self.sip.as_ref()?.user.as_ref()
+        self.0.sip.as_ref()?.user.as_ref()
     }
 
     /// The user part with its escapes undone, once (RFC 4475 section 3.1.1.3), as bytes to keep.
@@ -174,29 +179,29 @@ impl Uri {
 
     /// The password as written.
     pub fn password(&self) -> Option<&Bytes> {
-        self.sip.as_ref()?.password.as_ref()
+        self.0.sip.as_ref()?.password.as_ref()
     }
 
     /// The host; `None` when the scheme is neither sip nor sips.
     pub fn host(&self) -> Option<&Host> {
-        self.sip.as_ref().map(|sip| &sip.host)
+        self.0.sip.as_ref().map(|sip| &sip.host)
     }
 
     /// The port, when one is written.
     pub fn port(&self) -> Option<u16> {
-        self.sip.as_ref()?.port
+        self.0.sip.as_ref()?.port
     }
 
     /// The URI parameters, in order, as written.
     pub fn params(&self) -> &Params {
-        &self.params
+        &self.0.params
     }
 
     /// A URI parameter by name, its name compared without case and with escapes undone.
     ///
     /// `Some(None)` is a parameter without a value, like `lr`.
     pub fn param(&self, name: &str) -> Option<Option<&Bytes>> {
-        self.params.iter().find(|(written, _)| is_named(written, name)).map(|(_, value)| value)
+        self.0.params.iter().find(|(written, _)| is_named(written, name)).map(|(_, value)| value)
     }
 
     /// Whether the URI has this parameter, with or without a value.
@@ -206,12 +211,12 @@ impl Uri {
 
     /// What follows `?`, as written.
     pub fn headers(&self) -> Option<&Bytes> {
-        self.sip.as_ref()?.headers.as_ref()
+        self.0.sip.as_ref()?.headers.as_ref()
     }
 
     /// The URI exactly as it was read.
     pub fn as_bytes(&self) -> &Bytes {
-        &self.bytes
+        &self.0.bytes
     }
 
     /// This URI with a parameter added, or its value replaced. A URI that is not sip or sips is
@@ -224,7 +229,7 @@ impl Uri {
     /// ```
     #[must_use]
     pub fn with_param(&self, name: &str, value: Option<&str>) -> Uri {
-        let mut params = self.params.clone();
+        let mut params = self.0.params.clone();
         let escape = |text: &str| {
             let mut out = BytesMut::new();
             escape_into(&mut out, text.as_bytes(), b"[]/:&+$");
@@ -242,7 +247,7 @@ impl Uri {
     /// This URI without a parameter.
     #[must_use]
     pub fn without_param(&self, name: &str) -> Uri {
-        let mut params = self.params.clone();
+        let mut params = self.0.params.clone();
         params.retain(|written| !is_named(written, name));
         self.rebuild(params, self.headers())
     }
@@ -253,15 +258,15 @@ impl Uri {
         if self.headers().is_none() {
             return self.clone();
         }
-        self.rebuild(self.params.clone(), None)
+        self.rebuild(self.0.params.clone(), None)
     }
 
     /// The same scheme, user, host and port with other parameters and headers.
     fn rebuild(&self, params: Params, headers: Option<&Bytes>) -> Uri {
-        let Some(sip) = &self.sip else {
+        let Some(sip) = &self.0.sip else {
             return self.clone();
         };
-        let mut bytes = BytesMut::with_capacity(self.bytes.len() + 32);
+        let mut bytes = BytesMut::with_capacity(self.0.bytes.len() + 32);
         bytes.extend_from_slice(self.before_params());
         params.print_into(&mut bytes);
         if let Some(headers) = headers {
@@ -270,14 +275,14 @@ impl Uri {
         }
         let bytes = bytes.freeze();
         let sip = SipParts { headers: headers.cloned(), ..sip.clone() };
-        Uri { bytes, scheme_len: self.scheme_len, sip: Some(sip), params }
+        Uri(Arc::new(Parts { bytes, scheme_len: self.0.scheme_len, sip: Some(sip), params }))
     }
 
     fn before_params(&self) -> &[u8] {
         let headers = self.headers().map_or(0, |headers| headers.len() + 1);
         let params: usize =
-            self.params.iter().map(|(name, value)| 1 + name.len() + value_len(value)).sum();
-        &self.bytes[..self.bytes.len() - headers - params]
+            self.0.params.iter().map(|(name, value)| 1 + name.len() + value_len(value)).sum();
+        &self.0.bytes[..self.0.bytes.len() - headers - params]
     }
 
     /// Whether both URIs are the same by RFC 3261 section 19.1.4. Others than sip and sips are
@@ -348,7 +353,12 @@ impl<'a> UriScan<'a> {
                 })
             }
         };
-        Ok(Uri { bytes: bytes.clone(), scheme_len: self.scheme.len(), sip, params })
+        Ok(Uri(Arc::new(Parts {
+            bytes: bytes.clone(),
+            scheme_len: self.scheme.len(),
+            sip,
+            params,
+        })))
     }
 }
 
@@ -434,7 +444,7 @@ impl<'a> SipScan<'a> {
 }
 
 fn split_user(userinfo: &[u8]) -> Result<(&[u8], Option<&[u8]>), UriError> {
-    let (user, password) = match memchr::memchr(b':', userinfo) {
+    let (user, password) = match userinfo.iter().position(|&byte| byte == b':') {
         Some(colon) => (&userinfo[..colon], Some(&userinfo[colon + 1..])),
         None => (userinfo, None),
     };
@@ -505,7 +515,7 @@ fn escape_into(out: &mut BytesMut, bytes: &[u8], also: &[u8]) {
 
 impl PartialEq for Uri {
     fn eq(&self, other: &Self) -> bool {
-        self.bytes == other.bytes
+        self.0.bytes == other.0.bytes
     }
 }
 
@@ -513,19 +523,19 @@ impl Eq for Uri {}
 
 impl Hash for Uri {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.bytes.hash(state);
+        self.0.bytes.hash(state);
     }
 }
 
 impl fmt::Debug for Uri {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Uri({:?})", self.bytes)
+        write!(f, "Uri({:?})", self.0.bytes)
     }
 }
 
 impl fmt::Display for Uri {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&String::from_utf8_lossy(&self.bytes))
+        f.write_str(&String::from_utf8_lossy(&self.0.bytes))
     }
 }
 

@@ -54,7 +54,11 @@ fn record(number: u8, epoch: Epoch) -> Record {
         labels: Box::default(),
         newer: tier_protocol::Newer::default(),
     };
-    Record { header, crossing: Bytes::from_static(b"dialog"), local: Bytes::new() }
+    Record {
+        header: Box::new(header),
+        crossing: Bytes::from_static(b"dialog"),
+        local: Bytes::new(),
+    }
 }
 
 /// An engine of this version comes.

@@ -195,8 +195,9 @@ message! {
     /// A call record: the header and two opaque sections.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct Record {
-        /// What everybody may read.
-        pub header: RecordHeader = 1 as Parts,
+        /// What everybody may read. It is in a box because every message between the cores is as
+        /// large as the largest, and is moved a dozen times.
+        pub header: Box<RecordHeader> = 1 as Parts,
         /// What a site needs to resume the call: dialogs, sessions, long timers.
         pub crossing: Bytes = 11,
         /// What it does not need: transactions, and the effects that the last put explains.

@@ -56,6 +56,24 @@ pub trait Message: Sized {
     fn read_fields(from: &Reader<'_>) -> Result<Self, DecodeError>;
 }
 
+/// A box does not show on the wire.
+impl<T: Message> Message for Box<T> {
+    const NAME: &'static str = T::NAME;
+    const LAST: u32 = T::LAST;
+
+    fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
+        T::write_fields(self, base, out);
+    }
+
+    fn write_rest(&self, out: &mut Writer<'_>) {
+        T::write_rest(self, out);
+    }
+
+    fn read_fields(from: &Reader<'_>) -> Result<Self, DecodeError> {
+        T::read_fields(from).map(Box::new)
+    }
+}
+
 /// An enum, whose variants are told apart by a number: field 1, or what the header of a frame says.
 pub trait Variants: Sized {
     /// The numbers of all variants.

@@ -91,6 +91,12 @@ impl<A: Sample, B: Sample> Sample for (A, B) {
     }
 }
 
+impl<T: Sample> Sample for Box<T> {
+    fn sample(from: &mut Source) -> Self {
+        Self::new(T::sample(from))
+    }
+}
+
 impl<T: Sample> Sample for Option<T> {
     fn sample(from: &mut Source) -> Self {
         bool::sample(from).then(|| T::sample(from))

@@ -85,5 +85,5 @@ fn record(home: SiteId, with_body: bool) -> Record {
         newer: tier_protocol::Newer::default(),
     };
     let crossing = if with_body { Bytes::from_static(b"state") } else { Bytes::new() };
-    Record { header, crossing, local: Bytes::new() }
+    Record { header: Box::new(header), crossing, local: Bytes::new() }
 }

@@ -43,7 +43,11 @@ fn registered(user: u8) -> Record {
         labels: Box::default(),
         newer: Default::default(),
     };
-    Record { header, crossing: call.encode(now, &[]).crossing, local: Default::default() }
+    Record {
+        header: Box::new(header),
+        crossing: call.encode(now, &[]).crossing,
+        local: Default::default(),
+    }
 }
 
 #[test]

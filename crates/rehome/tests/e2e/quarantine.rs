@@ -153,7 +153,7 @@ fn record(number: u8) -> Entry {
         newer: tier_protocol::Newer::default(),
     };
     let crossing = Bytes::from_static(b"\xff\xff\xff");
-    Entry::Record(Record { header, crossing, local: Bytes::new() })
+    Entry::Record(Record { header: Box::new(header), crossing, local: Bytes::new() })
 }
 
 /// The entry with a field that nobody knows where its stamp was.

@@ -70,12 +70,9 @@ fn d55_faults_in_a_seeded_order_lose_no_protected_call_and_leave_nothing_behind(
     assert!(report.problems.is_empty(), "{}", report.problems.join("\n"));
 }
 
-/// As [`Ground::start`], with the plan's program and timers.
+/// As [`Ground::start`], with the plan's timers.
 fn start(plan: &Plan) -> Ground {
     let mut stage = Stage::new("soak");
-    if let Some(program) = &plan.program {
-        stage.run_as("", program);
-    }
     for engines in ["site1-e", "site2-e"] {
         stage.configure(engines, config::session_timer(plan.session_s()));
     }

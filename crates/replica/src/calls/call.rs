@@ -142,7 +142,7 @@ impl Call {
     }
 
     pub(crate) fn header(&self) -> Option<&RecordHeader> {
-        self.record.as_ref().map(|record| &record.header)
+        self.record.as_ref().map(|record| &*record.header)
     }
 
     pub(crate) fn stamp(&self) -> Option<Stamp> {

@@ -401,7 +401,7 @@ impl Call {
         };
         let (crossing, local) = (bytes::Bytes::new(), bytes::Bytes::new());
         let mut call = Self {
-            record: Some(Record { header, crossing, local }),
+            record: Some(Record { header: Box::new(header), crossing, local }),
             put_at: now,
             activated_from: spilled.activated_from(),
             row: Row::Holds,

@@ -35,7 +35,7 @@ fn stub(key: CallKey, epoch: Epoch, here: SiteId) -> Record {
         labels: Box::default(),
         newer: Newer::default(),
     };
-    Record { header, crossing: Bytes::new(), local: Bytes::new() }
+    Record { header: Box::new(header), crossing: Bytes::new(), local: Bytes::new() }
 }
 
 impl Partition {

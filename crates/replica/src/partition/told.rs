@@ -115,7 +115,7 @@ impl<'a> Told<'a> {
         let strikes = self.0.quarantine.strikes_len(key);
         Some(CallStory {
             summary: self.summary(key)?,
-            header: call.aged(now).filter(|_| spilled.is_none()).map(|record| record.header),
+            header: call.aged(now).filter(|_| spilled.is_none()).map(|record| *record.header),
             lock: call.lock().map(|lock| LockStory {
                 engine: lock.engine,
                 token: lock.token,

@@ -57,7 +57,6 @@ struct Wanted {
 
 /// What an answer of the database means for its call.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "moved once, and most are `Found`")]
 pub(crate) enum Fetched {
     /// Nothing: the ask was given up before.
     Late,

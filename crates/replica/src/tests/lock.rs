@@ -98,7 +98,11 @@ fn a_cached_copy_is_not_sent_again_unless_it_must_be_resumed() {
     };
     let token = *token;
     let old = bench.replica.get(bench.now, key(1)).and_then(|story| story.header);
-    let old = Record { header: old.expect("held"), crossing: Bytes::new(), local: Bytes::new() };
+    let old = Record {
+        header: Box::new(old.expect("held")),
+        crossing: Bytes::new(),
+        local: Bytes::new(),
+    };
     let stamp = bench.put_next(key(1), token, Some(old), UNRELEASED, |_| {});
     bench.input(Input::EngineDown { engine: A });
     bench.replica.handle_input(bench.now, Input::EngineUp { engine: B });

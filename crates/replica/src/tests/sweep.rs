@@ -331,8 +331,8 @@ fn a_home_that_does_not_know_that_its_call_moved_hears_of_it() {
     let moved = record(key(1), Stamp { epoch, ..held }, HERE);
     let (token, old) = pair.backup.lock(A, key(1));
     let base = old.map(|old| old.header.stamp);
-    let header = RecordHeader { stamp: Stamp { token, ..moved.header.stamp }, ..moved.header };
-    pair.backup.put(A, Record { header, ..moved }, base, BOUNDARY);
+    let header = RecordHeader { stamp: Stamp { token, ..moved.header.stamp }, ..*moved.header };
+    pair.backup.put(A, Record { header: Box::new(header), ..moved }, base, BOUNDARY);
     pair.backup.unlock(A, key(1), token);
     pair.sweep();
     assert_eq!(pair.told().found, 1, "it crosses, and is refused for its epoch");

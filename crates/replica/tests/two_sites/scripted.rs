@@ -340,5 +340,9 @@ fn fresh(key: CallKey, site: SiteId) -> Record {
         labels: Box::default(),
         newer: tier_protocol::Newer::default(),
     };
-    Record { header, crossing: Bytes::from_static(b"dialog"), local: Bytes::new() }
+    Record {
+        header: Box::new(header),
+        crossing: Bytes::from_static(b"dialog"),
+        local: Bytes::new(),
+    }
 }

@@ -12,10 +12,10 @@ use crate::host::Host;
 const ALWAYS_COMPARED: [&str; 5] = ["user", "ttl", "method", "transport", "maddr"];
 
 pub(super) fn equivalent(one: &Uri, two: &Uri) -> bool {
-    if one.bytes == two.bytes {
+    if one.0.bytes == two.0.bytes {
         return true;
     }
-    let (Some(a), Some(b)) = (&one.sip, &two.sip) else {
+    let (Some(a), Some(b)) = (&one.0.sip, &two.0.sip) else {
         return false;
     };
     // "A SIP and SIPS URI are never equivalent."

@@ -136,7 +136,7 @@ fn call(n: u64) -> Record {
         labels: Box::default(),
         newer: crate::Newer::default(),
     };
-    Record { header, crossing: Bytes::from(crossing), local: Bytes::new() }
+    Record { header: Box::new(header), crossing: Bytes::from(crossing), local: Bytes::new() }
 }
 
 /// Three entries, of which the second has no stamp.

@@ -13,7 +13,7 @@ fn original() -> Record {
     let epoch = Epoch { n: 65_536, site: SiteId(1) };
     let stamp = Stamp { epoch, token, version: Version(9) };
     Record {
-        header: RecordHeader {
+        header: Box::new(RecordHeader {
             key: CallKey([1; 16]),
             stamp,
             origin: SiteId(1),
@@ -26,7 +26,7 @@ fn original() -> Record {
             crossed: vec![(SiteId(2), stamp)],
             labels: Box::default(),
             newer: tier_protocol::Newer::default(),
-        },
+        }),
         crossing: Bytes::from_static(b"crossing"),
         local: Bytes::from_static(b"local"),
     }

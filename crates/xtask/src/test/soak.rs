@@ -73,7 +73,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
         .env("REHOME_XTASK", root.join("target/quick/xtask"))
         .env("REHOME_SOAK_JSON", &report)
         .envs(sizes.map(|(name, value)| (format!("REHOME_SOAK_{name}"), value.to_string())))
-        .envs(program.map(|program| ("REHOME_SOAK_PROGRAM", program)));
+        .envs(program.map(|program| ("REHOME_PROGRAM", program)));
     let status = command.status().map_err(|error| format!("the soak did not start: {error}"))?;
     let again = format!("--minutes {minutes} --seed {seed} --rate {rate} --every {every}");
     let text = std::fs::read_to_string(&report)

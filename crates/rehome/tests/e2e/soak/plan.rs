@@ -19,8 +19,6 @@ pub(super) struct Plan {
     pub(super) every: Duration,
     /// New calls of SIPp a second.
     pub(super) rate: u32,
-    /// What is started in place of the program under test.
-    pub(super) program: Option<PathBuf>,
     /// Where the report is stored as JSON.
     pub(super) json: Option<PathBuf>,
     /// The short form of the suite: other tests take the processors away at any moment.
@@ -35,7 +33,6 @@ impl Plan {
             length: Duration::from_secs(seconds.unwrap_or(sized(30, 1_800))),
             every: Duration::from_secs(told("EVERY").unwrap_or(sized(6, 60))),
             rate: told("RATE").unwrap_or(sized(5, 20)),
-            program: told("PROGRAM"),
             json: told("JSON"),
             is_beside_others: seconds.is_none() && sized(true, false),
         }

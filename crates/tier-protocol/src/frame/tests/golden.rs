@@ -55,7 +55,7 @@ fn record() -> Record {
         newer: crate::Newer::default(),
     };
     let (crossing, local) = (Bytes::from_static(b"crossing"), Bytes::from_static(b"local"));
-    Record { header, crossing, local }
+    Record { header: Box::new(header), crossing, local }
 }
 
 fn editions() -> Vec<crate::resource::Edition> {
