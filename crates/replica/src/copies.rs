@@ -19,8 +19,10 @@ use tier_protocol::{CopiedRun, KeyRange, PeerMessage};
 use vocab::{CallKey, Instant, LockToken};
 
 use crate::context::Context;
+use crate::door::Reason;
 use crate::partition::Partition;
 use crate::stats::CopyStats;
+use crate::values::Wake;
 
 /// A page that did not come for this long is asked for again.
 const PAGE_WAIT: Duration = Duration::from_secs(1);
@@ -69,8 +71,13 @@ impl Copies {
         self.copying.as_ref().map(|copying| copying.stats)
     }
 
+    pub(crate) fn next_wake(&self, cx: &Context, is_mute: bool) -> Wake {
+        let compare_at = self.compare_at(cx).filter(|_| !is_mute);
+        Wake::NEVER.or(self.page_at(), Reason::Copy).or(compare_at, Reason::Copy)
+    }
+
     /// When a joiner asks for the next page.
-    pub(crate) fn page_at(&self) -> Option<Instant> {
+    fn page_at(&self) -> Option<Instant> {
         let copying = self.copying.as_ref().filter(|copying| !copying.is_done)?;
         Some(copying.asked_at.map_or(copying.next_at, |asked_at| asked_at + PAGE_WAIT))
     }
@@ -116,7 +123,7 @@ impl Copies {
     }
 
     /// When the primary compares the next run of calls with the other members.
-    pub(crate) fn compare_at(&self, cx: &Context) -> Option<Instant> {
+    fn compare_at(&self, cx: &Context) -> Option<Instant> {
         let compares = cx.leads() && !cx.view().others().is_empty();
         compares.then_some(self.compare_at)
     }

@@ -32,10 +32,12 @@ use crate::calls::agenda::Kind;
 use crate::calls::call::Call;
 use crate::config::Config;
 use crate::context::Context;
+use crate::door::Reason;
 use crate::door::SiteStatus;
 use crate::outbound::Outbound;
 use crate::pace::Pacer;
 use crate::stats::{BulkKind, InboundStats};
+use crate::values::Wake;
 
 use bulk::Bulk;
 use given_up::WokenSince;
@@ -170,6 +172,20 @@ impl Homes {
             Kind::Activate => self.activate_pacer.wake_at(at),
             Kind::HandBack => self.hand_back_pacer.wake_at(at),
         }
+    }
+
+    /// When an alarm rings, or paced work goes on. `may_fetch`: a spilled call can be fetched now.
+    pub(crate) fn next_wake(
+        &self,
+        cx: &Context,
+        calls: &Calls,
+        outbound: &Outbound,
+        may_fetch: bool,
+    ) -> Wake {
+        Wake::NEVER
+            .or(self.next_alarm(cx, calls, may_fetch).map(|(at, _, _)| at), Reason::Hand)
+            .or(self.bulk_at(cx, calls, outbound, may_fetch), Reason::Pace)
+            .or(self.refill_at(), Reason::Pace)
     }
 
     /// Whether other sites may hear of a call with this put. A replica that leads later does not

@@ -63,6 +63,7 @@ pub use view::{Conflict, outside};
 use copies::Copies;
 use partition::Partition;
 use stats::ViewStats;
+use values::Wake;
 use view::{Learned, Muted, View};
 
 /// One replica of one partition.
@@ -197,30 +198,16 @@ impl Replica {
         output.unwrap_or_else(|| {
             // The ring begins at its start again, which is still in the processor's cache.
             self.partition.cx_mut().out.clear();
-            let (at, reason) = self.next_wake();
+            let Wake { at, reason } = self.next_wake();
             Output::WakeAt(at.max(self.partition.cx().now), reason)
         })
     }
 
-    fn next_wake(&self) -> (Instant, Reason) {
+    fn next_wake(&self) -> Wake {
         let cx = self.partition.cx();
-        let mut next = (Instant::NEVER, Reason::Idle);
-        let mut note = |(at, reason): (Option<Instant>, Reason)| {
-            if let Some(at) = at.filter(|at| *at < next.0) {
-                next = (at, reason);
-            }
-        };
-        note((self.view.wake_at(cx, self.copies.is_copied()), Reason::Membership));
-        note((self.copies.page_at(), Reason::Copy));
-        note((self.view.unconfirmed_at(), Reason::Wait));
-        if !self.view.is_mute() && !self.view.is_expelled() {
-            note((self.partition.spill_at(), Reason::Spill));
-            if cx.leads() {
-                note((self.copies.compare_at(cx), Reason::Copy));
-                self.partition.wakes_primary().for_each(note);
-            }
-        }
-        next
+        let is_mute = self.view.is_mute() || self.view.is_expelled();
+        let view = self.view.next_wake(cx, self.copies.is_copied());
+        view.min(self.copies.next_wake(cx, is_mute)).min(self.partition.next_wake(is_mute))
     }
 
     /// An engine sends a command, or the database answers. Who is mute answers later.

@@ -18,7 +18,7 @@ use crate::door::Reason;
 use crate::hint::Decision;
 use crate::pace::Pacer;
 use crate::stats::{MarkStory, OutboundStats};
-use crate::values::Applied;
+use crate::values::{Applied, Wake};
 
 use crossing::target;
 use sweep::Sweeps;
@@ -397,16 +397,14 @@ impl Outbound {
     }
 
     /// When time alone lets something cross, and why.
-    pub(crate) fn wakes(&self, cx: &Context) -> impl Iterator<Item = (Option<Instant>, Reason)> {
+    pub(crate) fn next_wake(&self, cx: &Context) -> Wake {
         let (limits, pace) = (&cx.config.limits, &cx.config.pace);
         let (bytes, flights) = (limits.batch_bytes_max, limits.batches_in_flight_max);
-        let sites = self.sites.values().flat_map(move |to| {
-            [
-                (to.first_settling().map(|(at, _)| at), Reason::Settle),
-                (to.batch_at(pace.batch_after, bytes, flights), Reason::Batch),
-                (to.overdue_at(), Reason::Batch),
-            ]
+        let sites = self.sites.values().fold(Wake::NEVER, |wake, to| {
+            wake.or(to.first_settling().map(|(at, _)| at), Reason::Settle)
+                .or(to.batch_at(pace.batch_after, bytes, flights), Reason::Batch)
+                .or(to.overdue_at(), Reason::Batch)
         });
-        sites.chain([(self.sweep_at(cx), Reason::Pace)])
+        sites.or(self.sweep_at(cx), Reason::Pace)
     }
 }

@@ -30,7 +30,7 @@ use crate::outbound::Outbound;
 use crate::pushes::Pushes;
 use crate::quarantine::Quarantine;
 use crate::spill::{Spilling, Why};
-use crate::values::{Ending, Waiter};
+use crate::values::{Ending, Waiter, Wake};
 
 pub(crate) use told::Told;
 
@@ -185,26 +185,23 @@ impl Partition {
         outbound.run_sweep(cx, calls);
     }
 
-    /// When a primary has something to do by time alone, and what.
-    pub(crate) fn wakes_primary(&self) -> impl Iterator<Item = (Option<Instant>, Reason)> {
+    /// When [`Self::run`] has something to do by time alone.
+    pub(crate) fn next_wake(&self, is_mute: bool) -> Wake {
         let Self { cx, calls, outbound, homes, spilling, .. } = self;
+        if is_mute {
+            return Wake::NEVER;
+        }
+        let spill = spilling.next_wake(cx, calls, outbound);
+        if !cx.leads() {
+            return spill;
+        }
         let may_fetch = spilling.may_want(cx.now);
-        let nudge_at = calls.labels().nudge_at(cx.now, may_fetch);
-        let own = [
-            (calls.first_lease(), Reason::Lease),
-            (self.hand_at(), Reason::Hand),
-            (news::wake_at(self), Reason::Hand),
-            (nudge_at.filter(|_| calls.may_hand(cx)), Reason::Hand),
-            (homes.next_alarm(cx, calls, may_fetch).map(|(at, _, _)| at), Reason::Hand),
-            (homes.bulk_at(cx, calls, outbound, may_fetch), Reason::Pace),
-            (homes.refill_at(), Reason::Pace),
-        ];
-        own.into_iter().chain(outbound.wakes(cx))
-    }
-
-    /// When a record may leave memory, or is due to come back, or the database takes too long.
-    pub(crate) fn spill_at(&self) -> Option<Instant> {
-        self.spilling.wake_at(&self.cx, &self.calls, &self.outbound)
+        spill
+            .min(calls.next_wake(cx, may_fetch))
+            .or(self.hand_at(), Reason::Hand)
+            .or(news::wake_at(self), Reason::Hand)
+            .min(homes.next_wake(cx, calls, outbound, may_fetch))
+            .min(outbound.next_wake(cx))
     }
 
     /// Serves in a view that names this replica.

@@ -31,10 +31,11 @@ use crate::config::{Config, Spill};
 use crate::context::Context;
 use crate::database::Refused;
 use crate::digest::digest_of;
+use crate::door::Reason;
 use crate::outbound::Outbound;
 use crate::pace::Pacer;
 use crate::stats::SpillStats;
-use crate::values::Parts;
+use crate::values::{Parts, Wake};
 
 use fetch::Fetches;
 use in_flight::InFlight;
@@ -159,16 +160,13 @@ impl Spilling {
         }
     }
 
-    pub(crate) fn wake_at(
-        &self,
-        cx: &Context,
-        calls: &Calls,
-        outbound: &Outbound,
-    ) -> Option<Instant> {
+    /// When a record may leave memory, or is due to come back, or the database takes too long.
+    pub(crate) fn next_wake(&self, cx: &Context, calls: &Calls, outbound: &Outbound) -> Wake {
         let stored = self.storing.first().map(|(at, _)| at + self.settings.answer_wait);
         let stored = stored.filter(|_| cx.leads());
         let (rest, fetch) = (self.rest_at(cx, calls), self.fetch_at(cx, calls, outbound));
-        [rest, fetch, self.rows_at(cx), stored].into_iter().flatten().min()
+        let first = [rest, fetch, self.rows_at(cx), stored].into_iter().flatten().min();
+        Wake::NEVER.or(first, Reason::Spill)
     }
 
     /// Lets go of a call whose record is in the database.

@@ -4,6 +4,8 @@
 use tier_protocol::{Cause, CopiedState};
 use vocab::{EngineId, Epoch, Instant, LockToken, SiteId, Stamp};
 
+use crate::door::Reason;
+
 /// A turn that asks for a lock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Waiter {
@@ -102,4 +104,25 @@ pub(crate) struct Awaited {
 pub(crate) struct Line {
     pub(crate) home: SiteId,
     pub(crate) is_spilled: bool,
+}
+
+/// When a part has something to do by time alone, and what. Each part has one `next_wake`, and the
+/// replica is woken at the earliest. Of equal times the first one counts.
+#[derive(Clone, Copy, Debug)]
+#[must_use]
+pub(crate) struct Wake {
+    pub(crate) at: Instant,
+    pub(crate) reason: Reason,
+}
+
+impl Wake {
+    pub(crate) const NEVER: Self = Self { at: Instant::NEVER, reason: Reason::Idle };
+
+    pub(crate) fn or(self, at: Option<Instant>, reason: Reason) -> Self {
+        at.map_or(self, |at| self.min(Self { at, reason }))
+    }
+
+    pub(crate) fn min(self, other: Self) -> Self {
+        if other.at < self.at { other } else { self }
+    }
 }

@@ -34,8 +34,10 @@ use vocab::{EngineId, Instant, PartitionId, ReplicaId, ViewNumber};
 use crate::config::{Config, Sender, Shared};
 use crate::context::Context;
 use crate::database::DatabaseMessage;
+use crate::door::Reason;
 use crate::door::{Order, Output, StoreAsk};
 use crate::stats::ViewStats;
+use crate::values::Wake;
 
 use change::Change;
 use confirm::Unconfirmed;
@@ -231,8 +233,13 @@ impl View {
         }
     }
 
+    pub(crate) fn next_wake(&self, cx: &Context, is_copied: bool) -> Wake {
+        let change = Wake::NEVER.or(self.change_at(cx, is_copied), Reason::Membership);
+        change.or(self.unconfirmed_at(), Reason::Wait)
+    }
+
     /// When time alone may bring a change, or a ping.
-    pub(crate) fn wake_at(&self, cx: &Context, is_copied: bool) -> Option<Instant> {
+    fn change_at(&self, cx: &Context, is_copied: bool) -> Option<Instant> {
         if cx.config.shared.is_none() || self.is_expelled {
             return None;
         }

@@ -139,7 +139,7 @@ impl Labels {
     }
 
     /// When the next call is to be nudged. `may_fetch`: a spilled call can be fetched now.
-    pub(crate) fn nudge_at(&self, now: Instant, may_fetch: bool) -> Option<Instant> {
+    pub(super) fn nudge_at(&self, now: Instant, may_fetch: bool) -> Option<Instant> {
         self.first(may_fetch).map(|_| self.pacer.wake_at(now))
     }
 

@@ -16,7 +16,8 @@ use crate::calls::Calls;
 use crate::calls::agenda::Kind;
 use crate::calls::call::Standing;
 use crate::context::Context;
-use crate::values::{Ending, Lock, Waiter};
+use crate::door::Reason;
+use crate::values::{Ending, Lock, Waiter, Wake};
 
 /// Breaks in a row after which a call is handed later and later: it may be what breaks engines.
 const BREAKS_AT_ONCE: u32 = 1;
@@ -287,8 +288,11 @@ impl Calls {
         None
     }
 
-    pub(crate) fn first_lease(&self) -> Option<Instant> {
-        self.leases.first().map(|(at, _)| *at)
+    /// When a lease ends, or a call is nudged. `may_fetch`: a spilled call can be fetched now.
+    pub(crate) fn next_wake(&self, cx: &Context, may_fetch: bool) -> Wake {
+        let lease = Wake::NEVER.or(self.leases.first().map(|(at, _)| *at), Reason::Lease);
+        let nudge_at = self.labels.nudge_at(cx.now, may_fetch);
+        lease.or(nudge_at.filter(|_| self.may_hand(cx)), Reason::Hand)
     }
 
     pub(crate) fn locks_len(&self) -> usize {

@@ -182,3 +182,32 @@ impl Removals {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use vocab::{Epoch, SiteId, Version};
+
+    use super::*;
+
+    fn tombstone(number: u8, version: u64) -> Tombstone {
+        let (epoch, token) = (Epoch::of_start(SiteId(1), 1), LockToken::default());
+        let stamp = Stamp { epoch, token, version: Version(version) };
+        Tombstone { key: CallKey([number; 16]), stamp }
+    }
+
+    #[test]
+    fn a_joiner_is_told_of_the_tombstones_that_are_kept_and_of_no_others() {
+        let mut removals = Removals::new(3);
+        let listed = |it: &Removals| it.keys_after(None).map(|key| key.0[0]).collect::<Vec<_>>();
+        for number in [9, 4, 7, 4] {
+            assert_eq!(removals.bury(tombstone(number, 2)), None);
+        }
+        assert_eq!(listed(&removals), [4, 7, 9]);
+        assert_eq!(removals.bury(tombstone(1, 2)), Some(CallKey([9; 16])), "the oldest goes");
+        for Tombstone { key, stamp } in [tombstone(4, 1), tombstone(7, 3)] {
+            removals.begin_again(key, stamp);
+        }
+        assert_eq!(listed(&removals), [1, 4], "only a newer call ends a tombstone");
+        assert_eq!(removals.tombstones_len(), 2);
+    }
+}

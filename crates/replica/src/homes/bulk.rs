@@ -140,7 +140,7 @@ impl Homes {
         outbound.run_behind(cx, calls, &mut self.bulk_pacer);
     }
 
-    pub(crate) fn bulk_at(
+    pub(super) fn bulk_at(
         &self,
         cx: &Context,
         calls: &Calls,

@@ -111,7 +111,7 @@ impl Homes {
         self.refill.len()
     }
 
-    pub(crate) fn refill_at(&self) -> Option<Instant> {
+    pub(super) fn refill_at(&self) -> Option<Instant> {
         self.refill.wake_at().filter(|_| self.returns())
     }
 }

@@ -38,7 +38,7 @@ impl Homes {
 
     /// The earliest alarm that counts, and for whose call there is room. `may_fetch`: a spilled
     /// call can be fetched now.
-    pub(crate) fn next_alarm(
+    pub(super) fn next_alarm(
         &self,
         cx: &Context,
         calls: &Calls,

@@ -67,7 +67,7 @@ impl View {
     }
 
     /// When the first answer has waited for long enough.
-    pub(crate) fn unconfirmed_at(&self) -> Option<Instant> {
+    pub(super) fn unconfirmed_at(&self) -> Option<Instant> {
         self.unconfirmed.held.values().next().map(|held| held.until)
     }
 
