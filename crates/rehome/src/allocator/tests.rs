@@ -133,3 +133,14 @@ fn no_two_blocks_overlap_whichever_thread_has_allocated_or_freed_them() {
         assert!(blocks.len() > 100);
     }
 }
+
+#[test]
+fn a_block_that_cannot_grow_stays_as_it_is() {
+    let _keeping = Keeping::begin();
+    for size in [10_000, 100] {
+        let block = Block::new(size, 8, 7);
+        // SAFETY: the block was allocated with this layout. No machine has so much memory.
+        assert!(unsafe { Allocator.realloc(block.at, block.layout, 1 << 62) }.is_null());
+        assert!(block.begins_with_marks(size) && kept() == 0, "it is not freed");
+    }
+}
