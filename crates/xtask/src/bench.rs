@@ -9,6 +9,7 @@ pub(crate) mod instructions;
 mod load;
 mod memory;
 mod overload;
+pub(crate) mod ports;
 pub(crate) mod process;
 mod profile;
 mod register;

@@ -13,8 +13,9 @@ use clap::{Args, value_parser};
 use serde_json::{Value, json};
 
 use super::load::{self, Callee};
+use super::ports;
 use super::process::Server;
-use super::site::{Folder, SECRET, address, udp, wait_until_taken, write};
+use super::site::{Folder, SECRET, wait_until_taken, write};
 use crate::load::ask;
 use crate::run;
 
@@ -53,7 +54,7 @@ struct Node {
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let program = options.program.clone().map_or_else(|| build(root), Ok)?;
     let kept = Folder::new("bench-application")?;
-    let (folder, callee, web) = (kept.below("files")?, udp()?, address()?);
+    let (folder, callee, web) = (kept.below("files")?, ports::port()?, ports::address()?);
     let _callee = Callee::start(root, &folder, callee, "uas_patient.xml")?;
     let python = python(root, web)?;
     let remote = format!(
@@ -70,8 +71,14 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let placed = u64::from(options.rate * options.seconds);
     for round in 1..=ROUNDS {
         for node in &nodes {
-            let outcome =
-                load::place(root, &folder, node.sip, udp()?, options.rate, options.seconds)?;
+            let outcome = load::place(
+                root,
+                &folder,
+                node.sip,
+                ports::port()?,
+                options.rate,
+                options.seconds,
+            )?;
             let (name, ended) = (node.server.name, outcome.successful);
             println!("round {round}, {name}: {ended} of {placed} calls ended well");
             if ended != placed {
@@ -115,7 +122,7 @@ impl Node {
         callee: u16,
         chain: &str,
     ) -> Result<Self, String> {
-        let (sip, admin) = (udp()?, address()?);
+        let (sip, admin) = (ports::port()?, ports::address()?);
         let text = format!(
             "[site]\nid = 1\ndata_dir = {folder:?}\nsecret = '{SECRET}'\n\
              [sip]\nlisten = '127.0.0.1:{sip}'\nadvertise = '127.0.0.1:{sip}'\n\

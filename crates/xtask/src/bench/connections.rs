@@ -12,8 +12,9 @@ use clap::{Args, value_parser};
 use serde_json::json;
 
 use super::load::Callee;
+use super::ports;
 use super::process::Server;
-use super::site::{Folder, udp, write};
+use super::site::{Folder, write};
 use parts::Parts;
 
 const TRANSPORTS: [&str; 3] = ["udp", "tcp", "tls"];
@@ -59,7 +60,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let parts = Parts { root, folder: &folder, program: &program, sockets_max };
     parts.make_certificate()?;
     let kamailio = parts.kamailio().and_then(|(it, port)| memory(&parts, &it, port, options))?;
-    let rehome = parts.rehome("tls", udp()?);
+    let rehome = parts.rehome("tls", ports::port()?);
     let rehome = rehome.and_then(|([edge, _site], port)| memory(&parts, &edge, port, options))?;
     let mut rounds = TRANSPORTS.map(|_| Vec::new());
     for _ in 0..options.rounds {
@@ -87,7 +88,7 @@ fn memory(parts: &Parts<'_>, server: &Server, port: u16, options: &Options) -> R
 }
 
 fn calls(parts: &Parts<'_>, transport: &str, options: &Options) -> Result<Cost, String> {
-    let (callee, calls) = (udp()?, options.rate * options.seconds);
+    let (callee, calls) = (ports::port()?, options.rate * options.seconds);
     let _callee = Callee::start(parts.root, parts.folder, callee, "uas.xml")?;
     let ([edge, site], port) = parts.rehome(transport, callee)?;
     let mut phones = parts.phones(transport, port, [options.connections, options.rate, calls])?;

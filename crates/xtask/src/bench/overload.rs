@@ -18,9 +18,10 @@ use std::process::Command;
 use clap::{Args, value_parser};
 use serde_json::{Value, json};
 
+use super::ports;
 use super::process::Server;
 use super::register::build;
-use super::site::{Folder, udp, write};
+use super::site::{Folder, write};
 use callers::{Outcome, Pace};
 use share::Share;
 
@@ -227,7 +228,7 @@ impl Rig<'_> {
     /// Starts a fresh server, and loads it.
     fn measure(&self, setting: Setting, pace: Pace, seconds: u32) -> Result<Outcome, String> {
         let callee = callee::Callee::new()?;
-        let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, udp()?));
+        let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, ports::port()?));
         let (name, command) = match setting {
             Setting::Rehome { refuses } => ("rehome", self.rehome(listen, callee.at, refuses)?),
             Setting::Kamailio { per_s } => ("kamailio", self.kamailio(listen, callee.at, per_s)?),

@@ -15,9 +15,10 @@ use clap::{Args, value_parser};
 use serde_json::{Value, json};
 
 use super::load;
+use super::ports;
 use super::process::Server;
 use super::profile::Profile;
-use super::site::{Folder, udp, write};
+use super::site::{Folder, write};
 use crate::run;
 
 /// A registration may cost this many of Kamailio's, at the highest rate.
@@ -101,7 +102,7 @@ struct Load<'a> {
 
 impl Load<'_> {
     fn measure(&self, (server, port): &(Server, u16)) -> Result<Figure, String> {
-        let (name, rate, own_port) = (server.name, self.rate, udp()?);
+        let (name, rate, own_port) = (server.name, self.rate, ports::port()?);
         // SIPp repeats its first request until the server is up.
         if self.place((*port, own_port), 1)?.successful != 1 {
             let log = std::fs::read_to_string(self.folder.join(format!("{name}.log")));

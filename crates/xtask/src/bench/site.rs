@@ -1,7 +1,7 @@
 //! Real state processes for a bench, alone or several that agree through an etcd of their own, and
 //! real calls in them.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -10,6 +10,7 @@ use tier_protocol::Record;
 use vocab::{CallKey, Token, TokenSecret};
 
 use super::load::{self, Callee, Holder};
+use super::ports::{address, port};
 use super::process::Server;
 use crate::load::{self as clones, Load, list, read};
 use crate::tier::Client;
@@ -164,7 +165,7 @@ impl Site {
     /// As [`Self::originals`], with peers of one's own.
     pub(crate) fn held(&self, client: &mut Client, held: &Held) -> Result<Originals, String> {
         let count = held.count;
-        let (sip, caller, callee) = (udp()?, udp()?, udp()?);
+        let (sip, caller, callee) = (port()?, port()?, port()?);
         let engine = self.engine(sip, callee)?;
         let of_callee = held.callee.as_ref();
         let _callee = match of_callee {
@@ -383,20 +384,4 @@ pub(crate) fn wait_until_taken(server: &mut Server, address: SocketAddr) -> Resu
         std::thread::sleep(Duration::from_millis(20));
     }
     Err(format!("{} does not take connections at {address}", server.name))
-}
-
-/// A TCP port that was free a moment ago.
-pub(crate) fn port() -> Result<u16, String> {
-    address().map(|address| address.port())
-}
-
-pub(crate) fn address() -> Result<SocketAddr, String> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    listener.and_then(|listener| listener.local_addr()).map_err(|error| format!("a port: {error}"))
-}
-
-pub(crate) fn udp() -> Result<u16, String> {
-    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0));
-    let address = socket.and_then(|socket| socket.local_addr());
-    address.map(|address| address.port()).map_err(|error| format!("a port: {error}"))
 }

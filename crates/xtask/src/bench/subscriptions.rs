@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use clap::{Args, value_parser};
 use serde_json::json;
 
+use super::ports;
 use super::site::{self, Folder, Site};
 use crate::load::{self, Load};
 use boxes::Boxes;
@@ -82,7 +83,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
 }
 
 fn measure(root: &Path, round: u64, per_s: u32) -> Result<Row, String> {
-    let (folder, boxes, sip) = (Folder::new("bench-subscriptions")?, round * ROUNDS, site::udp()?);
+    let (folder, boxes, sip) =
+        (Folder::new("bench-subscriptions")?, round * ROUNDS, ports::port()?);
     let more = format!("notify_per_s = {per_s}\n{}", site::SPILLING);
     let program = site::program(root, None);
     let site = Site::start((root, &program), &folder, 1, None, boxes + 1_000, &more)?;

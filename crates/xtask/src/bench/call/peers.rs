@@ -7,8 +7,9 @@ use clap::ValueEnum;
 
 use super::protected;
 use super::rig::{Backup, Ports, Rig, is_bound, kamcmd, serves, wait_until};
+use crate::bench::ports;
 use crate::bench::process::Server;
-use crate::bench::site::{Folder, SECRET, address, udp, write};
+use crate::bench::site::{Folder, SECRET, write};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Peer {
@@ -56,7 +57,7 @@ impl Peer {
 }
 
 fn combined(program: &Path, files: &Path, Ports { server, callee }: Ports) -> Result<Rig, String> {
-    let (data, admin) = (files.join("data"), address()?);
+    let (data, admin) = (files.join("data"), ports::address()?);
     let config = format!(
         "role = \"all\"\n[site]\nid = 1\ndata_dir = {data:?}\nsecret = \"{SECRET}\"\n\
          [sip]\nlisten = \"127.0.0.1:{server}\"\nadvertise = \"127.0.0.1:{server}\"\n\
@@ -68,7 +69,7 @@ fn combined(program: &Path, files: &Path, Ports { server, callee }: Ports) -> Re
 }
 
 fn two_nodes(root: &Path, files: &Path, first: Ports) -> Result<Rig, String> {
-    let second = Ports { server: udp()?, ..first };
+    let second = Ports { server: ports::port()?, ..first };
     let controls = ["node-1.ctl", "node-2.ctl"].map(|name| files.join(name));
     let mut parts = Vec::new();
     for (name, ports, other, control) in

@@ -9,8 +9,9 @@ use std::path::Path;
 use std::process::Command;
 
 use super::rig::{Backup, Ports, Rig, serves, wait_until};
+use crate::bench::ports;
 use crate::bench::process::Server;
-use crate::bench::site::{Etcd, Folder, SECRET, address, udp, wait_until_taken, write};
+use crate::bench::site::{Etcd, Folder, SECRET, wait_until_taken, write};
 use crate::install;
 use crate::load::ask;
 
@@ -43,9 +44,9 @@ pub(super) fn start(
     (folder, files): (&Folder, &Path),
     Ports { server, callee }: Ports,
 ) -> Result<Rig, String> {
-    let gates = [[address()?, address()?], [address()?, address()?]];
+    let gates = [[ports::address()?, ports::address()?], [ports::address()?, ports::address()?]];
     let mut sites = Sites { root, program, folder, files, callee, gates, parts: Vec::new() };
-    let admins = [sites.start(1, server)?, sites.start(2, udp()?)?];
+    let admins = [sites.start(1, server)?, sites.start(2, ports::port()?)?];
     let mut parts = sites.parts;
     for ((replicas, engine), other) in admins.iter().zip(["2", "1"]) {
         let is_whole = |admin: &SocketAddr| {
@@ -82,7 +83,8 @@ impl Sites<'_> {
         };
         let (mut admins, mut tiers) = (Vec::new(), Vec::new());
         for (nth, name) in [first, second].into_iter().enumerate() {
-            let (admin, tier, data) = (address()?, address()?, self.folder.below(name)?);
+            let (admin, tier, data) =
+                (ports::address()?, ports::address()?, self.folder.below(name)?);
             let config = format!(
                 "role = 'state'\n[site]\nid = {id}\ndata_dir = {data:?}\nsecret = '{SECRET}'\n\
                  [admin]\nlisten = '{admin}'\n\
@@ -94,7 +96,7 @@ impl Sites<'_> {
             admins.push(admin);
             tiers.push(tier.to_string());
         }
-        let admin = address()?;
+        let admin = ports::address()?;
         let config = format!(
             "role = 'engine'\n[site]\nid = {id}\nsecret = '{SECRET}'\n[admin]\nlisten = '{admin}'\n\
              [sip]\nlisten = '127.0.0.1:{sip}'\nadvertise = '127.0.0.1:{sip}'\n\
@@ -108,7 +110,7 @@ impl Sites<'_> {
 
     /// It syncs each batch to the disk, as docs/operating/queue.md demands.
     fn nats(&mut self, name: &'static str) -> Result<SocketAddr, String> {
-        let (listen, data) = (address()?, self.folder.below(name)?);
+        let (listen, data) = (ports::address()?, self.folder.below(name)?);
         let config = format!(
             "listen: \"{listen}\"\n\
              jetstream {{ store_dir: {data:?}, sync_interval: always, max_file_store: 4GB }}\n"

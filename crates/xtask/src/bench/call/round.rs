@@ -11,9 +11,10 @@ use super::peers::Peer;
 use super::protected::is_own;
 use super::rig::{self, Backup, Copies, Ports, Rig};
 use crate::bench::load::{self, Callee, Outcome};
+use crate::bench::ports;
 use crate::bench::process::{Server, Threads};
 use crate::bench::profile::Profile;
-use crate::bench::site::{Folder, udp, write};
+use crate::bench::site::{Folder, write};
 
 /// Seconds after which calls end as fast as they begin: each is held for one.
 const LEAD_S: u32 = 2;
@@ -67,7 +68,7 @@ pub(super) fn run(
     let folder = Folder::new("bench-call")?;
     let files = folder.below("files")?;
     let with_logs = |problem| format!("{}: {problem}{}", peer.name(), last_lines(&files));
-    let ports = Ports { server: udp()?, callee: udp()? };
+    let ports = Ports { server: ports::port()?, callee: ports::port()? };
     let _callee = Callee::start(root, &files, ports.callee, "uas.xml")?;
     rig::wait_until(&mut [], "SIPp listens", || rig::is_bound(ports.callee))?;
     let mut rig = peer.start((root, program), (&folder, &files), ports).map_err(with_logs)?;
@@ -191,7 +192,7 @@ impl Caller {
         let ordinary = std::fs::read_to_string(&ordinary)
             .map_err(|error| format!("{}: {error}", ordinary.display()))?;
         let (csv, times) = (files.join("caller.csv"), files.join("caller.times"));
-        let (rate, port) = (plan.rate, udp()?);
+        let (rate, port) = (plan.rate, ports::port()?);
         let words = format!(
             "127.0.0.1:{server} -i 127.0.0.1 -p {port} -r {rate} -d 1000 -l {} \
              -buff_size 4194304 -trace_logs -trace_stat -fd 1",

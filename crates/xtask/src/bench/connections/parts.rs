@@ -5,8 +5,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::bench::ports;
 use crate::bench::process::{Server, tie};
-use crate::bench::site::{SECRET, address, udp, wait_until_taken, write};
+use crate::bench::site::{SECRET, wait_until_taken, write};
 use crate::{load, run};
 
 pub(super) struct Parts<'a> {
@@ -32,7 +33,8 @@ impl Parts<'_> {
         transport: &str,
         callee: u16,
     ) -> Result<([Server; 2], u16), String> {
-        let (sip, admin, inner, engine) = (address()?, address()?, udp()?, udp()?);
+        let (sip, admin, inner, engine) =
+            (ports::address()?, ports::address()?, ports::port()?, ports::port()?);
         let [data, pem, key] =
             [&format!("data-{engine}"), "sip.pem", "sip.key"].map(|it| self.folder.join(it));
         let listener = match transport {
@@ -72,7 +74,8 @@ impl Parts<'_> {
     }
 
     pub(super) fn kamailio(&self) -> Result<(Server, u16), String> {
-        let (template, sip) = (self.root.join("bench/peers/kamailio-connections.cfg"), address()?);
+        let (template, sip) =
+            (self.root.join("bench/peers/kamailio-connections.cfg"), ports::address()?);
         let text = std::fs::read_to_string(&template)
             .map_err(|error| format!("{}: {error}", template.display()))?
             .replace("@LISTEN@", &sip.to_string())

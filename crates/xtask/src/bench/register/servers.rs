@@ -5,8 +5,9 @@ use std::process::Command;
 
 use md5::{Digest, Md5};
 
+use crate::bench::ports;
 use crate::bench::process::Server;
-use crate::bench::site::{SECRET, address, udp, wait_until_taken, write};
+use crate::bench::site::{SECRET, wait_until_taken, write};
 
 pub(super) const DOMAIN: &str = "bench.example";
 
@@ -37,7 +38,7 @@ pub(super) fn rehome(
     keeps: bool,
 ) -> Result<(Server, u16), String> {
     let file = if keeps { "registrations.db" } else { "" };
-    let (sip, admin) = (udp()?, address()?);
+    let (sip, admin) = (ports::port()?, ports::address()?);
     let (data, users) = (folder.join(format!("data-{sip}")), folder.join("users.toml"));
     let text = format!(
         "[site]\nid = 1\ndata_dir = {data:?}\nsecret = '{SECRET}'\n\
@@ -58,7 +59,7 @@ pub(super) fn rehome(
 }
 
 pub(super) fn kamailio(root: &Path, folder: &Path) -> Result<(Server, u16), String> {
-    let (template, sip) = (root.join("bench/peers/kamailio-register.cfg"), udp()?);
+    let (template, sip) = (root.join("bench/peers/kamailio-register.cfg"), ports::port()?);
     let text = std::fs::read_to_string(&template)
         .map_err(|error| format!("{}: {error}", template.display()))?
         .replace("@LISTEN@", &format!("127.0.0.1:{sip}"))

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::rig::{self, Process, Rig, SOON};
 use super::{short, until};
-use crate::bench::site;
+use crate::bench::ports;
 use crate::load::ask;
 
 const FIRST_RATE: u32 = 1_000;
@@ -90,7 +90,7 @@ pub(super) fn search(
 /// The cores that balancer, engines and state process have used, if the rate was sustained: every
 /// call has ended well and in time, and SIPp has repeated a message in at most one of a hundred.
 fn attempt(rig: &Rig, engines: u16, rate: u32) -> Result<Option<[f64; 3]>, String> {
-    let ((_callee, callee), sip) = (rig.callee()?, site::udp()?);
+    let ((_callee, callee), sip) = (rig.callee()?, ports::port()?);
     let roles = start(rig, engines, sip, callee)?;
     let cpu_ns = |role: &Vec<Process>| -> Result<u64, String> {
         role.iter().map(|process| process.server.cpu_ns()).sum()
@@ -117,10 +117,10 @@ fn attempt(rig: &Rig, engines: u16, rate: u32) -> Result<Option<[f64; 3]>, Strin
 /// The balancer, the engines and the state process, once the balancer hears all engines.
 fn start(rig: &Rig, count: u16, sip: u16, callee: u16) -> Result<[Vec<Process>; 3], String> {
     let (states, tiers) = rig.states(1, None)?;
-    let inner = format!("127.0.0.1:{}", site::udp()?);
+    let inner = format!("127.0.0.1:{}", ports::port()?);
     let (mut engines, mut doors) = (Vec::new(), Vec::new());
     for number in 0..count {
-        let door = format!("127.0.0.1:{}", site::udp()?);
+        let door = format!("127.0.0.1:{}", ports::port()?);
         let sections = format!(
             "[sip]\nadvertise = \"127.0.0.1:{sip}\"\n\
              edge = {{ listen = \"{door}\", balancers = [\"{inner}\"] }}\n{}\

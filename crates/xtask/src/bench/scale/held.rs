@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::rig::{self, Caller, Rig, SOON};
 use super::{short, until};
+use crate::bench::ports;
 use crate::bench::process::Server;
 use crate::bench::site;
 
@@ -22,10 +23,10 @@ const REST: Duration = Duration::from_secs(38);
 
 /// Measures both servers side by side, and prints the table.
 pub(super) fn measure(rig: &Rig, calls: u32) -> Result<Value, String> {
-    let ((_callee, callee), sip) = (rig.callee()?, site::udp()?);
+    let ((_callee, callee), sip) = (rig.callee()?, ports::port()?);
     let rehome = rig.start("all", &(rig::listening(sip) + &rig::calling(callee, T1_MS)))?;
     rehome.wait_serving()?;
-    let ((_callee, callee), of_peer) = (rig.callee()?, site::udp()?);
+    let ((_callee, callee), of_peer) = (rig.callee()?, ports::port()?);
     let peer = kamailio(rig, of_peer, callee, calls)?;
     let servers = [("rehome", &rehome.server, sip), ("kamailio", &peer, of_peer)];
     let mut callers = Vec::new();

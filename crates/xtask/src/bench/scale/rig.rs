@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::until;
 use crate::bench::load::{self, Callee};
+use crate::bench::ports;
 use crate::bench::process::Server;
 use crate::bench::site::{self, Etcd, Folder, SECRET};
 use crate::load::ask;
@@ -45,7 +46,7 @@ impl Rig {
 
     /// Starts a process with these sections beside `[site]` and `[admin]`.
     pub(super) fn start(&self, role: &'static str, sections: &str) -> Result<Process, String> {
-        let (folder, admin) = (self.fresh()?, site::address()?);
+        let (folder, admin) = (self.fresh()?, ports::address()?);
         let own = match role {
             "balancer" => String::new(),
             "engine" => "id = 1\n".to_owned(),
@@ -80,7 +81,7 @@ impl Rig {
         let (mut states, mut tiers) = (Vec::new(), Vec::new());
         let prefix = self.started.get();
         for partition in 0..partitions {
-            let tier = site::address()?;
+            let tier = ports::address()?;
             let shared = etcd.map(|etcd| {
                 format!(
                     "name = \"s{partition}\"\npartition = {partition}\npartitions = {partitions}\n\
@@ -97,7 +98,7 @@ impl Rig {
 
     /// SIPp that answers every call, and its port.
     pub(super) fn callee(&self) -> Result<(Callee, u16), String> {
-        let port = site::udp()?;
+        let port = ports::port()?;
         Ok((Callee::start(&self.root, &self.fresh()?, port, "uas_patient.xml")?, port))
     }
 
@@ -114,7 +115,7 @@ impl Rig {
             .arg(format!("127.0.0.1:{server}"))
             .arg("-sf")
             .arg(self.root.join("interop/sipp/uac_hold.xml"))
-            .args(["-i", "127.0.0.1", "-p", &site::udp()?.to_string()])
+            .args(["-i", "127.0.0.1", "-p", &ports::port()?.to_string()])
             .args(["-r", &rate.to_string(), "-m", &calls.to_string()])
             .args(["-l", &(calls + 1).to_string(), "-d", &hold.as_millis().to_string()])
             .args(["-buff_size", "4194304", "-trace_stat", "-fd", "1", "-stf", "caller.csv"])

@@ -13,6 +13,7 @@ use vocab::CallKey;
 
 use super::rig::{self, Process, Rig, SOON};
 use super::{short, until};
+use crate::bench::ports;
 use crate::bench::site::{self, Etcd};
 use crate::load::{Load, list, read};
 use crate::tier::Client;
@@ -36,7 +37,7 @@ impl<'a> Turns<'a> {
     /// Has SIPp set up the calls that are cloned.
     pub(super) fn new(rig: &'a Rig, rounds: u32) -> Result<Self, String> {
         let (states, tiers) = rig.states(1, None)?;
-        let ((_callee, callee), sip) = (rig.callee()?, site::udp()?);
+        let ((_callee, callee), sip) = (rig.callee()?, ports::port()?);
         let tier = format!("[tier]\nconnect = \"{}\"\n", tiers[0]);
         let engine =
             rig.start("engine", &(rig::listening(sip) + &rig::calling(callee, 50) + &tier))?;

@@ -8,8 +8,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use super::Cell;
+use crate::bench::ports;
 use crate::bench::process::{Server, cpu_ns};
-use crate::bench::site::{Folder, port, wait_until_taken};
+use crate::bench::site::{Folder, wait_until_taken};
 
 const READ_BYTES: usize = 64 * 1024;
 /// An answer that does not come for so long never will.
@@ -38,7 +39,7 @@ struct Asked {
 impl Redis {
     /// Starts the server and fills `keys` keys with `value`.
     pub(crate) fn start(folder: &Folder, keys: u64, value: &[u8]) -> Result<Self, String> {
-        let port = port()?;
+        let port = ports::port()?;
         let mut command = Command::new("redis-server");
         command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""]);
         command.args(["--appendonly", "no", "--dir"]).arg(folder.below("redis")?);

@@ -7,6 +7,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use super::{at, write};
+use crate::bench::ports;
 use crate::bench::process::Server;
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -14,8 +15,7 @@ const OFFER: &str = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.
                      m=audio 9 RTP/AVP 0\r\n";
 
 pub(super) fn are_answered(program: &Path, folder: &Path) -> Result<(), String> {
-    let free = UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr());
-    let sip = free.map_err(|error| format!("no port is free: {error}"))?;
+    let sip = ports::address()?;
     let (config, log) = (folder.join("site.toml"), folder.join("site.log"));
     let text = format!(
         "[site]\nid = 1\ndata_dir = {folder:?}\nsecret = \"{}\"\n\

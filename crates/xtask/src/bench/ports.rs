@@ -1,0 +1,48 @@
+//! Ports of loopback for the servers that a bench or a test starts.
+//!
+//! A port is looked at some time before its server binds it. The kernel's own choice (port 0) would
+//! not do: it takes those from the range in which the servers that were started meanwhile make their
+//! connections.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::ops::Range;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// Below the ports that Linux gives to outgoing connections, and those of the end-to-end tests.
+const PORTS: Range<u16> = 9_000..11_000;
+
+static LOOKED_AT: AtomicU32 = AtomicU32::new(0);
+
+/// A port that is free for TCP and UDP. It is not given again before all others were.
+pub(crate) fn port() -> Result<u16, String> {
+    let span = u32::from(PORTS.end - PORTS.start);
+    // Benches that run side by side begin at different places.
+    let start = std::process::id() % span * 379;
+    let next =
+        |_| PORTS.start + ((start + LOOKED_AT.fetch_add(1, Ordering::Relaxed)) % span) as u16;
+    let is_free = |port: &u16| {
+        let address = (Ipv4Addr::LOCALHOST, *port);
+        TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok()
+    };
+    PORTS.map(next).find(is_free).ok_or_else(|| format!("no port of {PORTS:?} is free on loopback"))
+}
+
+pub(crate) fn address() -> Result<SocketAddr, String> {
+    port().map(|port| (Ipv4Addr::LOCALHOST, port).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn ports_differ_and_are_none_that_a_connection_may_take() {
+        let range = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap();
+        let first: u16 = range.split_whitespace().next().unwrap().parse().unwrap();
+        let ports: BTreeSet<u16> = (0..200).map(|_| port().unwrap()).collect();
+        assert_eq!(ports.len(), 200);
+        assert!(ports.iter().all(|port| *port < first), "{ports:?}");
+    }
+}
