@@ -6,6 +6,7 @@
 
 use std::ops::Bound;
 
+use tier_protocol::RecordHeader;
 use vocab::{CallKey, EngineId, Instant};
 
 use crate::calls::Calls;
@@ -14,6 +15,16 @@ use crate::calls::call::{Sentence, Standing};
 use crate::calls::lock::Handed;
 use crate::context::Context;
 use crate::planted::Planted;
+
+/// Records that only linger are removed together, once in so many nanoseconds. No peer can tell, and
+/// each time wakes an engine and every replica twice.
+const LAPSE_EVERY_NS: u64 = 125_000_000;
+
+/// When a record with this deadline is handed to an engine.
+fn handed_at(header: &RecordHeader, deadline: Instant) -> Instant {
+    let together = deadline.0.checked_next_multiple_of(LAPSE_EVERY_NS).map(Instant);
+    together.filter(|_| header.has_hint_of(RecordHeader::ONLY_LINGERS)).unwrap_or(deadline)
+}
 
 impl Calls {
     /// Puts a free call into the queues that it belongs into, by its record. `goes_away`: it is to
@@ -37,7 +48,9 @@ impl Calls {
         let has_timers = !call.is_dormant() || cx.has(Planted::DormantTimersArmed);
         let due = match (call.standing, call.header()) {
             (Standing::Stub, _) | (_, None) => None,
-            (_, Some(header)) if has_timers => header.deadline.map(|after| call.after_put(after)),
+            (_, Some(header)) if has_timers => {
+                header.deadline.map(|after| handed_at(header, call.after_put(after)))
+            }
             (_, Some(_)) if is_home => None,
             (_, Some(header)) => {
                 let last = header.crossing_deadline;
