@@ -240,7 +240,7 @@ impl Engine {
             GateMessage::Forwarded { from, message } => {
                 let (source, mark) = forward::sender(&message);
                 if let Some(telling) = message.telling {
-                    return self.on_telling(now, from, telling);
+                    return self.on_telling(now, from, *telling);
                 }
                 self.stats.forwarded_in += 1;
                 self.on_datagram(now, (source, mark), message.bytes, Origin::Forwarded(from));

@@ -142,7 +142,7 @@ pub(crate) fn to_site(site: SiteId, key: CallKey, telling: Telling) -> Output {
         bytes: Bytes::new(),
         edge: None,
         connected: None,
-        telling: Some(telling),
+        telling: Some(Box::new(telling)),
     };
     Output::Gate(EngineMessage::ForwardTo { site, message })
 }

@@ -504,7 +504,7 @@ impl Site {
                 if let Some(uplinks) = &mut self.uplinks {
                     uplinks.note_view(&view);
                 }
-                engine::Input::NewView(Box::new(view))
+                engine::Input::NewView(view)
             }
             News::Message(from, TierFrame::Seats(seats)) => {
                 let uplinks = self.uplinks.as_mut();

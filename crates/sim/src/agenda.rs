@@ -8,7 +8,6 @@ use crate::event::{Event, Sleeper};
 
 /// The next thing on the agenda.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "moved once, and most are events")]
 pub(crate) enum Next {
     /// It happens.
     Event(Event),

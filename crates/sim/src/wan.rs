@@ -28,7 +28,6 @@ const AGAIN: (u64, u64) = (200_000, 900_000);
 
 /// What is said on a link between sites.
 #[derive(Clone, Debug)]
-#[expect(clippy::large_enum_variant, reason = "moved once, and most are the large one")]
 pub(crate) enum WanMessage {
     /// The link is set up.
     Dial,

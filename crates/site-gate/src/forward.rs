@@ -20,7 +20,7 @@ impl Gate {
     }
 
     pub(super) fn forwarded(&mut self, from: SiteId, message: ForwardedMessage) {
-        let engine = match &message.telling {
+        let engine = match message.telling.as_deref() {
             // The program waits at the engine that forwarded its event.
             Some(Telling::Heard { engine, .. }) => self.engines.next(0, |linked| linked == *engine),
             Some(Telling::Told { .. } | Telling::Announce { .. }) | None => {

@@ -366,7 +366,7 @@ impl Gate {
             GateBound::Pull { key } => {
                 self.ask_sites(now, pulls::Asker::Partition(partition), key);
             }
-            GateBound::Progress(progress) => self.progressed(partition, progress),
+            GateBound::Progress(progress) => self.progressed(partition, *progress),
             GateBound::Sweep { site, ask, message } => self.sweep(site, ask, message),
             GateBound::Gatekeeper { ask, is_confirmed } => {
                 self.gatekeeper_told(now, ask, is_confirmed)

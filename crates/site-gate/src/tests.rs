@@ -378,7 +378,7 @@ fn the_answer_to_an_event_reaches_the_engine_that_forwarded_it_or_none() {
         key: key(1),
         source,
         edge: None,
-        telling: Some(heard),
+        telling: Some(Box::new(heard)),
         bytes: Bytes::new(),
     };
     bench.input(up(A));

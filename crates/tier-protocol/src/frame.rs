@@ -74,7 +74,7 @@ message! {
         /// From the gate.
         Gate(message: GateMessage = 1 as Parts) = 5,
         /// From the state node: who serves a partition.
-        View(view: PartitionView = 1 as Parts) = 6,
+        View(view: Box<PartitionView> = 1 as Parts) = 6,
         /// First message of a replica: the state node's to an engine, or the dialling one's to
         /// another replica.
         Replica = 7 {

@@ -377,7 +377,7 @@ message! {
             key: CallKey = 7,
         },
         /// Answer to [`SiteInput::ProgressAsk`].
-        Progress(progress: Progress = 9) = 5,
+        Progress(progress: Box<Progress> = 9) = 5,
         /// A message of a sweep, for another site.
         Sweep = 7 {
             /// The listener.

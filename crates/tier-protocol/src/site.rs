@@ -163,7 +163,7 @@ message! {
         /// The balancer that it came through, if one is in front of the forwarder's engines.
         pub edge: Option<SocketAddr> = 5,
         /// An event from a program, or its answer, in place of a SIP message.
-        pub telling: Option<Telling> = 6,
+        pub telling: Option<Box<Telling>> = 6,
         /// The connection that it came on.
         pub connected: Option<Connected> = 24,
     }

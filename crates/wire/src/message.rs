@@ -329,10 +329,11 @@ macro_rules! element {
     };
 }
 
-/// Gives messages their usual form: a message within a message, which cannot be left out.
+/// Gives messages their usual form, in a box or not: a message within a message, which cannot be
+/// left out.
 #[macro_export]
 macro_rules! within {
-    ($($name:ty),*) => {
+    (@each $($name:ty),*) => {
         $(impl $crate::Form<$name> for $crate::Plain {
             fn write(value: &$name, number: u32, out: &mut $crate::Writer<'_>) {
                 out.message(number, |out| $crate::Message::write(value, out));
@@ -350,6 +351,9 @@ macro_rules! within {
                 Err($crate::DecodeError::Missing { what })
             }
         })*
+    };
+    ($($name:ty),*) => {
+        $($crate::within!(@each $name, Box<$name>);)*
     };
 }
 

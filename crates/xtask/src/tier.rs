@@ -293,7 +293,7 @@ impl Client {
                 self.is_changed = true;
             }
             (None, _) => return Err("it did not say who it is, or speaks otherwise".to_owned()),
-            (Some(_), TierFrame::View(view)) => self.adopt(view),
+            (Some(_), TierFrame::View(view)) => self.adopt(*view),
             (Some(_), TierFrame::Seats(seats)) => self.note_seats(&seats),
             (Some(replica), TierFrame::Reply { reply, .. }) => match reply {
                 Reply::Granted { key, token, cause, resume, .. } if is_handed(cause) => {

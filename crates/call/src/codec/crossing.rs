@@ -10,11 +10,10 @@ use bytes::Bytes;
 use servlet::{Hint, Phone, Side};
 use vocab::{Instant, SiteId};
 use wire::{
-    DecodeError, Form, Plain, Reader, Rest, UnlessDefault, Value, Writer, choice, message,
-    read_each, write_each,
+    DecodeError, Form, Reader, Rest, UnlessDefault, Value, Writer, choice, message, read_each,
+    write_each,
 };
 
-use super::lines::Boxed;
 use super::outbox::{Address, ByEdge};
 use crate::Flow;
 use crate::account::Bill;
@@ -62,7 +61,7 @@ message! {
         at: Option<SocketAddr> = 8 as Address,
         flow: Option<Flow> = 9 as ByEdge,
         features: Bytes = 10,
-        line: Option<Box<Line>> = 24 as Boxed,
+        line: Option<Box<Line>> = 24,
         newer: Bytes = 72 as Rest,
     }
 }
@@ -103,7 +102,7 @@ message! {
         unanswered: u8 = 7,
         behind_peer: Option<SocketAddr> = 8 as Address,
         made_by: u64 = 9,
-        connected: Option<Box<Connected>> = 24 as Boxed,
+        connected: Option<Box<Connected>> = 24,
         newer: Bytes = 72 as Rest,
     }
 }
@@ -150,20 +149,6 @@ message! {
         reached: Bytes = 5,
         referred_by: Bytes = 6,
         identity: Bytes = 7,
-    }
-}
-
-impl Form<Box<Bill>> for Plain {
-    fn write(value: &Box<Bill>, number: u32, out: &mut Writer<'_>) {
-        <Self as Form<Bill>>::write(value, number, out);
-    }
-
-    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Box<Bill>, DecodeError> {
-        <Self as Form<Bill>>::read(value, from).map(Box::new)
-    }
-
-    fn absent() -> Result<Box<Bill>, DecodeError> {
-        Ok(Box::default())
     }
 }
 

@@ -1,7 +1,7 @@
 //! Schema 4: connections, and the search for a phone that has lost its own.
 
 use vocab::Instant;
-use wire::{DecodeError, Form, Numbers, Plain, Reader, Value, Writer, message};
+use wire::{Numbers, message};
 
 use crate::line::{Line, connected, number};
 use crate::phones::Connected;
@@ -31,28 +31,6 @@ message! {
 
 message! {
     impl struct Connected { peer: Peer = 1, earlier: Vec<u64> = 2 as Numbers }
-}
-
-/// A part that most calls lack, and that takes no memory in them.
-pub(super) struct Boxed;
-
-impl<T> Form<Option<Box<T>>> for Boxed
-where
-    Plain: Form<T>,
-{
-    fn write(value: &Option<Box<T>>, number: u32, out: &mut Writer<'_>) {
-        if let Some(value) = value {
-            <Plain as Form<T>>::write(value, number, out);
-        }
-    }
-
-    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Option<Box<T>>, DecodeError> {
-        <Plain as Form<T>>::read(value, from).map(|value| Some(Box::new(value)))
-    }
-
-    fn absent() -> Result<Option<Box<T>>, DecodeError> {
-        Ok(None)
-    }
 }
 
 /// Whether an engine that knows only UDP would send something of this call the wrong way.

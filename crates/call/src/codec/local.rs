@@ -10,7 +10,6 @@ use wire::{
     read_each, within, write_each,
 };
 
-use super::lines::Boxed;
 use super::outbox;
 use crate::local::{
     Acked, Asking, Cancel, ClientMachine, Local, Purpose, Recent, ServerMachine, Serving,
@@ -97,7 +96,7 @@ message! {
         sdp_before: Option<Bytes> = 15,
         fallback: Option<Fallback> = 16,
         cancelled_by: Option<Bytes> = 17,
-        way_back: Option<Box<WayBack>> = 24 as Boxed,
+        way_back: Option<Box<WayBack>> = 24,
         insecure_at: Option<Instant> = 25,
         reliable: Vec<Heard> = 32,
         login: Option<Box<Login>> = 40,

@@ -8,7 +8,7 @@ use interface::Relay;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use vocab::{CallKey, Instant};
-use wire::{DecodeError, Form, Plain, Reader, Rest, Value, Writer, choice, message};
+use wire::{DecodeError, Form, Reader, Rest, Value, Writer, choice, message};
 
 use crate::Destination;
 use crate::media::order::Profile;
@@ -127,19 +127,5 @@ impl<T: Serialize + DeserializeOwned> Form<Option<T>> for Word {
 
     fn absent() -> Result<Option<T>, DecodeError> {
         Ok(None)
-    }
-}
-
-impl Form<Box<Sound>> for Plain {
-    fn write(value: &Box<Sound>, number: u32, out: &mut Writer<'_>) {
-        <Self as Form<Sound>>::write(value, number, out);
-    }
-
-    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Box<Sound>, DecodeError> {
-        <Self as Form<Sound>>::read(value, from).map(Box::new)
-    }
-
-    fn absent() -> Result<Box<Sound>, DecodeError> {
-        Ok(Box::default())
     }
 }

@@ -131,31 +131,3 @@ impl Form<Content> for Plain {
         Err(DecodeError::Missing { what: "body" })
     }
 }
-
-impl Form<Box<Subscription>> for Plain {
-    fn write(value: &Box<Subscription>, number: u32, out: &mut Writer<'_>) {
-        <Self as Form<Subscription>>::write(value, number, out);
-    }
-
-    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Box<Subscription>, DecodeError> {
-        <Self as Form<Subscription>>::read(value, from).map(Box::new)
-    }
-
-    fn absent() -> Result<Box<Subscription>, DecodeError> {
-        Err(DecodeError::Missing { what: "subscription" })
-    }
-}
-
-impl Form<Box<Resource>> for Plain {
-    fn write(value: &Box<Resource>, number: u32, out: &mut Writer<'_>) {
-        <Self as Form<Resource>>::write(value, number, out);
-    }
-
-    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Box<Resource>, DecodeError> {
-        <Self as Form<Resource>>::read(value, from).map(Box::new)
-    }
-
-    fn absent() -> Result<Box<Resource>, DecodeError> {
-        Err(DecodeError::Missing { what: "resource" })
-    }
-}

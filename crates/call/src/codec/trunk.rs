@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use vocab::Instant;
-use wire::{DecodeError, Form, Plain, Reader, Rest, Value, Writer, message};
+use wire::{Rest, message};
 
 use crate::Destination;
 use crate::trunk::state::{Answered, Login, Pings, Registration};
@@ -42,23 +42,3 @@ message! {
 message! {
     impl struct Pings { next_at: Option<Instant> = 1, unanswered: Option<u8> = 2 }
 }
-
-macro_rules! boxed {
-    ($($message:ty),*) => {$(
-        impl Form<Box<$message>> for Plain {
-            fn write(value: &Box<$message>, number: u32, out: &mut Writer<'_>) {
-                <Self as Form<$message>>::write(value, number, out);
-            }
-
-            fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Box<$message>, DecodeError> {
-                <Self as Form<$message>>::read(value, from).map(Box::new)
-            }
-
-            fn absent() -> Result<Box<$message>, DecodeError> {
-                Ok(Box::default())
-            }
-        }
-    )*};
-}
-
-boxed!(Login, Registration);

@@ -254,7 +254,7 @@ fn an_event_finds_its_call_at_the_other_site_before_and_after_it_has_crossed() {
     let Some(EngineMessage::ForwardTo { mut message, .. }) = worlds[0].messages.pop() else {
         panic!("it is forwarded")
     };
-    assert!(matches!(message.telling.take(), Some(Telling::Told { .. })));
+    assert!(matches!(message.telling.take().as_deref(), Some(Telling::Told { .. })));
     worlds[1].gate(1, GateMessage::Forwarded { from: SiteId(1), message });
     assert!(worlds[1].sent.is_empty() && worlds[1].count(|stats| stats.malformed) == 0);
 }

@@ -618,7 +618,7 @@ impl TierSeat {
         // Its picture of the site comes before any message that depends on it.
         let frames = match self.shared.is_some() {
             true => map_frames(self.replica.map()),
-            false => vec![TierFrame::View(self.replica.view().clone())],
+            false => vec![TierFrame::View(Box::new(self.replica.view().clone()))],
         };
         let hello = self.myself();
         let buffer = self.link_buffer(link);
@@ -689,5 +689,5 @@ fn link_news(replica: ReplicaId, news: &PeerNews) -> Option<GateInput> {
 fn map_frames(map: &SiteMap) -> Vec<TierFrame> {
     let views = map.partitions.iter().filter(|view| !view.members.is_empty());
     let seats = TierFrame::Seats(map.seats.clone());
-    std::iter::once(seats).chain(views.cloned().map(TierFrame::View)).collect()
+    std::iter::once(seats).chain(views.cloned().map(Box::new).map(TierFrame::View)).collect()
 }

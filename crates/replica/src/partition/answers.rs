@@ -48,7 +48,7 @@ impl Partition {
             ) => {}
             SiteInput::ProgressAsk => {
                 let progress = self.progress();
-                self.cx.tell_gate(GateBound::Progress(progress));
+                self.cx.tell_gate(GateBound::Progress(Box::new(progress)));
             }
             SiteInput::Sweep { site, ask, message } if cx.leads() => {
                 outbound.hear_sweep(cx, calls, quarantine, (site, ask), message);

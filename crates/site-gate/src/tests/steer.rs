@@ -113,8 +113,8 @@ fn other_sites_hear_of_a_new_backup_site_when_that_has_every_call() {
     let said = bench.pass_greeted(ms(1_000), THERE, SiteState::Serving);
     assert!(asked(&said));
     let progress = |backed_up_at| Progress { backed_up_at, ..Progress::default() };
-    assert_eq!(course(&bench.replica(GateBound::Progress(progress(Some(THERE))))), None);
-    let said = bench.replica(GateBound::Progress(progress(Some(THIRD))));
+    assert_eq!(course(&bench.replica(GateBound::Progress(Box::new(progress(Some(THERE)))))), None);
+    let said = bench.replica(GateBound::Progress(Box::new(progress(Some(THIRD)))));
     let whole = Course { evacuates: false, backup_to: Some(THIRD), sweeps: true };
     assert_eq!(course(&said), Some(whole));
     let said = bench.pass_greeted(ms(1_000), THERE, SiteState::Serving);
@@ -168,7 +168,7 @@ fn a_new_keeper_of_the_gate_goes_on_with_what_its_replica_was_told() {
 
 fn going(heard: Option<u64>, activating: &[SiteId]) -> GateBound {
     let activating = activating.to_vec();
-    GateBound::Progress(Progress { heard, activating, ..Progress::default() })
+    GateBound::Progress(Box::new(Progress { heard, activating, ..Progress::default() }))
 }
 
 #[test]

@@ -220,7 +220,7 @@ fn stored_in_view() -> TierFrame {
 fn telling(telling: crate::Telling) -> SiteMessage {
     SiteMessage::Forward(ForwardedMessage {
         bytes: Bytes::new(),
-        telling: Some(telling),
+        telling: Some(Box::new(telling)),
         ..message("0.0.0.0:0")
     })
 }
@@ -274,7 +274,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
     let half = PartitionView { led_since, slots, ..view.clone() };
     vec![
         ("load", TierFrame::Load { load: load() }),
-        ("view_of_half", TierFrame::View(half)),
+        ("view_of_half", TierFrame::View(Box::new(half))),
         ("hello", hello(0, 0)),
         ("hello_dictionary", hello(1, 0)),
         ("hello_schema", hello(1, 2)),
@@ -301,7 +301,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
             }),
         ),
         ("gate_batch", TierFrame::Gate(GateMessage::Batch { id, from, bytes, waited_ms: 12 })),
-        ("view", TierFrame::View(view)),
+        ("view", TierFrame::View(Box::new(view))),
         ("replica", replica()),
         ("seats", TierFrame::Seats(vec![seat()])),
         ("seats_told", TierFrame::Seats(vec![Seat { partitions: 2, replicas: 3, ..seat() }])),
@@ -483,7 +483,7 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
         ("gate_keyset_page", GateBound::KeysetPage { site, ask, entries, next: Some(key) }),
         ("gate_pull_answer", GateBound::PullAnswer { site, ask, key, answer }),
         ("gate_pull", GateBound::Pull { key }),
-        ("gate_progress", GateBound::Progress(progress)),
+        ("gate_progress", GateBound::Progress(Box::new(progress))),
     ];
     let to = to.into_iter().map(|(name, message)| (name, TierFrame::ToPartition(message)));
     let partition = PARTITION;
@@ -537,8 +537,8 @@ fn of_keepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
         ("sweep_word", SiteInput::Sweep { site, ask, message: message.clone() }),
     ];
     let from = [
-        ("gate_progress_swept", GateBound::Progress(progress)),
-        ("gate_progress_of_orders", GateBound::Progress(going)),
+        ("gate_progress_swept", GateBound::Progress(Box::new(progress))),
+        ("gate_progress_of_orders", GateBound::Progress(Box::new(going))),
         ("gate_sweep_word", GateBound::Sweep { site, ask, message }),
         ("gate_keeper", GateBound::Gatekeeper { ask, is_confirmed: true }),
     ];
