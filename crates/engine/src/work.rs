@@ -506,10 +506,8 @@ impl Engine {
             newer: before.map(|before| before.newer.clone()).unwrap_or_default(),
         };
         header.set_topic(news::topic(&call));
-        (
-            Record { header: Box::new(header), crossing: encoded.crossing, local: encoded.local },
-            call,
-        )
+        let header = Box::new(header);
+        (Record { header, crossing: encoded.crossing, local: encoded.local }, call)
     }
 }
 

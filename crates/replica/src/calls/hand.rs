@@ -16,8 +16,8 @@ use crate::calls::lock::Handed;
 use crate::context::Context;
 use crate::planted::Planted;
 
-/// Records that only linger are removed together, once in so many nanoseconds. No peer can tell, and
-/// each time wakes an engine and every replica twice.
+/// Records that only linger are removed together, once in so many nanoseconds, because each removal
+/// wakes an engine and every replica twice. To a peer, their transactions still end on time.
 const LAPSE_EVERY_NS: u64 = 125_000_000;
 
 /// When a record with this deadline is handed to an engine.

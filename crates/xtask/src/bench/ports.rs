@@ -1,8 +1,7 @@
 //! Ports of loopback for the servers that a bench or a test starts.
 //!
 //! A port is looked at some time before its server binds it. The kernel's own choice (port 0) would
-//! not do: it takes those from the range in which the servers that were started meanwhile make their
-//! connections.
+//! not do, because servers that are started meanwhile make their connections from the same range.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;
