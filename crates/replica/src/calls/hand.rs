@@ -5,6 +5,7 @@
 //! again when its time comes.
 
 use std::ops::Bound;
+use std::time::Duration;
 
 use tier_protocol::RecordHeader;
 use vocab::{CallKey, EngineId, Instant};
@@ -21,9 +22,13 @@ use crate::planted::Planted;
 const LAPSE_EVERY_NS: u64 = 125_000_000;
 
 /// When a record with this deadline is handed to an engine.
-fn handed_at(header: &RecordHeader, deadline: Instant) -> Instant {
-    let together = deadline.0.checked_next_multiple_of(LAPSE_EVERY_NS).map(Instant);
-    together.filter(|_| header.has_hint_of(RecordHeader::ONLY_LINGERS)).unwrap_or(deadline)
+fn handed_at(cx: &Context, header: &RecordHeader, deadline: Instant) -> Instant {
+    if !header.has_hint_of(RecordHeader::ONLY_LINGERS) {
+        return deadline;
+    }
+    // Counted from the replica's start, so that nothing depends on where its clock began.
+    let past = deadline.0.saturating_sub(cx.began_at.0) % LAPSE_EVERY_NS;
+    deadline + Duration::from_nanos((LAPSE_EVERY_NS - past) % LAPSE_EVERY_NS)
 }
 
 impl Calls {
@@ -49,7 +54,7 @@ impl Calls {
         let due = match (call.standing, call.header()) {
             (Standing::Stub, _) | (_, None) => None,
             (_, Some(header)) if has_timers => {
-                header.deadline.map(|after| handed_at(header, call.after_put(after)))
+                header.deadline.map(|after| handed_at(cx, header, call.after_put(after)))
             }
             (_, Some(_)) if is_home => None,
             (_, Some(header)) => {
