@@ -1,7 +1,8 @@
 //! What the stage has learnt of users and of where their phones are, and when it asks again.
 //!
-//! Names of nobody are kept apart from users, so that made-up names push no user out. Both are
-//! asked for equally often, so that the time of an answer does not tell them apart.
+//! Names that the directory does not know are kept apart from users, so that made-up names push no
+//! user out. The directory is asked about both kinds equally often, so that the time of an answer
+//! does not show whether a user exists.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

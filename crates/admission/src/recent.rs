@@ -1,6 +1,6 @@
 //! A table that cannot grow beyond a bound: it forgets the half that was written longest ago.
 //!
-//! Its keys are hashes under the site's secret, so that nobody outside can make two of them meet.
+//! Its keys are hashes under the site's secret, so that nobody outside can make two keys collide.
 
 use hashbrown::HashMap;
 

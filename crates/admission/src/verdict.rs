@@ -1,4 +1,4 @@
-//! What the stage is told of a request, and what it says of it.
+//! What the admission stage is told about a request, and its verdict on the request.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! What one call shows of one user, in the packages `dialog` and `presence`.
 //!
-//! What it shows expires unless the call renews it, so a call that is lost with its site leaves no
-//! lamp on. No call fails for the sake of a lamp: what cannot be told now is told at the renewal.
+//! That state expires unless the call renews it, so a call that is lost with its site leaves no
+//! busy lamp on. No call fails for the sake of a lamp: a change that cannot be published now is
+//! published at the renewal.
 
 use std::time::Duration;
 

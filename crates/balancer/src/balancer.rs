@@ -285,7 +285,7 @@ impl Balancer {
         balancer
     }
 
-    /// The door in.
+    /// Takes one input.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         match input {
             Input::Outside { source, bytes } => self.take_outside(now, source.into(), bytes),
@@ -302,7 +302,7 @@ impl Balancer {
         self.drain_edge(now);
     }
 
-    /// The door out: drained until it says [`Output::WakeAt`].
+    /// The next output. The caller polls until it gets [`Output::WakeAt`].
     pub fn poll_output(&mut self) -> Output {
         if let Some(output) = self.outputs.pop_front() {
             return output;

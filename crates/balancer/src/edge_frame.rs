@@ -36,7 +36,7 @@ const PING: u8 = 3;
 const PONG: u8 = 4;
 const BOUNCE: u8 = 5;
 const REPORT: u8 = 6;
-/// The site field has the length of the words of a [`StreamFrame`].
+/// The site field holds the length of the fields of a [`StreamFrame`].
 const STREAM: u8 = 7;
 
 /// Bytes of a witness's name.
@@ -94,8 +94,8 @@ pub enum EdgeFrame {
         serving: bool,
         /// Whether it takes messages of connections; an older release does not.
         knows_flows: bool,
-        /// Other sites, and whether their words arrive at this one. Those are left out of which it
-        /// knows nothing.
+        /// Other sites, and whether their messages arrive at this site. Sites of which the engine
+        /// knows nothing are left out.
         peers: Vec<(SiteId, bool)>,
     },
     /// Engine to balancer: an offered message of no call that this site knows.
@@ -154,7 +154,7 @@ impl std::error::Error for FrameError {}
 impl EdgeFrame {
     /// Appends the frame to `out`.
     pub fn encode_into(&self, secret: &TokenSecret, out: &mut impl BufMut) {
-        let mut words = Vec::new();
+        let mut fields = Vec::new();
         let (header, payload): ([u8; COVERED], &[u8]) = match self {
             Self::Inbound { source, offered_by, bytes } => {
                 let flags = if offered_by.is_some() { FLAG_OFFERED } else { 0 };
@@ -163,28 +163,28 @@ impl EdgeFrame {
             }
             Self::Outbound { to, bytes } => (header(OUTBOUND, 0, SiteId(0), Some(*to)), bytes),
             Self::Ping { nonce, routed } => {
-                words.put_u64(*nonce);
-                routed.iter().take(SITES_MAX).for_each(|home| words.put_u16(home.0));
-                (header(PING, 0, SiteId(0), None), &words)
+                fields.put_u64(*nonce);
+                routed.iter().take(SITES_MAX).for_each(|home| fields.put_u16(home.0));
+                (header(PING, 0, SiteId(0), None), &fields)
             }
             Self::Pong { nonce, engine, serving, knows_flows, peers } => {
-                words.put_u64(*nonce);
-                words.put_u64(engine.0);
-                put_sites(peers, &mut words);
+                fields.put_u64(*nonce);
+                fields.put_u64(engine.0);
+                put_sites(peers, &mut fields);
                 let flags =
                     (u8::from(*serving) * FLAG_SERVING) | (u8::from(*knows_flows) * FLAG_FLOWS);
-                (header(PONG, flags, SiteId(0), None), &words)
+                (header(PONG, flags, SiteId(0), None), &fields)
             }
             Self::Bounce { source, to, bytes } => (header(BOUNCE, 0, *to, Some(*source)), bytes),
             Self::Stream(frame) => {
-                let (addr, message) = frame.put(&mut words);
-                let length = u16::try_from(words.len()).expect("two short texts and a fixed part");
-                words.extend_from_slice(message);
-                (header(STREAM, 0, SiteId(length), Some(addr)), &words)
+                let (addr, message) = frame.put(&mut fields);
+                let length = u16::try_from(fields.len()).expect("two short texts and a fixed part");
+                fields.extend_from_slice(message);
+                (header(STREAM, 0, SiteId(length), Some(addr)), &fields)
             }
             Self::Report(report) => {
-                report.put(&mut words);
-                (header(REPORT, 0, SiteId(0), None), &words)
+                report.put(&mut fields);
+                (header(REPORT, 0, SiteId(0), None), &fields)
             }
         };
         out.put_slice(&header);
@@ -249,14 +249,14 @@ impl EdgeFrame {
             OUTBOUND => Ok(Self::Outbound { to: peer()?, bytes: message() }),
             BOUNCE => Ok(Self::Bounce { source: peer()?, to: site, bytes: message() }),
             PING => {
-                let nonce = word(payload, 0).ok_or(FrameError::Unknown)?;
+                let nonce = u64_at(payload, 0).ok_or(FrameError::Unknown)?;
                 let homes = payload[8..].as_chunks::<2>().0.iter().take(SITES_MAX);
                 let routed = homes.map(|home| SiteId(u16::from_be_bytes(*home))).collect();
                 Ok(Self::Ping { nonce, routed })
             }
             PONG => {
-                let nonce = word(payload, 0).ok_or(FrameError::Unknown)?;
-                let engine = EngineId(word(payload, 8).ok_or(FrameError::Unknown)?);
+                let nonce = u64_at(payload, 0).ok_or(FrameError::Unknown)?;
+                let engine = EngineId(u64_at(payload, 8).ok_or(FrameError::Unknown)?);
                 // Engines of an earlier release say nothing of other sites.
                 let peers = sites_in(payload.get(PONG_BYTES..).unwrap_or_default());
                 Ok(Self::Pong {
@@ -269,8 +269,8 @@ impl EdgeFrame {
             }
             STREAM => {
                 let mut bytes = message();
-                let words = bytes.split_to(usize::from(site.0).min(payload.len()));
-                StreamFrame::read(peer()?, words, bytes)
+                let fields = bytes.split_to(usize::from(site.0).min(payload.len()));
+                StreamFrame::read(peer()?, fields, bytes)
                     .map(Self::Stream)
                     .ok_or(FrameError::Unknown)
             }
@@ -334,7 +334,7 @@ impl Report {
     }
 
     fn read(payload: &[u8]) -> Option<Self> {
-        let (life, number) = (word(payload, 0)?, word(payload, 8)?);
+        let (life, number) = (u64_at(payload, 0)?, u64_at(payload, 8)?);
         let valid_for = u32::from_be_bytes(*payload.get(16..)?.first_chunk::<4>()?);
         let name_ends = 21 + usize::from(*payload.get(20)?);
         let name = payload.get(21..name_ends).filter(|name| name.len() <= WITNESS_NAME_MAX)?;
@@ -361,7 +361,7 @@ fn sites_in(bytes: &[u8]) -> Vec<(SiteId, bool)> {
     bytes.as_chunks::<3>().0.iter().take(SITES_MAX).map(of).collect()
 }
 
-fn word(payload: &[u8], at: usize) -> Option<u64> {
+fn u64_at(payload: &[u8], at: usize) -> Option<u64> {
     let bytes = payload.get(at..)?.first_chunk::<8>()?;
     Some(u64::from_be_bytes(*bytes))
 }
@@ -371,8 +371,8 @@ fn mac(secret: &TokenSecret, header: &[u8; COVERED], payload: &[u8]) -> u64 {
     let control: &[u8] = match header[4] {
         PING | PONG | REPORT => payload,
         STREAM => {
-            let words = usize::from(u16::from_be_bytes([header[6], header[7]]));
-            payload.get(..words).unwrap_or(payload)
+            let fields = usize::from(u16::from_be_bytes([header[6], header[7]]));
+            payload.get(..fields).unwrap_or(payload)
         }
         _ => &[],
     };

@@ -224,7 +224,7 @@ impl Judge {
         judge
     }
 
-    /// The door in.
+    /// Takes one input.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         match input {
             Input::Observed { observer, site, answers, valid_for } => {
@@ -246,7 +246,7 @@ impl Judge {
         self.act(now);
     }
 
-    /// The door out: drained until it says [`Output::WakeAt`].
+    /// The next output. The caller polls until it gets [`Output::WakeAt`].
     pub fn poll_output(&mut self) -> Output {
         if let Some(output) = self.outputs.pop_front() {
             return output;

@@ -36,7 +36,7 @@ pub(crate) enum Proof {
 }
 
 /// A run of letters and digits for a Call-ID, a tag or a branch.
-fn word(secret: &TokenSecret, what: &[u8], parts: [u64; 3]) -> String {
+fn identifier(secret: &TokenSecret, what: &[u8], parts: [u64; 3]) -> String {
     let parts = parts.map(u64::to_be_bytes);
     format!("{:016x}", secret.authenticate(&[what, &parts[0], &parts[1], &parts[2]]))
 }
@@ -51,9 +51,9 @@ impl Probe {
         (name, life, number): (&str, u64, u64),
     ) -> Self {
         let parts = [life, number, site.0.into()];
-        let call_id = format!("{}@{name}", word(secret, b"probe call", parts));
-        let tag = word(secret, b"probe tag", parts);
-        let branch = format!("z9hG4bK{}", word(secret, b"probe branch", parts));
+        let call_id = format!("{}@{name}", identifier(secret, b"probe call", parts));
+        let tag = identifier(secret, b"probe tag", parts);
+        let branch = format!("z9hG4bK{}", identifier(secret, b"probe branch", parts));
         let key = secret.call_key(&[call_id.as_bytes(), tag.as_bytes()]);
         let token = Token { key, site, kind: TokenKind::Probe, salt: 0, ordinal: 0 };
         let aim = secret.mint(&token);

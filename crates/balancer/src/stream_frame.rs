@@ -4,9 +4,9 @@
 //! 0    1         2          10           18
 //! kind|transport|connection|site or mark|length|name|length|ours
 //! ```
-//! These fields (`words` in the code) follow the header of an [edge frame](crate::edge_frame),
-//! whose address is the peer's. That header's MAC covers them, so nobody else can name a
-//! connection. The SIP message follows them.
+//! These fields follow the header of an [edge frame](crate::edge_frame), whose address is the
+//! peer's. That header's MAC covers them, so nobody else can name a connection. The SIP message
+//! follows them.
 
 use std::net::SocketAddr;
 
@@ -34,8 +34,8 @@ pub enum StreamFrame {
 }
 
 impl StreamFrame {
-    /// Writes the words, and returns the address of the peer and the message.
-    pub(crate) fn put(&self, words: &mut Vec<u8>) -> (SocketAddr, &[u8]) {
+    /// Writes the fields, and returns the address of the peer and the message.
+    pub(crate) fn put(&self, fields: &mut Vec<u8>) -> (SocketAddr, &[u8]) {
         let (kind, remote, number, message): (_, _, u64, &[u8]) = match self {
             Self::Inbound(source, None, bytes) => (INBOUND, source, 0, bytes),
             Self::Inbound(source, Some(site), bytes) => (OFFERED, source, site.0.into(), bytes),
@@ -43,30 +43,30 @@ impl StreamFrame {
             Self::Bounce(source, site, bytes) => (BOUNCE, source, site.0.into(), bytes),
             Self::Taken(source, mark) => (TAKEN, source, mark.0, &[]),
         };
-        words.reserve(64);
-        words.put_slice(&[kind, remote.transport as u8]);
-        words.put_u64(remote.connection.map_or(0, |connection| connection.0.get()));
-        words.put_u64(number);
+        fields.reserve(64);
+        fields.put_slice(&[kind, remote.transport as u8]);
+        fields.put_u64(remote.connection.map_or(0, |connection| connection.0.get()));
+        fields.put_u64(number);
         if let Self::Outbound(Outgoing { name, ours, .. }) = self {
             for text in [name.as_deref().unwrap_or_default(), ours] {
                 let length = u8::try_from(text.len()).unwrap_or(u8::MAX);
-                words.put_u8(length);
-                words.put_slice(&text[..length.into()]);
+                fields.put_u8(length);
+                fields.put_slice(&text[..length.into()]);
             }
         }
         (remote.addr, message)
     }
 
-    pub(crate) fn read(addr: SocketAddr, mut words: Bytes, bytes: Bytes) -> Option<Self> {
-        let kind = words.try_get_u8().ok()?;
-        let transport = Transport::of_number(words.try_get_u8().ok()?)?;
-        let connection = Connection::new(words.try_get_u64().ok()?);
-        let number = words.try_get_u64().ok()?;
+    pub(crate) fn read(addr: SocketAddr, mut fields: Bytes, bytes: Bytes) -> Option<Self> {
+        let kind = fields.try_get_u8().ok()?;
+        let transport = Transport::of_number(fields.try_get_u8().ok()?)?;
+        let connection = Connection::new(fields.try_get_u64().ok()?);
+        let number = fields.try_get_u64().ok()?;
         let remote = Remote { transport, addr, connection };
         let site = u16::try_from(number).ok().map(SiteId);
         let mut text = || {
-            let length = usize::from(words.try_get_u8().ok()?);
-            (length <= words.len()).then(|| words.split_to(length))
+            let length = usize::from(fields.try_get_u8().ok()?);
+            (length <= fields.len()).then(|| fields.split_to(length))
         };
         Some(match kind {
             INBOUND => Self::Inbound(remote, None, bytes),

@@ -158,7 +158,7 @@ impl Witness {
         witness
     }
 
-    /// The door in.
+    /// Takes one input.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         match input {
             Input::Datagram { bytes } => self.take(now, &bytes),
@@ -166,7 +166,7 @@ impl Witness {
         }
     }
 
-    /// The door out: drained until it says [`Output::WakeAt`].
+    /// The next output. The caller polls until it gets [`Output::WakeAt`].
     pub fn poll_output(&mut self) -> Output {
         if let Some(output) = self.outputs.pop_front() {
             return output;

@@ -1,10 +1,10 @@
-//! What is written down of a call that ended: one record for each INVITE of a caller and for each
-//! call that a program began, whoever sees its end, and however often.
+//! The accounting records of a call that ended: one for each INVITE of a caller and for each call
+//! that a program began, however many engines or sites see the end.
 //!
 //! A record is decided in the step in which the caller's leg ends, so that it is stored with that
-//! step and leaves with its messages. Its id is a function of the call's state: an engine that
-//! takes up what another one left, and a site that woke a copy of a call which lives on elsewhere,
-//! give the same one. Deliberately absent: prices, and requests other than INVITE.
+//! step and leaves with its messages. The record's id is a function of the call's state. So an
+//! engine that resumes the put of another engine, and a site that woke a copy of a call which lives
+//! on elsewhere, give the same id. Deliberately absent: prices, and requests other than INVITE.
 
 use bytes::Bytes;
 use interface::identity::Identity;

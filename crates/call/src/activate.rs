@@ -1,8 +1,8 @@
-//! The call's home becomes this site: what the old home may have done is stepped over, what it can
-//! no longer do is done here.
+//! Wakes a call at this site. The numbers that its old home may have used since the copy was made
+//! (CSeq, ordinals of tokens, SDP versions) are skipped, and this site takes over its deadlines.
 //!
-//! Transactions did not cross, so neither did anything that was not answered; but for calls that
-//! ring and cross early (`early`).
+//! Transactions do not cross, so a leg that was not answered is lost. The exception is a call that
+//! crosses while it rings (`early`).
 
 use std::time::Duration;
 

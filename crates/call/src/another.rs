@@ -1,8 +1,9 @@
 //! Two calls with one Call-ID and From tag: a proxy in front forked an INVITE to two of our users.
 //!
 //! Both copies have the From tag, Call-ID and CSeq by which a call is known. §8.2.2.2 of RFC 3261
-//! has a user agent refuse "the same request" that reaches it twice, by different paths. Two that
-//! ask for two users are no such: the second one is a call of its own, under a key of its own.
+//! has a user agent refuse "the same request" that reaches it twice, by different paths. Copies
+//! that ask for different users are not the same request: the second copy is a call of its own,
+//! under a key of its own.
 
 use bytes::BytesMut;
 use sip_message::{Method, Request, Uri};

@@ -73,7 +73,7 @@ impl Call {
     }
 
     /// Why this is no good moment to copy the call elsewhere, by its own history and its
-    /// applications' words; `None` when nothing speaks against it.
+    /// applications' hints; `None` when nothing speaks against it.
     #[must_use]
     pub fn veto(&self) -> Option<Veto> {
         Veto::ALL.into_iter().find(|veto| veto.holds(self))

@@ -1,5 +1,5 @@
-//! What a call tells for an operator's numbers: whether somebody talks, how callers were answered,
-//! and who takes part. Nothing here changes a call.
+//! What a call contributes to an operator's statistics: whether somebody talks, how callers were
+//! answered, and who takes part. Nothing here changes a call.
 
 use std::time::Duration;
 

@@ -1,10 +1,10 @@
 //! Calls that cross while they ring: what of their transactions goes with them (decision 11).
 //!
 //! An INVITE that rings has one server transaction in Proceeding and one client transaction in
-//! Proceeding (RFC 3261 §17.2.1, §17.1.1.2): neither repeats anything by itself, so that a copy of
-//! them is as good as they are. The caller's CANCEL finds the one by its branch (§9.2), the
-//! callee's 2xx the other (§17.1.3), whichever site they reach. Once it is cancelled or answered
-//! a call waits for its boundary like any other.
+//! Proceeding (RFC 3261 §17.2.1, §17.1.1.2). Neither repeats anything by itself, so a copy serves
+//! as well as the original. The caller's CANCEL finds the server transaction by its branch (§9.2),
+//! and the callee's 2xx the client transaction (§17.1.3), whichever site they reach. A call that is
+//! cancelled or answered waits for its boundary like any other.
 
 use bytes::Bytes;
 use vocab::Instant;

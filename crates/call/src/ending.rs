@@ -1,4 +1,4 @@
-//! How legs end: BYE, CANCEL or a failure, by where they stand (RFC 3261 §15).
+//! How a leg is ended: by BYE, CANCEL or a failure response, depending on its state (RFC 3261 §15).
 
 use servlet::{EndReason, Side};
 use sip_message::{HeaderName, Method, Request, StatusCode, Uri};

@@ -1,4 +1,5 @@
-//! A call that no site holds any more: a 2xx to an INVITE of ours still finds its way here.
+//! A ghost: a call that no site holds any more, but whose callee still answers our INVITE with a
+//! 2xx. The callee gets ACK and BYE, because it would otherwise stay in a call with nobody.
 
 use sip_message::{HeaderName, Method, Response};
 use vocab::{CallKey, Instant, TokenKind};
@@ -13,9 +14,9 @@ const ORDINALS_AHEAD: u16 = 0x4000;
 const FORKS: u16 = 0x1ffe;
 
 impl Call {
-    /// ACK and BYE for a 2xx to an INVITE of ours whose call no site holds: nobody is left talking
-    /// to a ghost. The call lives until its BYE transaction ends. `None` when `response` is no
-    /// such.
+    /// ACK and BYE for a 2xx to an INVITE of ours whose call no site holds, so that the callee
+    /// hangs up. The call lives until its BYE transaction ends. `None` when `response` is no such
+    /// 2xx.
     #[must_use]
     pub fn ghost(
         key: CallKey,

@@ -1,5 +1,5 @@
 //! What a call does with the identity that the admission stage has found: it keeps a barred caller
-//! from the routes, and withholds the address of who asks for that (RFC 3323 §5.3).
+//! from the routes, and withholds the address of a caller who asks for privacy (RFC 3323 §5.3).
 
 use bytes::Bytes;
 use interface::identity::Identity;

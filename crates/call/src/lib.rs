@@ -23,7 +23,6 @@ mod codec;
 mod compose;
 mod contact;
 mod crossing;
-mod door;
 mod early;
 mod ending;
 #[cfg(test)]
@@ -34,6 +33,7 @@ mod identity;
 mod ims;
 mod in_dialog;
 mod initial;
+mod input_output;
 mod invite;
 mod labels;
 mod line;
@@ -78,7 +78,7 @@ pub use another::asked_for;
 pub use call::Call;
 pub use census::{Answered, Parties, Phase, Statuses};
 pub use codec::{DecodeError, Encoded, SCHEMA};
-pub use door::{Changed, Effect, Input, Step};
+pub use input_output::{Changed, Effect, Input, Step};
 pub use named_dialog::{forget_names, is_for_a_dialog, named_call};
 pub use outside::{
     Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told, Watch, Whom,

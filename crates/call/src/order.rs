@@ -2,7 +2,8 @@
 //!
 //! UDP keeps no order, and neither do several engines that work messages of one call at once. RFC
 //! 3261 has a UAS refuse what comes out of order (§12.2.2, §14.2), which then hits a peer that did
-//! nothing wrong. Whoever lets such a request wait a moment for what is missing spares it that.
+//! nothing wrong. This file recognises such a request, so that the engine can let it wait a moment
+//! for the missing ones.
 
 use sip_message::{Method, Request};
 

@@ -1,10 +1,10 @@
-//! Routes that a request brings along beyond us (RFC 3261 §16.4, §16.12).
+//! The Route headers of a request beyond the one that names us (RFC 3261 §16.4, §16.12).
 //!
-//! The first Route of a request names the element that it was sent to, which is us; what is behind
-//! it says where the request is to go then. An IMS core sends calls to an application server so,
-//! and wants them back: the second entry is its own. Whoever could name any place there could have
-//! us send to hosts that only we reach, so that without an order of the operator no other is
-//! followed. A peer with `ims = true` is such an order.
+//! The first Route of a request names the element that it was sent to, which is us; the second says
+//! where the request is to go next. An IMS core sends calls to an application server in this way,
+//! and names itself in the second Route. A Route back to the sender is always followed. Any other
+//! is followed only if the operator allows it, for all requests or by `ims = true` for one peer,
+//! because a stranger could otherwise make us send to hosts that only we can reach.
 
 use std::net::SocketAddr;
 

@@ -1,4 +1,4 @@
-//! A call told to an operator: plain words and numbers, nothing that a program should parse.
+//! A summary of a call for an operator to read. It is not meant to be parsed by programs.
 
 use servlet::{Hint, Side};
 use vocab::Instant;

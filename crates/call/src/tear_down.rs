@@ -1,4 +1,5 @@
-//! The end of a call that breaks whoever works it: no application is asked, nothing is relayed.
+//! Ends a call whose turns keep failing. No application is asked and nothing is relayed, because
+//! either could fail again.
 //!
 //! Dialogs get their BYE, requests that wait get a final answer, INVITEs of ours are cancelled.
 //! What then lingers is transactions alone, and a leg whose 2xx has no ACK yet: "the callee's UA

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use vocab::Instant;
 
-use crate::door::{Counters, Input, Link, Output, Settings};
+use crate::input_output::{Counters, Input, Link, Output, Settings};
 use crate::message::Message;
 use crate::peer::{Peer, Shared};
 

@@ -11,9 +11,9 @@
 
 mod client;
 mod dictionary;
-mod door;
 #[cfg(test)]
 mod fuzzed;
+mod input_output;
 mod message;
 mod peer;
 mod template;
@@ -22,7 +22,7 @@ mod value;
 
 pub use client::Client;
 pub use dictionary::{Definition, Dictionary};
-pub use door::{Counters, Input, Link, Output, Settings};
+pub use input_output::{Counters, Input, Link, Output, Settings};
 pub use message::{Avp, Framer, Interface, MESSAGE_BYTES_MAX, Malformed, Message};
 pub use template::{Command, Template};
 pub use translator::{Asked, Names, Translator, Verdict};

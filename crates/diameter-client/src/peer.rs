@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use vocab::Instant;
 
-use crate::door::{Counters, Link, Output, Settings};
+use crate::input_output::{Counters, Link, Output, Settings};
 use crate::message::{Avp, Framer, Message, SUCCESS, TGPP, code};
 use crate::value;
 

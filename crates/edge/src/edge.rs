@@ -1,5 +1,5 @@
-//! The [`Edge`] itself: its door, and the life of a connection. `reading` has the way of a message
-//! inwards, and `sending` the way out.
+//! The [`Edge`] itself: its inputs and outputs, and the life of a connection. `reading` has the way
+//! of a message inwards, and `sending` the way out.
 
 mod reading;
 mod sending;
@@ -13,8 +13,8 @@ use bytes::Bytes;
 use vocab::{Connection, Instant};
 
 use crate::config::Config;
-use crate::door::{Input, Output, Remote, SocketEvent, SocketOrder};
 use crate::framing::PING;
+use crate::input_output::{Input, Output, Remote, SocketEvent, SocketOrder};
 use crate::links::{Chore, Link, Links, Standing};
 use crate::recent::Recent;
 use crate::repeats::{Due, Repeats};
@@ -72,7 +72,7 @@ impl Edge {
         Connection(self.last_number)
     }
 
-    /// The door in.
+    /// Takes one input.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         match input {
             Input::Socket(id, event) => self.take_event(now, id, event),
@@ -83,7 +83,7 @@ impl Edge {
         }
     }
 
-    /// The door out: drained until it says [`Output::WakeAt`].
+    /// The next output. The caller polls until it gets [`Output::WakeAt`].
     pub fn poll_output(&mut self) -> Output {
         self.outputs.pop_front().unwrap_or_else(|| {
             let round = self.leaving.filter(|(_, left)| *left > 0);

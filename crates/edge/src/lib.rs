@@ -9,9 +9,9 @@
 //! choice of an engine, which is the balancer's.
 
 mod config;
-mod door;
 mod edge;
 mod framing;
+mod input_output;
 mod links;
 mod naming;
 mod outline;
@@ -23,8 +23,8 @@ mod stats;
 mod written;
 
 pub use config::{Bounds, Config, Listener, MESSAGE_BYTES_MAX};
-pub use door::{Input, Outgoing, Output, Remote, SocketEvent, SocketOrder};
 pub use edge::Edge;
+pub use input_output::{Input, Outgoing, Output, Remote, SocketEvent, SocketOrder};
 pub use stats::{Closing, Stats};
 
 #[cfg(test)]

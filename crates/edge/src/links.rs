@@ -9,8 +9,8 @@ use bytes::Bytes;
 use vocab::{Connection, Instant, Transport};
 
 use crate::config::Bounds;
-use crate::door::{Outgoing, Remote};
 use crate::framing::Framer;
+use crate::input_output::{Outgoing, Remote};
 use crate::stats::{Closing, Stats};
 
 /// An outward connection is pinged after so much silence, so that a NAT keeps it.

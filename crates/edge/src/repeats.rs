@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use vocab::{Connection, Instant};
 
-use crate::door::Remote;
+use crate::input_output::Remote;
 
 /// What the tables take for one message, beside its bytes.
 const ENTRY_BYTES: usize = 256;

@@ -1,4 +1,4 @@
-//! An edge in virtual time, driven through its door.
+//! An edge in virtual time, driven by its inputs and outputs alone.
 
 mod bounds;
 mod inwards;

@@ -50,7 +50,7 @@ impl Engine {
         let (partition, number) = (view.partition, view.number);
         for to in view.witnesses().collect::<Vec<_>>() {
             let command = Command::Confirm { view: number, key, turn };
-            self.tier.push(crate::door::Output::Command { to, partition, command });
+            self.tier.push(crate::input_output::Output::Command { to, partition, command });
         }
     }
 

@@ -4,11 +4,11 @@ use admission::{Question, Refusal, Stop};
 use sip_message::StatusCode;
 use vocab::Instant;
 
-use crate::door::Output;
 use crate::engine::Engine;
 use crate::entrance::{self, Entry};
 use crate::find_call::Nameless;
 use crate::ingress::Incoming;
+use crate::input_output::Output;
 use crate::{receipt, stateless};
 
 /// `since` is when the request came.

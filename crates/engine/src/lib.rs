@@ -23,7 +23,6 @@ mod cache;
 mod config;
 mod confirm;
 mod counting;
-mod door;
 mod engine;
 mod entering;
 mod entrance;
@@ -32,6 +31,7 @@ mod forward;
 mod held;
 mod homing;
 mod ingress;
+mod input_output;
 mod lookups;
 mod news;
 mod order;
@@ -60,8 +60,8 @@ mod unreachable;
 mod work;
 
 pub use config::{Backlog, Config, Limits};
-pub use door::{Input, Output, Reason};
 pub use engine::{Engine, OnStep};
+pub use input_output::{Input, Output, Reason};
 #[doc(hidden)]
 pub use planted::Planted;
 pub use standby::Standby;

@@ -15,7 +15,7 @@ use interface::{RESOURCES, Value, json};
 use vocab::{CallKey, Instant};
 
 use crate::config::Config;
-use crate::door::Output;
+use crate::input_output::Output;
 use crate::reader::{Answer, Asking, Found, Reader, Scope};
 use crate::step;
 

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use tier_protocol::{Command, EngineMessage, PullAnswer, Record};
 use vocab::{CallKey, Instant, ReplicaId, ViewNumber};
 
-use crate::door::Output;
 use crate::homing::is_stub;
+use crate::input_output::Output;
 use crate::sites::Sites;
 use crate::stats::Stats;
 use crate::step;

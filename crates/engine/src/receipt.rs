@@ -7,7 +7,7 @@ use call::Peer;
 use vocab::Mark;
 
 use crate::arrival::Arrival;
-use crate::door::Output;
+use crate::input_output::Output;
 use crate::tier::Tier;
 
 /// The mark of a message that wants a receipt. Any other request has its response for one.

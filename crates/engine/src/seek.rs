@@ -12,10 +12,10 @@ use vocab::{CallKey, Instant, SiteId};
 use sip_message::StatusCode;
 
 use crate::arrival::{Arrival, Content, Kind};
-use crate::door::Output;
 use crate::engine::{Engine, Takes};
 use crate::forward;
 use crate::homing::is_stub;
+use crate::input_output::Output;
 use crate::step;
 use crate::turn::{Believed, State, Turn};
 

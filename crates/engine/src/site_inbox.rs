@@ -17,7 +17,7 @@ use tier_protocol::{Command, DormantOutcome, EngineMessage, Entry, StrikeKind, S
 use vocab::{CallKey, EngineId, LockToken, PartitionId, ReplicaId, ViewNumber};
 
 use crate::config::Limits;
-use crate::door::Output;
+use crate::input_output::Output;
 use crate::quarantine::strike;
 use crate::stats::Stats;
 use crate::tier::Tier;

@@ -1,7 +1,8 @@
-//! Stands in for an engine that does not return from a step, and makes the engine that follows it.
+//! Stands in for an engine that does not return from a step, and makes the engine that replaces it.
 //!
-//! All of them have one id and the same links. So the replicas see no engine die, and no call gets
-//! a strike but the one that was being stepped. Other locks end with their leases.
+//! The stuck engine, its stand-in and its successor have one id and the same links. So the replicas
+//! see no engine die, and no call gets a strike but the one that was being stepped. Other locks end
+//! with their leases.
 //!
 //! Deliberately absent: threads and clocks. The crate `node` decides when an engine is given up.
 
@@ -13,8 +14,8 @@ use tier_protocol::{Command, GateMessage, PullAnswer, Reply, StrikeKind};
 use vocab::{CallKey, Instant, LockToken};
 
 use crate::config::Config;
-use crate::door::{Input, Output};
 use crate::engine::{Engine, OnStep};
+use crate::input_output::{Input, Output};
 use crate::quarantine::strike;
 use crate::stats::{Refusals, Stats};
 

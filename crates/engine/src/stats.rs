@@ -141,7 +141,7 @@ pub struct Stats {
     pub panics: u64,
     /// Calls set aside as they broke turns, that were ended here.
     pub torn_down: u64,
-    /// Calls set aside that could not be ended: they were removed without a word.
+    /// Calls set aside that could not be ended: they were removed, and no phone was told.
     pub not_torn_down: u64,
     /// Messages answered 500 as beginning their call has broken engines.
     pub refused_poison: u64,

@@ -440,14 +440,14 @@ fn form(call: Box<Call>, now: Instant, unreleased: &[Effect], room: &mut BytesMu
     let (veto, ended) = (call.veto(), call.has_ended());
     let boundary = veto.is_none_or(call::Veto::is_at_boundary);
     let hints = call.hints_when(boundary).into_iter();
-    let mut hints: Vec<_> = hints.map(|(number, hint)| (number, hint_word(hint))).collect();
+    let mut hints: Vec<_> = hints.map(|(number, hint)| (number, stored_hint(hint))).collect();
     hints.extend(call.keeps_alive().then_some((RecordHeader::KEEPS_ALIVE, Hint::Steady)));
     if ended && call.only_lingers() {
         // Whether all hints are steady stays as it is, also for replicas that do not know this one.
         let hint = hints.first().map_or(Hint::Busy, |(_, hint)| *hint);
         hints.push((RecordHeader::ONLY_LINGERS, hint));
     }
-    let veto = veto.map(veto_word);
+    let veto = veto.map(stored_veto);
     Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), call }
 }
 
@@ -462,7 +462,7 @@ pub(crate) fn phase(call: &Call) -> Phase {
     }
 }
 
-fn veto_word(veto: call::Veto) -> Veto {
+fn stored_veto(veto: call::Veto) -> Veto {
     match veto {
         call::Veto::Undecided => Veto::Undecided,
         call::Veto::SetUp => Veto::SetUp,
@@ -475,7 +475,7 @@ fn veto_word(veto: call::Veto) -> Veto {
     }
 }
 
-fn hint_word(hint: servlet::Hint) -> Hint {
+fn stored_hint(hint: servlet::Hint) -> Hint {
     match hint {
         servlet::Hint::Steady => Hint::Steady,
         servlet::Hint::Busy => Hint::Busy,

@@ -8,9 +8,9 @@ use vocab::{CallKey, Epoch, Instant, PartitionId, ReplicaId, Stamp, ViewNumber};
 
 use crate::arrival::Arrival;
 use crate::cache::Cached;
-use crate::door::Output;
 use crate::engine::Engine;
 use crate::held::Stored;
+use crate::input_output::Output;
 use crate::lookups::{is_for_resource, is_lookup};
 use crate::planted::Planted;
 use crate::turn::{Became, State, Storing, Turn, What};

@@ -14,7 +14,7 @@ use call::{Heard, Question, QuestionId, Replied, Told};
 use tier_protocol::{EngineMessage, ForwardedMessage, Hearing, Telling};
 use vocab::{CallKey, EngineId, SiteId};
 
-use crate::door::Output;
+use crate::input_output::Output;
 use crate::tier::Tier;
 
 /// Marks the tickets under which calls wait, apart from those of programs.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tier_protocol::{Command, PartitionView};
 use vocab::{CallKey, Label, ReplicaId, ViewNumber};
 
-use crate::door::Output;
+use crate::input_output::Output;
 use crate::partition_map::PartitionMap;
 
 /// More questions than one engine asks in years.

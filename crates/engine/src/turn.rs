@@ -28,8 +28,8 @@ use tier_protocol::{Command, PullAnswer, PutFlags, Record, Tombstone};
 use vocab::{CallKey, Epoch, Instant, LockToken, ReplicaId, Stamp, ViewNumber};
 
 use crate::arrival::Arrival;
-use crate::door::Reason;
 use crate::held::{Grant, Held};
+use crate::input_output::Reason;
 use crate::news::Inquiry;
 use crate::reading::Reading;
 

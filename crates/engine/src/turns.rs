@@ -7,7 +7,7 @@ use vocab::{CallKey, Instant, PartitionId};
 
 use crate::arrival::Arrival;
 use crate::config::Limits;
-use crate::door::Reason;
+use crate::input_output::Reason;
 use crate::partition_map::PartitionMap;
 use crate::turn::{State, Turn};
 

@@ -57,7 +57,7 @@ pub struct Observed {
     pub is_silent: bool,
 }
 
-/// What all words of one site come to.
+/// What all reports about one site come to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Evidence {
     /// All that speak hear it.

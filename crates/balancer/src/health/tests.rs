@@ -87,12 +87,12 @@ impl World {
     fn say(&mut self) {
         for (site, says) in self.says.clone() {
             let other = if site == S1 { S2 } else { S1 };
-            let words = [
+            let reports = [
                 (Observer::Balancer, says.balancer, 300),
                 (Observer::Peer(other), says.peer, 2_000),
                 (Observer::Witness("w".into()), says.witness, 4_000),
             ];
-            for (observer, answers, valid_ms) in words {
+            for (observer, answers, valid_ms) in reports {
                 let Some(answers) = answers else { continue };
                 let valid_for = Duration::from_millis(valid_ms);
                 self.input(Input::Observed { observer, site, answers, valid_for });

@@ -1,7 +1,8 @@
 //! A caller whom an application has answered, and then gives to the next one, as a menu does.
 //!
-//! To the applications behind it the caller still waits, and they see its first request. But that
-//! has no transaction and no offer any more, so phones are called without one and linked later.
+//! To the applications behind it the caller still waits, and they see the caller's first request.
+//! But that request has no transaction and no offer any more, so phones are called without an offer
+//! and linked to the caller later.
 
 use servlet::{Decision, NextHop};
 use sip_message::{HeaderName, Request, StatusCode};

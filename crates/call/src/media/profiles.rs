@@ -1,6 +1,8 @@
-//! The profile that a phone is offered. One that has not spoken yet and has no route gets SRTP if
-//! its caller uses that, and otherwise plain RTP. If it refuses, it gets the other one. A
-//! phone on a WebSocket gets WebRTC first.
+//! Chooses the media profile (RTP, SRTP or WebRTC) that a phone is offered.
+//!
+//! A phone that has sent no session description yet, and whose route sets no profile, is offered
+//! SRTP if its caller uses SRTP, and otherwise plain RTP. If the phone refuses that offer, it gets
+//! the other of the two profiles. A phone on a WebSocket is offered WebRTC first.
 
 use sip_message::{StatusCode, Uri};
 use vocab::Transport;

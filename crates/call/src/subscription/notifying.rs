@@ -252,7 +252,7 @@ pub(super) fn end_now(step: &mut Stepper<'_>, reason: &str) {
     end(step, reason, Owed::End, Why::Lost);
 }
 
-/// Ends the subscription without a word.
+/// Ends the subscription without a last NOTIFY.
 pub(super) fn forget(step: &mut Stepper<'_>, why: Why) {
     break_off(step);
     if let Some(it) = step.call.crossing.subscription.take() {

@@ -1,4 +1,4 @@
-//! What is written down of calls: once each, of whatever they end by, and by one id everywhere.
+//! Accounting records: each call gets one, however it ends, and under the same id at every site.
 
 use servlet::EndReason;
 use sip_message::Method;

@@ -1,4 +1,5 @@
-//! A call without legs, which is only what an application keeps: as of one user's registrations.
+//! A call without legs, which holds only an application's attributes and timers, as a registration
+//! does.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,26 +11,26 @@ use sip_message::{HeaderName, Method, Request, StatusCode};
 use super::{World, responses, setting};
 use crate::{Changed, Input, Setting};
 
-/// Keeps a word for a minute for who calls it by its name, and says how long it still does.
-struct Keeper;
+/// Keeps a text for a minute after a REGISTER to its name. Answers with the time left and the text.
+struct Memo;
 
-impl Application for Keeper {
+impl Application for Memo {
     fn name(&self) -> &str {
-        "keeper"
+        "memo"
     }
 
     fn session_key(&self, request: &KeyView<'_>) -> Option<Bytes> {
-        request.uri().user().filter(|user| &user[..] == b"keeper").cloned()
+        request.uri().user().filter(|user| &user[..] == b"memo").cloned()
     }
 
     fn on_initial_request(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         if request.method == Method::Register {
-            assert!(cx.set_attribute("word", "kept") && cx.set_timer("word", MINUTE));
+            assert!(cx.set_attribute("text", "kept") && cx.set_timer("text", MINUTE));
         }
-        let left = cx.timer("word").map_or(0, |left| left.as_secs());
-        let word = cx.attribute("word").cloned().unwrap_or_default();
+        let left = cx.timer("text").map_or(0, |left| left.as_secs());
+        let kept = cx.attribute("text").cloned().unwrap_or_default();
         let reply = Reply::new(StatusCode::OK).with(HeaderName::Expires, left.to_string());
-        Decision::Respond(reply.with(HeaderName::Subject, word))
+        Decision::Respond(reply.with(HeaderName::Subject, kept))
     }
 
     fn on_timer(&self, cx: &mut Cx<'_>, name: &str) {
@@ -41,14 +42,14 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 fn world() -> World {
     let mut setting: Setting = setting();
-    setting.applications.push(Arc::new(Keeper));
+    setting.applications.push(Arc::new(Memo));
     World::with(setting)
 }
 
-/// What the keeper says: for how long, and the word.
+/// What the application says: for how long, and the text.
 fn ask(world: &mut World, method: Method) -> (String, String) {
     world.cseq += 1;
-    let request = world.plain(method, "sip:keeper@example.com");
+    let request = world.plain(method, "sip:memo@example.com");
     let sent = world.request(request);
     let [response] = &responses(&sent)[..] else { panic!("one answer: {sent:?}") };
     assert_eq!(response.status, StatusCode::OK);
@@ -59,8 +60,8 @@ fn ask(world: &mut World, method: Method) -> (String, String) {
     (text(HeaderName::Expires), text(HeaderName::Subject))
 }
 
-fn told(left: &str, word: &str) -> (String, String) {
-    (left.to_owned(), word.to_owned())
+fn told(left: &str, kept: &str) -> (String, String) {
+    (left.to_owned(), kept.to_owned())
 }
 
 #[test]

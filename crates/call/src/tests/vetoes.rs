@@ -1,4 +1,5 @@
-//! What speaks against copying a call elsewhere, and what makes nothing dirty.
+//! The vetoes against copying a call to another site, and the requests that change nothing that
+//! crosses.
 
 use servlet::Hint;
 use sip_message::Method;

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use vocab::{Connection, Instant, Mark};
 
 use super::Edge;
-use crate::door::Output;
 use crate::framing::{Framed, PING, PONG};
+use crate::input_output::Output;
 use crate::links::{Aim, Standing};
 use crate::outline::Outline;
 use crate::refusal::{self, Refusal};

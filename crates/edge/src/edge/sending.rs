@@ -7,7 +7,7 @@ use sip_message::{Host, NameAddr, Uri};
 use vocab::{Connection, Instant, Transport};
 
 use super::Edge;
-use crate::door::{Outgoing, Output, Remote, SocketOrder};
+use crate::input_output::{Outgoing, Output, Remote, SocketOrder};
 use crate::links::{Aim, Link, Standing};
 use crate::naming::Naming;
 use crate::outline::{Outline, hash};

@@ -1,8 +1,8 @@
 //! Remembers keyed hashes for a time, in two tables of a fixed size.
 //!
-//! New ones go into the young table. When that is half full or old enough, it takes the place of
-//! the old one. So a hash is kept for the whole time, unless 65,536 newer ones come first. An
-//! unknown hash is mistaken for a known one about once in a billion times.
+//! New hashes go into the young table. When that table is half full or old enough, it replaces the
+//! old table. So a hash is kept for the whole time, unless 65,536 newer ones come first. An unknown
+//! hash is mistaken for a known one about once in a billion times.
 
 use std::time::Duration;
 

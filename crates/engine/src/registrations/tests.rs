@@ -1,4 +1,4 @@
-//! The pace that is kept, and the times that are told to who is sent away.
+//! The rate at which REGISTERs are accepted, and when the refused phones are told to come back.
 
 use std::time::Duration;
 

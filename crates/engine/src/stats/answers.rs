@@ -1,5 +1,5 @@
-//! How callers were answered, and how long they waited for a first word. Each call counts once,
-//! when the state that explains the response is stored.
+//! How callers were answered, and how long they waited for a first response above 100. Each call
+//! counts once, when the state that explains the response is stored.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Calls that are not here: 481 only after every site said no, and nobody is left with a ghost.
+//! Calls that are not at this site: a request gets 481 only after every site has denied the call,
+//! and a 2xx gets ACK and BYE.
 
 use std::time::Duration;
 

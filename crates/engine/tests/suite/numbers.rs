@@ -1,4 +1,4 @@
-//! What an engine tells for an operator's numbers: the phase of each put, and how callers were
+//! What an engine reports for an operator's statistics: the phase of each put, and how callers were
 //! answered.
 
 use std::collections::BTreeMap;

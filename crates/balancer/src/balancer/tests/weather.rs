@@ -1,4 +1,5 @@
-//! With the settings of the shipped examples, bad weather kills no site, and a death is seen soon.
+//! With the settings of the shipped examples, flapping links and busy machines (the *weather*) get
+//! no living site declared dead, and a real death is seen soon.
 //!
 //! The balancer and the witness are the real ones, in virtual time. Of a site, only its answers to
 //! pings and probes and its heartbeats are modelled. `REHOME_TEST_SIZE=full` runs 1,000 hours.
