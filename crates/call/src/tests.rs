@@ -59,10 +59,7 @@ impl Application for ToBob {
             (Method::Invite, b"ringing") => {
                 Decision::Respond(servlet::Reply::new(StatusCode::RINGING))
             }
-            (Method::Invite | Method::Message, _) => Decision::BackToBack(
-                OutboundLeg::new("sip:bob@192.0.2.2".parse().expect("a URI"))
-                    .via(NextHop::Addr(BOB.parse().expect("an address"))),
-            ),
+            (Method::Invite | Method::Message, _) => call_bob(),
             _ => Decision::Respond(servlet::Reply::new(StatusCode::OK)),
         }
     }
@@ -84,6 +81,12 @@ impl Application for ToBob {
         let told = format!("{} {}:{why:?}", String::from_utf8_lossy(&told), session.0);
         let _ = cx.set_attribute("ended", told.trim().to_owned());
     }
+}
+
+fn call_bob() -> Decision {
+    let uri = "sip:bob@192.0.2.2".parse().expect("a URI");
+    let address = BOB.parse().expect("an address");
+    Decision::BackToBack(OutboundLeg::new(uri).via(NextHop::Addr(address)))
 }
 
 pub(super) struct World {
@@ -213,14 +216,31 @@ impl World {
         user_agent::cancel_of(self.invite.as_ref().expect("an INVITE was sent"))
     }
 
+    /// Alice sends a request in the dialog that `response` made.
+    pub(super) fn sends(&mut self, method: Method, response: &Response) -> Vec<Sent> {
+        let request = self.within(method, response);
+        self.request(request)
+    }
+
+    /// Alice calls. Returns the INVITE that bob gets.
+    pub(super) fn calls(&mut self) -> Request {
+        let invite = self.invite();
+        requests(&self.request(invite)).remove(0)
+    }
+
+    /// Alice calls, and bob's phone rings. Returns bob's INVITE.
+    pub(super) fn ringing(&mut self) -> Request {
+        let to_bob = self.calls();
+        let _ = self.response(answer(&to_bob, 180));
+        to_bob
+    }
+
     /// A call that bob has answered and alice has acknowledged: the 200 at alice, and bob's INVITE.
     pub(super) fn answered(&mut self) -> (Response, Request) {
-        let invite = self.invite();
-        let to_bob = requests(&self.request(invite)).remove(0);
+        let to_bob = self.calls();
         let ok = self.response(ok(&to_bob));
         let at_alice = responses(&ok).remove(0);
-        let ack = self.within(Method::Ack, &at_alice);
-        let _ = self.request(ack);
+        let _ = self.sends(Method::Ack, &at_alice);
         assert!(self.call.at_boundary());
         (at_alice, to_bob)
     }
@@ -240,6 +260,13 @@ impl World {
         headers.push(HeaderName::CSeq, format!("{cseq} {method}"));
         headers.push(HeaderName::Contact, "<sip:bob@192.0.2.2:5060>");
         request
+    }
+
+    /// What crosses of the call now, as another site decodes it `age` later, at its time `now`.
+    pub(super) fn crossed(&self, age: Duration, now: Instant) -> Call {
+        let encoded = self.call.encode(self.now, &[]);
+        let copy = Call::decode(key(), encoded.schema, &encoded.crossing, &Bytes::new(), age, now);
+        copy.expect("it crossed whole").0
     }
 
     pub(super) fn ended(&self) -> String {

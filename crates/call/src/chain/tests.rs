@@ -258,11 +258,7 @@ impl Stage {
 
     /// Another site goes on with what has crossed.
     fn take_over(&mut self) -> String {
-        let world = &mut self.world;
-        let stored = world.call.encode(world.now, &[]);
-        let crossed =
-            Call::decode(key(), stored.schema, &stored.crossing, &Bytes::new(), secs(0), world.now);
-        world.call = crossed.expect("it was just encoded").0;
+        self.world.call = self.world.crossed(secs(0), self.world.now);
         self.input(Input::Activate)
     }
 

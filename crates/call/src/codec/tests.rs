@@ -80,8 +80,7 @@ fn an_answered_call_crosses_in_few_bytes() {
 fn another_schema_and_damaged_bytes_are_refused() {
     let mut world = World::new();
     let (ok, _) = world.answered();
-    let info = world.within(Method::Info, &ok);
-    let _ = world.request(info);
+    let _ = world.sends(Method::Info, &ok);
     let encoded = world.call.encode(world.now, &[]);
     let decode = |schema, crossing: &Bytes, local: &Bytes| {
         Call::decode(key(), schema, crossing, local, Duration::ZERO, world.now)
@@ -113,16 +112,11 @@ fn kept() -> Vec<(&'static str, World)> {
     let (ok, _) = answered.answered();
 
     let mut ringing = World::new();
-    let invite = ringing.invite();
-    let to_bob = requests(&ringing.request(invite)).remove(0);
-    let _ = ringing.response(answer(&to_bob, 180));
+    let _ = ringing.ringing();
 
     let mut cancelled = World::new();
-    let invite = cancelled.invite();
-    let to_bob = requests(&cancelled.request(invite)).remove(0);
-    let _ = cancelled.response(answer(&to_bob, 180));
-    let cancel = cancelled.cancel();
-    let _ = cancelled.request(cancel);
+    let to_bob = cancelled.ringing();
+    let _ = cancelled.request(cancelled.cancel());
     let _ = cancelled.response(answer(&to_bob, 487));
 
     let mut deferred = World::new();
@@ -138,20 +132,16 @@ fn kept() -> Vec<(&'static str, World)> {
     let _ = paced.answered();
     let _ = paced.request(info);
     let _ = paced.after(Duration::from_millis(300));
-    let again = paced.within(Method::Info, &ok);
-    let _ = paced.request(again);
+    let _ = paced.sends(Method::Info, &ok);
     // Its bytes were kept before the pace of requests was.
     busy.call.local.recent = None;
 
     let mut unacknowledged = World::new();
-    let invite = unacknowledged.invite();
-    let to_bob = requests(&unacknowledged.request(invite)).remove(0);
+    let to_bob = unacknowledged.calls();
     let _ = unacknowledged.response(crate::tests::ok(&to_bob));
 
     let mut early = World::with(Setting { early: [0].into(), ..setting() });
-    let invite = early.invite();
-    let to_bob = requests(&early.request(invite)).remove(0);
-    let _ = early.response(answer(&to_bob, 180));
+    let _ = early.ringing();
 
     let mut accounted = World::new();
     let _ = accounted.answered();
@@ -178,8 +168,7 @@ fn kept() -> Vec<(&'static str, World)> {
 fn referred() -> World {
     let mut world = World::new();
     let (ok, _) = world.answered();
-    let refer = world.within(Method::Refer, &ok);
-    let to_bob = requests(&world.request(refer)).remove(0);
+    let to_bob = requests(&world.sends(Method::Refer, &ok)).remove(0);
     let _ = world.response(answer(&to_bob, 202));
     world
 }

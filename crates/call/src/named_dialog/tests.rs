@@ -80,8 +80,7 @@ fn all_three_identifiers_have_to_fit() {
 #[test]
 fn a_dialog_without_another_end_is_none() {
     let Names { mut world, alices, .. } = names();
-    let bye = world.within(Method::Bye, &at_alice(&alices));
-    assert_eq!(requests(&world.request(bye)).len(), 1);
+    assert_eq!(requests(&world.sends(Method::Bye, &at_alice(&alices))).len(), 1);
     let request = invite(&HeaderName::Replaces, replaces(&alices));
     assert_eq!(world.call.aim(&request, &setting().secret), None);
 }

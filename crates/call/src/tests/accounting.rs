@@ -42,8 +42,7 @@ fn an_answered_call_is_written_down_when_it_ends() {
 #[test]
 fn a_call_without_an_answer_is_written_down_too() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let _ = world.response(answer(&to_bob, 486));
     let _ = world.after(secs(60));
     let [account] = &accounts(&world)[..] else { panic!("{:?}", world.accounts) };
@@ -53,11 +52,8 @@ fn a_call_without_an_answer_is_written_down_too() {
     );
 
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
-    let _ = world.response(answer(&to_bob, 180));
-    let cancel = world.cancel();
-    let _ = world.request(cancel);
+    let to_bob = world.ringing();
+    let _ = world.request(world.cancel());
     let _ = world.response(answer(&to_bob, 487));
     let _ = world.after(secs(60));
     let [account] = &accounts(&world)[..] else { panic!("{:?}", world.accounts) };
@@ -75,8 +71,7 @@ fn other_requests_and_other_settings_are_not_written_down() {
 
     let mut world = World::with(Setting { accounts: false, ..setting() });
     let (ok, _) = world.answered();
-    let bye = world.within(Method::Bye, &ok);
-    let _ = world.request(bye);
+    let _ = world.sends(Method::Bye, &ok);
     assert_eq!(accounts(&world), []);
 }
 
@@ -86,16 +81,12 @@ fn other_requests_and_other_settings_are_not_written_down() {
 fn d34_both_sites_write_a_call_down_under_one_id() {
     let mut world = World::new();
     let (ok, _) = world.answered();
-    let encoded = world.call.encode(world.now, &[]);
-    let bye = world.within(Method::Bye, &ok);
-    let _ = world.request(bye);
     let mut there = World::new();
     there.setting.here = SiteId(2);
     there.now = Instant(1_000_000_000_000_000);
     let age = secs(100_000);
-    let (schema, local) = (encoded.schema, Bytes::new());
-    let copy = Call::decode(key(), schema, &encoded.crossing, &local, age, there.now);
-    there.call = copy.expect("it crossed whole").0;
+    there.call = world.crossed(age, there.now);
+    let _ = world.sends(Method::Bye, &ok);
     let _ = there.input(Input::Activate);
     let _ = there.after(secs(120));
     let ([here], [there]) = (&accounts(&world)[..], &accounts(&there)[..]) else {

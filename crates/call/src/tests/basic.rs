@@ -95,8 +95,7 @@ fn repetitions_are_absorbed_with_the_stored_bytes() {
     assert_eq!(world.request(invite), []);
     assert_eq!(world.response(ok(&to_bob)), [], "the ACK is alice's to give");
     assert_eq!(world.after(Duration::from_millis(500)), answered);
-    let ack = world.within(Method::Ack, &responses(&answered)[0]);
-    let acked = world.request(ack);
+    let acked = world.sends(Method::Ack, &responses(&answered)[0]);
     assert_eq!(world.response(ok(&to_bob)), acked, "a repeated 2xx gets the same ACK");
     assert_eq!(world.changed, Changed::Nothing);
 }
@@ -104,8 +103,7 @@ fn repetitions_are_absorbed_with_the_stored_bytes() {
 #[test]
 fn a_2xx_without_an_ack_ends_both_legs() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let _ = world.response(ok(&to_bob));
     let sent = world.after(secs(32));
     let repeated = responses(&sent).len();
@@ -141,8 +139,7 @@ fn routes_are_honoured_loose_and_strict() {
         ("", "sip:p1.example.com", "<sip:p2.example.com> <sip:bob@192.0.2.2:5060>"),
     ] {
         let mut world = World::new();
-        let invite = world.invite();
-        let to_bob = requests(&world.request(invite)).remove(0);
+        let to_bob = world.calls();
         let mut response = ok(&to_bob);
         for host in ["p2", "p1"] {
             let route = format!("<sip:{host}.example.com{lr}>");
@@ -150,8 +147,7 @@ fn routes_are_honoured_loose_and_strict() {
         }
         let answered = responses(&world.response(response)).remove(0);
         assert!(!answered.headers.contains(&HeaderName::RecordRoute));
-        let ack = world.within(Method::Ack, &answered);
-        let sent = world.request(ack);
+        let sent = world.sends(Method::Ack, &answered);
         let name = Bytes::from_static(b"p1.example.com");
         let choice = crate::Choice { transport: None, by_srv: true };
         assert_eq!(sent[0].to, Destination::Host { name, port: 5060, attempt: 0, choice });

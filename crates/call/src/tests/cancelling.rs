@@ -7,9 +7,7 @@ use super::*;
 #[test]
 fn a_ringing_call_is_cancelled_at_both_ends() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
-    let _ = world.response(answer(&to_bob, 180));
+    let to_bob = world.ringing();
     let cancel = world.cancel();
     let sent = world.request(cancel.clone());
     assert_eq!(told(&sent), "200/CANCEL>alice 487/INVITE>alice CANCEL>bob");
@@ -37,10 +35,8 @@ fn a_ringing_call_is_cancelled_at_both_ends() {
 #[test]
 fn cancel_waits_for_the_first_provisional_response() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
-    let cancel = world.cancel();
-    assert_eq!(told(&world.request(cancel)), "200/CANCEL>alice 487/INVITE>alice");
+    let to_bob = world.calls();
+    assert_eq!(told(&world.request(world.cancel())), "200/CANCEL>alice 487/INVITE>alice");
     assert_eq!(told(&world.response(answer(&to_bob, 100))), "CANCEL>bob");
     assert_eq!(told(&world.response(answer(&to_bob, 180))), "");
 }
@@ -48,11 +44,8 @@ fn cancel_waits_for_the_first_provisional_response() {
 #[test]
 fn a_2xx_that_comes_too_late_is_acknowledged_and_ended() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
-    let _ = world.response(answer(&to_bob, 180));
-    let cancel = world.cancel();
-    let _ = world.request(cancel);
+    let to_bob = world.ringing();
+    let _ = world.request(world.cancel());
     let sent = world.response(ok(&to_bob));
     assert_eq!(told(&sent), "ACK>bob BYE>bob");
     assert_eq!(world.response(ok(&to_bob)), sent[..1], "only the ACK is sent again");
@@ -65,8 +58,7 @@ fn a_2xx_that_comes_too_late_is_acknowledged_and_ended() {
 #[test]
 fn cancel_matches_its_invite_or_nothing() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let mut other = world.cancel();
     other.headers.set(HeaderName::From, "<sip:alice@example.com>;tag=mallory");
     assert_eq!(told(&world.request(other)), "481/CANCEL>alice");
@@ -75,8 +67,7 @@ fn cancel_matches_its_invite_or_nothing() {
     assert_eq!(told(&world.request(other)), "481/CANCEL>alice");
     assert_eq!(world.changed, Changed::Nothing);
     let _ = world.response(ok(&to_bob));
-    let cancel = world.cancel();
-    assert_eq!(told(&world.request(cancel)), "200/CANCEL>alice", "too late: no effect");
+    assert_eq!(told(&world.request(world.cancel())), "200/CANCEL>alice", "too late: no effect");
     assert_eq!(world.changed, Changed::Nothing);
 }
 
@@ -88,8 +79,7 @@ fn a_reinvite_is_cancelled_end_to_end() {
     world.invite = Some(invite.clone());
     let to_bob = requests(&world.request(invite)).remove(0);
     let _ = world.response(answer(&to_bob, 100));
-    let cancel = world.cancel();
-    assert_eq!(told(&world.request(cancel)), "200/CANCEL>alice CANCEL>bob");
+    assert_eq!(told(&world.request(world.cancel())), "200/CANCEL>alice CANCEL>bob");
     assert_eq!(told(&world.response(answer(&to_bob, 487))), "ACK>bob 487/INVITE>alice");
     assert_eq!(world.call.summary(world.now).legs.len(), 2, "the session goes on");
 }
@@ -97,11 +87,10 @@ fn a_reinvite_is_cancelled_end_to_end() {
 #[test]
 fn the_caller_may_say_bye_early() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let ringing = responses(&world.response(answer(&to_bob, 180))).remove(0);
-    let bye = world.within(Method::Bye, &ringing);
-    assert_eq!(told(&world.request(bye)), "200/BYE>alice 487/INVITE>alice CANCEL>bob");
+    let sent = world.sends(Method::Bye, &ringing);
+    assert_eq!(told(&sent), "200/BYE>alice 487/INVITE>alice CANCEL>bob");
 }
 
 #[test]

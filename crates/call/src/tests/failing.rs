@@ -10,8 +10,7 @@ fn a_refusal_reaches_the_caller_and_leaves_nothing() {
         [(302_u16, 302), (401, 401), (404, 404), (486, 486), (503, 500), (603, 603)]
     {
         let mut world = World::new();
-        let invite = world.invite();
-        let to_bob = requests(&world.request(invite)).remove(0);
+        let to_bob = world.calls();
         let mut refusal = answer(&to_bob, status);
         refusal.headers.push(HeaderName::WwwAuthenticate, "Digest realm=\"r\"");
         let sent = world.response(refusal);
@@ -30,8 +29,7 @@ fn a_refusal_reaches_the_caller_and_leaves_nothing() {
 #[test]
 fn a_challenged_caller_calls_again_under_the_same_key() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let _ = world.response(answer(&to_bob, 407));
     world.cseq = 2;
     let mut again = world.invite();
@@ -47,8 +45,7 @@ fn a_challenged_caller_calls_again_under_the_same_key() {
 #[test]
 fn a_silent_callee_times_out() {
     let mut world = World::new();
-    let invite = world.invite();
-    let _ = world.request(invite);
+    let _ = world.calls();
     let sent = world.after(secs(31));
     assert_eq!(told(&sent), "INVITE>bob INVITE>bob INVITE>bob INVITE>bob INVITE>bob");
     assert_eq!(told(&world.after(secs(1))), "INVITE>bob 408/INVITE>alice");
@@ -58,9 +55,7 @@ fn a_silent_callee_times_out() {
 #[test]
 fn a_callee_that_rings_for_ever_is_given_up() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
-    let _ = world.response(answer(&to_bob, 180));
+    let to_bob = world.ringing();
     assert_eq!(told(&world.after(secs(179))), "");
     assert_eq!(told(&world.after(secs(1))), "CANCEL>bob 408/INVITE>alice");
     let sent = world.response(ok(&to_bob));
@@ -71,8 +66,7 @@ fn a_callee_that_rings_for_ever_is_given_up() {
 fn an_answerless_request_within_a_dialog_gets_no_408() {
     let mut world = World::new();
     let (answered, _) = world.answered();
-    let info = world.within(Method::Info, &answered);
-    assert_eq!(told(&world.request(info)), "INFO>bob");
+    assert_eq!(told(&world.sends(Method::Info, &answered)), "INFO>bob");
     let sent = world.after(secs(40));
     // RFC 4320: a 100 once it helps, and never a 408.
     assert_eq!(told(&sent).replace(" INFO>bob", "").replace("INFO>bob ", ""), "100/INFO>alice");
@@ -83,8 +77,7 @@ fn an_answerless_request_within_a_dialog_gets_no_408() {
 fn an_unknown_dialog_at_one_end_ends_the_call() {
     let mut world = World::new();
     let (answered, _) = world.answered();
-    let invite = world.within(Method::Invite, &answered);
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = requests(&world.sends(Method::Invite, &answered)).remove(0);
     let sent = world.response(answer(&to_bob, 481));
     assert_eq!(told(&sent), "ACK>bob 481/INVITE>alice BYE>bob BYE>alice");
 }

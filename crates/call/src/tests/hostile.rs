@@ -7,8 +7,7 @@ use super::*;
 #[test]
 fn a_merged_request_is_a_loop() {
     let mut world = World::new();
-    let invite = world.invite();
-    let _ = world.request(invite);
+    let _ = world.calls();
     let merged = world.invite();
     assert_eq!(told(&world.request(merged)), "482/INVITE>alice");
     assert_eq!(world.changed, Changed::Nothing);
@@ -38,10 +37,8 @@ fn a_lower_cseq_is_out_of_order() {
 fn overlapping_invites_are_refused() {
     let mut world = World::new();
     let (answered, invite) = world.answered();
-    let first = world.within(Method::Invite, &answered);
-    let to_bob = requests(&world.request(first)).remove(0);
-    let second = world.within(Method::Invite, &answered);
-    let sent = world.request(second);
+    let to_bob = requests(&world.sends(Method::Invite, &answered)).remove(0);
+    let sent = world.sends(Method::Invite, &answered);
     assert_eq!(told(&sent), "500/INVITE>alice");
     let after = responses(&sent)[0].headers.retry_after().expect("well formed");
     assert!(after.expect("§14.2 asks for it") <= 10);
@@ -94,8 +91,7 @@ fn stray_acks_are_never_answered() {
 #[test]
 fn responses_that_answer_nothing_are_dropped() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let mut change: Vec<Response> = Vec::new();
     let mut two_vias = ok(&to_bob);
     two_vias.headers.push(HeaderName::Via, "SIP/2.0/UDP 203.0.113.9;branch=z9hG4bKx");
@@ -117,12 +113,10 @@ fn transactions_are_bounded() {
     let mut world = World::new();
     let (answered, _) = world.answered();
     for _ in 0..500 {
-        let info = world.within(Method::Info, &answered);
-        let _ = world.request(info);
+        let _ = world.sends(Method::Info, &answered);
         assert!(world.call.local.transactions() <= world.setting.limits.transactions_max + 1);
     }
-    let info = world.within(Method::Info, &answered);
-    assert_eq!(told(&world.request(info)), "503/INFO>alice");
+    assert_eq!(told(&world.sends(Method::Info, &answered)), "503/INFO>alice");
 }
 
 #[test]
@@ -145,8 +139,7 @@ fn a_peer_of_rfc_2543_is_served() {
 #[test]
 fn an_answer_from_a_ghost_is_acknowledged_and_ended() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let response = ok(&to_bob);
     let source = Peer::from(BOB.parse::<std::net::SocketAddr>().expect("an address"));
     let (call, step) = Call::ghost(key(), &response, source, world.now, &world.setting)

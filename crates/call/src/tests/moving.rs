@@ -7,14 +7,10 @@ use super::*;
 
 /// The call as another site holds it, `age` after it crossed.
 fn moved(world: &World, age: Duration) -> World {
-    let encoded = world.call.encode(world.now, &[]);
-    let now = Instant(5_000_000_000);
-    let (call, _) = Call::decode(key(), encoded.schema, &encoded.crossing, &Bytes::new(), age, now)
-        .expect("it crossed whole");
     let mut there = World::new();
     there.setting.here = SiteId(2);
-    there.call = call;
-    there.now = now;
+    there.now = Instant(5_000_000_000);
+    there.call = world.crossed(age, there.now);
     there.cseq = world.cseq;
     there.branches = 1000;
     there
@@ -39,8 +35,7 @@ fn requests_of_both_sides_are_served_at_the_other_site() {
     assert_eq!(to_bob.headers.call_id(), invite.headers.call_id());
     assert!(String::from_utf8_lossy(&to_bob.body).contains("o=alice 1 65 IN"));
     let ok = responses(&there.response(ok(&to_bob))).remove(0);
-    let ack = there.within(Method::Ack, &ok);
-    assert_eq!(told(&there.request(ack)), "ACK>bob");
+    assert_eq!(told(&there.sends(Method::Ack, &ok)), "ACK>bob");
     let bye = there.bobs(Method::Bye, 9, &invite);
     let sent = there.by_bob(bye);
     assert_eq!(told(&sent), "200/BYE>bob BYE>alice");
@@ -65,8 +60,7 @@ fn deadlines_that_passed_fire_once_and_spread() {
 #[test]
 fn what_was_not_answered_is_forgotten() {
     let mut world = World::new();
-    let invite = world.invite();
-    let _ = world.request(invite);
+    let _ = world.calls();
     let mut there = moved(&world, secs(1));
     assert_eq!(told(&there.input(Input::Activate)), "");
     assert!(there.call.is_over());

@@ -20,8 +20,7 @@ fn refreshed(alice: &str, bob: &str, update: bool) -> (World, Response, Request)
         response.headers.push(HeaderName::Allow, "INVITE, UPDATE");
     }
     let answered = responses(&world.response(response)).remove(0);
-    let ack = world.within(Method::Ack, &answered);
-    let _ = world.request(ack);
+    let _ = world.sends(Method::Ack, &answered);
     let _ = world.after(secs(40));
     (world, answered, to_bob)
 }
@@ -105,8 +104,7 @@ fn a_refresh_of_the_peer_is_relayed_and_starts_both_timers_again() {
 #[test]
 fn a_422_is_answered_with_a_longer_interval() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let mut refusal = answer(&to_bob, 422);
     refusal.headers.push(HeaderName::MinSe, "3600");
     let sent = world.response(refusal);
@@ -147,8 +145,7 @@ fn a_peer_without_update_whose_session_is_unknown_is_not_hung_up_on() {
     let mut response = ok(&to_bob);
     response.headers.set(HeaderName::ContentType, "multipart/mixed;boundary=isup");
     let answered = responses(&world.response(response)).remove(0);
-    let ack = world.within(Method::Ack, &answered);
-    let _ = world.request(ack);
+    let _ = world.sends(Method::Ack, &answered);
     for _ in 0..5 {
         let sent = world.after(secs(900));
         assert_eq!(told(&sent), "UPDATE>alice UPDATE>bob");

@@ -59,8 +59,7 @@ fn a_reinvite_moves_the_targets_and_the_session() {
     ack.headers.set(HeaderName::Contact, "<sip:bob@192.0.2.2:5062>");
     let sent = world.by_bob(ack);
     assert_eq!(requests(&sent)[0].uri.to_string(), "sip:alice@192.0.2.1:5070");
-    let bye = world.within(Method::Bye, &answered);
-    let sent = world.request(bye);
+    let sent = world.sends(Method::Bye, &answered);
     assert_eq!(requests(&sent)[0].uri.to_string(), "sip:bob@192.0.2.2:5062");
 }
 
@@ -68,8 +67,7 @@ fn a_reinvite_moves_the_targets_and_the_session() {
 fn a_bye_during_a_reinvite_ends_it_too() {
     let mut world = World::new();
     let (answered, invite) = world.answered();
-    let reinvite = world.within(Method::Invite, &answered);
-    let to_bob = requests(&world.request(reinvite)).remove(0);
+    let to_bob = requests(&world.sends(Method::Invite, &answered)).remove(0);
     let bye = world.bobs(Method::Bye, 4, &invite);
     let sent = world.by_bob(bye);
     assert_eq!(told(&sent), "200/BYE>bob 487/INVITE>alice BYE>alice");
@@ -79,25 +77,20 @@ fn a_bye_during_a_reinvite_ends_it_too() {
 #[test]
 fn a_bye_before_the_ack_waits_for_it() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let answered = responses(&world.response(ok(&to_bob))).remove(0);
     let bye = world.bobs(Method::Bye, 1, &to_bob);
     assert_eq!(told(&world.by_bob(bye)), "200/BYE>bob ACK>bob");
-    let ack = world.within(Method::Ack, &answered);
-    assert_eq!(told(&world.request(ack)), "BYE>alice");
-    let bye = world.within(Method::Bye, &answered);
-    assert_eq!(told(&world.request(bye)), "481/BYE>alice");
+    assert_eq!(told(&world.sends(Method::Ack, &answered)), "BYE>alice");
+    assert_eq!(told(&world.sends(Method::Bye, &answered)), "481/BYE>alice");
 }
 
 #[test]
 fn a_caller_that_hangs_up_without_an_ack_is_let_go() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let answered = responses(&world.response(ok(&to_bob))).remove(0);
-    let bye = world.within(Method::Bye, &answered);
-    assert_eq!(told(&world.request(bye)), "200/BYE>alice ACK>bob BYE>bob");
+    assert_eq!(told(&world.sends(Method::Bye, &answered)), "200/BYE>alice ACK>bob BYE>bob");
     let sent = world.after(secs(40));
     assert!(responses(&sent).is_empty(), "the 2xx is not repeated to who has left");
 }
@@ -125,10 +118,7 @@ impl Application for SlowToBob {
     }
 
     fn on_timer(&self, cx: &mut Cx<'_>, _name: &str) {
-        cx.decide(Decision::BackToBack(
-            OutboundLeg::new("sip:bob@192.0.2.2".parse().expect("a URI"))
-                .via(NextHop::Addr(BOB.parse().expect("an address"))),
-        ));
+        cx.decide(call_bob());
     }
 }
 

@@ -39,9 +39,7 @@ fn a_bye_without_an_answer_is_repeated() {
 #[test]
 fn a_call_in_set_up_gets_500_and_cancel() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
-    let _ = world.response(answer(&to_bob, 180));
+    let to_bob = world.ringing();
     assert_eq!(told(&torn(&mut world)), "500/INVITE>alice CANCEL>bob");
     assert_eq!(told(&world.response(answer(&to_bob, 487))), "ACK>bob");
     assert!(world.call.hints().is_empty());
@@ -52,9 +50,7 @@ fn a_call_in_set_up_gets_500_and_cancel() {
 #[test]
 fn an_answer_that_crosses_the_end_gets_ack_and_bye() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
-    let _ = world.response(answer(&to_bob, 180));
+    let to_bob = world.ringing();
     let _ = torn(&mut world);
     assert_eq!(told(&world.response(ok(&to_bob))), "ACK>bob BYE>bob");
 }
@@ -62,13 +58,11 @@ fn an_answer_that_crosses_the_end_gets_ack_and_bye() {
 #[test]
 fn a_leg_without_its_ack_waits_for_it_with_its_bye() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let ok = responses(&world.response(ok(&to_bob))).remove(0);
     let sent = told(&torn(&mut world));
     assert!(!sent.contains("BYE>alice"), "{sent}");
-    let ack = world.within(Method::Ack, &ok);
-    let sent = told(&world.request(ack));
+    let sent = told(&world.sends(Method::Ack, &ok));
     assert!(sent.contains("BYE>alice"), "{sent}");
     assert!(world.call.hints().is_empty());
 }
@@ -78,6 +72,5 @@ fn requests_that_come_later_find_no_dialog() {
     let mut world = World::new();
     let (ok, _) = world.answered();
     let _ = torn(&mut world);
-    let info = world.within(Method::Info, &ok);
-    assert_eq!(told(&world.request(info)), "481/INFO>alice");
+    assert_eq!(told(&world.sends(Method::Info, &ok)), "481/INFO>alice");
 }

@@ -9,8 +9,7 @@ use crate::Veto;
 
 /// A request of alice's within the dialog, passed on and answered.
 fn exchange(world: &mut World, method: Method, answered: &Response) -> Changed {
-    let request = world.within(method, answered);
-    let to_bob = requests(&world.request(request)).remove(0);
+    let to_bob = requests(&world.sends(method, answered)).remove(0);
     let changed = world.changed;
     assert_eq!(world.call.veto(), Some(Veto::Transaction));
     assert_eq!(world.response(answer(&to_bob, 200)).len(), 1);
@@ -20,15 +19,13 @@ fn exchange(world: &mut World, method: Method, answered: &Response) -> Changed {
 #[test]
 fn a_call_names_what_it_waits_for() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     assert_eq!(world.call.veto(), Some(Veto::SetUp));
     let _ = world.response(answer(&to_bob, 180));
     assert_eq!(world.call.veto(), Some(Veto::SetUp));
     let answered = responses(&world.response(ok(&to_bob))).remove(0);
     assert_eq!(world.call.veto(), Some(Veto::NoAck));
-    let ack = world.within(Method::Ack, &answered);
-    let _ = world.request(ack);
+    let _ = world.sends(Method::Ack, &answered);
     assert_eq!(world.call.veto(), None);
 
     let mut again = world.within(Method::Invite, &answered);
@@ -42,16 +39,14 @@ fn a_call_names_what_it_waits_for() {
         .set(HeaderName::To, to_bob.headers.get(&HeaderName::To).expect("a To").clone());
     let _ = world.response(accepted);
     assert_eq!(world.call.veto(), Some(Veto::NoAck));
-    let ack = world.within(Method::Ack, &answered);
-    let _ = world.request(ack);
+    let _ = world.sends(Method::Ack, &answered);
     assert_eq!(world.call.veto(), None);
 }
 
 #[test]
 fn a_leg_whose_bye_waits_is_named() {
     let mut world = World::new();
-    let invite = world.invite();
-    let to_bob = requests(&world.request(invite)).remove(0);
+    let to_bob = world.calls();
     let _ = world.response(ok(&to_bob));
     let bye = world.bobs(Method::Bye, 2, &to_bob);
     let _ = world.by_bob(bye);

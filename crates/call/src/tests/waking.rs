@@ -16,10 +16,7 @@ impl Application for Waker {
     }
 
     fn on_initial_request(&self, _cx: &mut Cx<'_>, _request: &Request) -> Decision {
-        Decision::BackToBack(
-            OutboundLeg::new("sip:bob@192.0.2.2".parse().expect("a URI"))
-                .via(NextHop::Addr(BOB.parse().expect("an address"))),
-        )
+        call_bob()
     }
 
     fn on_request(&self, cx: &mut Cx<'_>, _request: &Request) {
@@ -64,15 +61,10 @@ fn woken(wakes: &'static str, age: Duration) -> World {
     }
     let first = world.call.crossing.application_mut(0);
     first.attributes.insert("wakes".into(), wakes.into());
-    let info = world.within(Method::Info, &ok);
-    let to_bob = requests(&world.request(info)).remove(0);
+    let to_bob = requests(&world.sends(Method::Info, &ok)).remove(0);
     let _ = world.response(answer(&to_bob, 200));
-    let encoded = world.call.encode(world.now, &[]);
-    world.now = Instant(7_000_000_000_000);
-    let (schema, local) = (encoded.schema, Bytes::new());
-    world.call = Call::decode(key(), schema, &encoded.crossing, &local, age, world.now)
-        .expect("it crossed whole")
-        .0;
+    let now = Instant(7_000_000_000_000);
+    (world.call, world.now) = (world.crossed(age, now), now);
     world.setting.here = SiteId(2);
     world
 }

@@ -154,8 +154,7 @@ fn d42_steps_keep_what_a_newer_version_added() {
     let encoded = world.call.encode(world.now, &[]);
     let crossing = grown(&encoded.crossing, &CROSSING);
     world.call = decode(&crossing, &grown(&encoded.local, &LOCAL), world.now);
-    let info = world.within(Method::Info, &at_alice);
-    let to_bob = requests(&world.request(info)).remove(0);
+    let to_bob = requests(&world.sends(Method::Info, &at_alice)).remove(0);
     let sent = world.response(answer(&to_bob, 200));
     assert_eq!(told(&sent), "200/INFO>alice");
     let encoded = world.call.encode(world.now, &[]);
@@ -179,11 +178,9 @@ fn d44_a_take_over_keeps_what_a_newer_version_added() {
         world.call = decode(&crossing, &Bytes::new(), world.now);
         world.setting.here = SiteId(site);
         assert_eq!(told(&world.input(Input::Activate)), "");
-        let invite = world.within(Method::Invite, &at_alice);
-        let to_bob = requests(&world.request(invite)).remove(0);
+        let to_bob = requests(&world.sends(Method::Invite, &at_alice)).remove(0);
         let ok = responses(&world.response(crate::tests::ok(&to_bob))).remove(0);
-        let ack = world.within(Method::Ack, &ok);
-        assert_eq!(told(&world.request(ack)), "ACK>bob");
+        assert_eq!(told(&world.sends(Method::Ack, &ok)), "ACK>bob");
         crossing = world.call.encode(world.now, &[]).crossing;
         assert_eq!(names(&crossing, &CROSSING), CROSSED, "at site {site}");
     }
