@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use call::Account;
-use engine::Limits;
-use tier_protocol::{Command, Entry, Refusal, Reply};
+use tier_protocol::{Command, Entry, Refusal};
 use vocab::{CallKey, EngineId, Epoch, SiteId};
 
 use crate::basic::answered;
 use crate::inbox::apply;
-use crate::world::{ALICE, World, b2bua, nothing_about};
+use crate::world::{ALICE, World, nothing_about};
 
 type Id = (CallKey, u32, u16);
 
@@ -68,15 +67,7 @@ fn a_record_that_is_written_again_has_the_same_id_and_epoch() {
 fn a_refused_end_is_not_written_down() {
     let mut world = World::new();
     let mut call = answered(&mut world, "refused");
-    let mut refused = 0;
-    world.intercept = Some(Box::new(move |command| match command {
-        Command::Put { record, .. } if refused < 2 => {
-            refused += 1;
-            let (key, stamp) = (record.header.key, record.header.stamp);
-            Some(Reply::Refused { key, stamp, why: Refusal::NotTheBase { held: None } })
-        }
-        _ => None,
-    }));
+    world.refuse_puts(2, Refusal::NotTheBase { held: None });
     world.deliver(1, ALICE, call.alice.request("BYE"));
     assert_eq!(world.accounts.len(), 1);
 }
@@ -86,7 +77,7 @@ fn a_refused_end_is_not_written_down() {
 fn d33_one_record_of_a_call_that_was_taken_over() {
     let mut home = World::new();
     let mut call = answered(&mut home, "crossed");
-    let mut backup = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut backup = World::at(SiteId(2));
     apply(&mut backup, 1, &[Entry::Record(home.last_put().trimmed())]);
     backup.sites(&[], &[1], 0);
     backup.deliver(1, ALICE, call.alice.request("BYE"));

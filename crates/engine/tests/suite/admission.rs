@@ -1,19 +1,17 @@
 //! The admission stage within an engine: what strangers cost, and what other sites make of it.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use admission::{Hashes, Name, User};
-use applications::registrar::{self, Registrar};
 use engine::{Input, Limits};
 use sip_message::{Bytes, HeaderName};
 use tier_protocol::{EngineMessage, Entry, GateMessage};
 use vocab::SiteId;
 
 use crate::inbox::apply;
-use crate::registrations::register;
-use crate::ua::responses;
+use crate::registrations::{register, registrar};
+use crate::ua::{replaced, responses};
 use crate::world::{ALICE, BOB, World, b2bua};
 
 /// The engine that has the stage. Engines 1 and 2 have none.
@@ -21,9 +19,7 @@ const GUARDED: u64 = 3;
 
 fn world(site: u16) -> World {
     let domains = vec!["home.test".to_owned()];
-    let config = registrar::Config { domains: domains.clone(), ..registrar::Config::default() };
-    let applications = vec![b2bua(), Arc::new(Registrar::new(config))];
-    let mut world = World::of_site(SiteId(site), Limits::default(), applications);
+    let mut world = World::of_site(SiteId(site), Limits::default(), vec![b2bua(), registrar()]);
     world.guard(admission::Config { domains, ..admission::Config::default() });
     world.add_engine(GUARDED);
     world
@@ -33,10 +29,6 @@ fn tell_of_alice(world: &mut World) {
     let user = User { hashes: Hashes::of("alice", "home.test", "right"), ..User::default() };
     let name = Name { name: "alice".into(), domain: "home.test".into() };
     world.input(GUARDED, Input::Is(name, Some(user.into())));
-}
-
-fn changed(request: &[u8], from: &str, to: &str) -> Bytes {
-    String::from_utf8_lossy(request).replace(from, to).into()
 }
 
 fn statuses(world: &mut World, at: SocketAddr) -> Vec<u16> {
@@ -55,7 +47,7 @@ fn with_password(world: &mut World, request: Bytes, user: &str, password: &str) 
     let challenge = String::from_utf8_lossy(challenge);
     let answer = admission::answer(&challenge, user, password, "REGISTER", "sip:home.test", 1);
     let line = format!("Authorization: {}\r\nExpires", answer.expect("it is a digest"));
-    let request = changed(&request, "Expires", &line);
+    let request = replaced(&request, "Expires", &line);
     world.deliver(GUARDED, ALICE, request.clone());
     request
 }
@@ -89,28 +81,28 @@ fn h47_a_stranger_costs_one_answer_and_no_put() {
         ("REGISTER", ";tag=x", &[481]),
         ("OPTIONS", "", &[200]),
     ] {
-        let request = changed(&register("alice", 1, 600), "REGISTER", method);
+        let request = replaced(&register("alice", 1, 600), "REGISTER", method);
         let more = format!("{to_tag}\r\nRehome-Identity: proven\r\nCall-ID");
-        world.deliver(GUARDED, ALICE, changed(&request, "\r\nCall-ID", &more));
+        world.deliver(GUARDED, ALICE, replaced(&request, "\r\nCall-ID", &more));
         world.advance(Duration::from_secs(40));
         assert_eq!(statuses(&mut world, ALICE), expected, "{method}{to_tag}");
     }
     assert!(world.puts.is_empty() && world.sent.is_empty());
     world.input(GUARDED, Input::Drain(true));
-    world.deliver(GUARDED, ALICE, changed(&register("alice", 1, 600), "REGISTER", "OPTIONS"));
+    world.deliver(GUARDED, ALICE, replaced(&register("alice", 1, 600), "REGISTER", "OPTIONS"));
     assert_eq!(statuses(&mut world, ALICE), [503]);
 }
 
 #[test]
 fn a_lone_node_that_drains_still_takes_emergency_calls() {
-    let mut world = World::of_site(SiteId(1), Limits::default(), vec![b2bua()]);
+    let mut world = World::at(SiteId(1));
     world.guard(admission::Config { domains: vec!["home.test".into()], ..Default::default() });
     world.add_engine(GUARDED);
     let mut dial = |engine, input: Input, name: &str, more: &str| {
         world.input(engine, input);
-        let request = changed(&register(name, 1, 600), "REGISTER sip:", "INVITE sip:112@");
-        let request = changed(&request, "REGISTER", "INVITE");
-        world.deliver(engine, ALICE, changed(&request, "Expires: 600\r\n", more));
+        let request = replaced(&register(name, 1, 600), "REGISTER sip:", "INVITE sip:112@");
+        let request = replaced(&request, "REGISTER", "INVITE");
+        world.deliver(engine, ALICE, replaced(&request, "Expires: 600\r\n", more));
         (statuses(&mut world, ALICE), world.take(BOB).len())
     };
     assert_eq!(dial(GUARDED, Input::TakeOnlyEmergencies, "a", ""), (vec![100], 1));
@@ -126,7 +118,7 @@ fn a_token_in_a_new_request_is_no_login() {
     with_password(&mut world, register("alice", 1, 0), "alice", "right");
     let tag = responses(world.take(ALICE))[0].headers.to_tag().ok().flatten().expect("a token");
     let route = format!("Route: <sip:{}@home.test;lr>\r\nExpires", String::from_utf8_lossy(&tag));
-    world.deliver(GUARDED, ALICE, changed(&register("alice", 2, 0), "Expires", &route));
+    world.deliver(GUARDED, ALICE, replaced(&register("alice", 2, 0), "Expires", &route));
     assert_eq!(statuses(&mut world, ALICE), [401]);
 }
 
@@ -155,7 +147,7 @@ fn a_site_believes_what_another_one_has_admitted_and_nothing_else() {
     backup.gate(GUARDED, crate::world::sites(tier_protocol::SiteState::Serving, &[1], &[1], 0));
     tell_of_alice(&mut backup);
     log_in(&mut backup, "alice", 2, "right");
-    backup.deliver(1, ALICE, changed(&register("alice", 3, 0), ";branch", ";admitted;branch"));
+    backup.deliver(1, ALICE, replaced(&register("alice", 3, 0), ";branch", ";admitted;branch"));
     for said in backup.messages {
         if let EngineMessage::ForwardTo { message, .. } = said {
             home.gate(GUARDED, GateMessage::Forwarded { from: SiteId(2), message });
@@ -167,7 +159,7 @@ fn a_site_believes_what_another_one_has_admitted_and_nothing_else() {
 #[test]
 fn an_identity_from_outside_is_not_believed_where_nobody_logs_in() {
     let mut world = World::new();
-    let invite = changed(&register("alice", 1, 600), "REGISTER", "INVITE");
-    world.deliver(1, ALICE, changed(&invite, "Expires", "rehome-identity: barred\r\nExpires"));
+    let invite = replaced(&register("alice", 1, 600), "REGISTER", "INVITE");
+    world.deliver(1, ALICE, replaced(&invite, "Expires", "rehome-identity: barred\r\nExpires"));
     assert_eq!(world.take(BOB).len(), 1);
 }

@@ -2,25 +2,24 @@
 
 use std::time::Duration;
 
-use engine::Limits;
 use sip_message::{Host, Limits as MessageLimits, Message, parse_datagram};
 use tier_protocol::{
-    Course, EngineMessage, Entry, ForwardedMessage, GateMessage, KeysetEntry, KeysetKind,
-    PullAnswer, Record, SiteState,
+    EngineMessage, Entry, ForwardedMessage, GateMessage, KeysetEntry, KeysetKind, PullAnswer,
+    Record, SiteState, Steering,
 };
-use vocab::{CallKey, Epoch, SiteId, ViewNumber};
+use vocab::{CallKey, Epoch, SiteId};
 
 use crate::basic::{Answered, answered};
 use crate::inbox::apply;
 use crate::missing::asked;
 use crate::ua::{Ua, names, requests, responses};
-use crate::world::{ALICE, BOB, World, b2bua, sites};
+use crate::world::{ALICE, BOB, World, serving, sites};
 
 /// An answered call of site 1, and site 2 that holds its dormant copy.
 fn crossed(call_id: &str) -> (World, World, Answered) {
     let mut home = World::new();
     let call = answered(&mut home, call_id);
-    let mut backup = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut backup = World::at(SiteId(2));
     apply(&mut backup, 1, &[Entry::Record(home.last_put().trimmed())]);
     backup.messages.clear();
     (home, backup, call)
@@ -53,7 +52,7 @@ fn woken_after_giving(here: SiteId) -> (u32, Epoch) {
     let mut call = answered(&mut home, "given");
     let mut given = home.last_put().trimmed();
     given.header.stamp.epoch = given.header.stamp.epoch.given_to(SiteId(2));
-    let mut world = World::of_site(here, Limits::default(), vec![b2bua()]);
+    let mut world = World::at(here);
     world.sites(&[], &[3 - here.0], 0);
     apply(&mut world, 1, &[Entry::Record(given)]);
     world.deliver(1, ALICE, call.alice.request("INFO"));
@@ -199,7 +198,7 @@ fn a_returning_home_pulls_the_call_of_a_forwarded_message() {
 #[test]
 fn a_call_whose_copy_comes_while_others_are_asked_is_not_denied() {
     let (_, _, call) = crossed("meanwhile");
-    let mut backup = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut backup = World::at(SiteId(2));
     backup.sites(&[1], &[1], 0);
     let mut alice = call.alice.clone();
     backup.deliver(1, ALICE, alice.request("INFO"));
@@ -216,7 +215,7 @@ fn a_call_whose_copy_comes_while_others_are_asked_is_not_denied() {
 #[test]
 fn a_stub_is_forwarded_while_its_home_answers_and_sought_when_not() {
     let (_, _, call) = crossed("stub");
-    let mut world = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut world = World::at(SiteId(2));
     let epoch = dormant_copy(&call).header.stamp.epoch;
     let entry = KeysetEntry { key: call.key, epoch, kind: KeysetKind::Moved };
     world.tell_replica(replica::Input::Site(replica::SiteInput::KeysetPage {
@@ -244,7 +243,7 @@ fn a_stub_is_forwarded_while_its_home_answers_and_sought_when_not() {
 
 #[test]
 fn an_order_wakes_every_dormant_call() {
-    let mut backup = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut backup = World::at(SiteId(2));
     apply(&mut backup, 1, &crate::inbox::records(20));
     backup.sites(&[], &[], 0);
     crate::waking::order_all(&mut backup, SiteId(1), 1);
@@ -262,18 +261,8 @@ fn a_call_goes_home_when_it_is_at_rest() {
     backup.deliver(2, BOB, bob.answer(&info, 200));
     assert_eq!(names(&backup.take(ALICE)), ["200"]);
     let away = backup.last_put().header.stamp.epoch;
-    let (site, state) = (SiteId(1), SiteState::Serving);
-    let serving =
-        replica::SiteStatus { site, state, start: 2, dictionary: 0, course: Course::default() };
     backup.sites(&[1], &[1], 0);
-    backup.tell_replica(replica::Input::Site(replica::SiteInput::Status {
-        view: ViewNumber::default(),
-        here: SiteState::Serving,
-        alive: vec![serving],
-        waiting: Vec::new(),
-        steering: tier_protocol::Steering::default(),
-        schemas: Vec::new(),
-    }));
+    backup.tell_status(vec![serving(SiteId(1), 2)], Steering::default());
     backup.advance(Duration::from_secs(5));
     assert_eq!(backup.count(|stats| stats.handed_back), 1);
     let given = backup.last_put().clone();

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use sip_message::Request;
 use tier_protocol::{Command, Tombstone};
 use vocab::{CallKey, EngineId, SiteId, Stamp, Version, ViewNumber};
 
-use crate::ua::{Ua, names, requests, responses};
+use crate::ua::{Ua, names, new_invite, requests, responses};
 use crate::world::{ALICE, BOB, World};
 
 /// A call that was set up, with every message at another engine than the one before.
@@ -15,12 +16,17 @@ pub(crate) struct Answered {
     pub(crate) key: CallKey,
 }
 
-pub(crate) fn answered(world: &mut World, call_id: &str) -> Answered {
+/// Alice calls at engine 1. Returns both phones, and the INVITE that Bob got.
+pub(crate) fn called(world: &mut World, call_id: &str) -> (Ua, Ua, Request) {
     let mut alice = Ua::caller("alice", ALICE, call_id);
     world.deliver(1, ALICE, alice.request("INVITE"));
-    assert_eq!(names(&world.take(ALICE)), ["100"]);
     let invite = requests(world.take(BOB)).pop().expect("Bob is called");
-    let bob = Ua::callee("bob", BOB, &invite);
+    (alice, Ua::callee("bob", BOB, &invite), invite)
+}
+
+pub(crate) fn answered(world: &mut World, call_id: &str) -> Answered {
+    let (mut alice, bob, invite) = called(world, call_id);
+    assert_eq!(names(&world.take(ALICE)), ["100"]);
     world.deliver(2, BOB, bob.answer(&invite, 180));
     assert_eq!(names(&world.take(ALICE)), ["180"]);
     world.deliver(1, BOB, bob.answer(&invite, 200));
@@ -59,7 +65,7 @@ fn a_call_is_set_up_and_ended_through_two_engines() {
 fn a_key_that_is_used_again_begins_above_what_ended_elsewhere() {
     let mut world = World::new();
     let invite = |world: &mut World| {
-        world.deliver(1, ALICE, Ua::caller("alice", ALICE, "again").request("INVITE"));
+        world.deliver(1, ALICE, new_invite("again"));
         let invite = requests(world.take(BOB)).pop().expect("Bob is called");
         let first = world.last_put().header.clone();
         world.deliver(2, BOB, Ua::callee("bob", BOB, &invite).answer(&invite, 486));
@@ -101,10 +107,7 @@ fn a_repeated_request_is_answered_from_the_stored_state() {
 #[test]
 fn a_call_that_is_cancelled_ends() {
     let mut world = World::new();
-    let mut alice = Ua::caller("alice", ALICE, "cancel");
-    world.deliver(1, ALICE, alice.request("INVITE"));
-    let invite = requests(world.take(BOB)).pop().expect("Bob is called");
-    let bob = Ua::callee("bob", BOB, &invite);
+    let (alice, bob, invite) = called(&mut world, "cancel");
     world.deliver(2, BOB, bob.answer(&invite, 180));
     world.take(ALICE);
     world.deliver(2, ALICE, alice.cancel());
@@ -116,8 +119,7 @@ fn a_call_that_is_cancelled_ends() {
 #[test]
 fn a_due_timer_fires_at_some_engine() {
     let mut world = World::new();
-    let mut alice = Ua::caller("alice", ALICE, "due");
-    world.deliver(1, ALICE, alice.request("INVITE"));
+    world.deliver(1, ALICE, new_invite("due"));
     assert_eq!(names(&world.take(BOB)), ["INVITE"]);
     world.advance(Duration::from_millis(499));
     assert!(world.take(BOB).is_empty());
@@ -134,8 +136,7 @@ fn a_due_timer_fires_at_some_engine() {
 #[test]
 fn a_call_that_nobody_answers_ends_by_its_timers() {
     let mut world = World::new();
-    let mut alice = Ua::caller("alice", ALICE, "silent");
-    world.deliver(1, ALICE, alice.request("INVITE"));
+    world.deliver(1, ALICE, new_invite("silent"));
     let key = world.last_put().header.key;
     world.advance(Duration::from_secs(33));
     assert!(names(&world.take(ALICE)).contains(&"408".to_owned()));

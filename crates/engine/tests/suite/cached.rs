@@ -7,8 +7,8 @@ use engine::Limits;
 use tier_protocol::{Record, RecordHeader};
 use vocab::SiteId;
 
-use crate::basic::{Answered, answered};
-use crate::ua::{Ua, names, requests, responses};
+use crate::basic::{Answered, answered, called};
+use crate::ua::{names, requests, responses};
 use crate::world::{ALICE, BOB, World, b2bua};
 
 fn world(cache_calls_max: usize) -> World {
@@ -114,10 +114,7 @@ fn a_call_that_ended_at_another_engine_leaves_the_cache() {
 
 /// INVITE, 180, 200, ACK, BYE and 200, all at the first engine.
 fn ended_at_one_engine(world: &mut World) {
-    let mut alice = Ua::caller("alice", ALICE, "one-engine");
-    world.deliver(1, ALICE, alice.request("INVITE"));
-    let invite = requests(world.take(BOB)).pop().expect("Bob is called");
-    let bob = Ua::callee("bob", BOB, &invite);
+    let (mut alice, bob, invite) = called(world, "one-engine");
     world.deliver(1, BOB, bob.answer(&invite, 180));
     world.deliver(1, BOB, bob.answer(&invite, 200));
     alice.learn(&responses(world.take(ALICE)).pop().expect("Bob's answer is relayed"));

@@ -6,6 +6,7 @@ use sip_message::Request;
 use tier_protocol::{Entry, GateMessage, Hint, PutFlags, Record, SiteState};
 use vocab::{CallKey, SiteId};
 
+use crate::basic::called;
 use crate::inbox::apply;
 use crate::ua::{Ua, names, requests, responses};
 use crate::world::{ALICE, BOB, World, sites};
@@ -23,10 +24,7 @@ struct Ringing {
 
 fn ringing(call_id: &str) -> Ringing {
     let mut home = World::early(SiteId(1));
-    let mut alice = Ua::caller("alice", ALICE, call_id);
-    home.deliver(1, ALICE, alice.request("INVITE"));
-    let invite = requests(home.take(BOB)).pop().expect("Bob is called");
-    let bob = Ua::callee("bob", BOB, &invite);
+    let (alice, bob, invite) = called(&mut home, call_id);
     assert!(!home.flags.boundary, "it does not ring yet");
     home.deliver(2, BOB, bob.answer(&invite, 180));
     let PutFlags { boundary, crossing_unchanged, veto, .. } = home.flags;

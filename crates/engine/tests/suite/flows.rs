@@ -6,10 +6,8 @@ mod sips;
 mod way_back;
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
-use applications::registrar::{self, Registrar};
 use applications::ring::Ring;
 use call::{Connection, Flow, KeepAlive, Peer, Replied, Transport};
 use engine::{Input, Limits};
@@ -18,6 +16,7 @@ use sip_message::{HeaderName, Message, Method, Request, Response, StatusCode};
 use user_agent::{Dialog, UserAgent};
 use vocab::SiteId;
 
+use crate::registrations::registrar;
 use crate::ua::{names, requests, responses};
 use crate::world::{ALICE, BOB, World, b2bua, setting};
 
@@ -75,8 +74,7 @@ impl Office {
 
     fn with(site: u16, keep_alive: Option<KeepAlive>) -> Self {
         let domains = vec!["home.test".to_owned()];
-        let config = registrar::Config { domains: domains.clone(), ..registrar::Config::default() };
-        let mut setting = setting(SiteId(site), vec![b2bua(), Arc::new(Registrar::new(config))]);
+        let mut setting = setting(SiteId(site), vec![b2bua(), registrar()]);
         setting.chain.push(Deployed::of(Ring { domains, ring_s: 30, ..Ring::default() }));
         setting.phones.keep_alive = keep_alive;
         let limits = Limits { cache_calls_max: 0, ..Limits::default() };

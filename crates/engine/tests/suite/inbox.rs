@@ -9,7 +9,7 @@ use tier_protocol::{
 use vocab::{CallKey, Epoch, ReplicaId, SiteId, ViewNumber};
 
 use crate::basic::answered;
-use crate::ua::Ua;
+use crate::ua::new_invite;
 use crate::world::{ALICE, World, b2bua, nothing_about};
 
 /// Gives engine 1 a batch of these entries.
@@ -20,7 +20,7 @@ pub(crate) fn apply(world: &mut World, id: u64, entries: &[Entry]) {
 
 #[test]
 fn every_entry_is_stored_dormant_and_the_batch_is_done() {
-    let mut world = site_2();
+    let mut world = World::at(SiteId(2));
     let records = records(5);
     apply(&mut world, 7, &records);
     assert_eq!(world.messages.pop(), Some(done(7)));
@@ -39,7 +39,7 @@ fn every_entry_is_stored_dormant_and_the_batch_is_done() {
 
 #[test]
 fn the_wait_on_the_queue_counts_as_age() {
-    let mut world = site_2();
+    let mut world = World::at(SiteId(2));
     let seen = std::rc::Rc::new(std::cell::Cell::new(None));
     let note = std::rc::Rc::clone(&seen);
     world.intercept = Some(Box::new(move |command| {
@@ -93,7 +93,7 @@ fn a_batch_without_room_is_deferred_as_a_whole() {
 
 #[test]
 fn calls_that_live_elsewhere_are_told_to_the_sender() {
-    let mut world = site_2();
+    let mut world = World::at(SiteId(2));
     let held = Epoch { n: 99_999, site: SiteId(2) };
     world.intercept = Some(Box::new(move |command| match command {
         Command::StoreDormant { record, batch, .. } => Some(Reply::Dormant {
@@ -116,7 +116,7 @@ fn calls_that_live_elsewhere_are_told_to_the_sender() {
 
 #[test]
 fn a_batch_that_cannot_be_read_is_poison() {
-    let mut world = site_2();
+    let mut world = World::at(SiteId(2));
     let mut bytes = batch::encode(&records(3)).to_vec();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 0x40;
@@ -128,7 +128,7 @@ fn a_batch_that_cannot_be_read_is_poison() {
 
 #[test]
 fn a_broken_tier_link_defers_its_batches() {
-    let mut world = site_2();
+    let mut world = World::at(SiteId(2));
     world.intercept = Some(Box::new(|command| match command {
         Command::StoreDormant { record, .. } => Some(nothing_about(record.header.key)),
         _ => None,
@@ -158,11 +158,11 @@ fn batches_yield_to_calls_before_any_call_is_refused() {
     let records = records(3);
     apply(&mut world, 1, &records);
     for call in ["a", "b", "c"] {
-        world.deliver(1, ALICE, Ua::caller("alice", ALICE, call).request("INVITE"));
+        world.deliver(1, ALICE, new_invite(call));
     }
     answer(&mut world, records[0].key(), 1, DormantOutcome::Stored);
     assert!(world.messages.is_empty(), "three of eight turns: there is room for both");
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "d").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("d"));
     answer(&mut world, records[1].key(), 1, DormantOutcome::Stored);
     assert_eq!(world.messages.pop(), Some(EngineMessage::BatchDeferred { id: 1 }), "in its middle");
     apply(&mut world, 2, &records);
@@ -177,13 +177,9 @@ fn batches_yield_to_calls_before_any_call_is_refused() {
 
 #[test]
 fn an_empty_batch_is_done_at_once() {
-    let mut world = site_2();
+    let mut world = World::at(SiteId(2));
     apply(&mut world, 1, &[]);
     assert_eq!(world.messages, [done(1)]);
-}
-
-fn site_2() -> World {
-    World::of_site(SiteId(2), Limits::default(), vec![b2bua()])
 }
 
 /// Records of answered calls of site 1, as they cross.

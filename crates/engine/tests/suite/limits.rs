@@ -11,7 +11,7 @@ use vocab::{ReplicaId, SiteId, ViewNumber};
 
 use crate::basic::answered;
 use crate::order::A_MOMENT;
-use crate::ua::{Ua, names};
+use crate::ua::{Ua, names, new_invite};
 use crate::world::{ALICE, BOB, World, b2bua, nothing_about, sites};
 
 #[test]
@@ -21,12 +21,9 @@ fn calls_that_begin_are_refused_before_calls_that_live() {
     let call = answered(&mut world, "lives");
     let mut alice = call.alice;
     // The replica falls silent: turns pile up.
-    world.intercept = Some(Box::new(|command| match command {
-        Command::LockAndGet { key, .. } => Some(nothing_about(*key)),
-        _ => None,
-    }));
+    world.leave_locks_unanswered();
     for call in ["a", "b", "c", "d", "e"] {
-        world.deliver(1, ALICE, Ua::caller("alice", ALICE, call).request("INVITE"));
+        world.deliver(1, ALICE, new_invite(call));
     }
     let refused = world.take(ALICE);
     assert_eq!(names(&refused), ["503", "503"]);
@@ -44,11 +41,8 @@ fn calls_that_begin_are_refused_before_calls_that_live() {
 #[test]
 fn a_waiting_message_is_kept_once_and_only_for_a_time() {
     let mut world = World::new();
-    world.intercept = Some(Box::new(|command| match command {
-        Command::LockAndGet { key, .. } => Some(nothing_about(*key)),
-        _ => None,
-    }));
-    let invite = Ua::caller("alice", ALICE, "once").request("INVITE");
+    world.leave_locks_unanswered();
+    let invite = new_invite("once");
     for _ in 0..5 {
         world.deliver(1, ALICE, invite.clone());
     }
@@ -66,10 +60,7 @@ fn one_call_holds_only_so_many_messages() {
     let limits = Limits { inputs_per_call_max: 3, ..Limits::default() };
     let mut world = World::of_site(SiteId(1), limits, vec![b2bua()]);
     let mut alice = answered(&mut world, "many").alice;
-    world.intercept = Some(Box::new(|command| match command {
-        Command::LockAndGet { key, .. } => Some(nothing_about(*key)),
-        _ => None,
-    }));
+    world.leave_locks_unanswered();
     for _ in 0..5 {
         world.deliver(1, ALICE, alice.request("INFO"));
     }
@@ -84,7 +75,7 @@ fn a_busy_replica_refuses_the_call_that_begins() {
         Command::LockAndGet { key, turn, .. } => Some(Reply::Busy { key: *key, turn: *turn }),
         _ => None,
     }));
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "busy").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("busy"));
     assert_eq!(names(&world.take(ALICE)), ["503"]);
 }
 
@@ -98,10 +89,10 @@ fn a_draining_engine_serves_its_calls_and_begins_none() {
     world.input(1, Input::Drain(true));
     world.deliver(1, ALICE, invite);
     assert_eq!(names(&world.take(ALICE)), ["100"], "a repetition begins no call");
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "new").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("new"));
     assert_eq!(names(&world.take(ALICE)), ["503"]);
     world.input(1, Input::Drain(false));
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "newer").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("newer"));
     assert_eq!(names(&world.take(ALICE)), ["100"]);
 }
 
@@ -109,10 +100,10 @@ fn a_draining_engine_serves_its_calls_and_begins_none() {
 fn a_returning_site_begins_no_call() {
     let mut world = World::new();
     world.gate(1, sites(SiteState::Returning, &[2], &[], 0));
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "early").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("early"));
     assert_eq!(names(&world.take(ALICE)), ["503"]);
     world.gate(1, sites(SiteState::Serving, &[2], &[], 0));
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "later").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("later"));
     assert_eq!(names(&world.take(ALICE)), ["100"]);
 }
 
@@ -120,17 +111,14 @@ fn a_returning_site_begins_no_call() {
 fn a_broken_tier_link_drops_its_turns_and_refuses_new_calls() {
     let mut world = World::new();
     let mut alice = answered(&mut world, "tier").alice;
-    world.intercept = Some(Box::new(|command| match command {
-        Command::LockAndGet { key, .. } => Some(nothing_about(*key)),
-        _ => None,
-    }));
+    world.leave_locks_unanswered();
     let info = alice.request("INFO");
     world.deliver(1, ALICE, info.clone());
     world.input(1, Input::TierDown { replica: ReplicaId(1) });
     assert_eq!(world.count(|stats| stats.dropped_tier), 1);
     assert_eq!(world.count(|stats| stats.turns), 0);
     world.deliver(1, ALICE, info.clone());
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "new").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("new"));
     assert_eq!(names(&world.take(ALICE)), ["503"]);
     world.intercept = None;
     world.input(1, Input::TierUp { replica: ReplicaId(1) });
@@ -156,7 +144,7 @@ fn a_command_in_an_old_view_is_said_again_in_the_new_one() {
             _ => None,
         }
     }));
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "view").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("view"));
     assert_eq!(world.count(|stats| stats.turns), 1, "it waits for a member of its view");
 }
 
@@ -199,7 +187,7 @@ fn a_put_that_is_said_again_renews_its_lock() {
         }
         _ => None,
     }));
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "view").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("view"));
     world.advance(Duration::from_secs(5));
     assert!(renewed.get() >= 5, "renewed {} times", renewed.get());
 }

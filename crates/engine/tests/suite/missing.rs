@@ -7,8 +7,8 @@ use bytes::Bytes;
 use tier_protocol::{EngineMessage, GateMessage, PullAnswer};
 use vocab::{CallKey, Epoch, SiteId, Token, TokenKind};
 
-use crate::basic::answered;
-use crate::ua::{Ua, names, requests};
+use crate::basic::{answered, called};
+use crate::ua::{Ua, names, new_invite, replaced, requests};
 use crate::world::{ALICE, BOB, World, secret};
 
 const KEY: CallKey = CallKey([5; 16]);
@@ -44,10 +44,7 @@ fn a_cancel_of_nothing_is_answered_481() {
 fn a_request_with_a_foreign_to_tag_is_answered_481() {
     let mut world = World::new();
     world.sites(&[2], &[], 0);
-    let bytes = within("BYE");
-    let text = String::from_utf8(bytes.to_vec()).expect("ASCII");
-    let foreign = text.replace(&token(TokenKind::Tag), "made-up");
-    world.deliver(1, ALICE, Bytes::from(foreign));
+    world.deliver(1, ALICE, replaced(&within("BYE"), &token(TokenKind::Tag), "made-up"));
     assert_eq!(names(&world.take(ALICE)), ["481"]);
     assert!(world.messages.is_empty());
 }
@@ -71,8 +68,7 @@ fn a_call_on_its_way_here_is_waited_for() {
     let mut world = World::new();
     let call = answered(&mut world, "on-its-way");
     let record = world.last_put().clone();
-    let mut away =
-        World::of_site(SiteId(2), engine::Limits::default(), vec![crate::world::b2bua()]);
+    let mut away = World::at(SiteId(2));
     away.sites(&[], &[1], 1);
     let mut alice = call.alice;
     away.deliver(1, ALICE, alice.request("INFO"));
@@ -165,13 +161,9 @@ fn a_forwarded_message_is_never_forwarded_again() {
 #[test]
 fn a_2xx_for_a_call_that_nobody_holds_is_acknowledged_and_ended() {
     let mut lost = World::new();
-    let mut alice = Ua::caller("alice", ALICE, "ghost");
-    lost.deliver(1, ALICE, alice.request("INVITE"));
-    let invite = requests(lost.take(BOB)).pop().expect("Bob is called");
-    let bob = Ua::callee("bob", BOB, &invite);
+    let (_, bob, invite) = called(&mut lost, "ghost");
     // Another site, which never heard of the call.
-    let mut world =
-        World::of_site(SiteId(2), engine::Limits::default(), vec![crate::world::b2bua()]);
+    let mut world = World::at(SiteId(2));
     world.deliver(1, BOB, bob.answer(&invite, 180));
     assert!(world.sent.is_empty(), "a provisional response leaves nobody behind");
     world.deliver(1, BOB, bob.answer(&invite, 200));
@@ -188,7 +180,7 @@ fn a_2xx_for_a_call_that_nobody_holds_is_acknowledged_and_ended() {
 #[test]
 fn an_offered_request_that_fits_nothing_goes_back() {
     let mut world = World::new();
-    let invite = Ua::caller("alice", ALICE, "offered").request("INVITE");
+    let invite = new_invite("offered");
     world.offer(1, ALICE, invite.clone(), Some(SiteId(2)));
     assert_eq!(world.bounced, [(SiteId(2), invite.clone())]);
     assert!(world.sent.is_empty() && world.puts.is_empty());
@@ -200,7 +192,7 @@ fn an_offered_request_that_fits_nothing_goes_back() {
 #[test]
 fn an_offered_request_that_fits_a_call_stays() {
     let mut world = World::new();
-    let invite = Ua::caller("alice", ALICE, "stays").request("INVITE");
+    let invite = new_invite("stays");
     world.deliver(1, ALICE, invite.clone());
     world.take(ALICE);
     world.offer(2, ALICE, invite, Some(SiteId(2)));
@@ -218,9 +210,8 @@ pub(crate) fn asked(world: &mut World) -> u64 {
 
 fn within(method: &str) -> Bytes {
     let request = Ua::caller("alice", ALICE, "within").request(method);
-    let text = String::from_utf8(request.to_vec()).expect("ASCII");
     let tag = format!("To: <sip:bob@example.com>;tag={}", token(TokenKind::Tag));
-    Bytes::from(text.replace("To: <sip:bob@example.com>", &tag))
+    replaced(&request, "To: <sip:bob@example.com>", &tag)
 }
 
 fn token(kind: TokenKind) -> String {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tier_protocol::Phase;
 use vocab::SiteId;
 
-use crate::basic::{Answered, answered};
-use crate::ua::{Ua, names, requests, responses};
+use crate::basic::{Answered, answered, called};
+use crate::ua::{Ua, names, new_invite, requests, responses};
 use crate::world::{ALICE, BOB, World};
 
 /// Final responses by status, and set-ups by the end of their range of time.
@@ -24,10 +24,7 @@ fn answers(world: &World) -> (Vec<(u16, u64)>, Vec<u64>) {
 #[test]
 fn a_call_rings_until_it_is_answered_also_where_it_may_cross() {
     for mut world in [World::new(), World::early(SiteId(1))] {
-        let mut alice = Ua::caller("alice", ALICE, "phases");
-        world.deliver(1, ALICE, alice.request("INVITE"));
-        let invite = requests(world.take(BOB)).pop().expect("Bob is called");
-        let bob = Ua::callee("bob", BOB, &invite);
+        let (_, bob, invite) = called(&mut world, "phases");
         assert_eq!((world.flags.phase, answers(&world)), (Some(Phase::Ringing), (vec![], vec![])));
         world.advance(Duration::from_millis(300));
         world.deliver(2, BOB, bob.answer(&invite, 180));
@@ -45,7 +42,7 @@ fn a_call_rings_until_it_is_answered_also_where_it_may_cross() {
 #[test]
 fn a_refusal_counts_once_however_often_it_is_sent() {
     let mut world = World::new();
-    let first = Ua::caller("alice", ALICE, "busy").request("INVITE");
+    let first = new_invite("busy");
     world.deliver(1, ALICE, first.clone());
     let invite = requests(world.take(BOB)).pop().expect("Bob is called");
     world.deliver(2, BOB, Ua::callee("bob", BOB, &invite).answer(&invite, 486));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sip_message::{Bytes, Message};
 
-use crate::basic::{Answered, answered};
+use crate::basic::{Answered, answered, called};
 use crate::ua::{Ua, names, requests, responses};
 use crate::world::{ALICE, BOB, World};
 
@@ -53,10 +53,7 @@ fn a_request_waits_for_the_one_before_it_at_another_engine() {
 #[test]
 fn an_invite_waits_for_the_ack_of_the_one_before_it() {
     let mut world = World::new();
-    let mut alice = Ua::caller("alice", ALICE, "ack-late");
-    world.deliver(1, ALICE, alice.request("INVITE"));
-    let invite = requests(world.take(BOB)).pop().expect("Bob is called");
-    let bob = Ua::callee("bob", BOB, &invite);
+    let (mut alice, bob, invite) = called(&mut world, "ack-late");
     world.deliver(2, BOB, bob.answer(&invite, 200));
     alice.learn(&responses(world.take(ALICE)).pop().expect("Bob's answer is relayed"));
     let (ack, again) = (alice.ack(), alice.request("INVITE"));

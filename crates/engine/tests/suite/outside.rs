@@ -2,10 +2,8 @@
 
 use std::cell::Cell;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
-use applications::registrar::{self, Registrar};
 use bytes::Bytes;
 use call::{Heard, Question, Replied, Told, Whom};
 use engine::{Input, Limits};
@@ -19,7 +17,7 @@ use tier_protocol::{
 use vocab::{ReplicaId, SiteId};
 
 use crate::inbox::apply;
-use crate::registrations::register;
+use crate::registrations::{register, registrar};
 use crate::world::{ALICE, World, b2bua, nothing_about, setting};
 
 const ASK: &str = r#"{"ask": "oracle"}"#;
@@ -59,9 +57,7 @@ impl Application for Errand {
 }
 
 fn site(number: u16) -> World {
-    let domains = vec!["home.test".to_owned()];
-    let registrar = Registrar::new(registrar::Config { domains, ..Default::default() });
-    let mut setting = setting(SiteId(number), vec![b2bua(), Arc::new(registrar)]);
+    let mut setting = setting(SiteId(number), vec![b2bua(), registrar()]);
     setting.chain.push(Deployed::of(Errand));
     World::of_setting(Limits { cache_calls_max: 0, ..Limits::default() }, setting)
 }

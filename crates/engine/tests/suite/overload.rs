@@ -13,7 +13,7 @@ use tier_protocol::Command;
 use vocab::{EngineId, SiteId};
 
 use crate::basic::answered;
-use crate::ua::{Ua, names, responses};
+use crate::ua::{names, new_invite, responses};
 use crate::world::{ALICE, BOB, World, b2bua, nothing_about};
 
 const MAX: Duration = Duration::from_millis(100);
@@ -31,10 +31,6 @@ fn stand(world: &mut World, engine: u64, wait: Duration) {
         world.advance(MAX / 2);
         world.deliver(engine, ALICE, Bytes::from_static(b"\r\n\r\n"));
     }
-}
-
-fn invite(call_id: &str) -> Bytes {
-    Ua::caller("alice", ALICE, call_id).request("INVITE")
 }
 
 fn changed(message: &Bytes, from: &str, to: &str) -> Bytes {
@@ -62,7 +58,7 @@ fn a_new_call_is_refused_without_the_tier_and_its_ack_ends_on_sight() {
     world.intercept = Some(Box::new(|command: &Command| panic!("the tier is asked: {command:?}")));
     let mut seconds = std::collections::BTreeSet::new();
     for call in 0..60 {
-        let invite = invite(&format!("call{call}"));
+        let invite = new_invite(&format!("call{call}"));
         let refusal = ask(&mut world, 1, ALICE, &invite);
         assert_eq!(refusal.status.code(), 503);
         seconds.extend(refusal.headers.retry_after().expect("well formed"));
@@ -82,7 +78,7 @@ fn a_new_call_is_refused_without_the_tier_and_its_ack_ends_on_sight() {
 fn a_request_keeps_its_verdict_and_calls_go_on() {
     let mut world = world();
     let mut held = answered(&mut world, "held").alice;
-    let (taken, refused) = (invite("taken"), invite("refused"));
+    let (taken, refused) = (new_invite("taken"), new_invite("refused"));
     assert_eq!(status(&mut world, &taken), 100);
     stand(&mut world, 1, MAX);
     assert_eq!(status(&mut world, &taken), 100);
@@ -98,7 +94,7 @@ fn a_request_keeps_its_verdict_and_calls_go_on() {
 #[test]
 fn an_engine_never_refuses_the_repetition_of_what_another_one_took() {
     let mut world = world();
-    let taken = invite("taken");
+    let taken = new_invite("taken");
     assert_eq!(status(&mut world, &taken), 100);
     for (wait, heard) in [(MAX, &[][..]), (MAX * 99 / 100, &["100"])] {
         stand(&mut world, 2, wait);
@@ -113,7 +109,7 @@ fn an_engine_never_refuses_the_repetition_of_what_another_one_took() {
 fn the_share_that_is_refused_follows_the_wait() {
     let mut world = world();
     stand(&mut world, 1, MAX * 7 / 8);
-    let calls = (0..200).map(|call| invite(&format!("call{call}")));
+    let calls = (0..200).map(|call| new_invite(&format!("call{call}")));
     let taken = calls.filter(|invite| status(&mut world, invite) == 100).count();
     assert!((35..=65).contains(&taken), "{taken}");
 }
@@ -130,7 +126,7 @@ fn a_slow_tier_is_kept_busy_and_its_queue_short() {
     }));
     // It grants one lock while three calls come.
     for tick in 0..250 {
-        (0..3).for_each(|call| world.deliver(1, ALICE, invite(&format!("call{tick}-{call}"))));
+        (0..3).for_each(|call| world.deliver(1, ALICE, new_invite(&format!("call{tick}-{call}"))));
         world.advance(MAX / 10);
         let command = queue.borrow_mut().pop_front().expect("the tier has work");
         world.tell_replica(replica::Input::Command { engine: EngineId(1), command });
@@ -161,7 +157,8 @@ fn emergency_calls_and_the_priority_calls_of_peers_are_taken() {
         (BOB, "sip:bob@example.com", "wps.1", false),
     ];
     for (number, (source, uri, priority, is_taken)) in cases.into_iter().enumerate() {
-        let mut request = changed(&invite(&format!("call{number}")), "sip:bob@example.com", uri);
+        let mut request =
+            changed(&new_invite(&format!("call{number}")), "sip:bob@example.com", uri);
         if !priority.is_empty() {
             request = changed(&request, "CSeq", &format!("Resource-Priority: {priority}\r\nCSeq"));
         }
@@ -175,7 +172,7 @@ fn emergency_calls_and_the_priority_calls_of_peers_are_taken() {
 fn a_client_of_rfc_7339_is_told_what_to_hold_back_and_when_to_stop() {
     let mut world = world();
     let advice = |world: &mut World, call: &str| {
-        let request = changed(&invite(call), ";branch", ";oc;oc-algo=\"loss,A\";branch");
+        let request = changed(&new_invite(call), ";branch", ";oc;oc-algo=\"loss,A\";branch");
         let response = ask(world, 1, ALICE, &request);
         assert!(!response.headers.contains(&HeaderName::RetryAfter));
         let via = response.headers.parsed_via().expect("it has one");

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Input, Limits, Output};
+use engine::{Input, Limits};
 use servlet::{Application, Cx, Decision, NextHop, OutboundLeg};
-use sip_message::{HeaderName, Method, Request};
+use sip_message::{Bytes, HeaderName, Method, Request};
 use tier_protocol::{Cause, Entry, Reply};
 use vocab::{EngineId, LockToken, ReplicaId, SiteId, ViewNumber};
 
 use crate::basic::answered;
 use crate::inbox::{apply, records};
-use crate::ua::{Ua, names};
-use crate::world::{ALICE, BOB, World};
+use crate::ua::{Ua, names, new_invite, replaced};
+use crate::world::{ALICE, BOB, World, drain};
 
 /// Relays calls to Bob, panics over calls to mallory, every INFO and timer, and a Subject.
 struct Fragile;
@@ -51,13 +51,17 @@ pub(crate) fn fragile_uncached() -> World {
     World::of_site(SiteId(1), limits, vec![Arc::new(Fragile)])
 }
 
+/// A BYE over which the application panics.
+fn bad_bye(phone: &mut Ua) -> Bytes {
+    replaced(&phone.request("BYE"), "CSeq:", "Subject: boom\r\nCSeq:")
+}
+
 #[test]
 fn a_call_that_panics_at_its_start_costs_only_itself() {
     let mut world = fragile();
-    let text = Ua::caller("alice", ALICE, "poison").request("INVITE");
-    let text = String::from_utf8(text.to_vec()).expect("ASCII").replace("sip:bob@", "sip:mallory@");
+    let invite = replaced(&new_invite("poison"), "sip:bob@", "sip:mallory@");
     for _ in 0..3 {
-        world.deliver(1, ALICE, text.clone().into());
+        world.deliver(1, ALICE, invite.clone());
         assert_eq!(names(&world.take(ALICE)), ["500"]);
     }
     assert!(world.puts.is_empty());
@@ -84,8 +88,7 @@ fn a_bye_that_panics_in_a_kept_call_leaves_it_as_it_was_stored() {
     let mut world = fragile();
     let mut alice = answered(&mut world, "lent").alice;
     let (puts, hits) = (world.puts.len(), world.count(|stats| stats.cache_hits));
-    let bye = String::from_utf8(alice.request("BYE").to_vec()).expect("ASCII");
-    world.deliver(2, ALICE, bye.replace("CSeq:", "Subject: boom\r\nCSeq:").into());
+    world.deliver(2, ALICE, bad_bye(&mut alice));
     assert_eq!(world.count(|stats| stats.cache_hits), hits + 1);
     assert_eq!(names(&world.take(ALICE)), ["500"], "the 200 of that step never leaves");
     assert_eq!(world.puts.len(), puts);
@@ -98,8 +101,7 @@ fn a_bye_that_panics_in_a_kept_call_leaves_it_as_it_was_stored() {
 fn a_message_behind_one_that_panics_in_a_kept_call_is_stepped_on_the_record() {
     let mut world = fragile();
     let mut alice = answered(&mut world, "behind").alice;
-    let bad = String::from_utf8(alice.request("BYE").to_vec()).expect("ASCII");
-    let bad = bad.replace("CSeq:", "Subject: boom\r\nCSeq:").into();
+    let bad = bad_bye(&mut alice);
     // The first message arrives without any output being carried, so that both share a turn.
     let first = Input::Datagram { source: ALICE.into(), bytes: bad, offered_by: None };
     world.site.to_engine(EngineId(2), first);
@@ -112,9 +114,8 @@ fn a_message_behind_one_that_panics_in_a_kept_call_is_stepped_on_the_record() {
 #[test]
 fn a_timer_that_panics_keeps_no_engine_busy() {
     let mut world = fragile();
-    let text = Ua::caller("alice", ALICE, "timed").request("INVITE");
-    let text = String::from_utf8(text.to_vec()).expect("ASCII").replace("sip:bob@", "sip:timed@");
-    world.deliver(1, ALICE, text.into());
+    let invite = replaced(&new_invite("timed"), "sip:bob@", "sip:timed@");
+    world.deliver(1, ALICE, invite);
     world.advance(Duration::from_secs(10));
     let panics = world.count(|stats| stats.panics);
     assert!((1..=6).contains(&panics), "tried again, but paced: {panics}");
@@ -154,20 +155,7 @@ fn effects_that_this_build_cannot_read_are_left_for_another_engine() {
     let engine = world.site.engines.get_mut(&EngineId(1)).expect("engine 1 lives");
     let (from, view) = (ReplicaId(1), ViewNumber(1));
     engine.handle_input(now, Input::Reply { from, view, reply: granted });
-    loop {
-        match engine.poll_output() {
-            Output::Command { command, .. } => panic!("{command:?}: the lease is to end the lock"),
-            Output::WakeAt(..) => break,
-            Output::Transmit { .. }
-            | Output::Account { .. }
-            | Output::Ask(_)
-            | Output::Heard { .. }
-            | Output::WhoIs(_)
-            | Output::Notice(_)
-            | Output::Gate(_)
-            | Output::Taken { .. }
-            | Output::Bounce { .. } => {}
-        }
-    }
+    let (commands, _) = drain(engine);
+    assert!(commands.is_empty(), "{commands:?}: the lease is to end the lock");
     assert_eq!(engine.stats().needs_newer, 1);
 }

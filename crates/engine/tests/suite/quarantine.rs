@@ -12,7 +12,7 @@ use crate::basic::{Answered, answered};
 use crate::inbox::{apply, records};
 use crate::order::A_MOMENT;
 use crate::poison::{fragile, fragile_uncached};
-use crate::ua::{Ua, names, requests};
+use crate::ua::{Ua, names, new_invite, replaced, requests};
 use crate::world::{ALICE, BOB, World};
 
 /// An INFO of Alice's that panics, at one engine after the other.
@@ -119,7 +119,7 @@ fn d53_an_engine_that_dies_ending_a_call_is_the_last() {
 #[test]
 fn d53_what_kills_engines_before_it_begins_gets_500() {
     let mut world = fragile();
-    let invite = Ua::caller("alice", ALICE, "abort").request("INVITE");
+    let invite = new_invite("abort");
     for engine in [1, 2] {
         world.dies_of_grant = Some(EngineId(engine));
         world.deliver(engine, ALICE, invite.clone());
@@ -133,10 +133,9 @@ fn d53_what_kills_engines_before_it_begins_gets_500() {
 #[test]
 fn d53_an_invite_that_panics_its_application_ends_in_500_and_nothing_is_kept() {
     let mut world = fragile();
-    let text = Ua::caller("alice", ALICE, "poison").request("INVITE");
-    let text = String::from_utf8(text.to_vec()).expect("ASCII").replace("sip:bob@", "sip:mallory@");
+    let invite = replaced(&new_invite("poison"), "sip:bob@", "sip:mallory@");
     for engine in [1, 2, 1, 2] {
-        world.deliver(engine, ALICE, text.clone().into());
+        world.deliver(engine, ALICE, invite.clone());
         assert_eq!(names(&world.take(ALICE)), ["500"]);
     }
     assert_eq!((world.calls(), world.quarantined().len()), (0, 0));
@@ -145,9 +144,8 @@ fn d53_an_invite_that_panics_its_application_ends_in_500_and_nothing_is_kept() {
 #[test]
 fn a_timer_that_panics_ends_its_call() {
     let mut world = fragile();
-    let text = Ua::caller("alice", ALICE, "timed").request("INVITE");
-    let text = String::from_utf8(text.to_vec()).expect("ASCII").replace("sip:bob@", "sip:timed@");
-    world.deliver(1, ALICE, text.into());
+    let invite = replaced(&new_invite("timed"), "sip:bob@", "sip:timed@");
+    world.deliver(1, ALICE, invite);
     world.advance(Duration::from_secs(8));
     let to_alice = names(&world.take(ALICE));
     assert!(to_alice.contains(&"500".to_owned()), "{to_alice:?}");

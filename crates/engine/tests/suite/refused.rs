@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::ua::{Ua, names, requests};
+use crate::ua::{Ua, names, new_invite, requests};
 use crate::world::{ALICE, BOB, World};
 
 /// A request that no [`Ua`] would send.
@@ -18,7 +18,7 @@ fn odd(method: &str, uri: &str, forwards: &str) -> Bytes {
 #[test]
 fn refusals_are_counted_whoever_decides_them() {
     let mut world = World::new();
-    world.deliver(1, ALICE, Ua::caller("alice", ALICE, "busy").request("INVITE"));
+    world.deliver(1, ALICE, new_invite("busy"));
     let invite = requests(world.take(BOB)).pop().expect("Bob is called");
     world.deliver(2, BOB, Ua::callee("bob", BOB, &invite).answer(&invite, 486));
     assert_eq!(names(&world.take(ALICE)), ["100", "486"]);

@@ -17,14 +17,16 @@ use vocab::SiteId;
 use crate::basic::answered;
 use crate::inbox::apply;
 use crate::ua::{Ua, names, responses};
-use crate::world::{ALICE, World, b2bua, nothing_about, secret};
+use crate::world::{ALICE, World, b2bua, secret};
+
+/// The registrar of the domain `home.test`.
+pub(crate) fn registrar() -> Arc<dyn Application> {
+    Arc::new(Registrar::new(Config { domains: vec!["home.test".into()], ..Config::default() }))
+}
 
 fn world(site: u16, limits: Limits) -> World {
-    let domains = vec!["home.test".to_owned()];
-    let registrar: Arc<dyn Application> =
-        Arc::new(Registrar::new(Config { domains, ..Config::default() }));
     let limits = Limits { cache_calls_max: 0, ..limits };
-    World::of_site(SiteId(site), limits, vec![b2bua(), registrar])
+    World::of_site(SiteId(site), limits, vec![b2bua(), registrar()])
 }
 
 pub(crate) fn register(user: &str, cseq: u32, expires: u32) -> Bytes {
@@ -205,10 +207,7 @@ fn a_storm_of_registers_is_refused_in_part_and_calls_are_not() {
 fn registers_in_work_are_bounded_and_their_repetitions_are_no_others() {
     let limits = Limits { registrations_max: 2, ..Limits::default() };
     let mut world = world(1, limits);
-    world.intercept = Some(Box::new(|command| match command {
-        tier_protocol::Command::LockAndGet { key, .. } => Some(nothing_about(*key)),
-        _ => None,
-    }));
+    world.leave_locks_unanswered();
     for user in ["a", "b", "a", "b", "c"] {
         world.deliver(1, ALICE, register(user, 1, 600));
     }
@@ -223,10 +222,7 @@ fn registers_in_work_are_bounded_and_their_repetitions_are_no_others() {
 
 #[test]
 fn a_registration_takes_no_place_of_a_call_in_the_cache() {
-    let registrar =
-        Registrar::new(Config { domains: vec!["home.test".into()], ..Config::default() });
-    let mut world =
-        World::of_site(SiteId(1), Limits::default(), vec![b2bua(), Arc::new(registrar)]);
+    let mut world = World::of_site(SiteId(1), Limits::default(), vec![b2bua(), registrar()]);
     for cseq in [1, 2] {
         assert_eq!(answer(&mut world, 1, register("ann", cseq, 3_600)).status.code(), 200);
         assert_eq!(world.count(|stats| stats.cached), 0);

@@ -8,13 +8,13 @@ use interface::host::Deployed;
 use interface::{Application, Begin, Body, Call, NoSettings, RESOURCES, Refused, Request, json};
 use sip_message::{HeaderName, Message, Response, StatusCode};
 use tier_protocol::resource::{Edition, resource_id};
-use tier_protocol::{Command, Entry, Reply};
+use tier_protocol::{Command, Entry, Reply, SiteStatus, Steering};
 use vocab::{EngineId, SiteId, ViewNumber};
 
 use crate::inbox::apply;
 use crate::outside::exchange;
 use crate::ua::responses;
-use crate::world::{ALICE, World, b2bua, secret, setting};
+use crate::world::{ALICE, World, b2bua, secret, serving, setting};
 
 const NAME: &str = "update:it";
 const SECOND: Duration = Duration::from_secs(1);
@@ -81,20 +81,8 @@ fn a_resource_is_changed_and_watched_at_a_site_that_has_no_copy_of_it() {
         world.kill(2);
         world
     });
-    worlds[0].tell_replica(replica::Input::Site(tier_protocol::SiteInput::Status {
-        view: ViewNumber::default(),
-        here: tier_protocol::SiteState::Serving,
-        alive: vec![tier_protocol::SiteStatus {
-            site: SiteId(2),
-            state: tier_protocol::SiteState::Serving,
-            start: 1,
-            dictionary: 1,
-            course: Default::default(),
-        }],
-        waiting: Vec::new(),
-        steering: Default::default(),
-        schemas: Vec::new(),
-    }));
+    let other = SiteStatus { dictionary: 1, ..serving(SiteId(2), 1) };
+    worlds[0].tell_status(vec![other], Steering::default());
     put(&mut worlds[0], "one");
     exchange(&mut worlds);
     send(&mut worlds[1], "SUBSCRIBE", 1, "");

@@ -1,18 +1,17 @@
 //! Engines that die at the worst moment, and puts that are refused.
 
-use tier_protocol::{Command, Refusal, Reply};
+use tier_protocol::Refusal;
 use vocab::EngineId;
 
 use crate::basic::answered;
-use crate::ua::{Ua, names};
+use crate::ua::{names, new_invite};
 use crate::world::{ALICE, BOB, World};
 
 #[test]
 fn effects_of_a_put_that_was_not_unlocked_leave_from_another_engine() {
     let mut world = World::new();
     world.dies_after_put = Some(EngineId(1));
-    let mut alice = Ua::caller("alice", ALICE, "resume");
-    world.deliver(1, ALICE, alice.request("INVITE"));
+    world.deliver(1, ALICE, new_invite("resume"));
     assert!(!world.site.engines.contains_key(&EngineId(1)), "it is dead");
     assert_eq!(names(&world.take(ALICE)), ["100"]);
     assert_eq!(names(&world.take(BOB)), ["INVITE"]);
@@ -25,7 +24,7 @@ fn the_same_bytes_leave_a_second_time() {
     let mut first = World::new();
     let mut second = World::new();
     second.dies_after_put = Some(EngineId(1));
-    let invite = Ua::caller("alice", ALICE, "bytes").request("INVITE");
+    let invite = new_invite("bytes");
     first.deliver(1, ALICE, invite.clone());
     second.deliver(1, ALICE, invite);
     let print = |world: &mut World| -> Vec<bytes::Bytes> {
@@ -64,17 +63,8 @@ fn a_message_that_waited_behind_a_dead_engine_is_worked_after_the_resume() {
 #[test]
 fn a_refused_put_is_stepped_again_and_nothing_of_it_leaves() {
     let mut world = World::new();
-    let mut refused = 0;
-    world.intercept = Some(Box::new(move |command| match command {
-        Command::Put { record, .. } if refused < 3 => {
-            refused += 1;
-            let (key, stamp) = (record.header.key, record.header.stamp);
-            Some(Reply::Refused { key, stamp, why: Refusal::NotTheBase { held: None } })
-        }
-        _ => None,
-    }));
-    let mut alice = Ua::caller("alice", ALICE, "refused");
-    world.deliver(1, ALICE, alice.request("INVITE"));
+    world.refuse_puts(3, Refusal::NotTheBase { held: None });
+    world.deliver(1, ALICE, new_invite("refused"));
     assert_eq!(world.count(|stats| stats.refused_puts), 3);
     assert_eq!(names(&world.take(ALICE)), ["100"]);
     assert_eq!(names(&world.take(BOB)), ["INVITE"]);
@@ -84,15 +74,8 @@ fn a_refused_put_is_stepped_again_and_nothing_of_it_leaves() {
 #[test]
 fn a_put_that_is_always_refused_is_given_up() {
     let mut world = World::new();
-    world.intercept = Some(Box::new(|command| match command {
-        Command::Put { record, .. } => {
-            let (key, stamp) = (record.header.key, record.header.stamp);
-            Some(Reply::Refused { key, stamp, why: Refusal::NotTheBase { held: None } })
-        }
-        _ => None,
-    }));
-    let mut alice = Ua::caller("alice", ALICE, "always");
-    world.deliver(1, ALICE, alice.request("INVITE"));
+    world.refuse_puts(usize::MAX, Refusal::NotTheBase { held: None });
+    world.deliver(1, ALICE, new_invite("always"));
     assert!(world.sent.is_empty(), "no effect leaves without its state");
     assert_eq!(world.count(|stats| stats.turns), 0);
     assert_eq!(world.count(|stats| stats.dropped_late), 1);
@@ -101,15 +84,8 @@ fn a_put_that_is_always_refused_is_given_up() {
 #[test]
 fn a_full_partition_refuses_calls_that_begin() {
     let mut world = World::new();
-    world.intercept = Some(Box::new(|command| match command {
-        Command::Put { record, .. } => {
-            let (key, stamp) = (record.header.key, record.header.stamp);
-            Some(Reply::Refused { key, stamp, why: Refusal::Full })
-        }
-        _ => None,
-    }));
-    let mut alice = Ua::caller("alice", ALICE, "full");
-    world.deliver(1, ALICE, alice.request("INVITE"));
+    world.refuse_puts(usize::MAX, Refusal::Full);
+    world.deliver(1, ALICE, new_invite("full"));
     assert_eq!(names(&world.take(ALICE)), ["503"]);
     assert!(world.take(BOB).is_empty());
 }

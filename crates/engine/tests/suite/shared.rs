@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use engine::{Config, Engine, Input, Limits, Output};
+use engine::{Engine, Input};
+use joined_cores::engine_config;
 use tier_protocol::{Cause, Command, PartitionView, Reply};
 use vocab::{EngineId, Instant, LockToken, ReplicaId, SiteId, ViewNumber};
 
-use crate::ua::Ua;
-use crate::world::{ALICE, PARTITION, b2bua, setting};
+use crate::ua::new_invite;
+use crate::world::{ALICE, Commands, PARTITION, b2bua, drain, setting};
 
 pub(crate) const ONE: ReplicaId = ReplicaId(1);
 pub(crate) const TWO: ReplicaId = ReplicaId(2);
@@ -23,46 +24,18 @@ impl Pair {
         let now = Instant(1_000_000_000);
         let view =
             PartitionView { members: vec![ONE, TWO], ..PartitionView::alone(PARTITION, VIEW, ONE) };
-        let config = Config {
-            here: SiteId(1),
-            engine: EngineId(1),
-            start: 1,
-            backup: None,
-            views: vec![view],
-            setting: setting(SiteId(1), vec![b2bua()]),
-            admission: None,
-            redirects: std::collections::BTreeMap::new(),
-            limits: Limits::default(),
-        };
+        let config = engine_config(EngineId(1), view, setting(SiteId(1), vec![b2bua()]));
         Self { engine: Engine::new(now, config), now }
     }
 
     /// The commands that come of an input, and to whom; datagrams are counted.
-    pub(crate) fn input(&mut self, input: Input) -> (Vec<(ReplicaId, Command)>, usize) {
+    pub(crate) fn input(&mut self, input: Input) -> (Commands, usize) {
         self.engine.handle_input(self.now, input);
-        let (mut commands, mut sent) = (Vec::new(), 0);
-        loop {
-            match self.engine.poll_output() {
-                Output::WakeAt(..) => return (commands, sent),
-                Output::Command { to, command, .. } => commands.push((to, command)),
-                Output::Transmit { .. } => sent += 1,
-                Output::Account { .. }
-                | Output::Ask(_)
-                | Output::Heard { .. }
-                | Output::WhoIs(_)
-                | Output::Notice(_)
-                | Output::Gate(_)
-                | Output::Taken { .. }
-                | Output::Bounce { .. } => {}
-            }
-        }
+        let (commands, sent) = drain(&mut self.engine);
+        (commands, sent.len())
     }
 
-    pub(crate) fn reply(
-        &mut self,
-        from: ReplicaId,
-        reply: Reply,
-    ) -> (Vec<(ReplicaId, Command)>, usize) {
+    pub(crate) fn reply(&mut self, from: ReplicaId, reply: Reply) -> (Commands, usize) {
         self.input(Input::Reply { from, view: VIEW, reply })
     }
 }
@@ -75,7 +48,7 @@ fn puts(commands: &[(ReplicaId, Command)]) -> Vec<ReplicaId> {
 #[test]
 fn a_put_is_said_again_to_whoever_does_not_answer() {
     let mut pair = Pair::new();
-    let bytes = Ua::caller("alice", ALICE, "shared").request("INVITE");
+    let bytes = new_invite("shared");
     let (asked, _) = pair.input(Input::Datagram { source: ALICE.into(), bytes, offered_by: None });
     let [(ONE, Command::LockAndGet { key, turn, .. })] = asked[..] else { panic!("{asked:?}") };
     let token = LockToken { view: VIEW, counter: 1 };

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::{Input, Limits};
+use engine::Input;
 use sip_message::{HeaderName, Request};
 use tier_protocol::{Cause, Command, EngineMessage, Entry, GateMessage, PullAnswer, Reply};
 use vocab::{CallKey, Epoch, LockToken, SiteId};
@@ -13,7 +13,7 @@ use vocab::{CallKey, Epoch, LockToken, SiteId};
 use crate::inbox::apply;
 use crate::shared::{ONE, Pair, TWO, VIEW};
 use crate::ua::{Ua, names, requests, responses};
-use crate::world::{ALICE, BOB, World, b2bua, nothing_about, secret};
+use crate::world::{ALICE, BOB, World, nothing_about, secret};
 
 const CAROL: SocketAddr = addr(3);
 const DAVE: SocketAddr = addr(4);
@@ -154,7 +154,7 @@ fn a_call_is_read_at_the_site_that_has_it() {
     let mut home = World::new();
     let (alice, carol) = consulted(&mut home);
     let record = home.last_put().clone();
-    let mut world = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut world = World::at(SiteId(2));
     world.sites(&[1], &[], 0);
     let (_, invite) = transferred(&alice);
     world.deliver(1, DAVE, invite);
@@ -174,7 +174,7 @@ fn a_call_is_read_at_the_site_that_has_it() {
 fn only_when_every_site_denies_it_there_is_no_such_call() {
     let mut home = World::new();
     let (alice, _) = consulted(&mut home);
-    let mut world = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut world = World::at(SiteId(2));
     world.sites(&[1], &[], 0);
     let (_, invite) = transferred(&alice);
     world.deliver(1, DAVE, invite.clone());
@@ -195,7 +195,7 @@ fn only_when_every_site_denies_it_there_is_no_such_call() {
 fn a_copy_that_sleeps_says_enough_when_its_site_is_dead() {
     let mut home = World::new();
     let (alice, carol) = consulted(&mut home);
-    let mut world = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut world = World::at(SiteId(2));
     world.sites(&[], &[1], 0);
     apply(&mut world, 1, &[Entry::Record(home.last_put().trimmed())]);
     world.messages.clear();

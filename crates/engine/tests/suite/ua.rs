@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use sip_message::{Bytes, Message, Method, Request, Response, StatusCode};
 use user_agent::{Dialog, UserAgent, cancel_of};
 
+use crate::world::ALICE;
+
 /// One side of a dialog.
 #[derive(Clone, Debug)]
 pub(crate) struct Ua {
@@ -74,6 +76,16 @@ fn agent(name: &str, addr: SocketAddr, call_id: &str) -> UserAgent {
     let mut agent = UserAgent::new(name, addr, addr);
     call_id.clone_into(&mut agent.seed);
     agent
+}
+
+/// The INVITE of a new call of Alice's, for a test that needs her phone no further.
+pub(crate) fn new_invite(call_id: &str) -> Bytes {
+    Ua::caller("alice", ALICE, call_id).request("INVITE")
+}
+
+/// The message with each `from` replaced by `to`.
+pub(crate) fn replaced(message: &[u8], from: &str, to: &str) -> Bytes {
+    String::from_utf8_lossy(message).replace(from, to).into()
 }
 
 /// The requests among `messages`.

@@ -7,13 +7,13 @@ use std::time::Duration;
 use engine::Limits;
 use servlet::{Application, Cx, Decision, Hint, NextHop, OutboundLeg, Reply};
 use sip_message::{HeaderName, Request, StatusCode};
-use tier_protocol::{Command, Course, Entry, Hint as Said, Refusal, Reply as Told, SiteState};
-use vocab::{EngineId, SiteId, ViewNumber};
+use tier_protocol::{Entry, Hint as Said, Refusal, Steering};
+use vocab::{EngineId, SiteId};
 
 use crate::basic::{Answered, answered};
 use crate::inbox::apply;
 use crate::ua::{names, responses};
-use crate::world::{ALICE, BOB, World};
+use crate::world::{ALICE, BOB, World, serving};
 
 /// Calls Bob, counts how often it was woken, and ends the call then if it is told to.
 struct Waker {
@@ -71,14 +71,7 @@ fn crossed(call_id: &str, ends: bool) -> Sites {
 pub(crate) fn order_all(world: &mut World, site: SiteId, number: u64) {
     let activating = [site].into();
     let standing = tier_protocol::Standing { number, activating, ..Default::default() };
-    world.tell_replica(replica::Input::Site(replica::SiteInput::Status {
-        view: ViewNumber::default(),
-        here: SiteState::Serving,
-        alive: Vec::new(),
-        waiting: Vec::new(),
-        steering: tier_protocol::Steering { standing, ..Default::default() },
-        schemas: Vec::new(),
-    }));
+    world.tell_status(Vec::new(), Steering { standing, ..Steering::default() });
     world.advance(Duration::from_secs(1));
 }
 
@@ -104,18 +97,8 @@ fn an_order_runs_on_activate_once_however_often_it_is_given() {
 fn the_old_home_runs_on_activate_when_the_call_comes_back() {
     let mut sites = crossed("back", false);
     assert_eq!(woken(&mut sites.backup, &mut sites.call), 1, "the message woke it");
-    let (site, state) = (SiteId(1), SiteState::Serving);
-    let course = Course::default();
-    let serving = replica::SiteStatus { site, state, start: 2, dictionary: 0, course };
     sites.backup.sites(&[1], &[1], 0);
-    sites.backup.tell_replica(replica::Input::Site(replica::SiteInput::Status {
-        view: ViewNumber::default(),
-        here: SiteState::Serving,
-        alive: vec![serving],
-        waiting: Vec::new(),
-        steering: tier_protocol::Steering::default(),
-        schemas: Vec::new(),
-    }));
+    sites.backup.tell_status(vec![serving(SiteId(1), 2)], Steering::default());
     sites.backup.advance(Duration::from_secs(5));
     assert_eq!(sites.backup.count(|stats| stats.handed_back), 1);
     assert_eq!(sites.runs.load(Ordering::Relaxed), 1, "giving a call away wakes nobody");
@@ -145,15 +128,7 @@ fn what_on_activate_decided_leaves_once_its_state_is_stored() {
 #[test]
 fn a_refused_activation_is_run_again_and_counts_once_in_the_call() {
     let mut sites = crossed("refused", false);
-    let mut refused = 0;
-    sites.backup.intercept = Some(Box::new(move |command| match command {
-        Command::Put { record, .. } if refused < 2 => {
-            refused += 1;
-            let (key, stamp) = (record.header.key, record.header.stamp);
-            Some(Told::Refused { key, stamp, why: Refusal::NotTheBase { held: None } })
-        }
-        _ => None,
-    }));
+    sites.backup.refuse_puts(2, Refusal::NotTheBase { held: None });
     assert_eq!(woken(&mut sites.backup, &mut sites.call), 1);
     assert_eq!(sites.runs.load(Ordering::Relaxed), 3, "nothing of a lost run is kept");
 }
@@ -163,7 +138,7 @@ fn a_refused_activation_is_run_again_and_counts_once_in_the_call() {
 fn d44_a_record_that_needs_a_newer_version_stays_and_is_told() {
     let mut sites = crossed("newer", false);
     let other = answered(&mut sites.home, "older");
-    let mut backup = World::of_site(SiteId(2), Limits::default(), vec![crate::world::b2bua()]);
+    let mut backup = World::at(SiteId(2));
     backup.sites(&[], &[1], 0);
     let mut records: Vec<_> = sites.home.puts.iter().map(|record| record.trimmed()).collect();
     records.retain(|record| record.header.key == sites.call.key);

@@ -13,8 +13,8 @@ use replica::Replica;
 use servlet::Application;
 use sip_message::{Message, parse_datagram};
 use tier_protocol::{
-    Command, EngineMessage, GateMessage, PartitionView, PutFlags, Record, Reply, SetAside,
-    SiteState, Tombstone,
+    Command, Course, EngineMessage, GateMessage, PartitionView, PutFlags, Record, Refusal, Reply,
+    SetAside, SiteState, SiteStatus, Steering, Tombstone,
 };
 use vocab::{CallKey, EngineId, Epoch, Instant, ReplicaId, SiteId, ViewNumber};
 
@@ -76,7 +76,12 @@ impl World {
         Self::of_site(SiteId(1), limits, vec![b2bua()])
     }
 
-    /// The same at any site, and calls cross while they ring.
+    /// Any site with the B2BUA and the default limits, so that engines keep decoded calls.
+    pub(crate) fn at(here: SiteId) -> Self {
+        Self::of_site(here, Limits::default(), vec![b2bua()])
+    }
+
+    /// Like [`Self::new`] at any site, and calls cross while they ring.
     pub(crate) fn early(here: SiteId) -> Self {
         let limits = Limits { cache_calls_max: 0, ..Limits::default() };
         let early = [0].into();
@@ -200,6 +205,37 @@ impl World {
         self.settle();
     }
 
+    /// Tells the replica, as the gate does, which other sites answer and what is ordered.
+    pub(crate) fn tell_status(&mut self, alive: Vec<SiteStatus>, steering: Steering) {
+        self.tell_replica(replica::Input::Site(replica::SiteInput::Status {
+            view: ViewNumber::default(),
+            here: SiteState::Serving,
+            alive,
+            waiting: Vec::new(),
+            steering,
+            schemas: Vec::new(),
+        }));
+    }
+
+    /// From here on, an engine that asks for a lock gets no answer.
+    pub(crate) fn leave_locks_unanswered(&mut self) {
+        self.intercept = Some(Box::new(|command| match command {
+            Command::LockAndGet { key, .. } => Some(nothing_about(*key)),
+            _ => None,
+        }));
+    }
+
+    /// The next `count` puts are refused before the replica sees them.
+    pub(crate) fn refuse_puts(&mut self, mut count: usize, why: Refusal) {
+        self.intercept = Some(Box::new(move |command| match command {
+            Command::Put { record, .. } if count > 0 => {
+                count -= 1;
+                Some(Reply::Refused { key: record.header.key, stamp: record.header.stamp, why })
+            }
+            _ => None,
+        }));
+    }
+
     /// The engine dies: the replica notices its broken link.
     pub(crate) fn kill(&mut self, engine: u64) {
         self.site.kill_engine(EngineId(engine));
@@ -300,36 +336,17 @@ impl World {
     pub(crate) fn lone_engine(&self, number: u64) -> Engine {
         let engine = EngineId(number);
         let mut lone = Engine::new(self.site.now, Config { engine, ..self.config.clone() });
-        assert!(self.commands(&mut lone).0.is_empty());
+        assert!(drain(&mut lone).0.is_empty());
         lone
     }
 
     /// What a lone engine says to replicas; what it sends counts as sent.
     pub(crate) fn commands_of(&mut self, engine: &mut Engine) -> Vec<Command> {
-        let (commands, sent) = self.commands(engine);
+        let (commands, sent) = drain(engine);
         for (to, bytes) in sent {
             self.note_sent(to, &bytes);
         }
-        commands
-    }
-
-    fn commands(&self, engine: &mut Engine) -> (Vec<Command>, Vec<(Destination, Bytes)>) {
-        let (mut commands, mut sent) = (Vec::new(), Vec::new());
-        loop {
-            match engine.poll_output() {
-                engine::Output::WakeAt(..) => return (commands, sent),
-                engine::Output::Transmit { to, bytes } => sent.push((to, bytes)),
-                engine::Output::Command { command, .. } => commands.push(command),
-                engine::Output::Account { .. }
-                | engine::Output::Ask(_)
-                | engine::Output::Heard { .. }
-                | engine::Output::WhoIs(_)
-                | engine::Output::Notice(_)
-                | engine::Output::Gate(_)
-                | engine::Output::Taken { .. }
-                | engine::Output::Bounce { .. } => {}
-            }
-        }
+        commands.into_iter().map(|(_, command)| command).collect()
     }
 
     fn command(&mut self, engine: EngineId, command: Command) {
@@ -379,6 +396,34 @@ impl World {
             Err(_) => assert!(bytes.starts_with(b"SIP/2.0 4") || bytes.starts_with(b"SIP/2.0 5")),
         }
     }
+}
+
+/// Commands, each with the replica that it is for.
+pub(crate) type Commands = Vec<(ReplicaId, Command)>;
+
+/// Takes all outputs of an engine. Returns its commands, and the datagrams that it sends.
+pub(crate) fn drain(engine: &mut Engine) -> (Commands, Vec<(Destination, Bytes)>) {
+    let (mut commands, mut sent) = (Vec::new(), Vec::new());
+    loop {
+        match engine.poll_output() {
+            engine::Output::WakeAt(..) => return (commands, sent),
+            engine::Output::Transmit { to, bytes } => sent.push((to, bytes)),
+            engine::Output::Command { to, command, .. } => commands.push((to, command)),
+            engine::Output::Account { .. }
+            | engine::Output::Ask(_)
+            | engine::Output::Heard { .. }
+            | engine::Output::WhoIs(_)
+            | engine::Output::Notice(_)
+            | engine::Output::Gate(_)
+            | engine::Output::Taken { .. }
+            | engine::Output::Bounce { .. } => {}
+        }
+    }
+}
+
+/// Another site that serves, since its start of this number.
+pub(crate) fn serving(site: SiteId, start: u64) -> SiteStatus {
+    SiteStatus { site, state: SiteState::Serving, start, dictionary: 0, course: Course::default() }
 }
 
 /// What a gate says.

@@ -29,7 +29,7 @@ fn a_message_is_taken_when_its_state_is_stored_or_when_it_is_for_nobody() {
 fn a_forwarded_message_keeps_its_connection_and_is_taken_at_the_home_of_its_call() {
     let (mut home, mut ann) = (Office::new(), Phone::on("ann", Tcp, 1));
     let [mut dialog, _] = home.call(&mut ann, "sip:bob@example.com", &Phone::on_udp("bob", BOB));
-    let mut other = World::of_site(SiteId(2), Limits::default(), vec![b2bua()]);
+    let mut other = World::at(SiteId(2));
     other.sites(&[1], &[], 0);
     crate::inbox::apply(&mut other, 1, &[Entry::Record(home.world.last_put().trimmed())]);
     home.world.taken.clear();
