@@ -3,7 +3,6 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -11,14 +10,14 @@ use admin_api::{Application, ApplicationState, ApplicationsReply, OrderReply, To
 use serde_json::{Value, json};
 use sip_message::Method;
 
-use crate::cli::ask;
 use crate::harness::config::{self, Door};
 use crate::harness::direct_site::wait_linked;
 use crate::harness::pair::{End, Pair};
-use crate::harness::process::{Node, PROGRAM};
+use crate::harness::process::Node;
+use crate::harness::program::{ask, assert_has, rehome};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::{example, wait_for};
+use crate::harness::{example, program, wait_for};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const T1: Duration = Duration::from_millis(500);
@@ -47,7 +46,7 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
     let mut lacking = Node::start(&stage, "lacking", &renamed, admin);
     sites.wait_ready();
     let first = sites.one.admin().address;
-    let report = run(PROGRAM, &["applications", "--admin", &format!("{first},{admin}")]).unwrap();
+    let report = rehome(&["applications", "--admin", &format!("{first},{admin}")]).succeeded();
     let difference = format!("DIFFERENT: `click` is absent at {admin}; active at {first}");
     assert!(report.contains(&difference), "{report}");
 
@@ -94,9 +93,9 @@ fn a_renamed_section_starts_nothing(stage: &Stage, engine: &str) {
     let file = stage.write("renamed.toml", &format!("{engine}[application.clicks]\nring_ms = 9\n"));
     let line = engine.lines().count() + 1;
     let expected = format!("renamed.toml:{line}: this program has no application `clicks`");
-    let said = run(example::program(), &["check", "--config", &file.to_string_lossy()]);
-    let said = said.expect_err("it is a mistake");
-    assert!(said.contains(&expected) && said.contains("did you mean `click`?"), "{said}");
+    let ran = program::run(Command::new(example::program()).args(["check", "--config"]).arg(file));
+    assert!(!ran.status.success(), "it is a mistake");
+    assert_has(&ran.err, &[&expected, "did you mean `click`?"]);
 }
 
 fn it_is_missed_loudly(stage: &Stage, engine: &mut Node, call: &str) {
@@ -105,7 +104,7 @@ fn it_is_missed_loudly(stage: &Stage, engine: &mut Node, call: &str) {
         all.any(|one| one.name == "click" && one.state == ApplicationState::Missing)
     });
     let admin = engine.admin().address;
-    let table = run(PROGRAM, &["applications", "--admin", &admin.to_string()]).expect("it answers");
+    let table = rehome(&["applications", "--admin", &admin.to_string()]).succeeded();
     assert!(table.contains("Calls have `click`, which this process lacks"), "{table}");
     let (_, metrics) = http(admin, "GET /metrics", "", "");
     let sample = r#"rehome_application_errors_total{application="click",kind="missing"}"#;
@@ -152,7 +151,7 @@ fn an_event_needs_a_token_and_is_taken_once_and_at_a_bounded_rate() {
     answer_both(&mut pair);
     let command = |more: &[&str]| -> ToldReply {
         let to = ["tell", "--json", "--admin", &admin.to_string(), "click", "Zoë 1/2"];
-        serde_json::from_str(&run(PROGRAM, &[&to, more].concat()).unwrap()).unwrap()
+        serde_json::from_str(&rehome(&[&to, more].concat()).succeeded()).unwrap()
     };
     let again = [&order, "--idempotency-key", "first", "--token", "for-click"];
     let repeated = ToldReply { call: call.clone(), repeated: true };
@@ -208,13 +207,6 @@ fn both_hear_bye(pair: &mut Pair) {
 fn application(node: &Node, name: &str) -> Application {
     let reply: ApplicationsReply = node.admin().get("/v1/applications").expect("it answers");
     reply.applications.into_iter().find(|one| one.name == name).expect("it is configured")
-}
-
-/// What a command prints, or what it complains of.
-fn run(program: impl AsRef<Path>, arguments: &[&str]) -> Result<String, String> {
-    let output = Command::new(program.as_ref()).args(arguments).output().expect("it is built");
-    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-    if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
 
 fn told(admin: SocketAddr, path: &str, headers: &str, body: &str) -> ToldReply {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use admin_api::{ResourcesReply, StateReply};
 
 use crate::harness::process::Node;
+use crate::harness::program::ask;
 use crate::harness::sipp::{self, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
@@ -122,7 +123,7 @@ fn every_box_hears_each_update_once_through_two_deaths_of_its_site() {
     story.lose_site_1();
     let rest = story.wait(boxes, 5);
     let _all: serde_json::Value =
-        crate::cli::ask(&story.sites.two.admin(), &["resources", "firmware", "--wait"]);
+        ask(&story.sites.two.admin(), &["resources", "firmware", "--wait"]);
     let (mut before, mut spared, mut twice, mut oldest) = (0, 0, 0, 0.0_f64);
     for heard in story.heard() {
         let releases: Vec<u8> = heard.iter().map(|(_, release, _)| *release).collect();

@@ -2,43 +2,20 @@
 //! and their remedy.
 
 use std::collections::BTreeMap;
-use std::process::{Command, Output};
 use std::time::Duration;
 
 use admin_api::{
     BackupReply, CallStory, CallsReply, OrderReply, PartitionsReply, RouteReply, SitesReply,
     StatisticsReply, StatusReply,
 };
-use serde::de::DeserializeOwned;
 
 use crate::harness::admin::Admin;
 use crate::harness::config::SECRET;
-use crate::harness::netns;
 use crate::harness::pair::{End, Pair};
-use crate::harness::process::PROGRAM;
+use crate::harness::program::{Ran, ask, assert_has, rehome, rehome_at};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use sip_message::Method;
-
-fn rehome(arguments: &[&str]) -> Output {
-    Command::new(PROGRAM).args(arguments).output().expect("cargo built the program")
-}
-
-/// Runs a command with `--json` and reads its answer.
-pub(crate) fn ask<T: DeserializeOwned>(admin: &Admin, arguments: &[&str]) -> T {
-    let url = format!("http://{}", admin.address);
-    let mut all = arguments.to_vec();
-    all.extend(["--admin", &url, "--json"]);
-    let output = netns::on(admin.host.as_ref(), || rehome(&all));
-    let (out, err) = told(&output);
-    assert!(output.status.success(), "{arguments:?}: {err}");
-    serde_json::from_str(&out).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {out}"))
-}
-
-fn told(output: &Output) -> (String, String) {
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    (text(&output.stdout), text(&output.stderr))
-}
 
 #[test]
 fn mistakes_are_told_with_line_and_remedy() {
@@ -63,14 +40,10 @@ fn mistakes_are_told_with_line_and_remedy() {
     for (number, (text, line, what, remedy)) in cases.iter().enumerate() {
         let file = stage.write(&format!("wrong{number}.toml"), text);
         let output = rehome(&["check", "--config", &file.display().to_string()]);
-        let (_, err) = told(&output);
         assert!(!output.status.success(), "accepted:\n{text}");
-        for part in [*line, *what, "remedy", *remedy] {
-            assert!(err.contains(part), "no `{part}` in:\n{err}\nfor:\n{text}");
-        }
+        assert_has(&output.err, &[line, what, "remedy", remedy]);
         let output = rehome(&["check", "--config", &file.display().to_string(), "--json"]);
-        let said: serde_json::Value =
-            serde_json::from_str(&told(&output).0).expect("one JSON object");
+        let said: serde_json::Value = serde_json::from_str(&output.out).expect("one JSON object");
         assert!(!output.status.success() && said["can_start"] == false, "{said}");
         let line: u64 = line[1..].parse().expect("a line number");
         let mistakes = said["mistakes"].as_array().expect("a list");
@@ -80,9 +53,7 @@ fn mistakes_are_told_with_line_and_remedy() {
         assert!(is_told, "{said}");
     }
     let file = stage.write("right.toml", &format!("{good}{sip}"));
-    let output = rehome(&["check", "--config", &file.display().to_string()]);
-    let (out, err) = told(&output);
-    assert!(output.status.success(), "{err}");
+    let out = rehome(&["check", "--config", &file.display().to_string()]).succeeded();
     assert!(
         out.contains("one copy") || out.contains("survives"),
         "no warning about one copy: {out}"
@@ -122,12 +93,11 @@ fn every_command_has_help_with_examples() {
     for command in COMMANDS {
         let mut arguments: Vec<&str> = command.split(' ').collect();
         arguments.push("--help");
-        let (out, _) = told(&rehome(&arguments));
+        let out = rehome(&arguments).out;
         assert!(out.contains("Examples:\n  rehome "), "{command}: {out}");
     }
     let output = rehome(&["status", "--admin", "http://127.0.0.1:9"]);
-    let (_, err) = told(&output);
-    assert!(!output.status.success() && !err.is_empty(), "a dead node is told");
+    assert!(!output.status.success() && !output.err.is_empty(), "a dead node is told");
     stage.say(&format!("{} commands have help with examples", COMMANDS.len()));
 }
 
@@ -172,9 +142,7 @@ fn commands_against_live_processes() {
     assert!(seen.here == 1 && seen.backup_to == Some(2) && seen.peers[&2].alive);
     let served: PartitionsReply = ask(&one, &["partitions"]);
     assert_eq!((served.partitions.len(), served.partitions[0].slot_count), (1, 1_024));
-    let admin = format!("http://{}", one.address);
-    let order = ["partitions", "refound", "--yes", "--admin", &admin];
-    let (_, err) = told(&rehome(&order));
+    let err = rehome_at(&one, &["partitions", "refound", "--yes"]).err;
     assert!(err.contains("(404): this state process is alone"), "{err}");
     let page: CallsReply = ask(&one, &["calls", "--limit", "3"]);
     let next = page.next.clone().expect("there is a second page");
@@ -185,10 +153,8 @@ fn commands_against_live_processes() {
     assert!(story.crossed.iter().any(|mark| mark.site == 2 && mark.newest), "{story:?}");
 
     // A site that answers keeps its calls, and the operator is told so.
-    let url = format!("http://{}", two.address);
-    let refused = rehome(&["backup", "activate", "--site", "1", "--admin", &url]);
-    let (_, err) = told(&refused);
-    assert_eq!(refused.status.code(), Some(1), "{err}");
+    let Ran { status, err, .. } = rehome_at(&two, &["backup", "activate", "--site", "1"]);
+    assert_eq!(status.code(), Some(1), "{err}");
     assert!(err.contains("(409): site 1 answers"), "{err}");
 
     // One call is lost as a fault, the site dies, and the operator wakes the rest.

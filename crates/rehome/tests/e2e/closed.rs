@@ -22,7 +22,7 @@ use crate::harness::config::{self, Door};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::{sized, wait_for};
+use crate::harness::{program, sized, wait_for};
 use site::{ADMINISTER, NAME, ROLES, Site, client, issue, status, table};
 
 const SOON: Duration = Duration::from_secs(60);
@@ -47,9 +47,8 @@ fn shown(address: SocketAddr, ca_file: &Path) -> Option<CertificateDer<'static>>
 fn rehome(words: &str, environment: &[(&str, &Path)]) -> Result<String, String> {
     let mut command = Command::new(PROGRAM);
     command.args(words.split(' ')).env("REHOME_TOKEN", ADMINISTER);
-    let output = command.envs(environment.iter().copied()).output().expect("it was built");
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    if output.status.success() { Ok(text) } else { Err(text) }
+    let ran = program::run(command.envs(environment.iter().copied()));
+    if ran.status.success() { Ok(ran.printed()) } else { Err(ran.printed()) }
 }
 
 fn each_token_opens_the_routes_of_its_role(site: &Site) {

@@ -15,7 +15,7 @@ use crate::harness::judged::{DEAD_AFTER, HEALTHY_AFTER};
 use crate::harness::pair::{End, Pair, Talk};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::stage::Stage;
-use crate::harness::wait_for;
+use crate::harness::{program, wait_for};
 use crate::sdk::script::{PATIENCE, Script, node};
 
 const TOKEN: &str = "of-the-balancer";
@@ -75,9 +75,7 @@ fn call(pair: &mut Pair) -> Talk {
 
 /// What `rehome` prints, which must succeed.
 fn rehome(words: &str) -> String {
-    let output = Command::new(PROGRAM).args(words.split(' ')).output().expect("it was built");
-    assert!(output.status.success(), "{words}: {output:?}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    program::run(Command::new(PROGRAM).args(words.split(' '))).succeeded()
 }
 
 fn only_what_the_console_needs_is_passed_on(front: &str, balancer: &Client) {
@@ -110,8 +108,7 @@ fn both_sites_have_the_changed_users(stage: &Stage) {
         let password = std::fs::File::open(stage.write("password", "second"));
         let mut check = Command::new(PROGRAM);
         check.args(["users", "check", "ann", "--password-stdin", "--config", &file]);
-        let checked = check.stdin(password.expect("it was written")).output().expect("it runs");
-        assert!(checked.status.success(), "{checked:?}");
+        program::run(check.stdin(password.expect("it was written"))).succeeded();
     }
 }
 

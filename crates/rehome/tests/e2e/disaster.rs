@@ -11,11 +11,11 @@ use rusqlite::Connection;
 use sip_message::{Bytes, Method};
 use user_agent::Dialog;
 
-use crate::cli::ask;
 use crate::harness::agent::Agent;
 use crate::harness::many_sites::{Layout, ManySites};
 use crate::harness::phones::Phones;
 use crate::harness::process::Node;
+use crate::harness::program::ask;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::{example, sized, wait_for, within_ms};

@@ -24,6 +24,7 @@ pub(crate) mod older;
 pub(crate) mod pair;
 pub(crate) mod phones;
 pub(crate) mod process;
+pub(crate) mod program;
 pub(crate) mod relay;
 pub(crate) mod round_robin;
 pub(crate) mod rtp;

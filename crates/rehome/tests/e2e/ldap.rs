@@ -13,7 +13,7 @@ use crate::harness::pair::{End, Pair};
 use crate::harness::process::Node;
 use crate::harness::servers::slapd::{LIMITED, PASSWORD, READER, Slapd};
 use crate::harness::stage::Stage;
-use crate::harness::{let_pass, sized, wait_for};
+use crate::harness::{let_pass, program, sized, wait_for};
 use crate::sdk::script::{PATIENCE, Script, example};
 use crate::users::{logs_in, users};
 
@@ -50,9 +50,8 @@ fn documented(stage: &Stage, page: &str, section: &str, url: &str) -> String {
 fn reach(stage: &Stage, text: &str) -> (bool, String) {
     let mut check = Command::new(stage.program("check"));
     check.args(["check", "--reach", "--config"]).arg(stage.write("check.toml", text));
-    let output = check.output().expect("cargo built the program");
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    (output.status.success(), printed)
+    let ran = program::run(&mut check);
+    (ran.status.success(), ran.printed())
 }
 
 #[test]

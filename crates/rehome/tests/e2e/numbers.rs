@@ -11,15 +11,14 @@ use admin_api::{CallsReply, SitesReply};
 use sip_message::{Method, Request};
 use user_agent::Dialog;
 
-use crate::cli::ask;
 use crate::harness::admin::Admin;
 use crate::harness::config::{self, Door};
 use crate::harness::judged::Judged;
 use crate::harness::pair::{End, Pair};
-use crate::harness::process::PROGRAM;
+use crate::harness::program::{ask, assert_has, rehome_at};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{TwoSites, whole_site};
-use crate::harness::wait_for;
+use crate::harness::{program, wait_for};
 use crate::registrar::{self, phone::Phone};
 
 const T1: Duration = Duration::from_millis(500);
@@ -41,17 +40,7 @@ fn ring(pair: &mut Pair, number: &str) -> (Dialog, Request) {
 
 /// What a command prints for people.
 fn printed(admin: &Admin, arguments: &[&str]) -> String {
-    let url = format!("http://{}", admin.address);
-    let output = Command::new(PROGRAM).args(arguments).args(["--admin", &url]).output();
-    let output = output.expect("cargo built the program");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
-fn assert_has(text: &str, parts: &[&str]) {
-    for part in parts {
-        assert!(text.contains(part), "{part:?} is not in\n{text}");
-    }
+    rehome_at(admin, arguments).succeeded()
 }
 
 /// The metrics in the classic text, of which `promtool` must have nothing to say.
@@ -66,9 +55,7 @@ fn scraped(stage: &Stage, admin: &Admin) -> String {
     let (head, page) = answer.split_once("\r\n\r\n").expect("it is HTTP");
     assert_has(head, &["text/plain; version=0.0.4"]);
     let file = File::open(stage.write("metrics.txt", page)).expect("it was written");
-    let checked = Command::new("promtool").args(["check", "metrics"]).stdin(file).output();
-    let checked = checked.expect("`xtask test` installs it");
-    assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
+    program::run(Command::new("promtool").args(["check", "metrics"]).stdin(file)).succeeded();
     page.to_owned()
 }
 

@@ -6,21 +6,18 @@ mod system;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::harness::netns;
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::Stage;
+use crate::harness::{netns, program};
 
 fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// What a command prints; it must succeed.
+#[track_caller]
 fn output(command: &mut Command) -> String {
-    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    let [out, err] = [output.stdout, output.stderr].map(String::from_utf8);
-    let (out, err) = (out.expect("text"), err.expect("text"));
-    assert!(output.status.success(), "{command:?}: {}\n{out}{err}", output.status);
-    out
+    program::run(command).succeeded()
 }
 
 /// Packs a program into a folder, and returns the file.

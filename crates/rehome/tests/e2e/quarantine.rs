@@ -3,38 +3,25 @@
 //! costs no other, and its queue goes on (D54).
 
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use admin_api::{OrderReply, QuarantineReply, QuarantineStory};
 use bytes::Bytes;
 use rusqlite::{Connection, params};
-use serde::de::DeserializeOwned;
 use sip_message::{HeaderName, Method};
 use tier_protocol::{Entry, Hint, Record, RecordHeader, batch};
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version, ViewNumber};
 
-use crate::harness::admin::Admin;
 use crate::harness::config::{self, Door};
 use crate::harness::direct_site::DirectSite;
 use crate::harness::pair::{End, Pair, Talk};
-use crate::harness::process::{Node, PROGRAM};
+use crate::harness::process::Node;
+use crate::harness::program::ask;
 use crate::harness::stage::Stage;
 
 /// A panic prints its backtrace first: no message may be repeated meanwhile, and break a turn more.
 const T1: Duration = Duration::from_millis(500);
 const OTHERS: usize = 50;
-
-/// `rehome ... --json` at the node of `admin`.
-fn ask<T: DeserializeOwned>(admin: &Admin, arguments: &[&str]) -> T {
-    let url = format!("http://{}", admin.address);
-    let output = Command::new(PROGRAM).args(arguments).args(["--admin", &url, "--json"]).output();
-    let output = output.expect("cargo built the program");
-    let (out, err) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{arguments:?}: {err}");
-    serde_json::from_str(&out).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {out}"))
-}
 
 fn talk(pair: &mut Pair) -> Talk {
     let (caller, _) = pair.caller.invite();

@@ -2,7 +2,6 @@
 //! day, under orders, after a change of the regions, and when a site is dead.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::process::Command;
 use std::time::Duration;
 
 use admin_api::{CallsReply, HealthState, RegistrationsReply, RouteReply, StatusReply};
@@ -11,7 +10,8 @@ use user_agent::Dialog;
 
 use crate::harness::agent::Agent;
 use crate::harness::config::{self, Door};
-use crate::harness::process::{Node, PROGRAM};
+use crate::harness::process::Node;
+use crate::harness::program::rehome_at;
 use crate::harness::stage::Stage;
 use crate::harness::stream::Stream;
 use crate::harness::two_sites::whole_site;
@@ -195,13 +195,9 @@ impl Rig {
 
     /// Waits until `rehome route show` prints this.
     fn shows(&self, text: &str) {
-        let admin = format!("http://{}", self.balancer.admin().address);
         wait_for(text, PATIENCE, || {
             let_pass(Duration::from_millis(200));
-            let output = Command::new(PROGRAM).args(["route", "show", "--admin", &admin]).output();
-            String::from_utf8_lossy(&output.expect("it was built").stdout)
-                .contains(text)
-                .then_some(())
+            rehome_at(&self.balancer.admin(), &["route", "show"]).out.contains(text).then_some(())
         });
     }
 }

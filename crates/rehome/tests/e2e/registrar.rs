@@ -3,13 +3,13 @@
 pub(crate) mod phone;
 
 use std::net::SocketAddr;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use admin_api::{Health, RegisteredPhone, RegistrationsReply, StatisticsReply};
 
 use crate::harness::config::{self, Door};
-use crate::harness::process::{Node, PROGRAM};
+use crate::harness::process::Node;
+use crate::harness::program::rehome_at;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{TwoSites, whole_site};
 use crate::harness::{sized, wait_for};
@@ -72,9 +72,7 @@ fn a_reboot_replaces_its_contact_and_the_oldest_makes_room() {
     assert!(desk.register("<sip:desk@10.0.0.1>\r\nRequire: path").contains(" 420 "));
 
     Phone::new(&stage, "bo", edge).registers("<sip:bo@10.0.0.4>");
-    let admin = format!("http://{}", node.admin().address);
-    let shown = Command::new(PROGRAM).args(["users", "--user", "al", "--admin", &admin]).output();
-    let shown = String::from_utf8(shown.expect("it runs").stdout).expect("it is text");
+    let shown = rehome_at(&node.admin(), &["users", "--user", "al"]).out;
     stage.say(&format!("\n{shown}"));
     let rows: Vec<&str> = shown.lines().collect();
     let cells = ["al@home.test", &desk.at.to_string(), "NAT", " ago", "Desk 1.0"];

@@ -12,6 +12,7 @@ use crate::harness::admin::Admin;
 use crate::harness::ground::{self, Ground};
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::netns::Wan;
+use crate::harness::program::ask;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::{netns, sized, try_wait_for, wait_for};
@@ -109,7 +110,7 @@ fn look(site: &mut ManySite, half: u64) {
     let urls: Vec<_> = urls.iter().map(|address| format!("http://{address}")).collect();
     let arguments = ["resources", "firmware", "--wait", "--admin", &urls.join(",")];
     wait_for("all watchers in the list", SOON, || {
-        let list: Value = crate::cli::ask(&site.gatekeeper(), &arguments);
+        let list: Value = ask(&site.gatekeeper(), &arguments);
         let counts = ["watchers", "told", "dormant", "dormant_told"];
         counts.iter().all(|count| list["resources"][0][count] == half).then_some(())
     });

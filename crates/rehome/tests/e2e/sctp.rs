@@ -11,8 +11,9 @@ use std::process::{Command, Stdio};
 
 use crate::harness::config::{self, Door};
 use crate::harness::process::PROGRAM;
-use crate::harness::sized;
+use crate::harness::program::{assert_has, rehome};
 use crate::harness::stage::Stage;
+use crate::harness::{program, sized};
 
 const MISSING: &str = "this kernel has no SCTP";
 const REMEDY: &str = "modprobe sctp";
@@ -23,12 +24,6 @@ const GUEST_MAX_S: &str = "900";
 
 fn listener(transport: &str, listen: SocketAddr) -> String {
     format!("[[listener]]\ntransport = '{transport}'\nlisten = '{listen}'\n")
-}
-
-fn assert_has(text: &str, parts: &[&str]) {
-    for part in parts {
-        assert!(text.contains(part), "{part:?} is not in\n{text}");
-    }
 }
 
 #[test]
@@ -48,10 +43,7 @@ fn the_check_says_whether_this_kernel_has_what_the_file_needs() {
         (plain, false),
     ] {
         let file = stage.write("site.toml", &text);
-        let output = Command::new(PROGRAM).args(["check", "--config"]).arg(file).output();
-        let output = output.expect("cargo built the program");
-        let said = String::from_utf8_lossy(&output.stdout);
-        assert!(output.status.success(), "{output:?}");
+        let said = rehome(&["check", "--config", &file.to_string_lossy()]).succeeded();
         assert_eq!(said.contains(MISSING) && said.contains(REMEDY), needs && lacks, "{text}{said}");
     }
 }
@@ -60,16 +52,14 @@ fn the_check_says_whether_this_kernel_has_what_the_file_needs() {
 fn boot(stage: &Stage, repository: &Path, kernel: &Path) -> String {
     let pack = repository.join("crates/rehome/tests/e2e/sctp/pack.sh");
     let mut command = Command::new("sh");
-    let packed = command.arg(pack).arg(kernel).arg(PROGRAM).current_dir(stage.folder()).output();
-    let packed = packed.expect("a system has sh");
-    assert!(packed.status.success(), "{packed:?}");
+    command.arg(pack).arg(kernel).arg(PROGRAM);
+    program::run(command.current_dir(stage.folder())).succeeded();
     let options = "-accel tcg -m 1024 -nodefaults -nic none -display none -no-reboot \
                    -serial file:guest.log -kernel vmlinuz -initrd initramfs";
     let mut command = Command::new("timeout");
     command.args([GUEST_MAX_S, "qemu-system-x86_64"]).args(options.split(' '));
     command.args(["-append", "console=ttyS0 quiet panic=-1"]).stdin(Stdio::null());
-    let ended = command.current_dir(stage.folder()).output().expect("a system has timeout");
-    assert!(ended.status.success(), "{ended:?}");
+    program::run(command.current_dir(stage.folder())).succeeded();
     let printed = fs::read(stage.path("guest.log")).expect("QEMU has written it");
     String::from_utf8_lossy(&printed).replace('\r', "")
 }

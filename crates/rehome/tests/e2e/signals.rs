@@ -16,6 +16,7 @@ use std::time::Duration;
 use crate::harness::admin::Admin;
 use crate::harness::certificates::Authority;
 use crate::harness::process::PROGRAM;
+use crate::harness::program::rehome;
 use crate::harness::stage::Stage;
 use crate::harness::{config, wait_for};
 use phone::Call;
@@ -159,8 +160,7 @@ fn sighup_reads_files_again_and_names_what_needs_a_restart() {
         files.key_file
     );
     let (mut lone, _) = Lone::start(&stage, &more, true);
-    let version = Command::new(PROGRAM).arg("--version").output().expect("cargo built it").stdout;
-    let version = String::from_utf8_lossy(&version).replace("rehome", "");
+    let version = rehome(&["--version"]).out.replace("rehome", "");
     lone.wait_logged(&format!("version={:?} file={}", version.trim(), lone.file.display()), 1);
     for (index, signal) in ["-HUP", "-USR1", "-USR2"].into_iter().enumerate() {
         lone.signal(signal);
@@ -211,10 +211,8 @@ fn the_check_of_a_running_server_minds_only_the_ports_of_others() {
     let stage = Stage::new("signals_check");
     let (lone, _) = Lone::start(&stage, "", true);
     let check = |file: &Path, more: &[&str]| {
-        let mut command = Command::new(PROGRAM);
-        let output = command.args(["check", "--json", "-c"]).arg(file).args(more).output();
-        let output = output.expect("cargo built it");
-        let said: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
+        let output = rehome(&[&["check", "--json", "-c", &file.to_string_lossy()], more].concat());
+        let said: serde_json::Value = serde_json::from_str(&output.out).expect("JSON");
         (output.status.success(), said["obstacles"].as_array().expect("a list").len())
     };
     assert_eq!(check(&lone.file, &["--reach"]), (true, 0));

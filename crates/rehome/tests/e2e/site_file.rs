@@ -13,7 +13,7 @@ use crate::harness::config::SECRET;
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::Stage;
 use crate::harness::stream::{NAME, Stream};
-use crate::harness::wait_for;
+use crate::harness::{program, wait_for};
 use rig::{PATIENCE, Rig, TOKEN};
 
 const EXAMPLE: &str = include_str!("../../../../docs/operating/examples/site.toml");
@@ -217,7 +217,6 @@ fn the_example_for_16_cores_passes_the_check() {
     let example = include_str!("../../../../docs/operating/examples/site-16-cores.toml");
     let secret = format!("secret = \"{SECRET}\"");
     let file = stage.write("site.toml", &example.replace("secret_file = \"secret.hex\"", &secret));
-    let output = Command::new(PROGRAM).arg("check").arg(file).current_dir(stage.folder()).output();
-    let output = output.expect("cargo built the program");
-    assert!(output.status.success(), "{output:?}");
+    let mut check = Command::new(PROGRAM);
+    program::run(check.arg("check").arg(file).current_dir(stage.folder())).succeeded();
 }

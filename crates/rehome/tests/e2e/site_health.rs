@@ -1,16 +1,16 @@
 //! Who judges a site dead, and what becomes of its calls: told by default, done by itself where the
 //! operator allows it, and never for a cut link between two sites that live.
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use admin_api::{HealthState, SiteHealth, SitesReply};
 use sip_message::Method;
 
+use crate::harness::admin::Admin;
 use crate::harness::judged::{DEAD_AFTER, Judged, is_healthy_to_all};
 use crate::harness::many_sites::{Layout, ManySites};
 use crate::harness::pair::{End, Pair};
-use crate::harness::process::PROGRAM;
+use crate::harness::program::{assert_has, rehome_at};
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::{sized, wait_for};
@@ -120,11 +120,7 @@ fn a_dead_site_of_many_processes_is_given_up_by_itself() {
 fn run(command: &str, admin: std::net::SocketAddr) -> String {
     let mut arguments: Vec<&str> = command.split(' ').collect();
     assert_eq!(arguments.remove(0), "rehome", "{command}");
-    let url = format!("http://{admin}");
-    arguments.extend(["--admin", &url]);
-    let output = Command::new(PROGRAM).args(&arguments).output().expect("cargo built the program");
-    assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    rehome_at(&Admin { address: admin, host: None }, &arguments).succeeded()
 }
 
 #[test]
@@ -149,9 +145,7 @@ fn by_default_what_should_be_done_is_told_and_works() {
 
     let balancer = judged.sites.balancer.admin().address;
     let told = run("rehome sites", balancer);
-    for line in ["DEAD for ", "missed by site 2 (", "witness w1 (", "site 1 is dead\n"] {
-        assert!(told.contains(line), "{line:?} is not in\n{told}");
-    }
+    assert_has(&told, &["DEAD for ", "missed by site 2 (", "witness w1 (", "site 1 is dead\n"]);
     let told = run("rehome route show", balancer);
     let route = format!("rehome route set 1=2 --weights 1=0,2=1 --admin http://{balancer}");
     assert!(told.contains(&format!("recommended        {route}\n")), "{told}");

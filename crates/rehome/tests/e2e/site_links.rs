@@ -1,11 +1,10 @@
 //! Two sites whose links are encrypted: calls cross, a site dies, every call is hung up.
 
-use std::process::Command;
 use std::time::Duration;
 
 use crate::harness::certificates::Authority;
 use crate::harness::mesh::{Links, Mesh};
-use crate::harness::process::PROGRAM;
+use crate::harness::program::{assert_has, rehome};
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::sized;
 use crate::harness::stage::Stage;
@@ -43,9 +42,7 @@ fn calls_cross_inside_tls_and_outlive_their_site() {
 
 fn the_check_tries_the_certificates_of_both_ends(stage: &Stage) {
     let says = |file: &std::path::Path, part: &str| {
-        let output = Command::new(PROGRAM).args(["check", "--reach", "-c"]).arg(file).output();
-        let said = String::from_utf8(output.expect("cargo built it").stdout).expect("text");
-        assert!(said.contains(part), "no `{part}` in:\n{said}");
+        assert_has(&rehome(&["check", "--reach", "-c", &file.to_string_lossy()]).out, &[part]);
     };
     let file = stage.path("site1.toml");
     says(&file, "has a good certificate, and accepts ours");

@@ -1,7 +1,6 @@
 //! Net-SNMP's own daemon, tools and receiver watch a balancer and two sites, in v2c and in v3.
 
 use std::fs;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use admin_api::HealthState;
@@ -9,7 +8,8 @@ use serde_json::Value;
 
 use crate::harness::config::{self, Door};
 use crate::harness::pair::Pair;
-use crate::harness::process::{Node, PROGRAM};
+use crate::harness::process::Node;
+use crate::harness::program::rehome;
 use crate::harness::servers::snmp::{NetSnmp, V2C, V3, WRITER};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{TwoSites, whole_site};
@@ -226,11 +226,9 @@ fn the_check_names_each_wrong_key_and_a_daemon_that_is_away() {
         let text = config::head("all", 1, Some(stage.folder()), admin)
             + &config::sip(listen, &Door::Listen(listen), next_hop, 500);
         let file = stage.write("site.toml", &format!("{text}[snmp]\n{section}\n"));
-        let output =
-            Command::new(PROGRAM).args(["check", "--reach", "--config"]).arg(file).output();
-        let output = output.expect("cargo built the program");
+        let output = rehome(&["check", "--reach", "--config", &file.to_string_lossy()]);
         assert!(!output.status.success(), "{section}");
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+        output.printed()
     };
     let said = check("agentx = 'master'\nname = 'a b'\noid = '1.3.six'");
     for part in ["neither an absolute path", "cannot be a name", "no object id", "3 mistakes"] {

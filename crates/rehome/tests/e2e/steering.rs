@@ -7,12 +7,12 @@ use std::time::Duration;
 use admin_api::{BackupReply, OrderReply, ReturnStatus, SitesReply, StatusReply};
 use sip_message::Method;
 
-use crate::cli::ask;
 use crate::harness::agent::Heard;
 use crate::harness::ground::Ground;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::mesh::{Links, Mesh};
 use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::program::ask;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, sized, wait_for};

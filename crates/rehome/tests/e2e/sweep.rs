@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use admin_api::{BackupReply, OrderReply, SitesReply};
 
-use crate::cli::ask;
+use crate::harness::program::ask;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::harness::process::PROGRAM;
+use crate::harness::program::{self, assert_has as has};
 use crate::harness::stage::Stage;
 use crate::harness::{sized, wait_for};
 
@@ -31,15 +32,9 @@ fn command(stage: &Stage, at: SocketAddr, options: &[&str]) -> Command {
 /// What it printed, after it has ended with this status.
 #[track_caller]
 fn ends_with(status: i32, command: &mut Command) -> String {
-    let output = command.output().expect("cargo built the program");
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert_eq!(output.status.code(), Some(status), "{text}");
-    text
-}
-
-#[track_caller]
-fn has(text: &str, words: &[&str]) {
-    assert!(words.iter().all(|words| text.contains(words)), "{words:?} in:\n{text}");
+    let ran = program::run(command);
+    assert_eq!(ran.status.code(), Some(status), "{}", ran.printed());
+    ran.printed()
 }
 
 /// A child that is killed when this is dropped.

@@ -14,8 +14,9 @@ use sip_message::Method;
 
 use crate::harness::agent::Agent;
 use crate::harness::process::PROGRAM;
+use crate::harness::program::rehome_at;
 use crate::harness::stream::{PATIENCE, Stream};
-use crate::harness::wait_for;
+use crate::harness::{program, wait_for};
 use rig::{HERE, Plan, Rig, TRANSPORTS, port, text};
 
 #[test]
@@ -64,20 +65,18 @@ fn calls_pass(rig: &mut Rig) {
     });
     let admin = rig.edge.admin();
     let metrics = admin.metrics().expect("it runs");
-    let url = format!("http://{}", admin.address);
-    let status = Command::new(PROGRAM).args(["status", "--admin", &url]).output();
-    let status = text(&status.expect("cargo built it").stdout);
+    let status = rehome_at(&admin, &["status"]).out;
     assert!(status.contains("1 tcp, 1 tls, 1 ws, 1 wss (0 before login, 0 outward)"), "{status}");
     assert!(status.contains("as web.rehome.test:443: 1 accepted; its certificate ends in 36"));
     for transport in TRANSPORTS {
         assert!(metrics.contains(&format!("rehome_connections{{transport=\"{transport}\"}} 1\n")));
         rig.wait_logged(&format!("listening transport={transport} listen={}", rig.at(transport)));
         wait_for("the keep-alive of TCP", PATIENCE, || {
-            let listed = Command::new("ss")
-                .arg("-tno")
-                .arg(format!("sport = :{}", port(transport)))
-                .output();
-            text(&listed.expect("iproute2 has it").stdout).contains("keepalive").then_some(())
+            let sockets = format!("sport = :{}", port(transport));
+            program::run(Command::new("ss").args(["-tno", &sockets]))
+                .out
+                .contains("keepalive")
+                .then_some(())
         });
     }
     drop(phones);

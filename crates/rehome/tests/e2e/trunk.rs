@@ -4,7 +4,6 @@
 mod calls;
 mod carrier;
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use admin_api::{TrunkState, TrunkStatus};
@@ -12,7 +11,8 @@ use sip_message::Method;
 
 use crate::harness::agent::Agent;
 use crate::harness::certificates::Authority;
-use crate::harness::process::{Node, PROGRAM};
+use crate::harness::process::Node;
+use crate::harness::program::rehome;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::wait_for;
@@ -107,9 +107,7 @@ fn registers_once_the_password_is_right(stage: &Stage, sites: &mut TwoSites) -> 
         trunk.problem.as_deref() == Some("403 Trunk Refuses The Password")
     });
     let admin = sites.two.admin();
-    let status =
-        Command::new(PROGRAM).args(["status", "--admin", &admin.address.to_string()]).output();
-    let status = String::from_utf8(status.expect("it runs").stdout).expect("text");
+    let status = rehome(&["status", "--admin", &admin.address.to_string()]).out;
     assert!(status.contains("carrier: NOT REGISTERED, kept by site"), "{status}");
 
     stage.write("password", &format!("{PASSWORD}\r\n"));

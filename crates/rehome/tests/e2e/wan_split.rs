@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use admin_api::BackupReply;
 
-use crate::cli::ask;
 use crate::harness::ground::Ground;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::pair::{End, Pair};
+use crate::harness::program::ask;
 use crate::harness::{sized, wait_for};
 
 const SOON: Duration = Duration::from_secs(30);

@@ -16,6 +16,7 @@ mod harness {
     pub(crate) mod messages;
     pub(crate) mod netns;
     pub(crate) mod process;
+    pub(crate) mod program;
     pub(crate) mod servers;
     pub(crate) mod sipp;
     pub(crate) mod stage;

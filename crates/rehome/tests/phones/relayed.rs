@@ -1,13 +1,12 @@
 //! Real phones hear each other through relays, also when a relay or a site dies.
 
-use std::process::Command;
 use std::time::Duration;
 
 use admin_api::{HopState, StatusReply};
 use serde_json::json;
 
 use crate::ear::Heard;
-use crate::harness::process::PROGRAM;
+use crate::harness::program::rehome;
 use crate::harness::servers::rtpengine::Rtpengine;
 use crate::harness::stage::Stage;
 use crate::harness::wait_for;
@@ -165,11 +164,9 @@ impl<'a> Scene<'a> {
         for line in [r#"rehome_relay_up{relay="edge"} 1"#, r#"rehome_relay_up{relay="one"} 0"#] {
             assert!(metrics.contains(line), "{metrics}");
         }
-        let mut status = Command::new(PROGRAM);
-        status.args(["status", "--admin", &site.admin().address.to_string()]);
+        let admin = site.admin().address.to_string();
         wait_for("the relay in `rehome status`", SOON, || {
-            let said = String::from_utf8(status.output().ok()?.stdout).ok()?;
-            said.contains("at site 1: SILENT").then_some(())
+            rehome(&["status", "--admin", &admin]).out.contains("at site 1: SILENT").then_some(())
         });
     }
 

@@ -13,7 +13,7 @@ use crate::ear::Ear;
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::sipp::Sipp;
 use crate::harness::stage::Stage;
-use crate::harness::try_wait_for;
+use crate::harness::{program, try_wait_for};
 use crate::network::{CARRIER, EDGE, Line, sip_at};
 use crate::office::{self, Office, hear_each_other};
 use crate::phone::Event::{Ended, Incoming, Registered, Rejected, Talking, Text};
@@ -90,8 +90,7 @@ fn change_users(stage: &Stage, verb: &str, user: &str) {
         let password = File::open(stage.write("password", &office::password(user)));
         command.arg("--password-stdin").stdin(password.expect("it was just written"));
     }
-    let output = command.output().expect("cargo built the program");
-    assert!(output.status.success(), "{output:?}");
+    program::run(&mut command).succeeded();
 }
 
 fn wait_users(site: &mut Node, count: u64) {

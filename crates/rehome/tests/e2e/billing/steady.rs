@@ -1,14 +1,14 @@
 //! One of two applications on a call keeps it from crossing, and then lets it go.
 
-use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use admin_api::{CallStory, ToldReply};
 use serde_json::json;
 
 use super::service::Billing;
 use super::*;
-use crate::harness::process::{Node, PROGRAM};
+use crate::harness::process::Node;
+use crate::harness::program::rehome;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::{try_wait_for, within_ms};
 
@@ -34,9 +34,7 @@ fn a_call_crosses_when_all_its_applications_say_that_it_is_steady() {
 
     let copy = try_wait_for(Duration::from_secs(3), || story(backup));
     assert!(copy.is_none(), "it crossed: {copy:?}");
-    let mut command = Command::new(PROGRAM);
-    command.args(["calls", &key, "--admin", &home.admin().address.to_string()]);
-    let said = String::from_utf8(command.output().expect("it was built").stdout).expect("text");
+    let said = rehome(&["calls", &key, "--admin", &home.admin().address.to_string()]).out;
     println!("{said}");
     assert!(said.contains("application prepaid: steady"));
     let (_, rest) = said.split_once("application consent: busy, call ").expect("it is named");

@@ -16,10 +16,10 @@ use super::answering::Answering;
 use super::figures::half_and_most;
 use super::ground::{Ground, phone};
 use super::many_sites::{Layout, ManySite};
-use super::netns;
 use super::process::PROGRAM;
 use super::sipp::{Figures, Load, Sipp, clock};
 use super::{config, let_pass, try_wait_for, wait_for};
+use super::{netns, program};
 
 const SOON: Duration = Duration::from_secs(30);
 /// Patience with what takes the longer the more calls there are.
@@ -178,9 +178,7 @@ fn load(site: &ManySite, name: &str, calls: u64, due: Option<(u64, u64)>) {
     if let Some((from, within)) = due {
         command.args(["--due-from-s", &from.to_string(), "--due-within-s", &within.to_string()]);
     }
-    let loaded = netns::on(site.host(), || command.output()).expect("xtask was built");
-    let said = String::from_utf8_lossy(&loaded.stderr).into_owned();
-    assert!(loaded.status.success(), "xtask load: {said}");
+    netns::on(site.host(), || program::run(&mut command)).succeeded();
 }
 
 /// Waits until every call of site 1 sleeps at site 2 too.

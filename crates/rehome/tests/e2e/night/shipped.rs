@@ -15,7 +15,7 @@ use crate::harness::admin::Admin;
 use crate::harness::config::SECRET;
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::{Stage, tail};
-use crate::harness::wait_for;
+use crate::harness::{program, wait_for};
 
 /// `balancer.listen`.
 pub(super) const EDGE: SocketAddr =
@@ -64,8 +64,8 @@ impl<'a> Shipped<'a> {
             let child = self.shell(&format!("exec {server}")).stderr(log).spawn();
             self.running.insert(name.into(), child.expect("a system has sh"));
         } else {
-            let output = self.shell(line).output().expect("a system has sh");
-            let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into();
+            let output = program::run(&mut self.shell(line));
+            let printed = output.printed();
             assert!(output.status.success(), "`{line}` failed: {printed}");
             println!("$ {line}\n{printed}");
             return printed;
