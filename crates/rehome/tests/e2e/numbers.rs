@@ -4,7 +4,7 @@
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::time::Duration;
 
 use admin_api::{CallsReply, SitesReply};
@@ -14,6 +14,7 @@ use user_agent::Dialog;
 use crate::harness::admin::Admin;
 use crate::harness::config::{self, Door};
 use crate::harness::judged::Judged;
+use crate::harness::kamailio::Kamailio;
 use crate::harness::pair::{End, Pair};
 use crate::harness::program::{ask, assert_has, rehome_at};
 use crate::harness::stage::Stage;
@@ -166,13 +167,10 @@ fn a_backup_site_that_is_too_small_is_told_of() {
 }
 
 /// Kamailio with the module that Homer began with. It logs each message that it has unwrapped.
-struct Collector(Child);
-
-impl Collector {
-    fn start(stage: &Stage, at: SocketAddr) -> Self {
-        let folder = stage.folder().display();
-        let text = format!(
-            r#"
+fn start_collector(stage: &Stage, at: SocketAddr) -> Kamailio {
+    let folder = stage.folder().display();
+    let text = format!(
+        r#"
             log_stderror=yes
             children=1
             disable_tcp=yes
@@ -188,33 +186,18 @@ impl Collector {
             request_route {{ xlog("L_ALERT", "captured $rm from $si:$sp\n"); drop; }}
             reply_route {{ xlog("L_ALERT", "captured $rs of $rm from $si:$sp\n"); drop; }}
             "#
-        );
-        let log = File::create(stage.path("collector.log")).expect("the folder is writable");
-        let mut command = Command::new("kamailio");
-        command.arg("-f").arg(stage.write("collector.cfg", &text)).args(["-DD", "-E", "-Y"]);
-        let child = command.arg(stage.folder()).stdout(std::process::Stdio::null()).stderr(log);
-        let collector = Self(child.spawn().expect("`xtask test` installs it"));
-        let bound = format!(" 0100007F:{:04X} ", at.port());
-        wait_for("its socket", SOON, || {
-            fs::read_to_string("/proc/self/net/udp").ok()?.find(&bound)
-        });
-        collector
-    }
-}
-
-impl Drop for Collector {
-    /// SIGTERM, so that it ends its own children.
-    fn drop(&mut self) {
-        let _ended = Command::new("kill").arg(self.0.id().to_string()).status();
-        let _ended = self.0.wait();
-    }
+    );
+    let collector = Kamailio::start(stage, "collector", &text, &[]);
+    let bound = format!(" 0100007F:{:04X} ", at.port());
+    wait_for("its socket", SOON, || fs::read_to_string("/proc/self/net/udp").ok()?.find(&bound));
+    collector
 }
 
 #[test]
 fn kamailio_reads_what_is_captured_and_calls_go_on_without_it() {
     let stage = Stage::new("numbers_capture");
     let [edge, admin, callee_at, at] = [(); 4].map(|()| stage.address());
-    let collector = Collector::start(&stage, at);
+    let collector = start_collector(&stage, at);
     let more = format!(
         "[capture]\nto = \"{at}\"\npassword = \"open\"\nskip_methods = [\"ACK\"]\n\
          [accounting]\nfile = {:?}\n{}",

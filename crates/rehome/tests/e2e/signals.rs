@@ -10,11 +10,12 @@ use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::harness::admin::Admin;
 use crate::harness::certificates::Authority;
+use crate::harness::child::Owned;
 use crate::harness::process::PROGRAM;
 use crate::harness::program::rehome;
 use crate::harness::stage::Stage;
@@ -25,7 +26,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A lone node, with the test as its service manager.
 struct Lone {
-    child: Child,
+    child: Owned,
     manager: UnixDatagram,
     file: PathBuf,
     log: PathBuf,
@@ -56,7 +57,7 @@ impl Lone {
             .expect("cargo built it");
         drop(child.stderr.take());
         let admin = Admin { address: admin, host: None };
-        let lone = Self { child, manager, file, log, sip, admin };
+        let lone = Self { child: Owned(child), manager, file, log, sip, admin };
         lone.tells("READY=1\nSTATUS=serving");
         (lone, call)
     }
@@ -66,11 +67,6 @@ impl Lone {
         let mut area = [0; 512];
         let length = self.manager.recv(&mut area).unwrap_or_else(|_| panic!("no {expected}"));
         assert_eq!(String::from_utf8_lossy(&area[..length]), expected);
-    }
-
-    fn signal(&self, signal: &str) {
-        let sent = Command::new("kill").args([signal, &self.child.id().to_string()]).status();
-        assert!(sent.expect("a system has kill").success());
     }
 
     fn wait_logged(&self, part: &str, times: usize) {
@@ -105,20 +101,13 @@ impl Lone {
     }
 }
 
-impl Drop for Lone {
-    fn drop(&mut self) {
-        // It may have ended already.
-        drop((self.child.kill(), self.child.wait()));
-    }
-}
-
 #[test]
 fn a_lone_node_waits_for_its_calls_but_not_for_registrations() {
     let stage = Stage::new("signals_drain");
     let (mut lone, mut call) = Lone::start(&stage, "", true);
     assert_eq!(lone.answer_to("REGISTER", "example.com"), "200");
     call.set_up();
-    lone.signal("-TERM");
+    lone.child.signal("-TERM");
     for line in ["STOPPING=1", "EXTEND_TIMEOUT_USEC=70000000", "STATUS=draining, calls left: 1"] {
         lone.tells(line);
     }
@@ -140,9 +129,9 @@ fn the_bound_a_second_signal_and_ctrl_c_end_the_wait() {
         let (mut lone, mut call) =
             Lone::start(&stage, &format!("[limits]\ndrain_s = {seconds}\n"), true);
         call.set_up();
-        lone.signal(signals[0]);
+        lone.child.signal(signals[0]);
         lone.tells("STOPPING=1");
-        signals[1..].iter().for_each(|signal| lone.signal(signal));
+        signals[1..].iter().for_each(|signal| lone.child.signal(signal));
         lone.wait_ended(reason);
     }
 }
@@ -163,7 +152,7 @@ fn sighup_reads_files_again_and_names_what_needs_a_restart() {
     let version = rehome(&["--version"]).out.replace("rehome", "");
     lone.wait_logged(&format!("version={:?} file={}", version.trim(), lone.file.display()), 1);
     for (index, signal) in ["-HUP", "-USR1", "-USR2"].into_iter().enumerate() {
-        lone.signal(signal);
+        lone.child.signal(signal);
         lone.wait_logged("users.toml users=1", index + 2);
         // The status tells when the certificate ends, and is therefore a use of it.
         lone.admin.status().expect("it lives");
@@ -176,10 +165,10 @@ fn sighup_reads_files_again_and_names_what_needs_a_restart() {
         ("[", "has a mistake now"),
     ] {
         fs::write(&lone.file, format!("{text}{more}")).expect("the folder is ours");
-        lone.signal("-HUP");
+        lone.child.signal("-HUP");
         lone.wait_logged(logged, 1);
     }
-    lone.signal("-TERM");
+    lone.child.signal("-TERM");
     lone.wait_ended("SIGTERM, and no call is left");
 }
 
@@ -197,7 +186,7 @@ fn a_node_whose_terminal_is_gone_serves_and_keeps_its_files_to_itself() {
     let more =
         format!("[database]\n[accounting]\nfile = {records:?}\n[storage]\nfolder = {storage:?}\n");
     let (lone, mut call) = Lone::start(&stage, &more, false);
-    lone.signal("-HUP");
+    lone.child.signal("-HUP");
     call.set_up();
     call.hang_up();
     let data = stage.path(&format!("data{}", lone.sip.port()));

@@ -1,11 +1,12 @@
 //! `rehome test-application` against real servers in Python: good ones, and one that forgets.
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::harness::child::Owned;
 use crate::harness::process::PROGRAM;
 use crate::harness::program::{self, assert_has as has};
 use crate::harness::stage::Stage;
@@ -37,22 +38,11 @@ fn ends_with(status: i32, command: &mut Command) -> String {
     ran.printed()
 }
 
-/// A child that is killed when this is dropped.
-struct Running(Child);
-
-impl Running {
-    fn listening_at(at: SocketAddr, command: &mut Command) -> Self {
-        let running = Self(command.stdout(Stdio::null()).spawn().expect("the program is there"));
-        wait_for("a server", PATIENCE, || TcpStream::connect(at).ok());
-        running
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ended = self.0.kill();
-        let _ended = self.0.wait();
-    }
+/// Starts a server, and returns when it listens.
+fn listening_at(at: SocketAddr, command: &mut Command) -> Owned {
+    let running = Owned(command.stdout(Stdio::null()).spawn().expect("the program is there"));
+    wait_for("a server", PATIENCE, || TcpStream::connect(at).ok());
+    running
 }
 
 #[test]
@@ -77,7 +67,7 @@ fn good_applications_keep_all_guarantees() {
 
     let mut python = in_repository(&stage, "python3");
     python.args(["-c", &format!("import application; application.app.serve({})", at.port())]);
-    let _server = Running::listening_at(at, &mut python);
+    let _server = listening_at(at, &mut python);
     has(&ends_with(2, &mut command(&stage, at, &["--events=told"])), &["heard no event", "--tell"]);
     // It has no handler for `begin`, and still hears the end of a caller's call.
     let called = ["--service=page=null", "--only=answered", "--kills-max=5", "--verbose"];
@@ -110,8 +100,7 @@ fn a_global_variable_is_found_with_and_without_a_kill() {
     has(&text, &[missed, "after its server was started again", "never told `charge`", "-> BYE"]);
 
     let mut python = in_repository(&stage, "python3");
-    let _server =
-        Running::listening_at(at, python.arg(FORGETFUL).env("PORT", at.port().to_string()));
+    let _server = listening_at(at, python.arg(FORGETFUL).env("PORT", at.port().to_string()));
     has(&ends_with(1, &mut test()), &[missed, "if it has seen the earlier steps"]);
 }
 
@@ -132,6 +121,6 @@ fn what_cannot_be_tested_is_told_and_no_server_is_left_behind() {
     // This server never answers, so the command still waits for it when it is killed.
     let listen = format!("s = socket.create_server(('127.0.0.1', {}), backlog=4096)", at.port());
     let mute = format!("--run=python3 -c \"import socket, time; {listen}; time.sleep(120)\"");
-    drop(Running::listening_at(at, &mut command(&stage, at, &[&mute])));
+    drop(listening_at(at, &mut command(&stage, at, &[&mute])));
     wait_for("the end of the server", PATIENCE, || TcpListener::bind(at).ok());
 }

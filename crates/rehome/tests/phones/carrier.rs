@@ -2,13 +2,13 @@
 //! asks for the password with every request, and knows how many of its calls go on: one that it was
 //! not told the end of would be billed until somebody notices.
 
-use std::fs::File;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
 
 use crate::harness::config::{self, Door};
+use crate::harness::kamailio::Kamailio;
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 use crate::harness::try_wait_for;
@@ -30,7 +30,7 @@ const NUMBER: &str = "+4930123";
 /// The carrier's server.
 struct Carrier<'a> {
     stage: &'a Stage,
-    child: Child,
+    kamailio: Kamailio,
 }
 
 impl<'a> Carrier<'a> {
@@ -40,18 +40,8 @@ impl<'a> Carrier<'a> {
             .replace("CALLEE", &sip_at(CALLEE).ip().to_string())
             .replace("ADDRESS", &CARRIER.to_string())
             .replace("FOLDER", folder);
-        let config = stage.write("carrier.cfg", &text);
-        let log = File::create(stage.path("carrier.log")).expect("the test's folder is writable");
-        let child = Command::new("kamailio")
-            .arg("-f")
-            .arg(config)
-            .args(["-DD", "-E", "-Y", folder, "-w", folder])
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log)
-            .spawn()
-            .expect("`xtask test` installs it");
-        let carrier = Self { stage, child };
+        let kamailio = Kamailio::start(stage, "carrier", &text, &["-w", folder]);
+        let carrier = Self { stage, kamailio };
         let up = try_wait_for(PATIENCE, || carrier.calls().ok());
         assert_eq!(up, Some(0), "the carrier did not start: see carrier.log");
         carrier
@@ -74,18 +64,10 @@ impl<'a> Carrier<'a> {
 
     /// Refreshes and changes of sessions that came with the password.
     fn offers(&self) -> usize {
-        let log = std::fs::read(self.stage.path("carrier.log")).unwrap_or_default();
+        let log = std::fs::read(&self.kamailio.log).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         let took = log.lines().filter_map(|line| line.split_once("took the password: "));
         took.filter(|(_, what)| what.starts_with("INVITE") || what.starts_with("UPDATE")).count()
-    }
-}
-
-impl Drop for Carrier<'_> {
-    fn drop(&mut self) {
-        // Its other processes end with the first one, if that is asked to end.
-        let _asked = Command::new("kill").arg(self.child.id().to_string()).status();
-        let _ended = self.child.wait();
     }
 }
 

@@ -11,8 +11,10 @@ mod harness {
     pub(crate) mod admin;
     pub(crate) mod agent;
     pub(crate) mod certificates;
+    pub(crate) mod child;
     pub(crate) mod config;
     pub(crate) mod disk;
+    pub(crate) mod kamailio;
     pub(crate) mod messages;
     pub(crate) mod netns;
     pub(crate) mod process;

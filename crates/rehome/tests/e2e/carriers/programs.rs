@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use crate::harness::kamailio::logged;
 use crate::harness::stage::Stage;
 
 /// It is killed with its children when this is dropped.
@@ -30,11 +31,9 @@ impl Running {
         )
     }
 
-    /// What follows this word in the lines that Kamailio's script has logged.
-    pub(super) fn told(&self, word: &str) -> Vec<String> {
-        let log = std::fs::read(&self.log).unwrap_or_default();
-        let (log, word) = (String::from_utf8_lossy(&log), format!("<script>: {word}: "));
-        log.lines().filter_map(|line| Some(line.split_once(&word)?.1.to_owned())).collect()
+    /// The rest of each line that Kamailio's script has logged with this label.
+    pub(super) fn told(&self, label: &str) -> Vec<String> {
+        logged(&self.log, label)
     }
 }
 

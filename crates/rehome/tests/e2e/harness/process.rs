@@ -3,12 +3,13 @@
 use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use admin_api::StatusReply;
 
 use super::admin::Admin;
+use super::child::Owned;
 use super::disk::Disk;
 use super::netns::{self, Host};
 use super::stage::{Stage, tail};
@@ -23,6 +24,8 @@ const START: Duration = Duration::from_secs(20);
 
 /// One process with its configuration. It is killed when this is dropped.
 pub(crate) struct Node {
+    /// The first field, so that the process has ended before its disk and its clock are dropped.
+    child: Option<Owned>,
     name: String,
     program: PathBuf,
     config: PathBuf,
@@ -33,7 +36,6 @@ pub(crate) struct Node {
     clock: Option<WallClock>,
     /// It was told to panic over some messages.
     panics: bool,
-    child: Option<Child>,
 }
 
 impl Node {
@@ -117,7 +119,7 @@ impl Node {
         }
         let child = netns::on(self.host.as_ref(), || command.spawn());
         let child = child.expect("cargo built the program");
-        self.child = Some(child);
+        self.child = Some(Owned(child));
     }
 
     /// SIGKILL: nothing is drained, nothing is said, nothing is written.
@@ -145,16 +147,14 @@ impl Node {
 
     /// Whether the process runs this program.
     pub(crate) fn runs(&self, program: &Path) -> bool {
-        let id = self.child.as_ref().map_or(0, Child::id);
+        let id = self.child.as_ref().map_or(0, |child| child.id());
         let running = std::fs::read_link(format!("/proc/{id}/exe"));
         running.is_ok_and(|running| Some(running) == program.canonicalize().ok())
     }
 
     /// SIGSTOP, or SIGCONT: it stands still, with its sockets open.
     pub(crate) fn signal(&self, signal: &str) {
-        let child = self.child.as_ref().expect("it is told while it runs");
-        let sent = Command::new("kill").args([signal, &child.id().to_string()]).status();
-        assert!(sent.expect("a system has kill").success(), "{signal} to {}", self.name);
+        self.child.as_ref().expect("it is told while it runs").signal(signal);
     }
 
     /// CPU time of its threads so far, in nanoseconds.
@@ -212,16 +212,6 @@ impl Node {
     /// Waits until the process takes calls.
     pub(crate) fn wait_serving(&mut self) -> StatusReply {
         self.wait_until("serves", START, |status| status.state == "serving")
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            // One that has ended already is what is wanted.
-            let _ended = child.kill();
-            let _ended = child.wait();
-        }
     }
 }
 

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime};
 
 use vocab::TokenSecret;
 
+use super::child::Owned;
 use super::config::SECRET;
 use super::messages::Line;
 use super::netns;
@@ -17,7 +18,7 @@ use super::wait_for;
 /// One SIPp process, killed when this is dropped.
 pub(crate) struct Sipp {
     name: String,
-    child: Child,
+    child: Owned,
     statistics: PathBuf,
     lines: PathBuf,
     messages: PathBuf,
@@ -138,7 +139,7 @@ impl Sipp {
         let statistics = stage.path(&format!("{name}.csv"));
         let lines = stage.path(&format!("{name}.lines"));
         let messages = stage.path(&format!("{name}.messages"));
-        Self { name: name.into(), child, statistics, lines, messages }
+        Self { name: name.into(), child: Owned(child), statistics, lines, messages }
     }
 
     /// Waits until SIPp has done all its calls, or `patience` is over, and reads its statistics.
@@ -149,15 +150,13 @@ impl Sipp {
             let ended = self.child.try_wait().expect("it is our child").is_some();
             (ended || std::time::Instant::now() > deadline).then_some(())
         });
-        let _ended = self.child.kill();
-        let _ended = self.child.wait();
+        self.child.end();
         self.figures().expect("SIPp wrote its statistics")
     }
 
     /// Has it place no more calls; it ends with the last of those that it has.
     pub(crate) fn wind_down(&self) {
-        let sent = Command::new("kill").args(["-USR1", &self.child.id().to_string()]).status();
-        assert!(sent.expect("a system has kill").success(), "SIPp as {} is gone", self.name);
+        self.child.signal("-USR1");
     }
 
     /// Ends it, whatever its calls do, and reads its statistics.
@@ -231,13 +230,6 @@ impl Sipp {
             }
         }
         calls
-    }
-}
-
-impl Drop for Sipp {
-    fn drop(&mut self) {
-        let _ended = self.child.kill();
-        let _ended = self.child.wait();
     }
 }
 

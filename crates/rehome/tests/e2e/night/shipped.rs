@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use admin_api::{HealthState, RouteReply, StatusReply};
 
 use crate::harness::admin::Admin;
+use crate::harness::child::Owned;
 use crate::harness::config::SECRET;
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::{Stage, tail};
@@ -27,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(super) struct Shipped<'a> {
     stage: &'a Stage,
-    running: BTreeMap<String, Child>,
+    running: BTreeMap<String, Owned>,
     /// The `export` lines so far.
     exports: String,
 }
@@ -58,11 +59,11 @@ impl<'a> Shipped<'a> {
         } else if let Some(server) = line.strip_suffix(" &") {
             let file = server.rsplit(' ').next().expect("it has a word");
             let name = file.trim_end_matches(".toml");
-            self.running.remove(name).into_iter().for_each(end);
+            drop(self.running.remove(name));
             let log = self.stage.path(&format!("{name}.log"));
             let log = File::options().create(true).append(true).open(log).expect("it is writable");
             let child = self.shell(&format!("exec {server}")).stderr(log).spawn();
-            self.running.insert(name.into(), child.expect("a system has sh"));
+            self.running.insert(name.into(), Owned(child.expect("a system has sh")));
         } else {
             let output = program::run(&mut self.shell(line));
             let printed = output.printed();
@@ -84,8 +85,7 @@ impl<'a> Shipped<'a> {
     }
 
     pub(super) fn signal(&self, name: &str, signal: &str) {
-        let id = self.running[name].id().to_string();
-        assert!(Command::new("kill").args([signal, &id]).status().expect("it is there").success());
+        self.running[name].signal(signal);
     }
 
     pub(super) fn log(&self, name: &str) -> String {
@@ -122,18 +122,6 @@ impl<'a> Shipped<'a> {
         });
         self.wait_judged(HealthState::Healthy);
     }
-}
-
-impl Drop for Shipped<'_> {
-    fn drop(&mut self) {
-        std::mem::take(&mut self.running).into_values().for_each(end);
-    }
-}
-
-fn end(mut child: Child) {
-    // One that has ended already is what is wanted.
-    let _ended = child.kill();
-    let _ended = child.wait();
 }
 
 fn admin(name: &str) -> Admin {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::SocketAddr;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::time::Duration;
 
 use admin_api::{Health, StatusReply};
@@ -13,6 +13,7 @@ use sip_message::{HeaderName, Message, Method, Request, Response};
 use user_agent::Dialog;
 
 use crate::harness::agent::{Agent, Heard};
+use crate::harness::child::Owned;
 use crate::harness::config::SECRET;
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::{Stage, tail};
@@ -24,7 +25,7 @@ pub(super) const TOKEN: &str = "the-token-of-the-test";
 const HELD: usize = 6;
 
 pub(super) struct Rig {
-    running: BTreeMap<&'static str, Child>,
+    running: BTreeMap<&'static str, Owned>,
     /// The peer of the example.
     caller: Agent,
     /// At 127.0.8.1 and the two addresses after it. They answer everything with 200.
@@ -53,12 +54,12 @@ impl Rig {
         Self { running, caller, hops, asked, held, calls: 0, stage }
     }
 
-    fn spawn(&self, words: &str, output: &str) -> Child {
+    fn spawn(&self, words: &str, output: &str) -> Owned {
         let file = File::create(self.stage.path(output)).expect("the folder is ours");
         let mut command = Command::new(PROGRAM);
         command.args(words.split(' ')).current_dir(self.stage.folder()).env_remove("REHOME_TOKEN");
         command.stdout(file.try_clone().expect("it is open")).stderr(file);
-        command.spawn().expect("cargo built the program")
+        Owned(command.spawn().expect("cargo built the program"))
     }
 
     /// Starts a process of `site.toml`, after killing the one that has this name.
@@ -71,13 +72,11 @@ impl Rig {
     }
 
     pub(super) fn kill(&mut self, name: &str) {
-        self.running.remove(name).into_iter().for_each(end);
+        drop(self.running.remove(name));
     }
 
     pub(super) fn hang_up_signal(&self, name: &str) {
-        let sent =
-            Command::new("kill").args(["-HUP", &self.running[name].id().to_string()]).status();
-        assert!(sent.expect("a system has kill").success());
+        self.running[name].signal("-HUP");
     }
 
     pub(super) fn wait_logged(&self, name: &str, part: &str) {
@@ -222,15 +221,4 @@ impl Rig {
         second.headers.push(HeaderName::Authorization, proof.expect("it is a digest"));
         self.ask(&second).status.code()
     }
-}
-
-impl Drop for Rig {
-    fn drop(&mut self) {
-        std::mem::take(&mut self.running).into_values().for_each(end);
-    }
-}
-
-fn end(mut child: Child) {
-    // It may have ended already.
-    drop((child.kill(), child.wait()));
 }

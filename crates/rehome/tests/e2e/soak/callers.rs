@@ -4,7 +4,7 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::plan::Plan;
+use crate::harness::child::Owned;
 use crate::harness::ground::{Ground, phone};
 use crate::harness::sipp::{Sipp, Steps, clock};
 use crate::harness::stage::Stage;
@@ -107,7 +108,9 @@ fn complaint(errors: &str, number: u32) -> String {
 }
 
 /// The program, killed when this is dropped.
-struct Baresip(Child);
+struct Baresip {
+    _child: Owned,
+}
 
 impl Baresip {
     /// Returns it with the connection on which it takes commands.
@@ -130,18 +133,12 @@ impl Baresip {
         command.args(["-4", "-f"]).arg(stage.path(&name));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let child = netns::on(stage.host(), || command.spawn());
-        let program = Self(child.expect("baresip is installed: apt-get install baresip-core"));
+        let child = child.expect("baresip is installed: apt-get install baresip-core");
+        let program = Self { _child: Owned(child) };
         let keys = wait_for("baresip", Duration::from_secs(60), || {
             netns::on(stage.host(), || TcpStream::connect(control)).ok()
         });
         (program, keys)
-    }
-}
-
-impl Drop for Baresip {
-    fn drop(&mut self) {
-        let _ended = self.0.kill();
-        let _ended = self.0.wait();
     }
 }
 
