@@ -57,8 +57,7 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
         let copies = status.calls_dormant.get(&1).copied().unwrap_or_default();
         copies + status.calls_active == u64::from(long)
     });
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let taken_over = second.finish(hold + Duration::from_secs(45)).successful;
     callee.finish(Duration::from_secs(10));
     wait_written(&mut sites.two, u64::from(long));

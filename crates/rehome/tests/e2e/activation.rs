@@ -6,11 +6,10 @@ use std::time::Duration;
 use admin_api::{ActivateOrder, OrderReply};
 use sip_message::Method;
 
-use crate::harness::config::{self, Door};
 use crate::harness::pair::{End, Pair, Talk};
 use crate::harness::sized;
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::{TwoSites, whole_site};
+use crate::harness::two_sites::{Addresses, TwoSites};
 
 const SOON: Duration = Duration::from_secs(20);
 
@@ -23,15 +22,11 @@ struct Crossed {
 
 /// `activation`: what wakes calls of site 1 at site 2.
 fn crossed(stage: &Stage, activation: &str, calls: usize) -> Crossed {
-    let [callee_at, inner, edge_2, admin_2] = [(); 4].map(|()| stage.address());
-    let mut sites = TwoSites::start_with(stage, callee_at, inner, edge_2, str::to_owned, |links| {
-        let door = Door::Edge { listen: edge_2, balancer: inner };
-        let sip = config::sip(links.edge, &door, callee_at, 500);
-        let peer = config::sites_waking(links.two, 1, links.one, activation);
-        whole_site(stage, 2, admin_2, &sip, &peer)
-    });
+    let at = Addresses::new(stage, stage.address());
+    let two = || at.start_site(stage, 2, &at.sites(2, activation));
+    let mut sites = TwoSites::start_with(stage, &at, two);
     sites.wait_ready();
-    let mut pair = Pair::new(stage, callee_at, sites.edge, Duration::from_millis(500));
+    let mut pair = Pair::new(stage, at.callee, sites.edge, Duration::from_millis(500));
     let talks = (0..calls).map(|_| pair.call().expect("the call is answered")).collect();
     sites.wait_crossed(calls as u64);
     Crossed { sites, pair, talks }

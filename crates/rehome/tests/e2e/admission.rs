@@ -66,8 +66,7 @@ fn identities_are_told_to_peers_alone_and_outlive_their_site() {
         let all: serde_json::Value = sites.two.admin().get("/v1/registrations").ok()?;
         all.to_string().contains("alice").then_some(())
     });
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
 
     // A busy machine may read the registration too late for the first try.
     let invite = wait_for("an emergency call without a login", PATIENCE, || {

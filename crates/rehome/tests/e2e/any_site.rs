@@ -64,7 +64,7 @@ fn events_and_registrations_are_the_same_at_both_sites() {
             + &config::sites(links[at], 3 - id, links[1 - at])
             + SECTIONS;
         // Sites that miss each other on a busy machine would both begin a record.
-        let text = text.replace("silent_after_ms = 800", "silent_after_ms = 4000");
+        let text = config::patient_with_peers(&text);
         Node::start(&stage, &format!("site{id}"), &text, admin)
     });
     for site in &mut sites {

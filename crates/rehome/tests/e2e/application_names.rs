@@ -16,7 +16,7 @@ use crate::harness::pair::{End, Pair};
 use crate::harness::process::Node;
 use crate::harness::program::{ask, assert_has, rehome};
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::TwoSites;
+use crate::harness::two_sites::{Addresses, TwoSites};
 use crate::harness::{example, program, wait_for};
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -29,16 +29,16 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
     stage.run_as("site1", &example::program());
     stage.run_as("mended", &example::program());
     stage.configure("site1", "[applications]\norder = [\"click\"]\n".into());
-    let [callee, inner, edge_2, tier, state, admin, server] = [(); 7].map(|()| stage.address());
-    let mut sites = TwoSites::start_with(&stage, callee, inner, edge_2, str::to_owned, |links| {
-        let text = config::head("state", 2, Some(&stage.path("data2")), state)
+    let [callee, tier, admin, server] = [(); 4].map(|()| stage.address());
+    let at = Addresses::new(&stage, callee);
+    let mut sites = TwoSites::start_with(&stage, &at, || {
+        let text = config::head("state", 2, Some(&stage.path("data2")), at.admin(2))
             + &config::tier_listen(tier)
-            + &config::sites(links.two, 1, links.one);
-        Node::start(&stage, "state2", &text, state)
+            + &at.sites(2, "on_message");
+        Node::start(&stage, "state2", &text, at.admin(2))
     });
-    let engine_2 = config::head("engine", 2, None, admin)
-        + &config::sip(sites.edge, &Door::Edge { listen: edge_2, balancer: inner }, callee, 500)
-        + &config::tier_connect(tier, "e2");
+    let engine_2 =
+        config::head("engine", 2, None, admin) + &at.sip(2) + &config::tier_connect(tier, "e2");
     a_renamed_section_starts_nothing(&stage, &engine_2);
 
     // Site 2 has a program without `click`, and another name in the first place.
@@ -59,8 +59,7 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
         at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0).then_some(())
     });
     sites.wait_crossed(1);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     sites.two.wait_until("misses site 1", PATIENCE, |status| !status.peers[&1].alive);
     let _: OrderReply = ask(&sites.two.admin(), &["backup", "activate", "--site", "1"]);
     it_is_missed_loudly(&stage, &mut lacking, &call);

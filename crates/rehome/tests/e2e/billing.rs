@@ -14,7 +14,7 @@ use crate::harness::config::{self, Door};
 use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::whole_site;
+use crate::harness::two_sites::{restart_balancer_with, whole_site};
 use crate::harness::{example, messages, sized, wait_for};
 
 /// Patience with what takes a few seconds at most.
@@ -38,11 +38,7 @@ fn callers(stage: &Stage, name: &str, scenario: &str, edge: SocketAddr, calls: u
 
 /// Starts the balancer anew, so that it gives up no engine that stands still on a busy machine.
 fn make_patient(stage: &Stage, balancer: &mut Node) {
-    let text = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was written");
-    let patient = "[balancer]\ndown_after_ms = 10000\ndead_after_ms = 20000\n";
-    stage.write("balancer.toml", &text.replace("[balancer]\n", patient));
-    balancer.kill();
-    balancer.start_again();
+    restart_balancer_with(stage, balancer, "down_after_ms = 10000\ndead_after_ms = 20000\n");
     balancer.wait_until("hears all engines", SOON, |status| {
         let mut engines = status.balancer.iter().flat_map(|seen| &seen.engines);
         engines.all(|engine| engine.health == admin_api::Health::Up)

@@ -186,8 +186,7 @@ fn the_calls_of_a_dead_site_count_at_the_other_one() {
     let pair = &mut Pair::new(&stage, callee, sites.edge, T1);
     let [mut awake, mut asleep] = [(); 2].map(|()| talk(pair, "anybody", "100"));
     sites.wait_crossed(2);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     pair.re_invite(&mut awake, End::Caller).expect("it is taken over");
     assert_eq!(refusal(pair, "anybody", "100"), AT_ONCE);
     pair.hang_up(&mut asleep, End::Caller).expect("it is taken over");

@@ -73,11 +73,6 @@ impl Story {
         let lines = list.expect("site 2 answers").resources.into_iter();
         lines.filter(|it| it.version.as_deref() == Some(version)).map(|it| it.dormant_told).sum()
     }
-
-    fn lose_site_1(&mut self) {
-        self.sites.one.kill();
-        self.sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
-    }
 }
 
 /// Returns the version.
@@ -103,7 +98,7 @@ fn every_box_hears_each_update_once_through_two_deaths_of_its_site() {
     story.wait(boxes, 1);
     story.wait_at_home_and_copied();
 
-    story.lose_site_1();
+    story.sites.lose_site_1();
     push(&story.sites.two, 2);
     let away = story.wait(boxes, 2);
     story.wait(boxes, 3);
@@ -120,7 +115,7 @@ fn every_box_hears_each_update_once_through_two_deaths_of_its_site() {
     story.wait(boxes / 3, 5);
     let crossed = story.copies_of(&version);
     let killed_at = sipp::clock();
-    story.lose_site_1();
+    story.sites.lose_site_1();
     let rest = story.wait(boxes, 5);
     let _all: serde_json::Value =
         ask(&story.sites.two.admin(), &["resources", "firmware", "--wait"]);

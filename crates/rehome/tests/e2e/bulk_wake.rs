@@ -68,8 +68,7 @@ fn d31_one_request_reaches_two_engines_at_once() {
     let half = sized(20_usize, 200);
     let mut talks: Vec<Talk> = (0..2 * half).map(|_| set_up(&mut pair)).collect();
     sites.wait_crossed(talks.len() as u64);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
 
     let (ending, changing) = talks.split_at_mut(half);
     let waited = ask_two_engines(&mut pair, &mut sites, ending, &Method::Bye);

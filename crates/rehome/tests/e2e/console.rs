@@ -10,11 +10,12 @@ use serde_json::{Value, json};
 use sip_message::{Bytes, Method, NameAddr, Request};
 use user_agent::Dialog;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config;
 use crate::harness::judged::{DEAD_AFTER, HEALTHY_AFTER};
 use crate::harness::pair::{End, Pair, Talk};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::stage::Stage;
+use crate::harness::two_sites::Addresses;
 use crate::harness::{program, wait_for};
 use crate::sdk::script::{PATIENCE, Script, node};
 
@@ -27,31 +28,25 @@ fn guarded(text: &str, token: &str) -> String {
 
 /// The balancer and two sites, each with a token. Only an order wakes calls.
 fn start(stage: &Stage, edge: SocketAddr, pair: &Pair) -> [Node; 3] {
-    let [front, inner] = [(); 2].map(|()| stage.address());
-    let [engines, admins, links] = [(); 3].map(|()| [stage.address(), stage.address()]);
-    let text =
-        config::balancer(front, edge, inner, &[(1, &engines[..1], 1), (2, &engines[1..], 0)]);
-    let named = [(1, &admins[..1]), (2, &admins[1..])];
-    let text = config::judging(&text, false, [2 * DEAD_AFTER, HEALTHY_AFTER], &named)
-        .replace("[balancer]\n", "[balancer]\ndown_after_ms = 1500\n")
+    let at = Addresses { edge, ..Addresses::new(stage, pair.callee.local) };
+    let text = config::with_balancer_keys(&at.balancer(0), "down_after_ms = 1500\n");
+    let text = at
+        .judging(&text, false, [2 * DEAD_AFTER, HEALTHY_AFTER])
         .replace("\nadmin = ", &format!("\nadmin_token = {SITE_TOKEN:?}\nadmin = "))
         + "[[region]]\nname = 'east'\nhome = 1\nnumbers = ['+4930', '1000-1999']\n";
     let site = |id: u16| {
-        let (own, other) = (usize::from(id) - 1, 2 - usize::from(id));
-        let door = Door::Edge { listen: engines[own], balancer: inner };
-        let text = config::head("all", id, Some(&stage.path(&format!("data{id}"))), admins[own])
-            + &config::sip(edge, &door, pair.callee.local, 500)
-            + &config::sites_waking(links[own], 3 - id, links[other], "operator")
-                .replace("silent_after_ms = 800", "silent_after_ms = 4000")
+        let text = config::head("all", id, Some(&stage.path(&format!("data{id}"))), at.admin(id))
+            + &at.sip(id)
+            + &config::patient_with_peers(&at.sites(id, "operator"))
             + "[registrar]\ndomains = ['office.example']\n"
             + &format!("[users]\nfile = {:?}\n", stage.path(&format!("users{id}.toml")))
             + &format!("[[peer]]\nname = 'pbx'\naddress = '{}'\n", pair.caller.local.ip())
             + "dial = ['*']  # the PBX checks them\n";
         let look = stage.write(&format!("look{id}"), &format!("{SITE_TOKEN}-look"));
         let text = text.replace("[admin]\n", &format!("[admin]\nlook_token_file = {look:?}\n"));
-        Node::start(stage, &format!("site{id}"), &guarded(&text, SITE_TOKEN), admins[own])
+        Node::start(stage, &format!("site{id}"), &guarded(&text, SITE_TOKEN), at.admin(id))
     };
-    [Node::start(stage, "balancer", &guarded(&text, TOKEN), front), site(1), site(2)]
+    [Node::start(stage, "balancer", &guarded(&text, TOKEN), at.balancer_admin), site(1), site(2)]
 }
 
 /// A ringing call from somebody whose name is markup.

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use admin_api::StatusReply;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config;
 use crate::harness::disk::Disk;
 use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::TwoSites;
+use crate::harness::two_sites::{Addresses, TwoSites};
 use crate::harness::{let_pass, sized};
 
 const SOON: Duration = Duration::from_secs(30);
@@ -26,21 +26,16 @@ fn at_risk(status: &StatusReply) -> (u64, u64) {
 fn d15_d16_a_slow_disk_and_a_full_one_at_the_queue_harm_no_call() {
     let stage = Stage::new("disk_faults");
     let seconds = sized(18_u32, 120);
-    let [callee_at, caller_at, inner, edge_2, admin] = [(); 5].map(|()| stage.address());
-    let mut sites =
-        TwoSites::start_with(&stage, callee_at, inner, edge_2, str::to_owned, |links| {
-            let data = stage.path("data2");
-            let disk = Disk::new(&data, &stage.path("disk2"));
-            let text = config::head("all", 2, Some(&data), admin)
-                + &config::sip(
-                    links.edge,
-                    &Door::Edge { listen: edge_2, balancer: inner },
-                    callee_at,
-                    500,
-                )
-                + &config::sites(links.two, 1, links.one);
-            Node::start_with(disk, &stage, "site2", &text, admin)
-        });
+    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let at = Addresses::new(&stage, callee_at);
+    let mut sites = TwoSites::start_with(&stage, &at, || {
+        let data = stage.path("data2");
+        let disk = Disk::new(&data, &stage.path("disk2"));
+        let text = config::head("all", 2, Some(&data), at.admin(2))
+            + &at.sip(2)
+            + &at.sites(2, "on_message");
+        Node::start_with(disk, &stage, "site2", &text, at.admin(2))
+    });
     sites.wait_ready();
     // Both sites take new calls: the slow disk is also that of a site that serves.
     sites.balancer.admin().route(1, 1, &[(1, 1), (2, 1)]);

@@ -40,12 +40,6 @@ fn held_by(
 }
 
 impl Held {
-    /// Every process of site 1 is killed, and its calls are routed to site 2.
-    fn lose_site_1(&mut self) {
-        self.sites.one.kill();
-        self.sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
-    }
-
     /// All hang up, and all are heard.
     fn finish(self, stage: &Stage, what: &str) {
         let Self { mut sites, mut caller, mut callee, calls, hold } = self;
@@ -71,7 +65,7 @@ fn many_site_killed() {
     let calls = sized(400, 1_000);
     let mut held = held(&stage, calls, Duration::from_secs(u64::from(calls / 100) + 12));
     held.sites.wait_crossed(u64::from(calls));
-    held.lose_site_1();
+    held.sites.lose_site_1();
     held.finish(&stage, "every process of site 1 killed, its etcd and NATS too");
 }
 
@@ -93,7 +87,7 @@ fn many_site_killed_whose_youngest_replicas_send() {
     let youngest = ManySite::replicas(1).find(|index| *index != primary).expect("two replicas");
     held.sites.one.kill_state(youngest);
     held.sites.wait_crossed(u64::from(calls));
-    held.lose_site_1();
+    held.sites.lose_site_1();
     let what = format!("{shipped} batches built by the youngest replicas, one of which died; ");
     held.finish(&stage, &(what + "then site 1 killed"));
 }
@@ -111,7 +105,7 @@ fn gatekeepers_killed() {
     let sender = held.sites.one.primary(0);
     held.sites.one.kill_state(sender);
     held.sites.wait_crossed(u64::from(calls));
-    held.lose_site_1();
+    held.sites.lose_site_1();
     held.finish(&stage, "each gatekeeper killed while they crossed, then site 1");
 }
 
@@ -132,7 +126,7 @@ fn many_site_returns() {
     held.sites.wait_crossed(all);
     let is_encrypted = held.sites.one.link_is_encrypted(2) && held.sites.two.link_is_encrypted(1);
     assert!(is_encrypted, "something crossed in the clear");
-    held.lose_site_1();
+    held.sites.lose_site_1();
     held.sites.one.start_again();
     held.sites.wait_engines_of(&[1]);
     wait_for("all calls at home", Duration::from_secs(40), || {
@@ -172,7 +166,7 @@ fn many_site_evacuated() {
         (censuses.map(answered).sum::<u64>() == all).then_some(())
     });
     assert!(held.sites.one.counter("replica_evacuated") >= all, "they went by order");
-    held.lose_site_1();
+    held.sites.lose_site_1();
     held.finish(&stage, "site 1 evacuated as they were placed, and killed after that");
 }
 

@@ -156,8 +156,8 @@ fn balancers_share_an_order_and_one_that_starts_learns_it() {
     let sites = [(1, &engines[..1], 1), (2, &engines[1..], 0)];
     let [mut a, mut b] = [("a", 0), ("b", 1)].map(|(name, index)| {
         let text = config::balancer(admins[index], stage.address(), stage.address(), &sites);
-        let peers = format!("[balancer]\npeers = \"{}\"\n", admins[1 - index]);
-        Node::start(&stage, name, &text.replace("[balancer]\n", &peers), admins[index])
+        let peers = format!("peers = \"{}\"\n", admins[1 - index]);
+        Node::start(&stage, name, &config::with_balancer_keys(&text, &peers), admins[index])
     });
     let follows = |node: &Node, order: &RouteReply| {
         let heard = wait_for("the same version", SOON, || {

@@ -92,8 +92,7 @@ fn so_does_one_of_an_engine_on_its_own_thread_behind_a_balancer() {
     let node = start(&stage, &sip, "[test]\nallow_faults = true\nblock_on = \"X-Block\"\n");
     let text = config::balancer(admin, outer, inner, &[(1, &[edge], 1)]);
     // On a busy machine an answer to a ping may be late.
-    let patient = "[balancer]\ndown_after_ms = 10000\ndead_after_ms = 30000\n";
-    let text = text.replace("[balancer]\n", patient);
+    let text = config::with_balancer_keys(&text, "down_after_ms = 10000\ndead_after_ms = 30000\n");
     let _balancer = Node::start(&stage, "balancer", &text, admin);
     overload(&stage, node, outer, callee);
 }

@@ -35,8 +35,7 @@ fn prack_goes_on_at_the_other_site() {
         invites.push(invite);
     }
     sites.wait_crossed(calls.into());
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     for invite in &invites {
         respond_reliably(&mut pair, invite, 180, 71);
         pair.callee.respond(invite, 200);

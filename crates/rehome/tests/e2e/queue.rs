@@ -1,16 +1,17 @@
 //! The receiving site is killed again and again while calls cross to it: what it acknowledged is
 //! there when it counts.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config;
 use crate::harness::direct_site::wait_linked;
 use crate::harness::disk::Disk;
 use crate::harness::process::Node;
 use crate::harness::servers::nats::Nats;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::{TwoSites, whole_site};
+use crate::harness::two_sites::{Addresses, TwoSites};
 use crate::harness::{let_pass, sized};
 
 const SOON: Duration = Duration::from_secs(20);
@@ -41,8 +42,7 @@ fn queue_survives_kill9() {
     let sent = sites.one.try_status().expect("it lives").crossing;
 
     // Nothing is at risk, says site 1. It is taken at its message.
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let heard = caller.finish(hold + Duration::from_secs(45));
     let reached = callee.finish(Duration::from_secs(10));
     stage.say(&format!(
@@ -81,19 +81,14 @@ fn queue_on_a_server_outlives_both_sites() {
 fn d28_a_queue_server_that_is_away_at_the_start_costs_no_call() {
     let stage = Stage::new("d28_no_server");
     let calls = sized(60_u32, 500);
-    let [callee_at, inner, edge_2, admin_2] = [(); 4].map(|()| stage.address());
+    let at = Addresses::new(&stage, stage.address());
     let mut nats = Nats::start(&stage.path(""));
     nats.kill();
     let queue = format!("[queue]\nurl = \"nats://{}\"\n", nats.address());
-    let mut sites =
-        TwoSites::start_with(&stage, callee_at, inner, edge_2, str::to_owned, |links| {
-            let door = Door::Edge { listen: edge_2, balancer: inner };
-            let sip = config::sip(links.edge, &door, callee_at, 500);
-            let peer = config::sites(links.two, 1, links.one) + &queue;
-            whole_site(&stage, 2, admin_2, &sip, &peer)
-        });
+    let two = || at.start_site(&stage, 2, &(at.sites(2, "on_message") + &queue));
+    let mut sites = TwoSites::start_with(&stage, &at, two);
     sites.wait_ready();
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, 2 * calls);
+    let mut callee = Sipp::callee(&stage, "uas_patient", at.callee, 2 * calls);
     let hold = Duration::from_secs(u64::from(calls / 50) + 20);
     let load = Load { calls, per_second: 100, hold };
     let place = |name| {
@@ -119,8 +114,7 @@ fn d28_a_queue_server_that_is_away_at_the_start_costs_no_call() {
         status.queue.as_ref().is_some_and(|queue| !queue.away)
     });
     sites.wait_crossed(u64::from(calls));
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let heard = [&mut at_one, &mut at_two].map(|one| one.finish(hold + Duration::from_secs(45)));
     let reached = callee.finish(Duration::from_secs(10));
     stage.say(&format!(
@@ -134,22 +128,32 @@ fn d28_a_queue_server_that_is_away_at_the_start_costs_no_call() {
     assert_eq!(reached.successful, u64::from(2 * calls), "a BYE did not reach the callee");
 }
 
+/// Starts the engine that site 2 has lacked so far, and waits until that has its link.
+fn start_late_engine(stage: &Stage, at: &Addresses, tier: SocketAddr) -> Node {
+    let admin = stage.address();
+    let text =
+        config::head("engine", 2, None, admin) + &at.sip(2) + &config::tier_connect(tier, "late");
+    let mut engine = Node::start(stage, "engine2", &text, admin);
+    wait_linked(&mut engine);
+    engine
+}
+
 /// Site 2 has no engine yet: what crosses to it is on its queue and nowhere else. Both sites die.
 fn outlives_both_sites(stage: &Stage, mut nats: Option<Nats>) {
     let calls = sized(200_u32, 1_000);
-    let [callee_at, caller_at, tier, edge_2] = [(); 4].map(|()| stage.address());
-    let [inner, engine_admin, state_admin] = [(); 3].map(|()| stage.address());
+    let [callee_at, caller_at, tier] = [(); 3].map(|()| stage.address());
+    let at = Addresses::new(stage, callee_at);
     let queue = nats.as_ref().map(|nats| format!("[queue]\nurl = \"nats://{}\"\n", nats.address()));
     let queue = queue.unwrap_or_default();
-    let mut sites = TwoSites::start_with(stage, callee_at, inner, edge_2, str::to_owned, |links| {
+    let mut sites = TwoSites::start_with(stage, &at, || {
         let data = stage.path("data2");
         std::fs::create_dir_all(&data).expect("the test's folder is writable");
-        let text = config::head("state", 2, Some(&data), state_admin)
+        let text = config::head("state", 2, Some(&data), at.admin(2))
             + &config::tier_listen(tier)
-            + &config::sites(links.two, 1, links.one)
+            + &at.sites(2, "on_message")
             + &queue;
         let disk = Disk::with_power(&data, &stage.path("disk2"));
-        Node::start_with(disk, stage, "site2", &text, state_admin)
+        Node::start_with(disk, stage, "site2", &text, at.admin(2))
     });
     sites.wait_sites();
     sites.wait_engines_of(&[1]);
@@ -183,11 +187,7 @@ fn outlives_both_sites(stage: &Stage, mut nats: Option<Nats>) {
             is_there && status.inbox_batches >= all
         });
     }
-    let text = config::head("engine", 2, None, engine_admin)
-        + &config::sip(sites.edge, &Door::Edge { listen: edge_2, balancer: inner }, callee_at, 500)
-        + &config::tier_connect(tier, "late");
-    let mut engine = Node::start(stage, "engine2", &text, engine_admin);
-    wait_linked(&mut engine);
+    let _engine = start_late_engine(stage, &at, tier);
     sites.two.wait_until("has read its queue", Duration::from_secs(10), |status| {
         status.inbox_batches == 0 && status.calls_dormant.get(&1) == Some(&u64::from(calls))
     });
@@ -223,18 +223,18 @@ fn d29_a_full_queue_on_a_server_costs_no_call() {
 fn full_without_a_consumer(stage: &Stage, nats: Option<Nats>) {
     const ROOM: u64 = 3;
     let calls = sized(80_u32, 1_000);
-    let [callee_at, caller_at, tier, edge_2] = [(); 4].map(|()| stage.address());
-    let [inner, engine_admin, state_admin] = [(); 3].map(|()| stage.address());
+    let [callee_at, caller_at, tier] = [(); 3].map(|()| stage.address());
+    let at = Addresses::new(stage, callee_at);
     let queue = nats.as_ref().map(|nats| format!("[queue]\nurl = \"nats://{}\"\n", nats.address()));
-    let mut sites = TwoSites::start_with(stage, callee_at, inner, edge_2, str::to_owned, |links| {
+    let mut sites = TwoSites::start_with(stage, &at, || {
         let data = stage.path("data2");
         std::fs::create_dir_all(&data).expect("the test's folder is writable");
-        let text = config::head("state", 2, Some(&data), state_admin)
+        let text = config::head("state", 2, Some(&data), at.admin(2))
             + &config::tier_listen(tier)
-            + &config::sites(links.two, 1, links.one)
+            + &at.sites(2, "on_message")
             + &format!("[crossing]\nqueue_batches_max = {ROOM}\n\n")
             + &queue.unwrap_or_default();
-        Node::start(stage, "site2", &text, state_admin)
+        Node::start(stage, "site2", &text, at.admin(2))
     });
     sites.wait_sites();
     sites.wait_engines_of(&[1]);
@@ -251,11 +251,7 @@ fn full_without_a_consumer(stage: &Stage, nats: Option<Nats>) {
         status.inbox_batches == ROOM && status.counters["gate_batches_refused"] > 0
     });
 
-    let text = config::head("engine", 2, None, engine_admin)
-        + &config::sip(sites.edge, &Door::Edge { listen: edge_2, balancer: inner }, callee_at, 500)
-        + &config::tier_connect(tier, "late");
-    let mut engine = Node::start(stage, "engine2", &text, engine_admin);
-    wait_linked(&mut engine);
+    let _engine = start_late_engine(stage, &at, tier);
     sites.wait_crossed(u64::from(calls));
     let heard = caller.finish(hold + Duration::from_secs(30));
     let reached = callee.finish(Duration::from_secs(10));

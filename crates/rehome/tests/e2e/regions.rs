@@ -9,12 +9,12 @@ use sip_message::{HeaderName, Message, Method, Request, Response};
 use user_agent::Dialog;
 
 use crate::harness::agent::Agent;
-use crate::harness::config::{self, Door};
+use crate::harness::config;
 use crate::harness::process::Node;
 use crate::harness::program::rehome_at;
 use crate::harness::stage::Stage;
 use crate::harness::stream::Stream;
-use crate::harness::two_sites::whole_site;
+use crate::harness::two_sites::Addresses;
 use crate::harness::{let_pass, wait_for};
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -53,15 +53,12 @@ type Talk = [(usize, Dialog); 2];
 
 impl Rig {
     fn start(stage: &Stage) -> Self {
-        let [front, edge, inner, tcp, carrier] = [(); 5].map(|()| stage.address());
-        let [doors, admins, links] = [(); 3].map(|()| [stage.address(), stage.address()]);
-        let text =
-            config::balancer(front, edge, inner, &[(1, &doors[..1], 1), (2, &doors[1..], 1)]);
-        let times = [Duration::from_millis(4_100); 2];
-        let text = config::judging(&text, true, times, &[(1, &admins[..1]), (2, &admins[1..])])
-            .replace("[balancer]\n", "[balancer]\ndown_after_ms = 4000\n")
+        let [tcp, carrier] = [(); 2].map(|()| stage.address());
+        let at = Addresses::new(stage, carrier);
+        let text = config::with_balancer_keys(&at.balancer(1), "down_after_ms = 4000\n");
+        let text = at.judging(&text, true, [Duration::from_millis(4_100); 2])
             + &format!("[[listener]]\ntransport = 'tcp'\nlisten = '{tcp}'\n{REGIONS}");
-        let balancer = Node::start(stage, "balancer", &text, front);
+        let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);
         let users = ["'1001'", "'bob'\ndomain = 'west.test'", "'carol'"]
             .map(|name| format!("[[user]]\nname = {name}\npassword = '{PASSWORD}'\n"));
         let office = format!(
@@ -72,15 +69,11 @@ impl Rig {
             users.concat()
         );
         let sites = [1, 2].map(|id: u16| {
-            let (own, other) = (usize::from(id) - 1, 2 - usize::from(id));
-            let door = Door::Edge { listen: doors[own], balancer: inner };
-            let peer = config::sites(links[own], 3 - id, links[other])
-                .replace("silent_after_ms = 800", "silent_after_ms = 4000");
-            let sip = config::sip(edge, &door, carrier, 500);
-            whole_site(stage, id, admins[own], &sip, &(peer + &office))
+            let peer = config::patient_with_peers(&at.sites(id, "on_message"));
+            at.start_site(stage, id, &(peer + &office))
         });
         let in_the_west = |name, host| {
-            Agent::new(name, SocketAddr::from((Ipv4Addr::new(127, 0, 2, host), 0)), edge)
+            Agent::new(name, SocketAddr::from((Ipv4Addr::new(127, 0, 2, host), 0)), at.edge)
         };
         wait_for("healthy sites", PATIENCE, || {
             let route: RouteReply = balancer.admin().get("/v1/route").ok()?;
@@ -90,7 +83,7 @@ impl Rig {
             in_the_west("1001", 11),
             Agent::over("bob", Stream::tcp(tcp)),
             in_the_west("carol", 12),
-            Agent::new("carrier", carrier, edge),
+            Agent::new("carrier", carrier, at.edge),
         ];
         Self { balancer, sites, phones }
     }

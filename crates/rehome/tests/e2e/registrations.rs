@@ -44,8 +44,7 @@ fn d39_half_of_all_users_register_again_when_their_site_is_lost() {
     let load = Load { calls: held, per_second: 100, hold };
     let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, sites.edge, &load);
     sites.wait_crossed(u64::from(held) + users as u64);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
 
     let load = Load { calls: new, per_second: new / 12, hold: Duration::from_secs(2) };
     let way = [new_at, sites.edge];

@@ -225,8 +225,7 @@ fn boxes_that_rest_in_databases_miss_no_update_when_their_site_restarts_or_dies(
     boxes.wait(count, "2");
     wait_at_rest(&sites, &mut boxes);
 
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     push(sites.two.admin(), "3");
     boxes.wait(count, "3");
     for heard in &boxes.heard {

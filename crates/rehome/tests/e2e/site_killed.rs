@@ -22,8 +22,7 @@ fn site_killed_while_held() {
 
     sites.wait_crossed(u64::from(calls));
     let crossing = sites.one.try_status().expect("it lives").crossing;
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let asked = caller.figures().expect("SIPp runs");
     assert_eq!(asked.successful + asked.failed, 0, "a call ended before the site was killed");
 

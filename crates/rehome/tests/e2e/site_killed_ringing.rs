@@ -33,8 +33,7 @@ fn site_killed_while_ringing() {
     let kept = sites.two.try_status().expect("it lives").calls_held;
     assert_eq!(kept, 0, "a ringing call has crossed");
 
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let cancelled = cancel(&mut pair, &invites[..calls / 2]);
     let slowest = answer_all(&mut pair, &ringing);
     pair.let_work(Duration::from_millis(500));
@@ -68,8 +67,7 @@ fn site_killed_while_sipp_rings() {
     sites.one.wait_until("rings for every call", placing + SOON, |status| {
         status.calls_active == u64::from(calls)
     });
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let cancelled = caller.finish(before_cancel + Duration::from_secs(20));
     let ended = callee.finish(rings + Duration::from_secs(20));
     sites.one.start_again();
@@ -100,8 +98,7 @@ fn early_calls_complete_at_the_other_site() {
     let mut caller = Sipp::caller(&stage, "uac_hold", caller_at, sites.edge, &load);
 
     sites.wait_crossed(u64::from(calls));
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let heard = caller.finish(rings + Duration::from_secs(20));
     let answered = callee.finish(Duration::from_secs(20));
     stage.say(&format!(

@@ -64,7 +64,7 @@ fn start(stage: &Stage, limit_ms: u64) -> ([Node; 3], Pair) {
     };
     let text = config::balancer(admin, outer, inner, &[(1, &[edge], 1)]);
     // On a busy machine an answer to a ping may be late.
-    let text = text.replace("[balancer]\n", "[balancer]\ndown_after_ms = 3000\n");
+    let text = config::with_balancer_keys(&text, "down_after_ms = 3000\n");
     let nodes = [
         site(1, Door::Edge { listen: edge, balancer: inner }),
         site(2, Door::Listen(sip)),

@@ -12,7 +12,7 @@ use crate::harness::process::Node;
 use crate::harness::program::rehome;
 use crate::harness::servers::snmp::{NetSnmp, V2C, V3, WRITER};
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::{TwoSites, whole_site};
+use crate::harness::two_sites::{Addresses, TwoSites};
 use crate::harness::{let_pass, try_wait_for, wait_for};
 
 /// The numbers that managers may have stored. Lines are added, and never changed.
@@ -24,22 +24,13 @@ const JUDGED_AFTER: Duration = Duration::from_secs(4);
 const LOOK_EVERY: Duration = Duration::from_millis(300);
 
 fn start(stage: &Stage, callee: std::net::SocketAddr) -> TwoSites {
-    let [edge, front, inner] = [(); 3].map(|()| stage.address());
-    let [engines, admins, links] = [(); 3].map(|()| [stage.address(), stage.address()]);
-    let text =
-        config::balancer(front, edge, inner, &[(1, &engines[..1], 1), (2, &engines[1..], 0)]);
-    let named = [(1, &admins[..1]), (2, &admins[1..])];
-    let text = config::judging(&text, false, [JUDGED_AFTER; 2], &named)
-        .replace("[balancer]\n", "[balancer]\ndown_after_ms = 3000\n");
-    let site = |id: u16| {
-        let (own, other) = (usize::from(id) - 1, 2 - usize::from(id));
-        let door = Door::Edge { listen: engines[own], balancer: inner };
-        let sites = config::sites_waking(links[own], 3 - id, links[other], "operator")
-            .replace("silent_after_ms = 800", "silent_after_ms = 4000");
-        whole_site(stage, id, admins[own], &config::sip(edge, &door, callee, 500), &sites)
-    };
-    let balancer = Node::start(stage, "balancer", &text, front);
-    let mut sites = TwoSites { edge, balancer, one: site(1), two: site(2) };
+    let at = Addresses::new(stage, callee);
+    let text = config::with_balancer_keys(&at.balancer(0), "down_after_ms = 3000\n");
+    let text = at.judging(&text, false, [JUDGED_AFTER; 2]);
+    let site =
+        |id| at.start_site(stage, id, &config::patient_with_peers(&at.sites(id, "operator")));
+    let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);
+    let mut sites = TwoSites { edge: at.edge, balancer, one: site(1), two: site(2) };
     sites.wait_ready();
     sites
 }

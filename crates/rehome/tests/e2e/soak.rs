@@ -16,9 +16,8 @@ mod watch;
 
 use std::time::Duration;
 
-use crate::harness::ground::{Ground, phone};
+use crate::harness::ground::Ground;
 use crate::harness::many_sites::{Layout, ManySites};
-use crate::harness::netns::Wan;
 use crate::harness::sipp::clock;
 use crate::harness::stage::Stage;
 use crate::harness::{config, let_pass};
@@ -76,21 +75,13 @@ fn start(plan: &Plan) -> Ground {
     for engines in ["site1-e", "site2-e"] {
         stage.configure(engines, config::session_timer(plan.session_s()));
     }
-    let mut wan = Wan::start(&["one", "two", "edge"]);
-    wan.say("link one two delay_ms=40");
-    stage.move_to(wan.host("edge"));
-    let layout = Layout {
-        sites: ["one", "two"].map(|name| Some(wan.host(name))),
-        edge: Some(wan.host("edge")),
+    Ground::start_with(stage, |_| Layout {
         t1_ms: Some(plan.t1_ms()),
         is_shared: true,
         // Otherwise it gives up engines that only wait for a processor.
         balancer: if plan.is_beside_others { "down_after_ms = 4000\n" } else { "" },
         ..Layout::default()
-    };
-    let callee = phone(&stage);
-    let sites = ManySites::start_on(&stage, callee, &layout);
-    Ground { sites, wan, callee, stage }
+    })
 }
 
 fn pass_until(time: f64, watch: &mut Watch, sites: &ManySites) {

@@ -98,8 +98,7 @@ fn site_1_lost(stage: &Stage, states: &'static str, calls: usize) -> (ManySites,
     let mut sites = ManySites::start_on(stage, callee_at, &Layout { states, ..Layout::default() });
     let mut pair = Pair::new(stage, callee_at, sites.edge, T1);
     let talks = talks(&mut pair, &mut sites, calls);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     sites.two.wait_silent(1);
     (sites, pair, talks)
 }

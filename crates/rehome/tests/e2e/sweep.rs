@@ -48,8 +48,7 @@ fn a_sweep_restores_the_copies_that_a_site_lost_without_a_word() {
     let reply: SitesReply = ask(&one, &["replication", "sweep", "--wait"]);
     let swept = reply.sweeps[&2];
     sites.wait_crossed(all);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let asked = caller.figures().expect("SIPp runs");
     assert_eq!(asked.successful + asked.failed, 0, "a call ended before the site was killed");
     let heard = caller.finish(hold + Duration::from_secs(45));

@@ -20,8 +20,7 @@ fn a_transfer_completes_when_the_site_of_its_calls_is_dead() {
     let mut transferred = pair.call().expect("the first call is answered");
     let mut asked = pair.call().expect("the second call is answered");
     sites.wait_crossed(2);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
 
     let replaces = asked.caller.replaces();
     let mut refer = transferred.caller.request(&mut pair.caller, Method::Refer);

@@ -114,8 +114,7 @@ fn lost_and_taken_over(stage: &Stage, calls: u32) -> [u64; 3] {
     });
     assert!(came.is_some(), "the calls did not come home");
     sites.wait_crossed(all);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     let heard = caller.finish(hold + Duration::from_secs(45));
     let reached = callee.finish(Duration::from_secs(10));
     let status = sites.two.try_status().expect("it lives");
@@ -154,8 +153,7 @@ fn registered_to_and_fro(stage: &Stage, is_first_new: bool) {
     let [mut desk, mut soft] = [(); 2].map(|()| Phone::new(stage, "al", sites.edge));
     desk.registers(&format!("<sip:desk@10.0.0.1>{INSTANCE}, <sip:gone@10.0.0.1>;q=0.1"));
     sites.wait_crossed(1);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
     assert_eq!(soft.finds("al"), ["desk@10.0.0.1", "gone@10.0.0.1"]);
     soft.registers("<sip:gone@10.0.0.1>;expires=0, <sip:soft@10.0.0.2>;q=0.5");
     sites.one.start_again();

@@ -101,8 +101,7 @@ fn lose_site_1(Office { sites }: &mut Office) {
     sites.one.wait_until("has only that call at risk", PATIENCE, |status| {
         status.at_risk.values().map(|risk| risk.calls + risk.in_set_up).sum::<u64>() <= 1
     });
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
 }
 
 /// A phone drops a document whose version is not higher than the last one (RFC 4235 §4.3).

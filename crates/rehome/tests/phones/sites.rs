@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::harness::config::{self, Door};
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::{TwoSites, whole_site};
+use crate::harness::two_sites::{Addresses, TwoSites, whole_site};
 use crate::network::{EDGE, sip_at};
 use crate::trio;
 
@@ -42,16 +42,12 @@ pub(crate) fn two(stage: &Stage) -> TwoSites {
 
 /// The same, where `sip` gives the sections of a site from `[sip]` on.
 pub(crate) fn two_with(stage: &Stage, sip: impl Fn(u16, &Door) -> String) -> TwoSites {
-    let [inner, front, edge_1, edge_2, link_1, link_2] = [(); 6].map(|()| stage.address());
-    let engines: [(u16, &[SocketAddr], u32); 2] = [(1, &[edge_1], 1), (2, &[edge_2], 0)];
-    let text = config::balancer(front, EDGE, inner, &engines);
-    let balancer = Node::start(stage, "balancer", &text, front);
-    let site = |id: u16, listen: SocketAddr, [here, there]: [SocketAddr; 2]| {
-        let sip = sip(id, &Door::Edge { listen, balancer: inner });
-        whole_site(stage, id, stage.address(), &sip, &config::sites(here, 3 - id, there))
-    };
-    let one = site(1, edge_1, [link_1, link_2]);
-    let two = site(2, edge_2, [link_2, link_1]);
+    let at = Addresses { edge: EDGE, ..Addresses::new(stage, NOBODY) };
+    let balancer = Node::start(stage, "balancer", &at.balancer(0), at.balancer_admin);
+    let [one, two] = [(1, at.engines[0]), (2, at.engines[1])].map(|(id, listen)| {
+        let sip = sip(id, &Door::Edge { listen, balancer: at.inner });
+        whole_site(stage, id, at.admin(id), &sip, &at.sites(id, "on_message"))
+    });
     let mut sites = TwoSites { edge: EDGE, balancer, one, two };
     sites.wait_ready();
     sites
@@ -60,8 +56,7 @@ pub(crate) fn two_with(stage: &Stage, sip: impl Fn(u16, &Door) -> String) -> Two
 /// Kills site 1 once all its calls have crossed, and sends them to site 2.
 pub(crate) fn lose_site_1(sites: &mut TwoSites) {
     wait_crossed(sites);
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
 }
 
 /// Waits until site 2 has all calls and registrations of site 1.

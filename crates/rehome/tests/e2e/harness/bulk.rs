@@ -18,6 +18,7 @@ use super::ground::{Ground, phone};
 use super::many_sites::{Layout, ManySite};
 use super::process::PROGRAM;
 use super::sipp::{Figures, Load, Sipp, clock};
+use super::stage::Stage;
 use super::{config, let_pass, try_wait_for, wait_for};
 use super::{netns, program};
 
@@ -78,7 +79,7 @@ impl Woken {
 
 /// Two sites for it.
 pub(crate) fn ground(name: &'static str) -> Ground {
-    Ground::start_with(name, |stage| Layout {
+    Ground::start_with(Stage::new(name), |stage| Layout {
         t1_ms: Some(T1_MS),
         callee_of_two: Some(phone(stage)),
         ..Layout::default()

@@ -191,6 +191,16 @@ pub(crate) fn balancer(
     text
 }
 
+/// Adds keys, each with its end of line, to the section `[balancer]` of `text`.
+pub(crate) fn with_balancer_keys(text: &str, keys: &str) -> String {
+    text.replace("[balancer]\n", &format!("[balancer]\n{keys}"))
+}
+
+/// Makes the site of `text` wait 4 s until it misses a silent peer, for a busy machine.
+pub(crate) fn patient_with_peers(text: &str) -> String {
+    text.replace("silent_after_ms = 800", "silent_after_ms = 4000")
+}
+
 /// The balancer of `text` acts upon a death itself, or only tells; `admins` are those of each site.
 pub(crate) fn judging(
     text: &str,
@@ -199,11 +209,11 @@ pub(crate) fn judging(
     admins: &[(u16, &[SocketAddr])],
 ) -> String {
     let judges = format!(
-        "[balancer]\nauto_failover = {auto_failover}\ndead_after_ms = {}\nhealthy_after_ms = {}\n",
+        "auto_failover = {auto_failover}\ndead_after_ms = {}\nhealthy_after_ms = {}\n",
         dead_after.as_millis(),
         healthy_after.as_millis()
     );
-    let mut text = text.replace("[balancer]\n", &judges);
+    let mut text = with_balancer_keys(text, &judges);
     for (id, admins) in admins {
         let admins: Vec<String> = admins.iter().map(|one| format!("\"{one}\"")).collect();
         let site = format!("[[balancer.site]]\nid = {id}\n");

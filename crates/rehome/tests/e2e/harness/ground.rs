@@ -30,12 +30,12 @@ pub(crate) struct Ground {
 impl Ground {
     /// Starts everything, with 40 ms each way between the sites; returns when calls can be placed.
     pub(crate) fn start(name: &'static str, layout: Layout) -> Self {
-        Self::start_with(name, |_| layout)
+        Self::start_with(Stage::new(name), |_| layout)
     }
 
-    /// The same with a layout that needs to know the test's stage, of which SIPp's host is known.
-    pub(crate) fn start_with(name: &'static str, layout: impl FnOnce(&Stage) -> Layout) -> Self {
-        let mut stage = Stage::new(name);
+    /// The same on a stage that the test has configured. `layout` is called when the stage has
+    /// moved to the host of SIPp.
+    pub(crate) fn start_with(mut stage: Stage, layout: impl FnOnce(&Stage) -> Layout) -> Self {
         let mut wan = Wan::start(&["one", "two", "edge"]);
         wan.say("link one two delay_ms=40");
         stage.move_to(wan.host("edge"));

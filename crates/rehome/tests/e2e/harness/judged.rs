@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use admin_api::{HealthState, SiteHealth, StatusReply};
 
-use super::config::{self, Door};
+use super::config;
 use super::process::Node;
 use super::relay::Relay;
 use super::stage::Stage;
-use super::two_sites::{TwoSites, whole_site};
+use super::two_sites::{Addresses, TwoSites};
 
 /// A site that all miss for so long is dead.
 pub(crate) const DEAD_AFTER: Duration = Duration::from_millis(1_500);
@@ -26,24 +26,16 @@ pub(crate) struct Judged {
 impl Judged {
     /// Starts all four; returns when both sites are healthy and the witness has said so.
     pub(crate) fn start(stage: &Stage, callee: SocketAddr, auto_failover: bool) -> Self {
-        let [front, edge, inner, witness_admin, probes] = [(); 5].map(|()| stage.address());
-        let [edge_1, edge_2, admin_1, admin_2] = [(); 4].map(|()| stage.address());
-        let [listen_1, listen_2] = [(); 2].map(|()| stage.address());
-        let links = [listen_1, listen_2].map(|target| Relay::start(stage.address(), target));
-        let text = config::balancer(front, edge, inner, &[(1, &[edge_1], 1), (2, &[edge_2], 0)]);
-        let admins = [(1, &[admin_1][..]), (2, &[admin_2])];
-        let text = config::judging(&text, auto_failover, [DEAD_AFTER, HEALTHY_AFTER], &admins);
-        let balancer = Node::start(stage, "balancer", &text, front);
-        let sip = |listen| config::sip(edge, &Door::Edge { listen, balancer: inner }, callee, 500);
-        let peers = [
-            config::sites(listen_1, 2, links[1].address()),
-            config::sites(listen_2, 1, links[0].address()),
-        ];
-        let one = whole_site(stage, 1, admin_1, &sip(edge_1), &peers[0]);
-        let two = whole_site(stage, 2, admin_2, &sip(edge_2), &peers[1]);
-        let text = config::witness(witness_admin, probes, edge, inner, &[1, 2]);
+        let at = Addresses::new(stage, callee);
+        let [witness_admin, probes] = [(); 2].map(|()| stage.address());
+        let links = at.links.map(|target| Relay::start(stage.address(), target));
+        let text = at.judging(&at.balancer(0), auto_failover, [DEAD_AFTER, HEALTHY_AFTER]);
+        let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);
+        let one = at.start_site(stage, 1, &config::sites(at.links[0], 2, links[1].address()));
+        let two = at.start_site(stage, 2, &config::sites(at.links[1], 1, links[0].address()));
+        let text = config::witness(witness_admin, probes, at.edge, at.inner, &[1, 2]);
         let witness = Node::start(stage, "witness", &text, witness_admin);
-        let sites = TwoSites { edge, balancer, one, two };
+        let sites = TwoSites { edge: at.edge, balancer, one, two };
         let mut judged = Self { sites, witness, links };
         judged.sites.wait_ready();
         judged.wait_health("both sites are healthy", |health| {

@@ -106,7 +106,7 @@ impl Many {
         let engine = |index: usize| netns::at(places.engines.get(index), stage.address());
         let [edge_1, edge_2] = [engine(0), engine(1)];
         let text = config::balancer(front, edge, inner, &[(1, &[edge_1, edge_2], 1)]);
-        let text = text.replace("[balancer]\n", &format!("[balancer]\n{}", shape.balancer));
+        let text = config::with_balancer_keys(&text, shape.balancer);
         let balancer = Node::start_on(in_front, stage, "balancer", &text, front);
         let (places, partitions) = (places.clone(), shape.partitions);
         let mut many = Self {

@@ -147,8 +147,8 @@ impl ManySites {
         let [of_1, of_2] = doors.each_ref().map(|doors| &doors.engines[..]);
         let admin = stage.address();
         let behind = [(1, of_1, 1), (2, of_2, u32::from(layout.is_shared))];
-        let mut text = config::balancer(admin, edge, inner, &behind)
-            .replace("[balancer]\n", &format!("[balancer]\n{}", layout.balancer));
+        let text = config::balancer(admin, edge, inner, &behind);
+        let mut text = config::with_balancer_keys(&text, layout.balancer);
         if layout.auto_failover {
             let admins = [(1, &doors[0].admins[..]), (2, &doors[1].admins)];
             text = config::judging(&text, true, [DEAD_AFTER, HEALTHY_AFTER], &admins);
@@ -173,6 +173,12 @@ impl ManySites {
                 wanted.all(|engine| engine.health == admin_api::Health::Up)
             })
         });
+    }
+
+    /// Kills every process of site 1, and routes its calls and all new ones to site 2.
+    pub(crate) fn lose_site_1(&mut self) {
+        self.one.kill();
+        self.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
     }
 
     /// Waits until no call of site 1 would be lost with it.

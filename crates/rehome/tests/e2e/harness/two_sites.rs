@@ -19,11 +19,60 @@ pub(crate) struct TwoSites {
     pub(crate) two: Node,
 }
 
-/// Where the outside sends SIP, and where each site hears the other.
-pub(crate) struct Links {
+/// The addresses of a balancer and two sites, and the sections of configuration that name them.
+pub(crate) struct Addresses {
+    /// Where the outside sends SIP.
     pub(crate) edge: SocketAddr,
-    pub(crate) one: SocketAddr,
-    pub(crate) two: SocketAddr,
+    /// Whom the sites call.
+    pub(crate) callee: SocketAddr,
+    /// Where the balancer talks with the engines.
+    pub(crate) inner: SocketAddr,
+    pub(crate) balancer_admin: SocketAddr,
+    pub(crate) engines: [SocketAddr; 2],
+    pub(crate) admins: [SocketAddr; 2],
+    /// Where each site listens for the other one.
+    pub(crate) links: [SocketAddr; 2],
+}
+
+impl Addresses {
+    pub(crate) fn new(stage: &Stage, callee: SocketAddr) -> Self {
+        let [edge, inner, balancer_admin] = [(); 3].map(|()| stage.address());
+        let [engines, admins, links] = [(); 3].map(|()| [stage.address(), stage.address()]);
+        Self { edge, callee, inner, balancer_admin, engines, admins, links }
+    }
+
+    /// The balancer's file. Site 1 has the weight 1 for new calls.
+    pub(crate) fn balancer(&self, weight_of_two: u32) -> String {
+        let sites = [(1, &self.engines[..1], 1), (2, &self.engines[1..], weight_of_two)];
+        config::balancer(self.balancer_admin, self.edge, self.inner, &sites)
+    }
+
+    /// Makes the balancer of `text` judge both sites: see [`config::judging`].
+    pub(crate) fn judging(&self, text: &str, auto_failover: bool, times: [Duration; 2]) -> String {
+        let admins = [(1, &self.admins[..1]), (2, &self.admins[1..])];
+        config::judging(text, auto_failover, times, &admins)
+    }
+
+    pub(crate) fn admin(&self, id: u16) -> SocketAddr {
+        self.admins[usize::from(id) - 1]
+    }
+
+    /// `[sip]` of an engine of site `id`.
+    pub(crate) fn sip(&self, id: u16) -> String {
+        let door = Door::Edge { listen: self.engines[usize::from(id) - 1], balancer: self.inner };
+        config::sip(self.edge, &door, self.callee, 500)
+    }
+
+    /// `[sites]` of site `id`. `activation` says what wakes the calls of the other site there.
+    pub(crate) fn sites(&self, id: u16, activation: &str) -> String {
+        let (own, other) = (usize::from(id) - 1, 2 - usize::from(id));
+        config::sites_waking(self.links[own], 3 - id, self.links[other], activation)
+    }
+
+    /// Starts site `id` as one process, with `more` after its `[sip]`.
+    pub(crate) fn start_site(&self, stage: &Stage, id: u16, more: &str) -> Node {
+        whole_site(stage, id, self.admin(id), &self.sip(id), more)
+    }
 }
 
 impl TwoSites {
@@ -34,34 +83,21 @@ impl TwoSites {
 
     /// The same, with the sites' SIP sections changed.
     pub(crate) fn start_as(stage: &Stage, callee: SocketAddr, sip: fn(&str) -> String) -> Self {
-        let [inner, edge, admin] = [(); 3].map(|()| stage.address());
-        let mut sites = Self::start_with(stage, callee, inner, edge, sip, |links| {
-            let door = Door::Edge { listen: edge, balancer: inner };
-            let sip = sip(&config::sip(links.edge, &door, callee, 500));
-            whole_site(stage, 2, admin, &sip, &config::sites(links.two, 1, links.one))
+        let at = Addresses::new(stage, callee);
+        let balancer = Node::start(stage, "balancer", &at.balancer(0), at.balancer_admin);
+        let [one, two] = [1, 2].map(|id| {
+            whole_site(stage, id, at.admin(id), &sip(&at.sip(id)), &at.sites(id, "on_message"))
         });
+        let mut sites = Self { edge: at.edge, balancer, one, two };
         sites.wait_ready();
         sites
     }
 
-    /// The same, with a site 2 of the test's own behind the engine address `edge_2`.
-    pub(crate) fn start_with(
-        stage: &Stage,
-        callee: SocketAddr,
-        inner: SocketAddr,
-        edge_2: SocketAddr,
-        sip: fn(&str) -> String,
-        two: impl FnOnce(&Links) -> Node,
-    ) -> Self {
-        let [edge, front, edge_1, admin_1] = [(); 4].map(|()| stage.address());
-        let links = Links { edge, one: stage.address(), two: stage.address() };
-        let text = config::balancer(front, edge, inner, &[(1, &[edge_1], 1), (2, &[edge_2], 0)]);
-        let balancer = Node::start(stage, "balancer", &text, front);
-        let door = Door::Edge { listen: edge_1, balancer: inner };
-        let sip = sip(&config::sip(edge, &door, callee, 500));
-        let one = whole_site(stage, 1, admin_1, &sip, &config::sites(links.one, 2, links.two));
-        let two = two(&links);
-        Self { edge, balancer, one, two }
+    /// Starts the balancer, site 1, and a site 2 that the test makes. Nothing is waited for.
+    pub(crate) fn start_with(stage: &Stage, at: &Addresses, two: impl FnOnce() -> Node) -> Self {
+        let balancer = Node::start(stage, "balancer", &at.balancer(0), at.balancer_admin);
+        let one = at.start_site(stage, 1, &at.sites(1, "on_message"));
+        Self { edge: at.edge, balancer, one, two: two() }
     }
 
     /// Waits until both sites serve and hear each other, and the balancer hears both.
@@ -93,15 +129,15 @@ impl TwoSites {
     /// Starts the balancer anew, so that it takes no site of a busy machine for silent. A killed
     /// one is still noticed at once, by its closed port.
     pub(crate) fn with_patient_balancer(mut self, stage: &Stage) -> Self {
-        let text = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was written");
-        stage.write(
-            "balancer.toml",
-            &text.replace("[balancer]", "[balancer]\ndown_after_ms = 4000"),
-        );
-        self.balancer.kill();
-        self.balancer.start_again();
+        restart_balancer_with(stage, &mut self.balancer, "down_after_ms = 4000\n");
         self.wait_engines_of(&[1, 2]);
         self
+    }
+
+    /// Kills site 1, and routes its calls and all new ones to site 2.
+    pub(crate) fn lose_site_1(&mut self) {
+        self.one.kill();
+        self.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
     }
 
     /// Waits until no call of site 1 would be lost with it.
@@ -128,4 +164,12 @@ pub(crate) fn whole_site(
     std::fs::create_dir_all(&data).expect("the test's folder is writable");
     let text = config::head("all", id, Some(&data), admin) + sip + sites;
     Node::start(stage, &format!("site{id}"), &text, admin)
+}
+
+/// Adds keys to `[balancer]` in `balancer.toml`, and starts the balancer again with them.
+pub(crate) fn restart_balancer_with(stage: &Stage, balancer: &mut Node, keys: &str) {
+    let text = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was written");
+    stage.write("balancer.toml", &config::with_balancer_keys(&text, keys));
+    balancer.kill();
+    balancer.start_again();
 }

@@ -81,6 +81,5 @@ pub(super) fn lose_site_1(sites: &mut TwoSites, pair: &mut Pair, calls: u64) {
         let copies = status.calls_dormant.get(&1).copied().unwrap_or_default();
         status.inbox_batches == 0 && copies + status.calls_active == calls
     });
-    sites.one.kill();
-    sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
+    sites.lose_site_1();
 }

@@ -92,10 +92,8 @@ impl Plan {
             let outer = SocketAddr::new(ip, sip.port());
             let text = config::balancer(admin, outer, inner, &[(1, &[engine], 1)]);
             // No engine dies here, and one that a busy machine holds up must not count as dead.
-            let text = text.replace(
-                "[balancer]\n",
-                "[balancer]\ndown_after_ms = 10000\ndead_after_ms = 30000\n",
-            );
+            let text =
+                config::with_balancer_keys(&text, "down_after_ms = 10000\ndead_after_ms = 30000\n");
             let text = text + &self.edge_sections(ip);
             nodes.push(Node::start(stage, &format!("edge{number}"), &text, admin));
             inners.push(inner.to_string());

@@ -74,7 +74,7 @@ impl Edges {
             // On a busy machine an engine misses pings, and a new call would be refused.
             let patience =
                 if is_full() { "" } else { "down_after_ms = 29000\ndead_after_ms = 30000\n" };
-            let text = text.replace("[balancer]\n", &format!("[balancer]\n{patience}"));
+            let text = config::with_balancer_keys(&text, patience);
             Node::start(stage, &format!("edge{}", place + 1), &text, admin)
         };
         let mut balancers: Vec<_> = edges.iter().enumerate().map(balancer).collect();
