@@ -7,8 +7,9 @@ use admin_api::StatusReply;
 
 use crate::harness::config;
 use crate::harness::disk::Disk;
+use crate::harness::held::HeldCalls;
 use crate::harness::process::Node;
-use crate::harness::sipp::{Load, Sipp};
+use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{Addresses, TwoSites};
 use crate::harness::{let_pass, sized};
@@ -26,7 +27,7 @@ fn at_risk(status: &StatusReply) -> (u64, u64) {
 fn d15_d16_a_slow_disk_and_a_full_one_at_the_queue_harm_no_call() {
     let stage = Stage::new("disk_faults");
     let seconds = sized(18_u32, 120);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let at = Addresses::new(&stage, callee_at);
     let mut sites = TwoSites::start_with(&stage, &at, || {
         let data = stage.path("data2");
@@ -40,9 +41,8 @@ fn d15_d16_a_slow_disk_and_a_full_one_at_the_queue_harm_no_call() {
     // Both sites take new calls: the slow disk is also that of a site that serves.
     sites.balancer.admin().route(1, 1, &[(1, 1), (2, 1)]);
     let calls = 30 * seconds;
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
     let load = Load { calls, per_second: 30, hold: HOLD };
-    let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, sites.edge, &load);
+    let mut sipp = HeldCalls::place(&stage, callee_at, sites.edge, &load);
 
     sites.two.disk().slow_down(Duration::from_secs(5));
     let slow =
@@ -58,7 +58,7 @@ fn d15_d16_a_slow_disk_and_a_full_one_at_the_queue_harm_no_call() {
     });
     let kept = sites.one.wait_until("keeps its marks", SOON, |status| at_risk(status).1 > 2_000);
     // Calls go on while nothing crosses.
-    let before = caller.figures().map_or(0, |figures| figures.successful);
+    let before = sipp.caller.figures().map_or(0, |figures| figures.successful);
     let_pass(Duration::from_secs(1));
     sites.two.disk().slow_down(Duration::ZERO);
     sites.two.disk().leave_room(None);
@@ -66,8 +66,7 @@ fn d15_d16_a_slow_disk_and_a_full_one_at_the_queue_harm_no_call() {
         status.queue.as_ref().is_some_and(|queue| !queue.away)
     });
     sites.one.wait_until("has caught up again", SOON, |status| at_risk(status).1 < 1_500);
-    let heard = caller.finish(HOLD + Duration::from_secs(u64::from(seconds) + 30));
-    let reached = callee.finish(Duration::from_secs(10));
+    let [heard, reached] = sipp.finish(HOLD + Duration::from_secs(u64::from(seconds) + 30));
     let counts = sites.two.disk().counts();
     stage.say(&format!(
         "{calls} calls at two sites, 30 a second. Syncs of 5 s at site 2: {} calls of site 1 at \

@@ -15,6 +15,7 @@ pub(crate) mod disk;
 pub(crate) mod example;
 pub(crate) mod figures;
 pub(crate) mod ground;
+pub(crate) mod held;
 pub(crate) mod judged;
 pub(crate) mod kamailio;
 pub(crate) mod many;

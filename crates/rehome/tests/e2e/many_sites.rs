@@ -1,50 +1,41 @@
 //! Two sites of many processes: partitions of several replicas, etcd and NATS, all real.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use admin_api::{EvacuateOrder, OrderReply};
 
 use crate::harness::certificates::Authority;
+use crate::harness::held::HeldCalls;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
-use crate::harness::sipp::{Load, Sipp};
+use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, sized, wait_for};
 
 struct Held {
     sites: ManySites,
-    caller: Sipp,
-    callee: Sipp,
+    sipp: HeldCalls,
     calls: u32,
     hold: Duration,
 }
 
 /// Two sites, and callers that hang up after `hold`.
 fn held(stage: &Stage, calls: u32, hold: Duration) -> Held {
-    let callee_at = stage.address();
-    held_by(stage, ManySites::start(stage, callee_at), callee_at, calls, hold)
+    held_by(stage, &Layout::default(), calls, hold)
 }
 
-fn held_by(
-    stage: &Stage,
-    sites: ManySites,
-    callee_at: SocketAddr,
-    calls: u32,
-    hold: Duration,
-) -> Held {
-    let caller_at = stage.address();
-    let callee = Sipp::callee(stage, "uas_patient", callee_at, calls);
+fn held_by(stage: &Stage, layout: &Layout, calls: u32, hold: Duration) -> Held {
+    let callee_at = stage.address();
+    let sites = ManySites::start_on(stage, callee_at, layout);
     let load = Load { calls, per_second: 100, hold };
-    let caller = Sipp::caller(stage, "uac_hold_logged", caller_at, sites.edge, &load);
-    Held { sites, caller, callee, calls, hold }
+    let sipp = HeldCalls::place(stage, callee_at, sites.edge, &load);
+    Held { sites, sipp, calls, hold }
 }
 
 impl Held {
     /// All hang up, and all are heard.
     fn finish(self, stage: &Stage, what: &str) {
-        let Self { mut sites, mut caller, mut callee, calls, hold } = self;
-        let heard = caller.finish(hold + Duration::from_secs(45));
-        let reached = callee.finish(Duration::from_secs(10));
+        let Self { mut sites, mut sipp, calls, hold } = self;
+        let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
         let activated: u64 = sites.two.led().iter().map(|status| status.activated).sum();
         stage.say(&format!(
             "{calls} calls at 100/s; {what}; {} BYEs answered, {} reached the callee, {activated} \
@@ -53,9 +44,7 @@ impl Held {
             reached.successful,
             heard.repeated + reached.repeated,
         ));
-        assert_eq!(heard.successful, u64::from(calls), "a BYE of the caller was not answered");
-        assert_eq!(reached.successful, u64::from(calls), "a BYE did not reach the callee");
-        assert_eq!(heard.failed + reached.failed, 0);
+        sipp.assert_none_was_lost([heard, reached]);
     }
 }
 
@@ -77,9 +66,7 @@ fn many_site_killed_whose_youngest_replicas_send() {
     let hold = Duration::from_secs(u64::from(calls / 100) + 16);
     let states = "[crossing]\nsender = \"youngest\"\n\n";
     let layout = Layout { states, ..Layout::default() };
-    let callee_at = stage.address();
-    let sites = ManySites::start_on(&stage, callee_at, &layout);
-    let mut held = held_by(&stage, sites, callee_at, calls, hold);
+    let mut held = held_by(&stage, &layout, calls, hold);
     let_pass(Duration::from_secs(2));
     let shipped = held.sites.one.counter("replica_shipped");
     assert!(shipped > 0, "no batch was built by a youngest replica");
@@ -119,9 +106,7 @@ fn many_site_returns() {
     let certificates =
         [1, 2].map(|id| authority.issue(stage.folder(), &format!("site{id}.rehome")));
     let layout = Layout { certificates: Some(certificates), ..Layout::default() };
-    let callee_at = stage.address();
-    let sites = ManySites::start_on(&stage, callee_at, &layout);
-    let mut held = held_by(&stage, sites, callee_at, calls, hold);
+    let mut held = held_by(&stage, &layout, calls, hold);
     let all = u64::from(calls);
     held.sites.wait_crossed(all);
     let is_encrypted = held.sites.one.link_is_encrypted(2) && held.sites.two.link_is_encrypted(1);

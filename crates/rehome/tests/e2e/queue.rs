@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::harness::config;
 use crate::harness::direct_site::wait_linked;
 use crate::harness::disk::Disk;
+use crate::harness::held::HeldCalls;
 use crate::harness::process::Node;
 use crate::harness::servers::nats::Nats;
 use crate::harness::sipp::{Load, Sipp};
@@ -20,13 +21,12 @@ const SOON: Duration = Duration::from_secs(20);
 fn queue_survives_kill9() {
     let stage = Stage::new("queue_survives_kill9");
     let (calls, kills) = sized((400_u32, 5_u32), (1_000, 20));
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let mut sites = TwoSites::start(&stage, callee_at);
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
     let placing = Duration::from_secs(u64::from(calls / 50));
     let hold = placing + Duration::from_secs(15);
     let load = Load { calls, per_second: 50, hold };
-    let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, sites.edge, &load);
+    let mut sipp = HeldCalls::place(&stage, callee_at, sites.edge, &load);
 
     let mut batches = 0;
     for _ in 0..kills {
@@ -43,8 +43,7 @@ fn queue_survives_kill9() {
 
     // Nothing is at risk, says site 1. It is taken at its message.
     sites.lose_site_1();
-    let heard = caller.finish(hold + Duration::from_secs(45));
-    let reached = callee.finish(Duration::from_secs(10));
+    let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
     stage.say(&format!(
         "site 2 killed {kills} times while {calls} calls crossed ({} batches sent, {} \
          acknowledged, {batches} received in lives that ended); {} calls dormant at start {}; then \
@@ -141,7 +140,7 @@ fn start_late_engine(stage: &Stage, at: &Addresses, tier: SocketAddr) -> Node {
 /// Site 2 has no engine yet: what crosses to it is on its queue and nowhere else. Both sites die.
 fn outlives_both_sites(stage: &Stage, mut nats: Option<Nats>) {
     let calls = sized(200_u32, 1_000);
-    let [callee_at, caller_at, tier] = [(); 3].map(|()| stage.address());
+    let [callee_at, tier] = [(); 2].map(|()| stage.address());
     let at = Addresses::new(stage, callee_at);
     let queue = nats.as_ref().map(|nats| format!("[queue]\nurl = \"nats://{}\"\n", nats.address()));
     let queue = queue.unwrap_or_default();
@@ -157,10 +156,9 @@ fn outlives_both_sites(stage: &Stage, mut nats: Option<Nats>) {
     });
     sites.wait_sites();
     sites.wait_engines_of(&[1]);
-    let mut callee = Sipp::callee(stage, "uas_patient", callee_at, calls);
     let hold = Duration::from_secs(u64::from(calls / 100) + 24);
     let load = Load { calls, per_second: 100, hold };
-    let mut caller = Sipp::caller(stage, "uac_hold_logged", caller_at, sites.edge, &load);
+    let mut sipp = HeldCalls::place(stage, callee_at, sites.edge, &load);
     sites.one.wait_until("has nothing at risk", Duration::from_secs(30), |status| {
         status.calls_active == u64::from(calls)
             && status.at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0)
@@ -192,8 +190,7 @@ fn outlives_both_sites(stage: &Stage, mut nats: Option<Nats>) {
         status.inbox_batches == 0 && status.calls_dormant.get(&1) == Some(&u64::from(calls))
     });
     sites.balancer.admin().route(1, 2, &[(1, 0), (2, 1)]);
-    let heard = caller.finish(hold + Duration::from_secs(45));
-    let reached = callee.finish(Duration::from_secs(10));
+    let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
     stage.say(&format!(
         "{calls} calls in {} acknowledged batches; both sites killed; site 2 found {} batches on \
          its queue; {} BYEs answered, {} reached the callee",
@@ -223,7 +220,7 @@ fn d29_a_full_queue_on_a_server_costs_no_call() {
 fn full_without_a_consumer(stage: &Stage, nats: Option<Nats>) {
     const ROOM: u64 = 3;
     let calls = sized(80_u32, 1_000);
-    let [callee_at, caller_at, tier] = [(); 3].map(|()| stage.address());
+    let [callee_at, tier] = [(); 2].map(|()| stage.address());
     let at = Addresses::new(stage, callee_at);
     let queue = nats.as_ref().map(|nats| format!("[queue]\nurl = \"nats://{}\"\n", nats.address()));
     let mut sites = TwoSites::start_with(stage, &at, || {
@@ -238,10 +235,9 @@ fn full_without_a_consumer(stage: &Stage, nats: Option<Nats>) {
     });
     sites.wait_sites();
     sites.wait_engines_of(&[1]);
-    let mut callee = Sipp::callee(stage, "uas_patient", callee_at, calls);
     let hold = Duration::from_secs(u64::from(calls / 40) + 12);
     let load = Load { calls, per_second: 40, hold };
-    let mut caller = Sipp::caller(stage, "uac_hold_logged", caller_at, sites.edge, &load);
+    let mut sipp = HeldCalls::place(stage, callee_at, sites.edge, &load);
     let full = sites.one.wait_until("has all calls, and most at risk", hold, |status| {
         let at_risk: u64 = status.at_risk.values().map(|risk| risk.calls).sum();
         status.calls_active == u64::from(calls) && at_risk > u64::from(calls) / 4
@@ -253,8 +249,7 @@ fn full_without_a_consumer(stage: &Stage, nats: Option<Nats>) {
 
     let _engine = start_late_engine(stage, &at, tier);
     sites.wait_crossed(u64::from(calls));
-    let heard = caller.finish(hold + Duration::from_secs(30));
-    let reached = callee.finish(Duration::from_secs(10));
+    let [heard, reached] = sipp.finish(hold + Duration::from_secs(30));
     let sent = sites.one.try_status().expect("it lives").crossing;
     stage.say(&format!(
         "{calls} calls while the other site had room for {ROOM} batches and nobody took them: \

@@ -7,11 +7,12 @@ use admin_api::{HealthState, SiteHealth, SitesReply};
 use sip_message::Method;
 
 use crate::harness::admin::Admin;
+use crate::harness::held::HeldCalls;
 use crate::harness::judged::{DEAD_AFTER, Judged, is_healthy_to_all};
 use crate::harness::many_sites::{Layout, ManySites};
 use crate::harness::pair::{End, Pair};
 use crate::harness::program::{assert_has, rehome_at};
-use crate::harness::sipp::{Load, Sipp};
+use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::{sized, wait_for};
 
@@ -28,11 +29,10 @@ fn is_missed_by_all(health: &SiteHealth) -> bool {
 fn a_dead_site_is_given_up_by_itself_where_that_is_allowed() {
     let stage = Stage::new("site_health_auto");
     let calls = 100_u32;
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let mut judged = Judged::start(&stage, callee_at, true);
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
     let load = Load { calls, per_second: 100, hold: Duration::from_secs(12) };
-    let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, judged.sites.edge, &load);
+    let mut sipp = HeldCalls::place(&stage, callee_at, judged.sites.edge, &load);
     judged.sites.wait_crossed(u64::from(calls));
 
     judged.sites.one.kill();
@@ -45,13 +45,10 @@ fn a_dead_site_is_given_up_by_itself_where_that_is_allowed() {
         status.activated >= u64::from(calls) && status.calls_dormant.get(&1).is_none_or(|n| *n == 0)
     });
     let awake_after = killed_at.elapsed();
-    let asked = caller.figures().expect("SIPp runs");
-    assert_eq!(asked.successful + asked.failed, 0, "they woke by a message, not by the order");
+    sipp.assert_none_has_ended("they woke by a message, not by the order");
 
-    let heard = caller.finish(Duration::from_secs(60));
-    let reached = callee.finish(Duration::from_secs(10));
-    assert_eq!((heard.successful, heard.failed), (u64::from(calls), 0));
-    assert_eq!((reached.successful, reached.failed), (u64::from(calls), 0));
+    let [heard, reached] = sipp.finish(Duration::from_secs(60));
+    sipp.assert_none_was_lost([heard, reached]);
 
     // It comes back: its calls, and new ones, stay away until the operator sends them home.
     judged.sites.one.start_again();
@@ -79,13 +76,12 @@ fn a_dead_site_of_many_processes_is_given_up_by_itself() {
     let stage = Stage::new("site_health_many");
     let calls = sized(100_u32, 1_000);
     let all = u64::from(calls);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let layout = Layout { auto_failover: true, ..Layout::default() };
     let mut sites = ManySites::start_on(&stage, callee_at, &layout);
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
     let load = Load { calls, per_second: 100, hold: Duration::ZERO };
     let load = Load { hold: load.placing() + Duration::from_secs(14), ..load };
-    let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, sites.edge, &load);
+    let mut sipp = HeldCalls::place(&stage, callee_at, sites.edge, &load);
     let gatekeeper = sites.two.primary(0);
     sites.two.kill_state(gatekeeper);
     sites.two.primary(0);
@@ -102,18 +98,15 @@ fn a_dead_site_of_many_processes_is_given_up_by_itself() {
     });
     let awake_after = killed_at.elapsed();
     assert!(awake_after >= DEAD_AFTER, "{awake_after:?}");
-    let asked = caller.figures().expect("SIPp runs");
-    assert_eq!(asked.successful + asked.failed, 0, "they woke by a message, not by the order");
-    let heard = caller.finish(load.hold + Duration::from_secs(45));
-    let reached = callee.finish(Duration::from_secs(10));
+    sipp.assert_none_has_ended("they woke by a message, not by the order");
+    let [heard, reached] = sipp.finish(load.hold + Duration::from_secs(45));
     stage.say(&format!(
         "{calls} calls held; the gatekeeper of site 2 killed, then every process of site 1: \
          nobody ordered anything, all awake after {awake_after:.1?}, {} BYEs answered, {} reached \
          the callee",
         heard.successful, reached.successful
     ));
-    assert_eq!([heard.successful, reached.successful], [all; 2], "a call was lost");
-    assert_eq!([heard.failed, reached.failed], [0; 2]);
+    sipp.assert_none_was_lost([heard, reached]);
 }
 
 /// Runs a command as it was recommended, at `admin`.

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use crate::harness::certificates::Authority;
+use crate::harness::held::HeldCalls;
 use crate::harness::mesh::{Links, Mesh};
 use crate::harness::program::{assert_has, rehome};
-use crate::harness::sipp::{Load, Sipp};
+use crate::harness::sipp::Load;
 use crate::harness::sized;
 use crate::harness::stage::Stage;
 
@@ -13,7 +14,7 @@ use crate::harness::stage::Stage;
 fn calls_cross_inside_tls_and_outlive_their_site() {
     let stage = Stage::new("site_links_tls");
     let calls = sized(100, 1_000);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let mut mesh = Mesh::start(&stage, callee_at, Links::Tls, &[(Some(2), 1), (Some(1), 0)]);
     for id in [1, 2] {
         let status = mesh.site(id).try_status().expect("it serves");
@@ -22,22 +23,18 @@ fn calls_cross_inside_tls_and_outlive_their_site() {
         assert!((360 * 86_400..=365 * 86_400).contains(&left), "{left}");
     }
     the_check_tries_the_certificates_of_both_ends(&stage);
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
     let hold = Duration::from_secs(u64::from(calls / 100) + 10);
     let load = Load { calls, per_second: 100, hold };
-    let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, mesh.edge, &load);
+    let mut sipp = HeldCalls::place(&stage, callee_at, mesh.edge, &load);
     mesh.wait_settled(1, calls.into());
     mesh.wait_asleep(2, &[(1, calls.into())]);
     mesh.lose(1, &[(1, 2)], &[(1, 0), (2, 1)]);
-    let heard = caller.finish(hold + Duration::from_secs(40));
-    let reached = callee.finish(Duration::from_secs(10));
+    let [heard, reached] = sipp.finish(hold + Duration::from_secs(40));
     stage.say(&format!(
         "{calls} calls crossed inside TLS; site 1 killed; {} BYEs answered, {} reached the callee",
         heard.successful, reached.successful
     ));
-    assert_eq!(heard.successful, u64::from(calls), "a BYE of the caller was not answered");
-    assert_eq!(reached.successful, u64::from(calls), "a BYE did not reach the callee");
-    assert_eq!(heard.failed + reached.failed, 0);
+    sipp.assert_none_was_lost([heard, reached]);
 }
 
 fn the_check_tries_the_certificates_of_both_ends(stage: &Stage) {

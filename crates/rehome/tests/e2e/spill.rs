@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use admin_api::DatabaseStatus;
 
+use crate::harness::held::HeldCalls;
 use crate::harness::many::{Many, Shape};
 use crate::harness::servers::postgres::Postgres;
-use crate::harness::sipp::{Load, Sipp};
+use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, sized, wait_for};
 
@@ -24,7 +25,7 @@ fn databases(many: &mut Many) -> Vec<DatabaseStatus> {
 fn calls_in_the_database_outlive_their_primary() {
     let stage = Stage::new("spill");
     let calls = sized(200_u32, 2_000);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let mut postgres = Postgres::start(stage.folder());
     let says = format!("[database]\nurl = \"{}\"\n[spill]\nafter_s = 1\n", postgres.url());
     let shape = Shape { partitions: 1, states: says, ..Shape::default() };
@@ -34,8 +35,7 @@ fn calls_in_the_database_outlive_their_primary() {
     let per_second = sized(50, 200);
     let hold = Duration::from_secs(u64::from(calls / per_second) + 18);
     let load = Load { calls, per_second, hold };
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
-    let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, many.edge, &load);
+    let mut sipp = HeldCalls::place(&stage, callee_at, many.edge, &load);
     wait_for("the first calls to leave RAM", SOON, || {
         databases(&mut many).iter().any(|database| database.calls > 0).then_some(())
     });
@@ -59,8 +59,7 @@ fn calls_in_the_database_outlive_their_primary() {
     let rows = postgres.query("SELECT count(*) FROM rehome_site1.record").expect("it is back");
     let leader = many.primary(0);
     many.kill(leader);
-    let heard = caller.finish(hold + Duration::from_secs(45));
-    let reached = callee.finish(Duration::from_secs(10));
+    let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
     stage.say(&format!(
         "{calls} calls left the RAM of 3 replicas for PostgreSQL ({rows} rows, {ram} bytes stay); \
          it was away for a while, {meanwhile} calls set up meanwhile; primary killed: {} BYEs \

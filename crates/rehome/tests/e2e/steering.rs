@@ -9,11 +9,12 @@ use sip_message::Method;
 
 use crate::harness::agent::Heard;
 use crate::harness::ground::Ground;
+use crate::harness::held::HeldCalls;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::mesh::{Links, Mesh};
 use crate::harness::pair::{End, Pair, Talk};
 use crate::harness::program::ask;
-use crate::harness::sipp::{Load, Sipp};
+use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, sized, wait_for};
 
@@ -36,13 +37,12 @@ fn replication_stops_starts_and_goes_to_a_third_site_under_load() {
     let stage = Stage::new("replication_orders");
     let (calls, per_second) = sized((300_u32, 50), (2_000, 100));
     let all = u64::from(calls);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let backups = [(Some(2), 1), (None, 0), (None, 0)];
     let mut mesh = Mesh::start(&stage, callee_at, Links::Plain, &backups);
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
     let load = Load { calls, per_second, hold: Duration::ZERO };
     let load = Load { hold: load.placing() + Duration::from_secs(12), ..load };
-    let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, mesh.edge, &load);
+    let mut sipp = HeldCalls::place(&stage, callee_at, mesh.edge, &load);
     let one = mesh.site(1).admin();
     mesh.site(2).wait_until("keeps calls", SOON, |status| {
         status.calls_dormant.get(&1).is_some_and(|calls| *calls > 0)
@@ -69,10 +69,8 @@ fn replication_stops_starts_and_goes_to_a_third_site_under_load() {
     mesh.wait_asleep(3, &[(1, all)]);
     mesh.wait_asleep(2, &[]);
     mesh.lose(1, &[(1, 3)], &[(1, 0), (2, 0), (3, 1)]);
-    let asked = caller.figures().expect("SIPp runs");
-    assert_eq!(asked.successful + asked.failed, 0, "a call ended before all was done");
-    let heard = caller.finish(load.hold + Duration::from_secs(40));
-    let reached = callee.finish(Duration::from_secs(10));
+    sipp.assert_none_has_ended("a call ended before all was done");
+    let [heard, reached] = sipp.finish(load.hold + Duration::from_secs(40));
     stage.say(&format!(
         "{calls} calls at {per_second}/s; sending stopped with {before} copies at site 2, started \
          with {} calls at risk, sent to site 3 when {placed} were placed: {all} copies there and \
@@ -81,8 +79,7 @@ fn replication_stops_starts_and_goes_to_a_third_site_under_load() {
         heard.successful,
         reached.successful,
     ));
-    assert_eq!([heard.successful, reached.successful], [all; 2], "a call was lost");
-    assert_eq!([heard.failed, reached.failed], [0; 2]);
+    sipp.assert_none_was_lost([heard, reached]);
 }
 
 /// Calls of site 1 that have crossed to site 2.

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use admin_api::{BackupReply, OrderReply, SitesReply};
 
+use crate::harness::held::HeldCalls;
 use crate::harness::program::ask;
-use crate::harness::sipp::{Load, Sipp};
+use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::{let_pass, sized, wait_for};
@@ -18,13 +19,12 @@ fn a_sweep_restores_the_copies_that_a_site_lost_without_a_word() {
     let stage = Stage::new("sweep");
     let (calls, per_second) = sized((100_u32, 25), (2_000, 100));
     let all = u64::from(calls);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let mut sites = TwoSites::start(&stage, callee_at);
-    let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, calls);
     // A call is compared that has not been put for 10 s.
     let hold = Duration::from_secs(u64::from(calls / per_second) + 45);
     let load = Load { calls, per_second, hold };
-    let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, sites.edge, &load);
+    let mut sipp = HeldCalls::place(&stage, callee_at, sites.edge, &load);
     sites.wait_crossed(all);
     let (one, two) = (sites.one.admin(), sites.two.admin());
     let order: OrderReply = ask(&two, &["backup", "delete", "--site", "1", "--force"]);
@@ -49,16 +49,13 @@ fn a_sweep_restores_the_copies_that_a_site_lost_without_a_word() {
     let swept = reply.sweeps[&2];
     sites.wait_crossed(all);
     sites.lose_site_1();
-    let asked = caller.figures().expect("SIPp runs");
-    assert_eq!(asked.successful + asked.failed, 0, "a call ended before the site was killed");
-    let heard = caller.finish(hold + Duration::from_secs(45));
-    let reached = callee.finish(Duration::from_secs(10));
+    sipp.assert_none_has_ended("a call ended before the site was killed");
+    let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
     stage.say(&format!(
         "{calls} calls; all copies at site 2 deleted; {sweeps} sweeps until it had them again, {} \
          found, {} repaired; site 1 killed: {} BYEs answered, {} reached the callee",
         swept.found, swept.repaired, heard.successful, reached.successful,
     ));
     assert_eq!([swept.found, swept.repaired], [all; 2], "each call crosses once");
-    assert_eq!([heard.successful, reached.successful], [all; 2], "a call was lost with its site");
-    assert_eq!([heard.failed, reached.failed], [0; 2]);
+    sipp.assert_none_was_lost([heard, reached]);
 }

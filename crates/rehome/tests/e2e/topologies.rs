@@ -5,29 +5,28 @@ use std::time::Duration;
 
 use admin_api::{EvacuateOrder, OrderReply};
 
+use crate::harness::held::HeldCalls;
 use crate::harness::mesh::{Links, Mesh};
-use crate::harness::sipp::{Load, Sipp};
+use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::{sized, wait_for};
 
 /// Sites, and callers that hang up when all is done.
 struct Held {
     mesh: Mesh,
-    caller: Sipp,
-    callee: Sipp,
+    sipp: HeldCalls,
     calls: u32,
     hold: Duration,
 }
 
 fn held(stage: &Stage, backups: &[(Option<u16>, u32)], hold_s: u64) -> Held {
     let calls = sized(100, 1_000);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let mesh = Mesh::start(stage, callee_at, Links::Plain, backups);
-    let callee = Sipp::callee(stage, "uas_patient", callee_at, calls);
     let hold = Duration::from_secs(u64::from(calls / 100) + hold_s);
     let load = Load { calls, per_second: 100, hold };
-    let caller = Sipp::caller(stage, "uac_hold_logged", caller_at, mesh.edge, &load);
-    Held { mesh, caller, callee, calls, hold }
+    let sipp = HeldCalls::place(stage, callee_at, mesh.edge, &load);
+    Held { mesh, sipp, calls, hold }
 }
 
 impl Held {
@@ -37,17 +36,13 @@ impl Held {
 
     /// All hang up, and all are heard.
     fn finish(mut self, stage: &Stage, what: &str) {
-        let asked = self.caller.figures().expect("SIPp runs");
-        assert_eq!(asked.successful + asked.failed, 0, "a call ended before all was done");
-        let heard = self.caller.finish(self.hold + Duration::from_secs(40));
-        let reached = self.callee.finish(Duration::from_secs(10));
+        self.sipp.assert_none_has_ended("a call ended before all was done");
+        let [heard, reached] = self.sipp.finish(self.hold + Duration::from_secs(40));
         stage.say(&format!(
             "{} calls; {what}; {} BYEs answered, {} reached the callee",
             self.calls, heard.successful, reached.successful
         ));
-        assert_eq!(heard.successful, self.all(), "a BYE of the caller was not answered");
-        assert_eq!(reached.successful, self.all(), "a BYE did not reach the callee");
-        assert_eq!(heard.failed + reached.failed, 0);
+        self.sipp.assert_none_was_lost([heard, reached]);
     }
 }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use crate::harness::direct_site::wait_linked;
+use crate::harness::held::HeldCalls;
 use crate::harness::many::{Many, Shape};
 use crate::harness::older;
 use crate::harness::process::{Node, PROGRAM};
@@ -98,12 +99,11 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
 /// Site 1 dies, returns, and dies for good: its calls cross, are refilled, cross again, and are
 /// hung up at site 2.
 fn lost_and_taken_over(stage: &Stage, calls: u32) -> [u64; 3] {
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let callee_at = stage.address();
     let mut sites = TwoSites::start(stage, callee_at);
-    let mut callee = Sipp::callee(stage, "uas_patient", callee_at, calls);
     let hold = Duration::from_secs(u64::from(calls / 100) + 40);
     let load = Load { calls, per_second: 100, hold };
-    let mut caller = Sipp::caller(stage, "uac_hold_logged", caller_at, sites.edge, &load);
+    let mut sipp = HeldCalls::place(stage, callee_at, sites.edge, &load);
     let all = u64::from(calls);
     sites.wait_crossed(all);
     sites.one.kill();
@@ -115,8 +115,7 @@ fn lost_and_taken_over(stage: &Stage, calls: u32) -> [u64; 3] {
     assert!(came.is_some(), "the calls did not come home");
     sites.wait_crossed(all);
     sites.lose_site_1();
-    let heard = caller.finish(hold + Duration::from_secs(45));
-    let reached = callee.finish(Duration::from_secs(10));
+    let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
     let status = sites.two.try_status().expect("it lives");
     let unread = ["engine_undecodable", "engine_needs_newer", "engine_entries_poison"];
     let unread = unread.map(|counter| status.counters.get(counter).copied().unwrap_or_default());
