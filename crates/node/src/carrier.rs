@@ -1,4 +1,4 @@
-//! What changes about a trunk while a process runs: its password, and the addresses of its hosts.
+//! The password of a trunk and the addresses of its hosts, which may change while a process runs.
 //! The engine reads both from here, and the password never leaves this module.
 
 use std::io::Read;

@@ -1,5 +1,5 @@
-//! The questions that wait at one port: each only once, and not too many. It counts what becomes
-//! of them.
+//! The questions that are in flight at one port. A repeated question is not sent a second time,
+//! their number is limited, and their outcomes are counted.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

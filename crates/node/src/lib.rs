@@ -74,7 +74,7 @@ pub mod serve;
 #[path = "../../rehome/tests/e2e/harness/servers.rs"]
 mod servers;
 mod setting;
-mod sip_door;
+mod sip_transport;
 mod site;
 mod snmp;
 mod sound_file;

@@ -35,7 +35,7 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use vocab::{ReplicaId, SiteId, TokenSecret};
 
 use crate::event::Event;
-use crate::tls::{Doors, Tls, Way, Why};
+use crate::tls::{LinkFailures, Tls, Way, Why};
 use half_open::HalfOpen;
 use secure::{Pipe, Secured};
 
@@ -210,7 +210,7 @@ pub(crate) struct Links {
     pub(crate) bytes_max: usize,
     /// `None` for links that are not encrypted.
     pub(crate) tls: Option<Arc<Tls>>,
-    pub(crate) doors: Arc<Doors>,
+    pub(crate) failures: Arc<LinkFailures>,
 }
 
 impl Links {
@@ -260,7 +260,7 @@ impl Links {
         match dialled {
             Ok(proven) => Ok(self.run::<F>(proven, link).await),
             Err(Failed { why, what }) => {
-                self.doors.note(Way::Dialled, address, why, &what);
+                self.failures.note(Way::Dialled, address, why, &what);
                 Err(io::Error::other(what))
             }
         }
@@ -333,7 +333,7 @@ impl Links {
                             links.run::<F>(proven, link).await;
                         }
                         Err(Failed { why, what }) => {
-                            links.doors.note(Way::Taken, address, why, &what);
+                            links.failures.note(Way::Taken, address, why, &what);
                         }
                     }
                 });

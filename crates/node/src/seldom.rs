@@ -1,4 +1,4 @@
-//! Keeps lines of one kind from filling the log.
+//! Limits how often one kind of log line is written, so that it cannot fill the log.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};

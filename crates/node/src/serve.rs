@@ -41,9 +41,9 @@ use crate::queue::{self, Queue};
 use crate::route_file::RouteFile;
 use crate::runbook::Runbook;
 use crate::schema_file::SchemaFile;
-use crate::sip_door::SipDoor;
+use crate::sip_transport::SipTransport;
 use crate::site::{
-    Census, EngineSeat, Myself, Peers, Shared, Site, SiteLinks, TierSeat, Uplinks, new_replica_id,
+    Census, EngineShell, Myself, Peers, Shared, Site, SiteLinks, TierShell, Uplinks, new_replica_id,
 };
 use crate::streams::Sockets;
 use crate::tap;
@@ -175,17 +175,20 @@ impl Owner for Site {
         Site::has_messages(self)
     }
     fn gather(&mut self) -> bool {
-        self.watch_door(false);
+        self.watch_transport(false);
         true
     }
     fn listen(&mut self) {
-        self.watch_door(true);
+        self.watch_transport(true);
     }
     fn drain(&mut self) {
         Site::drain(self);
     }
     fn has_left(&self) -> bool {
-        self.engine.as_ref().and_then(|seat| seat.door.own_edge()).is_none_or(OwnEdge::has_left)
+        self.engine
+            .as_ref()
+            .and_then(|shell| shell.transport.own_edge())
+            .is_none_or(OwnEdge::has_left)
     }
     fn is_serving(&self) -> bool {
         self.was_serving
@@ -405,7 +408,7 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     let storage = config.opened_storage().map_err(io::Error::other);
     let _served = storage.named(|| "[storage] cannot be used".into())?;
     let engine = if config.role.has_engine() {
-        Some(engine_seat(&config, &sender, clock, id, start)?)
+        Some(engine_shell(&config, &sender, clock, id, start)?)
     } else {
         None
     };
@@ -416,17 +419,17 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     if let Some(disk) = disk {
         let shared = shared(&config, &links, &sender);
         let is_alone = shared.is_none();
-        let mut seat =
-            tier_seat(&config, clock, start, (&site_links, &sender), engine.as_ref(), shared);
+        let mut shell =
+            tier_shell(&config, clock, start, (&site_links, &sender), engine.as_ref(), shared);
         if is_alone {
-            seat.open_gate().named(|| "the queue cannot be opened".into())?;
+            shell.open_gate().named(|| "the queue cannot be opened".into())?;
         }
-        tier = Some(seat.with_database(database(&config, &sender)?));
+        tier = Some(shell.with_database(database(&config, &sender)?));
         lock = Some(disk.lock);
     }
-    let uplinks = engine.as_ref().filter(|_| tier.is_none()).map(|seat| {
+    let uplinks = engine.as_ref().filter(|_| tier.is_none()).map(|shell| {
         let addresses = config.tier.as_ref().map(|tier| tier.connect.0.as_slice());
-        Uplinks::new(clock.now(), links, id, seat.name.clone(), addresses.unwrap_or_default())
+        Uplinks::new(clock.now(), links, id, shell.name.clone(), addresses.unwrap_or_default())
     });
     let mut site = Site::new(config, clock, start, engine, tier, uplinks);
     site.begin();
@@ -447,7 +450,7 @@ fn links(config: &Config, sender: &mpsc::Sender<Event>) -> Links {
         secret: setting::secret(config),
         bytes_max: config.limits.link_bytes_max.unwrap_or(LINK_BYTES_MAX),
         tls: None,
-        doors: Arc::default(),
+        failures: Arc::default(),
     }
 }
 
@@ -490,18 +493,18 @@ fn engine_id(role: Role, start: u64) -> EngineId {
     }
 }
 
-fn engine_seat(
+fn engine_shell(
     config: &Config,
     sender: &mpsc::Sender<Event>,
     clock: Clock,
     id: EngineId,
     start: u64,
-) -> Result<EngineSeat, StartError> {
+) -> Result<EngineShell, StartError> {
     let sip = config.sip.as_ref().expect("a checked engine has its section");
-    let mut door = match (&sip.edge, sip.listen) {
+    let mut transport = match (&sip.edge, sip.listen) {
         (Some(edge), _) => {
             let udp = bind_udp("sip.edge", edge.listen, sip.receive_buffer_bytes)?;
-            SipDoor::framed(
+            SipTransport::framed(
                 udp,
                 setting::secret(config),
                 id,
@@ -512,11 +515,14 @@ fn engine_seat(
         (None, listen) => {
             let listen = listen.expect("a checked engine listens or has an edge");
             let udp = bind_udp("sip.listen", listen, sip.receive_buffer_bytes)?;
-            SipDoor::direct(udp, OwnEdge::open(config, listen).named(|| "[[listener]]".into())?)
+            SipTransport::direct(
+                udp,
+                OwnEdge::open(config, listen).named(|| "[[listener]]".into())?,
+            )
         }
     };
     if setting::may_choose(config) {
-        door.hear_refusals().named(|| "`sip.listen`: refusals cannot be heard".into())?;
+        transport.hear_refusals().named(|| "`sip.listen`: refusals cannot be heard".into())?;
     }
     let view = setting::view(config, start);
     let (engine, callbacks) = (setting::engine(config, id, start, view), Callbacks::default());
@@ -539,19 +545,19 @@ fn engine_seat(
     let hops = Hops::new(clock.now(), asker, setting::hops(config));
     let ports = Ports::open(config, sender.clone()).map_err(io::Error::other);
     let ports = ports.named(|| "the configuration cannot be used".into())?;
-    let mut seat = EngineSeat::new(
+    let mut shell = EngineShell::new(
         (core, callbacks),
         id,
         name,
-        door,
+        transport,
         (names, hops, ports),
         ledger.transpose()?,
     );
-    seat.capture =
+    shell.capture =
         crate::capture::Capture::start(config).named(|| "[capture] cannot be started".into())?;
-    seat.trunks = crate::trunks::Trunks::start(config);
-    seat.trusted = crate::config::admission::resolved(config).map(|it| it.peers);
-    Ok(seat)
+    shell.trunks = crate::trunks::Trunks::start(config);
+    shell.trusted = crate::config::admission::resolved(config).map(|it| it.peers);
+    Ok(shell)
 }
 
 /// What a site keeps on its disk beside the queue.
@@ -570,14 +576,14 @@ impl Disk {
     }
 }
 
-fn tier_seat(
+fn tier_shell(
     config: &Config,
     clock: Clock,
     start: u64,
     (links, sender): (&Links, &mpsc::Sender<Event>),
-    engine: Option<&EngineSeat>,
+    engine: Option<&EngineShell>,
     shared: Option<Shared>,
-) -> TierSeat {
+) -> TierShell {
     let now = clock.now();
     let mut gate = setting::gate(config, start);
     let schema_file = config.site.data_dir.as_deref().map(SchemaFile::open);
@@ -589,12 +595,12 @@ fn tier_seat(
         opened.map_err(|error| io::Error::other(format!("{}: {error}", settings.named())))
     };
     let among = shared.as_ref().map(|shared| shared.peers.myself().replica);
-    TierSeat::new(
+    TierShell::new(
         Replica::new(now, setting::replica(config, start, among)),
         Gate::new(now, gate),
         Box::new(open_queue),
         shared,
-        engine.map(|seat| seat.id),
+        engine.map(|shell| shell.id),
         SiteLinks::new(config, Some(links.clone())),
     )
     .with_schema_file(schema_file)

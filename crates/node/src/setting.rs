@@ -182,7 +182,7 @@ pub(crate) fn gate(config: &Config, start: u64) -> GateConfig {
     gate
 }
 
-/// `view` is the state tier's, or a guess that the tier's own word replaces.
+/// `view` is the state tier's, or a guess until the tier has sent its own.
 pub(crate) fn engine(
     config: &Config,
     id: EngineId,

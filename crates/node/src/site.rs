@@ -48,14 +48,14 @@ use crate::names::Names;
 use crate::notices::Notices;
 use crate::ports::Ports;
 use crate::refusals::RefusalLog;
-use crate::sip_door::SipDoor;
+use crate::sip_transport::SipTransport;
 use crate::trunks::Trunks;
 
 pub(crate) use census::Census;
 pub(crate) use peers::{Myself, Peers};
 pub(crate) use shared::{Shared, new_replica_id};
 pub(crate) use site_links::SiteLinks;
-pub(crate) use tier_seat::TierSeat;
+pub(crate) use tier_seat::TierShell;
 use uplinks::News;
 pub(crate) use uplinks::Uplinks;
 
@@ -71,12 +71,12 @@ pub(crate) enum CoreInput {
 }
 
 /// An engine of this process.
-pub(crate) struct EngineSeat {
+pub(crate) struct EngineShell {
     pub(crate) core: EngineCore,
     pub(crate) callbacks: Callbacks,
     pub(crate) id: EngineId,
     pub(crate) name: String,
-    pub(crate) door: SipDoor,
+    pub(crate) transport: SipTransport,
     pub(crate) names: Names,
     pub(crate) hops: Hops,
     pub(crate) trunks: Trunks,
@@ -98,12 +98,12 @@ pub(crate) struct EngineSeat {
     wake_at: Instant,
 }
 
-impl EngineSeat {
+impl EngineShell {
     pub(crate) fn new(
         (core, callbacks): (EngineCore, Callbacks),
         id: EngineId,
         name: String,
-        door: SipDoor,
+        transport: SipTransport,
         (names, hops, ports): (Names, Hops, Ports),
         ledger: Option<Ledger>,
     ) -> Self {
@@ -112,7 +112,7 @@ impl EngineSeat {
             callbacks,
             id,
             name,
-            door,
+            transport,
             names,
             hops,
             ports,
@@ -153,8 +153,8 @@ pub(crate) struct Site {
     pub(crate) config: Config,
     pub(crate) clock: Clock,
     pub(crate) start: u64,
-    pub(crate) engine: Option<EngineSeat>,
-    pub(crate) tier: Option<TierSeat>,
+    pub(crate) engine: Option<EngineShell>,
+    pub(crate) tier: Option<TierShell>,
     /// The links to the state tier, where that is other processes.
     pub(crate) uplinks: Option<Uplinks>,
     pub(crate) keep_file: Option<KeepFile>,
@@ -168,7 +168,7 @@ pub(crate) struct Site {
     pub(crate) was_serving: bool,
     is_draining: bool,
     /// SIP wakes the process.
-    is_door_watched: bool,
+    is_transport_watched: bool,
 }
 
 impl Site {
@@ -176,8 +176,8 @@ impl Site {
         config: Config,
         clock: Clock,
         start: u64,
-        engine: Option<EngineSeat>,
-        tier: Option<TierSeat>,
+        engine: Option<EngineShell>,
+        tier: Option<TierShell>,
         uplinks: Option<Uplinks>,
     ) -> Self {
         Self {
@@ -196,13 +196,13 @@ impl Site {
             messages: VecDeque::new(),
             was_serving: false,
             is_draining: false,
-            is_door_watched: true,
+            is_transport_watched: true,
         }
     }
 
     /// What every process says to its cores before anything else.
     pub(crate) fn begin(&mut self) {
-        let engine = self.engine.as_ref().map(|seat| seat.id);
+        let engine = self.engine.as_ref().map(|shell| shell.id);
         if self.tier.is_some() {
             // Its first messages say when it wants to be woken; the queue's may come late.
             self.messages.push_back(CoreInput::Gate(GateInput::Wake));
@@ -224,10 +224,10 @@ impl Site {
     /// Completes when datagrams or outputs of the engine wait; never for a process without SIP.
     pub(crate) async fn datagrams(&self) {
         match &self.engine {
-            Some(seat) => tokio::select! {
+            Some(shell) => tokio::select! {
                 biased;
-                () = seat.door.ready(), if self.is_door_watched => {}
-                () = seat.core.ready() => {}
+                () = shell.transport.ready(), if self.is_transport_watched => {}
+                () = shell.core.ready() => {}
             },
             None => std::future::pending().await,
         }
@@ -235,15 +235,15 @@ impl Site {
 
     /// Says whether SIP is to wake the process. Replies of replicas, applications and services
     /// always do.
-    pub(crate) fn watch_door(&mut self, is_watched: bool) {
-        self.is_door_watched = is_watched;
-        self.engine.iter_mut().for_each(|seat| seat.door.watch(is_watched));
+    pub(crate) fn watch_transport(&mut self, is_watched: bool) {
+        self.is_transport_watched = is_watched;
+        self.engine.iter_mut().for_each(|shell| shell.transport.watch(is_watched));
     }
 
     /// Takes datagrams that wait; says how many.
     pub(crate) fn receive(&mut self, now: Instant) -> usize {
-        let Some(seat) = &mut self.engine else { return 0 };
-        self.messages.extend(seat.take_refusals(now).into_iter().map(CoreInput::Engine));
+        let Some(shell) = &mut self.engine else { return 0 };
+        self.messages.extend(shell.take_refusals(now).into_iter().map(CoreInput::Engine));
         let is_on = !crate::setting::backlog_max(&self.config).is_zero();
         let mut count = 0;
         for _ in 0..backlog::Backlog::reads_max(is_on) {
@@ -258,12 +258,12 @@ impl Site {
 
     /// Reads one batch of datagrams into the backlog; says how many.
     fn read(&mut self, now: Instant) -> usize {
-        let Some(seat) = &mut self.engine else { return 0 };
+        let Some(shell) = &mut self.engine else { return 0 };
         let (came_at, backlog) = (self.backlog.came_at(now), &mut self.backlog);
-        let serving = seat.is_serving && !self.is_draining;
-        let EngineSeat { door, peers, hops, capture, .. } = seat;
+        let serving = shell.is_serving && !self.is_draining;
+        let EngineShell { transport, peers, hops, capture, .. } = shell;
         let mut taken = Vec::new();
-        let count = door.receive(now, serving, peers, |input| {
+        let count = transport.receive(now, serving, peers, |input| {
             if let engine::Input::Datagram { source, bytes, .. } = &input {
                 capture.iter().for_each(|capture| capture.came(*source, bytes));
                 if hops.hear(now, *source, bytes) {
@@ -274,19 +274,21 @@ impl Site {
             backlog.push(input, came_at);
         });
         // The engine never sees the answers of next hops to our questions, so it cannot say this.
-        taken.into_iter().for_each(|(source, mark)| door.taken(now, source, mark));
+        taken.into_iter().for_each(|(source, mark)| transport.taken(now, source, mark));
         count
     }
 
     /// When a core wants to be woken.
     pub(crate) fn wake_at(&self) -> Instant {
         let engine = self.engine.as_ref();
-        let edge = engine.and_then(|seat| seat.door.own_edge()).filter(|_| self.is_door_watched);
+        let edge = engine
+            .and_then(|shell| shell.transport.own_edge())
+            .filter(|_| self.is_transport_watched);
         let edge = edge.map_or(Instant::NEVER, |edge| edge.wake_at());
-        let engine = engine.map_or(Instant::NEVER, |seat| seat.wake_at.min(seat.hops.wake_at()));
-        let tier = self.tier.as_ref().map_or(Instant::NEVER, TierSeat::wake_at);
+        let engine = engine.map_or(Instant::NEVER, |shell| shell.wake_at.min(shell.hops.wake_at()));
+        let tier = self.tier.as_ref().map_or(Instant::NEVER, TierShell::wake_at);
         let uplinks = self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at);
-        let trunks = self.engine.as_ref().map_or(Instant::NEVER, |seat| seat.trunks.wake_at());
+        let trunks = self.engine.as_ref().map_or(Instant::NEVER, |shell| shell.trunks.wake_at());
         engine.min(edge).min(tier).min(uplinks).min(trunks).min(self.meter.wake_at())
     }
 
@@ -299,21 +301,25 @@ impl Site {
         }
         let silent = self.uplinks.as_mut().map(|uplinks| uplinks.ping(now)).unwrap_or_default();
         silent.into_iter().for_each(|news| self.take_uplink_news(news));
-        if self.engine.as_ref().is_some_and(|seat| seat.wake_at <= now || seat.core.has_outputs()) {
+        if self
+            .engine
+            .as_ref()
+            .is_some_and(|shell| shell.wake_at <= now || shell.core.has_outputs())
+        {
             self.messages.push_back(CoreInput::Engine(engine::Input::Wake));
         }
-        if let Some(seat) = &mut self.engine {
-            let may_have_moved = seat.hops.wake_at() <= now;
-            seat.watch_hops(now);
+        if let Some(shell) = &mut self.engine {
+            let may_have_moved = shell.hops.wake_at() <= now;
+            shell.watch_hops(now);
             if may_have_moved {
-                seat.trunks.note_addresses(now, &seat.hops);
+                shell.trunks.note_addresses(now, &shell.hops);
             }
-            let inquiries = seat.trunks.wake(now, seat.is_serving);
+            let inquiries = shell.trunks.wake(now, shell.is_serving);
             self.messages.extend(inquiries.into_iter().map(CoreInput::Engine));
         }
         self.pass_routes_on();
-        if let Some(seat) = &self.tier {
-            seat.wake(now, &mut self.messages);
+        if let Some(shell) = &self.tier {
+            shell.wake(now, &mut self.messages);
         }
         self.run(now);
         // After the gate has spoken: a site closes a link that begins without its greeting.
@@ -328,13 +334,13 @@ impl Site {
             match message {
                 CoreInput::Engine(input) => self.run_engine(now, input),
                 CoreInput::Replica(input) => {
-                    if let Some(seat) = &mut self.tier {
-                        seat.run_replica(now, input, &mut self.messages);
+                    if let Some(shell) = &mut self.tier {
+                        shell.run_replica(now, input, &mut self.messages);
                     }
                 }
                 CoreInput::Gate(input) => {
-                    if let Some(seat) = &mut self.tier {
-                        seat.run_gate(now, input, &mut self.messages);
+                    if let Some(shell) = &mut self.tier {
+                        shell.run_gate(now, input, &mut self.messages);
                     }
                 }
             }
@@ -344,44 +350,44 @@ impl Site {
     }
 
     fn run_engine(&mut self, now: Instant, input: engine::Input) {
-        let Some(seat) = &mut self.engine else { return };
+        let Some(shell) = &mut self.engine else { return };
         if let engine::Input::Gate(GateMessage::Sites { here, alive, .. }) = &input {
-            seat.is_serving = *here == SiteState::Serving;
+            shell.is_serving = *here == SiteState::Serving;
             let configured = self.config.sites.iter().flat_map(|sites| &sites.peer);
-            seat.note_alive(configured.map(|peer| SiteId(peer.id)), alive);
+            shell.note_alive(configured.map(|peer| SiteId(peer.id)), alive);
         }
-        seat.core.handle_input(now, input);
+        shell.core.handle_input(now, input);
         loop {
-            match seat.core.poll_output() {
+            match shell.core.poll_output() {
                 engine::Output::Transmit { to, bytes } => {
-                    self.messages.extend(seat.send(now, to, bytes).map(CoreInput::Engine));
+                    self.messages.extend(shell.send(now, to, bytes).map(CoreInput::Engine));
                 }
                 engine::Output::Account { account, epoch } => {
-                    if let Some(ledger) = &seat.ledger {
+                    if let Some(ledger) = &shell.ledger {
                         ledger.write(&account, epoch, now);
                     }
                 }
                 engine::Output::Heard { ticket, heard }
-                    if seat.trunks.hears(now, ticket, &heard) => {}
+                    if shell.trunks.hears(now, ticket, &heard) => {}
                 engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
                 engine::Output::WhoIs(name) => {
-                    self.messages.extend(seat.ports.directory.who_is(name).map(CoreInput::Engine));
+                    self.messages.extend(shell.ports.directory.who_is(name).map(CoreInput::Engine));
                 }
-                engine::Output::Notice(notice) if seat.trunks.counts(now, &notice) => {}
+                engine::Output::Notice(notice) if shell.trunks.counts(now, &notice) => {}
                 engine::Output::Notice(notice) => self.notices.note(now, *notice),
-                engine::Output::Ask(question) if seat.ports.directory.is_asked(&question) => {
-                    let reply = seat.ports.directory.reply(&question);
+                engine::Output::Ask(question) if shell.ports.directory.is_asked(&question) => {
+                    let reply = shell.ports.directory.reply(&question);
                     self.messages.extend(reply.map(CoreInput::Engine));
                 }
-                engine::Output::Ask(question) => seat.ports.ask(question),
-                engine::Output::Taken { source, mark } => seat.door.taken(now, source, mark),
+                engine::Output::Ask(question) => shell.ports.ask(question),
+                engine::Output::Taken { source, mark } => shell.transport.taken(now, source, mark),
                 engine::Output::Bounce { source, bytes, to } => {
-                    seat.door.bounce(now, source, to, bytes);
+                    shell.transport.bounce(now, source, to, bytes);
                 }
                 engine::Output::Command { to, partition, command } => {
                     self.keep_file.iter_mut().for_each(|file| file.note(&command));
                     if self.tier.is_some() {
-                        let input = replica::Input::Command { engine: seat.id, command };
+                        let input = replica::Input::Command { engine: shell.id, command };
                         self.messages.push_back(CoreInput::Replica(input));
                     } else if let Some(uplinks) = &mut self.uplinks {
                         uplinks.tell(to, &TierFrame::Command { partition, command });
@@ -389,14 +395,14 @@ impl Site {
                 }
                 engine::Output::Gate(message) => {
                     if self.tier.is_some() {
-                        let input = GateInput::FromEngine { engine: seat.id, message };
+                        let input = GateInput::FromEngine { engine: shell.id, message };
                         self.messages.push_back(CoreInput::Gate(input));
                     } else if let Some(uplinks) = &mut self.uplinks {
                         uplinks.tell_gate(&TierFrame::Engine(message));
                     }
                 }
                 engine::Output::WakeAt(at, _) => {
-                    seat.wake_at = at;
+                    shell.wake_at = at;
                     return;
                 }
             }
@@ -411,30 +417,30 @@ impl Site {
                 news.into_iter().for_each(|news| self.take_uplink_news(news));
             }
             Event::Tier(LinkId::Peer(replica), message) => {
-                if let Some(seat) = &mut self.tier {
-                    seat.take_peer_link(replica, message, &mut self.messages);
+                if let Some(shell) = &mut self.tier {
+                    shell.take_peer_link(replica, message, &mut self.messages);
                 }
             }
             Event::Coordination(told) => {
-                if let Some(seat) = &mut self.tier {
-                    seat.take_told(told, &mut self.messages);
+                if let Some(shell) = &mut self.tier {
+                    shell.take_told(told, &mut self.messages);
                 }
             }
             Event::Tier(LinkId::Engine(link), message) => {
-                if let Some(seat) = &mut self.tier {
-                    seat.take_engine_link(link, message, &mut self.messages);
+                if let Some(shell) = &mut self.tier {
+                    shell.take_engine_link(link, message, &mut self.messages);
                 }
             }
             Event::Site(link, message) => {
-                if let Some(seat) = &mut self.tier {
-                    seat.sites.take(link, message, &mut self.messages);
+                if let Some(shell) = &mut self.tier {
+                    shell.sites.take(link, message, &mut self.messages);
                 }
             }
             Event::Tier(LinkId::ToSite(..) | LinkId::FromSite(_), _) => {
                 debug_assert!(false, "site links carry site frames");
             }
             Event::Queue(told) => {
-                let input = self.tier.as_mut().and_then(|seat| seat.take_queue(told));
+                let input = self.tier.as_mut().and_then(|shell| shell.take_queue(told));
                 self.messages.extend(input.map(CoreInput::Gate));
             }
             Event::Database(answer) => {
@@ -448,7 +454,7 @@ impl Site {
                 self.messages.push_back(CoreInput::Engine(engine::Input::Nudge(label)));
             }
             Event::Resolved { name, found } => {
-                let heard = self.engine.as_mut().map(|seat| seat.found(now, &name, found));
+                let heard = self.engine.as_mut().map(|shell| shell.found(now, &name, found));
                 self.messages.extend(heard.into_iter().flatten().map(CoreInput::Engine));
             }
             Event::Changed(config, done) => {
@@ -459,7 +465,7 @@ impl Site {
             Event::Ordered { .. } => debug_assert!(false, "a site gives no orders"),
             Event::Admin(Ask::Tell(tell), answer) if self.engine.is_some() => {
                 // An engine that has not heard the gate would not ask the other sites for the call.
-                let is_serving = self.engine.as_ref().is_some_and(|seat| seat.is_serving);
+                let is_serving = self.engine.as_ref().is_some_and(|shell| shell.is_serving);
                 match self.way_in.tell(now, *tell, answer) {
                     Some(engine::Input::Told(told)) if !is_serving => {
                         self.way_in.heard(told.ticket, call::Heard::NotNow);
@@ -468,7 +474,7 @@ impl Site {
                 }
             }
             Event::Admin(Ask::Resource(access), answer) if self.engine.is_some() => {
-                let is_serving = self.engine.as_ref().is_some_and(|seat| seat.is_serving);
+                let is_serving = self.engine.as_ref().is_some_and(|shell| shell.is_serving);
                 let input = self.way_in.access(&self.config, *access, answer, is_serving);
                 self.messages.extend(input.map(CoreInput::Engine));
             }
@@ -485,8 +491,8 @@ impl Site {
             News::Up(replica) => engine::Input::TierUp { replica },
             News::Down(replica) => {
                 let any_up = self.uplinks.as_ref().is_some_and(Uplinks::any_up);
-                if let Some(seat) = self.engine.as_mut().filter(|_| !any_up) {
-                    seat.is_serving = false;
+                if let Some(shell) = self.engine.as_mut().filter(|_| !any_up) {
+                    shell.is_serving = false;
                 }
                 engine::Input::TierDown { replica }
             }
@@ -535,14 +541,14 @@ impl Site {
 
     fn flush(&mut self, now: Instant) {
         self.keep_file.iter_mut().for_each(KeepFile::flush);
-        if let Some(seat) = &mut self.engine {
-            seat.door.flush(now);
-            seat.core.flush();
+        if let Some(shell) = &mut self.engine {
+            shell.transport.flush(now);
+            shell.core.flush();
         }
         let lost = self.uplinks.as_mut().map(Uplinks::flush).unwrap_or_default();
         lost.into_iter().for_each(|news| self.take_uplink_news(news));
-        if let Some(seat) = &mut self.tier {
-            seat.flush(&mut self.messages);
+        if let Some(shell) = &mut self.tier {
+            shell.flush(&mut self.messages);
         }
     }
 
@@ -550,9 +556,9 @@ impl Site {
     /// they have heard is served like any other; without a balancer, calls that begin are refused.
     pub(crate) fn drain(&mut self) {
         self.is_draining = true;
-        self.engine.iter().flat_map(|seat| seat.ports.diameter()).for_each(|port| port.leave());
-        if let Some(seat) = self.engine.as_mut().filter(|seat| !seat.door.is_framed()) {
-            seat.door.leave(self.clock.now());
+        self.engine.iter().flat_map(|shell| shell.ports.diameter()).for_each(|port| port.leave());
+        if let Some(shell) = self.engine.as_mut().filter(|shell| !shell.transport.is_framed()) {
+            shell.transport.leave(self.clock.now());
             self.messages.push_back(CoreInput::Engine(engine::Input::Drain(true)));
         }
     }
@@ -566,8 +572,8 @@ impl Site {
     /// Says `ready` whenever this process begins to serve.
     fn tell_serving(&mut self) {
         let is_serving = match (&self.engine, &self.tier) {
-            (Some(seat), _) => seat.is_serving,
-            (None, Some(seat)) => seat.is_serving(),
+            (Some(shell), _) => shell.is_serving,
+            (None, Some(shell)) => shell.is_serving(),
             (None, None) => false,
         };
         if is_serving && !self.was_serving {

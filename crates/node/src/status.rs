@@ -27,7 +27,7 @@ use tier_protocol::{Hint, Record, SiteState};
 use vocab::{Instant, Stamp};
 
 use crate::config::Config;
-use crate::site::{EngineSeat, Site, TierSeat, Uplinks};
+use crate::site::{EngineShell, Site, TierShell, Uplinks};
 use crate::site::{partitions, steer};
 
 pub(crate) use health::of_witness;
@@ -55,37 +55,37 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         storage: crate::storage::status(&site.config),
         ..StatusReply::default()
     };
-    if let Some(seat) = &site.engine {
-        status.state = state_word(seat.is_serving);
+    if let Some(shell) = &site.engine {
+        status.state = state_word(shell.is_serving);
         status.engine = Some(engine(
-            seat,
+            shell,
             site.tier.is_some() || site.uplinks.as_ref().is_some_and(Uplinks::any_up),
         ));
-        status.applications = applications::of(site, seat);
+        status.applications = applications::of(site, shell);
         status.counters.extend(site.notices.counters_of_phones());
-        status.directory = seat.ports.directory.status();
-        seat.ports.directory.count(&mut status.counters);
-        seat.ports.stir_shaken.count(&mut status.counters);
-        status.next_hops = next_hops::of(&seat.hops, now);
-        status.trunks = seat.trunks.status(now);
-        status.ports = seat.ports.status();
-        seat.ports.diameter().for_each(|port| port.count(&mut status.counters));
-        if let Some(media) = &seat.ports.media {
+        status.directory = shell.ports.directory.status();
+        shell.ports.directory.count(&mut status.counters);
+        shell.ports.stir_shaken.count(&mut status.counters);
+        status.next_hops = next_hops::of(&shell.hops, now);
+        status.trunks = shell.trunks.status(now);
+        status.ports = shell.ports.status();
+        shell.ports.diameter().for_each(|port| port.count(&mut status.counters));
+        if let Some(media) = &shell.ports.media {
             media.report(&mut status);
         }
-        status.counters.insert("ports_unknown".into(), seat.ports.unknown());
-        if let Some(edge) = seat.door.own_edge() {
+        status.counters.insert("ports_unknown".into(), shell.ports.unknown());
+        if let Some(edge) = shell.transport.own_edge() {
             edge.report(&mut status);
         }
-        engine_counters(seat, &mut status.counters);
-        next_hops::counters(seat, &mut status.counters);
-        status.refusals = by_method(&seat.core.refusals());
-        status.answers = Some(numbers::answers(&seat.core.stats().answers));
-        seat.capture.iter().for_each(|capture| capture.count(&mut status.counters));
+        engine_counters(shell, &mut status.counters);
+        next_hops::counters(shell, &mut status.counters);
+        status.refusals = by_method(&shell.core.refusals());
+        status.answers = Some(numbers::answers(&shell.core.stats().answers));
+        shell.capture.iter().for_each(|capture| capture.count(&mut status.counters));
     }
     status.counters.extend(site.keep_file.iter().flat_map(|file| file.counters()));
-    if let Some(seat) = &site.tier {
-        tier(&site.config, seat, now, &mut status);
+    if let Some(shell) = &site.tier {
+        tier(&site.config, shell, now, &mut status);
     }
     let of_links = site.uplinks.iter().flat_map(Uplinks::counters);
     status.counters.extend(of_links.map(|(name, count)| (name.to_owned(), count)));
@@ -102,13 +102,13 @@ pub(crate) fn by_method(refusals: &engine::Refusals) -> BTreeMap<String, BTreeMa
     all
 }
 
-fn engine(seat: &EngineSeat, tier_up: bool) -> EngineStatus {
-    let stats = seat.core.stats();
+fn engine(shell: &EngineShell, tier_up: bool) -> EngineStatus {
+    let stats = shell.core.stats();
     EngineStatus {
-        id: seat.id.0,
+        id: shell.id.0,
         tier_up,
         datagrams_in: stats.datagrams,
-        datagrams_out: seat.transmitted,
+        datagrams_out: shell.transmitted,
         turns: stats.stored + stats.unchanged,
         turns_open: stats.turns,
         dropped: stats.dropped_overload
@@ -121,15 +121,15 @@ fn engine(seat: &EngineSeat, tier_up: bool) -> EngineStatus {
     }
 }
 
-fn tier(config: &Config, seat: &TierSeat, now: Instant, status: &mut StatusReply) {
-    let stats = seat.replica.stats(now);
-    let gate = seat.gate.stats(now);
+fn tier(config: &Config, shell: &TierShell, now: Instant, status: &mut StatusReply) {
+    let stats = shell.replica.stats(now);
+    let gate = shell.gate.stats(now);
     let counts = &stats.counts;
     status.state = state_word(gate.is_serving);
     status.calls_active = stats.active;
     status.calls_dormant = stats.dormant.iter().map(|(site, calls)| (site.0, *calls)).collect();
     subscriptions::set_apart(&stats, status);
-    numbers::of_tier(seat, &stats, status);
+    numbers::of_tier(shell, &stats, status);
     status.calls_moved_away = stats.stubs;
     status.calls_held = stats.active + stats.dormant.values().sum::<u64>() + stats.stubs;
     status.held_bytes = stats.bytes;
@@ -142,16 +142,16 @@ fn tier(config: &Config, seat: &TierSeat, now: Instant, status: &mut StatusReply
     status.handed_back = counts.handed_back;
     status.evacuated = counts.evacuated;
     status.calls_moved_here =
-        steer::by_number(&seat.replica.progress().moved.into_iter().collect());
+        steer::by_number(&shell.replica.progress().moved.into_iter().collect());
     status.quarantined = stats.quarantined;
     status.quarantined_by_cause = quarantine::by_cause(counts);
     status.refill_pending = stats.refills_left;
     status.timers_handed = counts.due;
     status.resumes = counts.resumed;
     status.tombstones = stats.tombstones;
-    status.view = Some(partitions::view_status(seat, now));
+    status.view = Some(partitions::view_status(shell, now));
     status.database = database(&stats.spill);
-    status.queue = queue(config, seat);
+    status.queue = queue(config, shell);
     let mut crossing = Crossing {
         batches_in: gate.batches_stored,
         calls_in: counts.in_stored,
@@ -177,22 +177,22 @@ fn tier(config: &Config, seat: &TierSeat, now: Instant, status: &mut StatusReply
     status.crossing = crossing;
     let reasons = counts.hints.by_reason().into_iter();
     status.hints = reasons.map(|(reason, count)| (reason.to_owned(), count)).collect();
-    if seat.keeps_gate() {
+    if shell.keeps_gate() {
         status.evacuating_to = gate.steering.evacuate_to.map(|site| site.0);
         status.return_state = steer::state_of(gate.steering.returning).into();
-        status.peers = peers(config, seat, &gate);
+        status.peers = peers(config, shell, &gate);
     }
-    status.certificate_ends_in_s = seat.sites.certificate_ends_in().map(|left| left.as_secs());
+    status.certificate_ends_in_s = shell.sites.certificate_ends_in().map(|left| left.as_secs());
     tier_counters(&stats, &gate, &mut status.counters);
-    let of_links = seat.sites.counters().into_iter();
+    let of_links = shell.sites.counters().into_iter();
     status.counters.extend(of_links.map(|(name, count)| (name.to_owned(), count)));
 }
 
-fn queue(config: &Config, seat: &TierSeat) -> Option<QueueStatus> {
-    let damage = seat.queue_damage();
+fn queue(config: &Config, shell: &TierShell) -> Option<QueueStatus> {
+    let damage = shell.queue_damage();
     (config.queue.is_some() || config.sites.is_some()).then(|| QueueStatus {
-        away: seat.queue_away().is_some(),
-        why: seat.queue_away().map(str::to_owned),
+        away: shell.queue_away().is_some(),
+        why: shell.queue_away().map(str::to_owned),
         damaged: damage.times,
         lost_batches: damage.lost,
         damage: damage.last.clone(),
@@ -225,19 +225,19 @@ fn addresses(addresses: &[std::net::SocketAddr]) -> String {
     all.join(", ")
 }
 
-fn peers(config: &Config, seat: &TierSeat, gate: &site_gate::GateStats) -> BTreeMap<u16, Peer> {
+fn peers(config: &Config, shell: &TierShell, gate: &site_gate::GateStats) -> BTreeMap<u16, Peer> {
     let configured = config.sites.iter().flat_map(|sites| &sites.peer);
     configured
         .map(|peer| {
             let site = vocab::SiteId(peer.id);
-            let state = seat.state_of(site).map(|state| state == SiteState::Serving);
+            let state = shell.state_of(site).map(|state| state == SiteState::Serving);
             let seen = Peer {
                 alive: gate.alive.contains_key(&site),
                 state: state.map_or_else(String::new, state_word),
                 address: addresses(&peer.address.0),
                 activation: peer.activation.as_str().into(),
                 evacuating: gate.evacuating.contains(&site),
-                encrypted: seat.sites.is_encrypted(site),
+                encrypted: shell.sites.is_encrypted(site),
             };
             (peer.id, seen)
         })
@@ -251,19 +251,19 @@ macro_rules! counters {
     };
 }
 
-fn admission_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
-    if seat.trusted.is_none() {
+fn admission_counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
+    if shell.trusted.is_none() {
         return;
     }
-    let stats = seat.core.stats().admission;
+    let stats = shell.core.stats().admission;
     counters!(map, "admission", stats, challenged, stale, replayed, proven_sha256, proven_md5);
     counters!(map, "admission", stats, wrong_passwords, unknown_users, no_hash, told_to_wait);
     counters!(map, "admission", stats, wrong_from, barred, not_peers, no_directory, not_read);
     counters!(map, "admission", stats, emergencies, emergencies_of_strangers, emergencies_refused);
 }
 
-fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
-    let stats = seat.core.stats();
+fn engine_counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
+    let stats = shell.core.stats();
     counters!(
         map,
         "engine",
@@ -324,17 +324,17 @@ fn engine_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
     counters!(map, "engine", stats, entries_stored, entries_stale, entries_superseded);
     counters!(map, "engine", stats, datagrams, malformed, strays, repeated);
     counters!(map, "engine", stats, other_view, confirmed, cache_hits);
-    admission_counters(seat, map);
+    admission_counters(shell, map);
     counters!(map, "engine", stats, told, told_refused, dropped_replies, lookups, lookups_unread);
-    map.insert("udp_send_dropped".into(), seat.door.dropped());
-    map.insert("edge_bad_frames".into(), seat.door.bad_frames());
-    map.insert("names_dropped".into(), seat.names.dropped());
-    map.insert("refusal_lines_left_out".into(), seat.refusals.all_left_out());
-    accounting_counters(seat, map);
+    map.insert("udp_send_dropped".into(), shell.transport.dropped());
+    map.insert("edge_bad_frames".into(), shell.transport.bad_frames());
+    map.insert("names_dropped".into(), shell.names.dropped());
+    map.insert("refusal_lines_left_out".into(), shell.refusals.all_left_out());
+    accounting_counters(shell, map);
 }
 
-fn accounting_counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
-    let Some(ledger) = &seat.ledger else { return };
+fn accounting_counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
+    let Some(ledger) = &shell.ledger else { return };
     let counts = ledger.counts();
     for (name, count) in [
         ("accounting_written", &counts.written),

@@ -2,9 +2,9 @@
 //!
 //! ```text
 //! Storage ─┬─ s3 ───────────────────────────► a bucket
-//!          ├─ keeper ─┬─ folder               this process has the folder
-//!          │          └─ channel ─► server ─► the keeper of the other site, its mirror
-//!          └─ remote ─── channel ─► server ─► the first keeper that answers
+//!          ├─ volume ─┬─ folder               this process has the folder
+//!          │          └─ channel ─► server ─► the volume of the other site, its mirror
+//!          └─ remote ─── channel ─► server ─► the first volume that answers
 //! ```
 //!
 //! Doing anything twice has the effect of doing it once. Nothing is deleted by age.
@@ -28,13 +28,13 @@ use bytes::Bytes;
 use crate::config::Config;
 use crate::config::storage::Section;
 use crate::failure::Failure;
-use keeper::Keeper;
+use keeper::Volume;
 pub(crate) use object::{OBJECT_BYTES_MAX, Object, Page};
 use remote::Remote;
 use s3::S3;
 
 /// The folders that this process has open. All parts of it must share the one index of each.
-static KEEPERS: Mutex<BTreeMap<PathBuf, Weak<Keeper>>> = Mutex::new(BTreeMap::new());
+static VOLUMES: Mutex<BTreeMap<PathBuf, Weak<Volume>>> = Mutex::new(BTreeMap::new());
 
 /// The storage of `[storage]`. After [`Failure::Silent`] it is worth trying again.
 #[derive(Clone)]
@@ -42,7 +42,7 @@ pub(crate) struct Storage(Place);
 
 #[derive(Clone)]
 enum Place {
-    Here(Arc<Keeper>),
+    Here(Arc<Volume>),
     Remote(Arc<Remote>),
     S3(Arc<S3>),
 }
@@ -58,8 +58,8 @@ impl Config {
 
 /// How the folder of this process does, if it has one.
 pub(crate) fn status(config: &Config) -> Option<StorageStatus> {
-    let keepers = KEEPERS.lock().unwrap_or_else(PoisonError::into_inner);
-    Some(keepers.get(config.storage.as_ref()?.folder.as_ref()?)?.upgrade()?.status())
+    let volumes = VOLUMES.lock().unwrap_or_else(PoisonError::into_inner);
+    Some(volumes.get(config.storage.as_ref()?.folder.as_ref()?)?.upgrade()?.status())
 }
 
 impl Storage {
@@ -70,19 +70,19 @@ impl Storage {
         let Some(path) = &section.folder else {
             return Ok(Self(Place::Remote(Arc::new(Remote::new(&section.servers, secret)))));
         };
-        let mut keepers = KEEPERS.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(keeper) = keepers.get(path).and_then(Weak::upgrade) {
-            return Ok(Self(Place::Here(keeper)));
+        let mut volumes = VOLUMES.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(volume) = volumes.get(path).and_then(Weak::upgrade) {
+            return Ok(Self(Place::Here(volume)));
         }
-        let keeper = Keeper::start(path, section, secret)
+        let volume = Volume::start(path, section, secret)
             .map_err(|error| format!("`storage.folder` {}: {error}", path.display()))?;
         if let Some(address) = section.listen {
-            server::start(address, &keeper, secret).map_err(|error| {
+            server::start(address, &volume, secret).map_err(|error| {
                 format!("`storage.listen`: TCP {address} cannot be bound: {error}")
             })?;
         }
-        keepers.insert(path.clone(), Arc::downgrade(&keeper));
-        Ok(Self(Place::Here(keeper)))
+        volumes.insert(path.clone(), Arc::downgrade(&volume));
+        Ok(Self(Place::Here(volume)))
     }
 
     /// Returns when the object is on the disks of both sites, or of one while the other is away.
@@ -93,7 +93,7 @@ impl Storage {
             return Err(Failure::Rejected(why));
         }
         match &self.0 {
-            Place::Here(keeper) => keeper.change(key, Some(content)).await,
+            Place::Here(volume) => volume.change(key, Some(content)).await,
             Place::Remote(remote) => remote.put(key, content).await,
             Place::S3(bucket) => bucket.put(key, content).await,
         }
@@ -103,7 +103,7 @@ impl Storage {
     pub(crate) async fn get(&self, key: &str) -> Result<Option<Bytes>, Failure> {
         object::check_key(key)?;
         match &self.0 {
-            Place::Here(keeper) => keeper.get(key).await,
+            Place::Here(volume) => volume.get(key).await,
             Place::Remote(remote) => remote.get(key).await,
             Place::S3(bucket) => bucket.get(key).await,
         }
@@ -112,7 +112,7 @@ impl Storage {
     /// The first objects whose keys begin with `prefix` and are greater than `after`.
     pub(crate) async fn list(&self, prefix: &str, after: &str) -> Result<Page, Failure> {
         match &self.0 {
-            Place::Here(keeper) => Ok(keeper.folder.list(prefix, after)),
+            Place::Here(volume) => Ok(volume.folder.list(prefix, after)),
             Place::Remote(remote) => remote.list(prefix, after).await,
             Place::S3(bucket) => bucket.list(prefix, after).await,
         }
@@ -122,7 +122,7 @@ impl Storage {
     pub(crate) async fn delete(&self, key: &str) -> Result<(), Failure> {
         object::check_key(key)?;
         match &self.0 {
-            Place::Here(keeper) => keeper.change(key, None).await,
+            Place::Here(volume) => volume.change(key, None).await,
             Place::Remote(remote) => remote.delete(key).await,
             Place::S3(bucket) => bucket.delete(key).await,
         }

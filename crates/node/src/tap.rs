@@ -1,7 +1,7 @@
 //! The tap: a server beside one relay, which does for calls what needs memory or a connection.
 //!
 //! Engines keep nothing between two messages, and any of them may have the next step of a call. So
-//! keys, recordings, copies and seats in conferences are kept here, where all engines can ask.
+//! keys, recordings, copies and conference participants are kept here, where all engines can ask.
 //!
 //! ```text
 //! engines ── orders ───────────► server ─► orders

@@ -1,4 +1,4 @@
-//! The way between engines and taps: what they say to each other, and the engine's end of it.
+//! The protocol between engines and taps: its messages, and the engine's client for it.
 
 mod client;
 pub(crate) mod datagram;

@@ -37,7 +37,7 @@ use vocab::SiteId;
 use crate::config::Config;
 use crate::config::tls::TlsFiles;
 
-pub(crate) use doors::{Doors, Way, Why};
+pub(crate) use doors::{LinkFailures, Way, Why};
 pub(crate) use examine::{Examined, Fault, examine, names};
 use named::Named;
 

@@ -1,5 +1,6 @@
-//! An engine's care for its trunks: it passes on what the DNS says of them, has their passwords
-//! read again, and asks each second how their registrations stand, which also keeps those alive.
+//! Keeps the trunks of an engine up to date: passes on their addresses from the DNS, has their
+//! passwords read again, and asks each second for the state of their registrations, which also
+//! keeps those alive.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};

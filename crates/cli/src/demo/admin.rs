@@ -1,4 +1,4 @@
-//! The demo's window on a process: the few questions it asks of an admin API.
+//! The few requests that the demo makes to the admin API of a process.
 
 use std::net::SocketAddr;
 use std::time::Duration;

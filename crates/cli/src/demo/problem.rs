@@ -1,4 +1,4 @@
-//! Why a demo could not go on. A broken promise is no problem: it is a result.
+//! The errors that end a demo early. A broken promise is not among them: it is a result.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What came of a demo: the numbers, the promises, and both printed.
+//! The result of a demo: its numbers, which promises were kept, and how both are printed.
 
 use std::fmt::Write as _;
 

@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
 
-use super::door::Door;
+use super::door::AdminStream;
 use crate::seldom::Seldom;
 
 /// Connections open at a time.
@@ -58,7 +58,7 @@ impl Listener for Bounded {
             match self.listener.accept().await {
                 Ok((stream, peer)) => {
                     let is_local = self.listener.local_addr().is_ok_and(|at| at.ip().is_loopback());
-                    let stream = Door::new(stream, is_local);
+                    let stream = AdminStream::new(stream, is_local);
                     let (idle_max, idle) = (self.idle_max, Box::pin(sleep(self.idle_max)));
                     return (Counted { stream, idle_max, idle, _permit: permit }, peer);
                 }
@@ -77,7 +77,7 @@ impl Listener for Bounded {
 
 /// A connection that gives its place back when it ends.
 pub(super) struct Counted {
-    stream: Door,
+    stream: AdminStream,
     idle_max: Duration,
     idle: Pin<Box<Sleep>>,
     _permit: OwnedSemaphorePermit,

@@ -28,13 +28,13 @@ pub(super) static REFUSED: AtomicU64 = AtomicU64::new(0);
 static REFUSED_LOG: LazyLock<Seldom> = LazyLock::new(Seldom::default);
 
 /// A connection that may still have to be opened.
-pub(super) enum Door {
+pub(super) enum AdminStream {
     Opening(BoxFuture<'static, io::Result<Box<dyn Io>>>),
     Open(Box<dyn Io>),
     Refused,
 }
 
-impl Door {
+impl AdminStream {
     /// `is_local`: the listener is bound to a loopback address.
     pub(super) fn new(stream: TcpStream, is_local: bool) -> Self {
         let Some(own) = own::get() else { return Self::Open(Box::new(stream)) };

@@ -1,4 +1,4 @@
-//! What the store promises, and the owner that the tests stand in for.
+//! Tests of what the coordination store promises, with a stand-in for its owner.
 
 use std::collections::VecDeque;
 

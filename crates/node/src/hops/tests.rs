@@ -1,4 +1,4 @@
-//! Who is tried first, who next, and what makes a next hop live.
+//! The order in which next hops are tried, and when one counts as alive.
 
 use super::*;
 

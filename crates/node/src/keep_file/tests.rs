@@ -1,4 +1,4 @@
-//! Files that grow, are cut, are damaged, or are none of ours.
+//! Files of registrations that grow, are cut, are damaged, or were written by another program.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Links over the loopback: messages arrive, strangers do not, a break is told at once.
+//! Links on loopback: messages arrive, strangers are refused, and a break is reported at once.
 
 mod silence;
 mod tls;
@@ -11,8 +11,8 @@ use tokio::sync::mpsc::Receiver;
 fn links(secret: u8) -> (Links, Receiver<Event>) {
     let (events, inbox) = crate::event::channel();
     let secret = TokenSecret::new([secret; 32]);
-    let doors = Arc::default();
-    (Links { events, secret, bytes_max: LINK_BYTES_MAX, tls: None, doors }, inbox)
+    let failures = Arc::default();
+    (Links { events, secret, bytes_max: LINK_BYTES_MAX, tls: None, failures }, inbox)
 }
 
 async fn listen(links: &Links) -> SocketAddr {

@@ -9,7 +9,7 @@ use tier_protocol::{Command, RecordHeader, Tombstone};
 use vocab::{CallKey, Instant, SiteId, ViewNumber};
 
 use super::steer::of_site;
-use super::{CoreInput, Site, TierSeat, partitions, resources};
+use super::{CoreInput, Site, TierShell, partitions, resources};
 use crate::admin::{Answer, Ask, Body, Refusal};
 use crate::config::file::{Activation, Peer};
 use crate::status;
@@ -19,10 +19,10 @@ fn no_tier() -> Refusal {
 }
 
 /// What is asked of other sites is answered where the site's gate is kept.
-pub(super) fn keeps_gate(seat: &TierSeat) -> Result<(), Refusal> {
-    match seat.keeps_gate() {
+pub(super) fn keeps_gate(shell: &TierShell) -> Result<(), Refusal> {
+    match shell.keeps_gate() {
         true => Ok(()),
-        false => Err(Refusal::conflict(partitions::ask_gatekeeper(seat.replica.map()))),
+        false => Err(Refusal::conflict(partitions::ask_gatekeeper(shell.replica.map()))),
     }
 }
 
@@ -33,7 +33,7 @@ impl Site {
             Ask::Status => Body::json(&status::of_site(self, now)),
             Ask::Metrics => {
                 let tier = self.tier.as_ref();
-                let crossing = tier.map(|seat| status::statistics(&self.config, seat, now));
+                let crossing = tier.map(|shell| status::statistics(&self.config, shell, now));
                 Ok(Body::metrics(&status::of_site(self, now), crossing.as_ref()))
             }
             Ask::Sites => self.sites(now),
@@ -86,7 +86,7 @@ impl Site {
         }
     }
 
-    pub(super) fn tier(&self) -> Result<&TierSeat, Refusal> {
+    pub(super) fn tier(&self) -> Result<&TierShell, Refusal> {
         self.tier.as_ref().ok_or_else(no_tier)
     }
 
@@ -122,13 +122,13 @@ impl Site {
     }
 
     fn call(&mut self, now: Instant, key: CallKey) -> Answer {
-        let Some(seat) = &mut self.tier else { return Err(no_tier()) };
-        let Some(story) = seat.replica.get(now, key) else {
+        let Some(shell) = &mut self.tier else { return Err(no_tier()) };
+        let Some(story) = shell.replica.get(now, key) else {
             return Err(Refusal { status: 404, error: format!("no call {key} is held here") });
         };
         // A look at a call does not bring it back into RAM.
         let is_in_memory = !story.summary.is_spilled;
-        let record = is_in_memory.then(|| seat.record(now, key, &mut self.messages)).flatten();
+        let record = is_in_memory.then(|| shell.record(now, key, &mut self.messages)).flatten();
         // Only a process that runs applications decodes calls: one that cannot be decoded must not
         // reach the process that keeps them.
         let decodes = self.engine.is_some();
@@ -144,10 +144,10 @@ impl Site {
     }
 
     fn backup(&self, now: Instant) -> Answer {
-        let seat = self.tier()?;
-        keeps_gate(seat)?;
+        let shell = self.tier()?;
+        keeps_gate(shell)?;
         let status = status::of_site(self, now);
-        let (whole, gate) = (seat.progress(now), seat.gate.stats(now));
+        let (whole, gate) = (shell.progress(now), shell.gate.stats(now));
         let standing = &gate.steering.standing;
         let kept = status.peers.iter().map(|(number, peer)| {
             let site = SiteId(*number);
@@ -188,8 +188,8 @@ impl Site {
         site: SiteId,
         force: bool,
     ) -> Result<(), Refusal> {
-        let seat = self.tier()?;
-        keeps_gate(seat)?;
+        let shell = self.tier()?;
+        keeps_gate(shell)?;
         let number = site.0;
         match self.peer(site)?.activation {
             Activation::OnMessage | Activation::Operator => {}
@@ -201,7 +201,7 @@ impl Site {
                 )));
             }
         }
-        if force || !seat.gate.stats(now).alive.contains_key(&site) {
+        if force || !shell.gate.stats(now).alive.contains_key(&site) {
             return Ok(());
         }
         Err(Refusal::conflict(format!(
@@ -216,9 +216,9 @@ impl Site {
     fn delete(&mut self, now: Instant, order: BackupOrder) -> Answer {
         let (number, site) = (order.site, SiteId(order.site));
         self.peer(site)?;
-        let seat = self.tier()?;
-        keeps_gate(seat)?;
-        if !order.force && seat.gate.stats(now).alive.contains_key(&site) {
+        let shell = self.tier()?;
+        keeps_gate(shell)?;
+        if !order.force && shell.gate.stats(now).alive.contains_key(&site) {
             return Err(Refusal::conflict(format!(
                 "site {number} answers: its calls would be unprotected, and it would not know. To \
                  keep copies elsewhere, `rehome replication retarget` at site {number}: those here \
@@ -236,10 +236,10 @@ impl Site {
         order: SiteOrder,
         what: &str,
     ) -> Answer {
-        let seat = self.tier()?;
+        let shell = self.tier()?;
         self.peer(site)?;
-        keeps_gate(seat)?;
-        let whole = seat.progress(now);
+        keeps_gate(shell)?;
+        let whole = shell.progress(now);
         let calls = match order {
             SiteOrder::Replication { .. } | SiteOrder::Sweep { .. } => {
                 of_site(&whole.at_risk, site)
@@ -257,38 +257,38 @@ impl Site {
     /// A fault for tests: one dormant record goes, by a removal that no home ever ordered.
     fn forget(&mut self, now: Instant, key: Option<CallKey>) -> Answer {
         let allowed = self.config.test.allow_forget;
-        let seat = self.tier()?;
+        let shell = self.tier()?;
         if !allowed {
             let error = "set `allow_forget = true` in [test] to lose calls on purpose";
             return Err(Refusal { status: 403, error: error.into() });
         }
         let dormant = |key: CallKey| {
-            let story = seat.replica.get(now, key)?;
+            let story = shell.replica.get(now, key)?;
             let stamp = story.summary.stamp.filter(|_| story.summary.is_dormant)?;
             Some(Tombstone { key, stamp })
         };
         let found = match key {
             Some(key) => dormant(key),
-            None => self.first_dormant(now, seat).and_then(dormant),
+            None => self.first_dormant(now, shell).and_then(dormant),
         };
-        let (Some(tombstone), Some(engine)) = (found, seat.any_engine()) else {
+        let (Some(tombstone), Some(engine)) = (found, shell.any_engine()) else {
             return Err(Refusal { status: 404, error: "no dormant call can be forgotten".into() });
         };
-        let view: ViewNumber = seat.view_number();
+        let view: ViewNumber = shell.view_number();
         let command = Command::StoreTombstone { view, batch: u64::MAX, tombstone };
         self.messages.push_back(CoreInput::Replica(replica::Input::Command { engine, command }));
         tracing::warn!(key = %tombstone.key, "a call was forgotten on purpose");
         Body::json(&OrderReply { accepted: format!("{} is forgotten", tombstone.key), calls: 1 })
     }
 
-    fn first_dormant(&self, now: Instant, seat: &TierSeat) -> Option<CallKey> {
+    fn first_dormant(&self, now: Instant, shell: &TierShell) -> Option<CallKey> {
         let is_call = |key| {
-            let header = seat.replica.get(now, key).and_then(|story| story.header);
+            let header = shell.replica.get(now, key).and_then(|story| story.header);
             header.is_none_or(|header| header.topic().is_none())
         };
         let mut cursor = None;
         loop {
-            let page = seat.replica.calls(cursor, 1_000);
+            let page = shell.replica.calls(cursor, 1_000);
             let found =
                 page.iter().find(|call| call.is_dormant && !call.is_stub && is_call(call.key));
             if let Some(call) = found {

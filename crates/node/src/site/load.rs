@@ -15,7 +15,7 @@ use tier_protocol::frame::TierFrame;
 use tier_protocol::{Load, Share, SiteMessage};
 use vocab::{EngineId, Instant, SiteId};
 
-use super::{Site, TierSeat};
+use super::{Site, TierShell};
 use crate::process::{self, Machine};
 use takeover::CORE;
 
@@ -129,7 +129,7 @@ impl Loads {
     }
 }
 
-impl TierSeat {
+impl TierShell {
     /// The sum of the site's engines and primaries; `None` unless all of them have told their load.
     fn load_of_site(&self, now: Instant) -> Option<Load> {
         let mut loads: Vec<Load> = self.loads.engines.values().cloned().collect::<Option<_>>()?;
@@ -156,7 +156,7 @@ impl Site {
             return;
         }
         self.meter.wake_at = now + MEASURE_EVERY;
-        let answers = self.engine.as_ref().map(|seat| seat.core.stats().answers);
+        let answers = self.engine.as_ref().map(|shell| shell.core.stats().answers);
         let calls = answers.map(|answers| answers.by_time().map(|(_, calls)| calls).sum());
         let mut load = self.meter.measure(now, calls.unwrap_or(0));
         // The cores of a process take turns on one thread.
@@ -164,24 +164,24 @@ impl Site {
         if calls.is_some() {
             load.engines = thread;
         }
-        let Some(seat) = &mut self.tier else {
+        let Some(shell) = &mut self.tier else {
             let frame = TierFrame::Load { load };
             return self.uplinks.iter_mut().for_each(|uplinks| uplinks.tell_all(&frame));
         };
-        let Load { records, record_bytes, active, dormant, census, .. } = seat.replica.load();
+        let Load { records, record_bytes, active, dormant, census, .. } = shell.replica.load();
         let own = Load { primaries: thread, records, record_bytes, active, dormant, ..load };
-        seat.loads.own = Some(Load { census, ..own });
-        seat.loads.sites.retain(|_, (_, age)| {
+        shell.loads.own = Some(Load { census, ..own });
+        shell.loads.sites.retain(|_, (_, age)| {
             *age += 1;
             *age < HEARD_FOR
         });
-        if let Some(load) = seat.keeps_gate().then(|| seat.load_of_site(now)).flatten() {
-            let load = Load { backup_to: seat.backup_to(&self.config, now).map(SiteId), ..load };
+        if let Some(load) = shell.keeps_gate().then(|| shell.load_of_site(now)).flatten() {
+            let load = Load { backup_to: shell.backup_to(&self.config, now).map(SiteId), ..load };
             for peer in self.config.sites.iter().flat_map(|sites| &sites.peer) {
-                seat.sites.send(SiteId(peer.id), SiteMessage::Load { load: load.clone() });
+                shell.sites.send(SiteId(peer.id), SiteMessage::Load { load: load.clone() });
             }
-            seat.loads.hear(SiteId(self.config.site.id), load);
-            seat.loads.log();
+            shell.loads.hear(SiteId(self.config.site.id), load);
+            shell.loads.log();
         }
     }
 }

@@ -7,12 +7,12 @@ use replica::{Conflict, Lapse, Order};
 use tier_protocol::{PartitionView, SiteMap, SlotMove, SlotSet};
 use vocab::{Instant, PartitionId, ReplicaId, SLOTS, Slot};
 
-use super::{CoreInput, Site, TierSeat};
+use super::{CoreInput, Site, TierShell};
 use crate::admin::{Answer, Body, Refusal};
 
 /// Answer to `GET /v1/partitions`.
-pub(crate) fn told(seat: &TierSeat, now: Instant) -> Answer {
-    let core = &seat.replica;
+pub(crate) fn told(shell: &TierShell, now: Instant) -> Answer {
+    let core = &shell.replica;
     let map = core.map();
     let lone = SiteMap { partitions: vec![core.view().clone()], ..SiteMap::default() };
     // A replica of its own has no map but its view.
@@ -25,7 +25,7 @@ pub(crate) fn told(seat: &TierSeat, now: Instant) -> Answer {
         partitions: map.partitions.iter().map(|view| partition(view, shown)).collect(),
         waiting: waiting.map(|seat| shown(seat.replica)).collect(),
         moves: map.moves.iter().map(|of| slot_move(map, of)).collect(),
-        store_away: seat.is_store_away(),
+        store_away: shell.is_store_away(),
     })
 }
 
@@ -118,8 +118,8 @@ pub(super) fn dropped_text(map: &SiteMap, order: Order, why: Lapse) -> String {
 }
 
 /// What does not fit together in the configurations of this process and others, and what to do.
-pub(super) fn conflicts(seat: &TierSeat) -> Vec<String> {
-    let map = seat.replica.map();
+pub(super) fn conflicts(shell: &TierShell) -> Vec<String> {
+    let map = shell.replica.map();
     let text = |conflict: Conflict| match conflict {
         Conflict::Name { other } => {
             let (name, address) = map
@@ -140,12 +140,12 @@ pub(super) fn conflicts(seat: &TierSeat) -> Vec<String> {
             named(map, other)
         ),
     };
-    seat.replica.conflicts().into_iter().map(text).collect()
+    shell.replica.conflicts().into_iter().map(text).collect()
 }
 
 /// How a state process stands in its view.
-pub(crate) fn view_status(seat: &TierSeat, now: Instant) -> ViewStatus {
-    let core = &seat.replica;
+pub(crate) fn view_status(shell: &TierShell, now: Instant) -> ViewStatus {
+    let core = &shell.replica;
     let stats = core.stats(now).view;
     let view = core.view();
     let role = match (stats.leads, view.members.contains(&core.id()), view.names(core.id())) {
@@ -164,10 +164,10 @@ pub(crate) fn view_status(seat: &TierSeat, now: Instant) -> ViewStatus {
         joining: stats.joining,
         copied: stats.copy.map(|copy| copy.copied).unwrap_or_default(),
         to_copy: stats.copy.map(|copy| copy.total).unwrap_or_default(),
-        store_away: seat.is_store_away(),
-        conflicts: conflicts(seat),
+        store_away: shell.is_store_away(),
+        conflicts: conflicts(shell),
         order: stats.ordered.map(order_text).unwrap_or_default(),
-        order_dropped: seat.order_dropped.clone(),
+        order_dropped: shell.order_dropped.clone(),
         short_for_ms: stats.short_for.map(ms).unwrap_or_default(),
         healed_after_ms: stats.healed_after.map(ms).unwrap_or_default(),
     }

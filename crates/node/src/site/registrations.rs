@@ -19,8 +19,8 @@ impl Site {
     /// Hands the records of the file to the replica. They wake like calls that have come home.
     pub(crate) fn restore(&mut self, (file, records): (KeepFile, Vec<Record>)) {
         self.keep_file = Some(file);
-        let (Some(tier), Some(seat)) = (&self.tier, &self.engine) else { return };
-        let (view, engine, here) = (tier.view_number(), seat.id, setting::here(&self.config));
+        let (Some(tier), Some(shell)) = (&self.tier, &self.engine) else { return };
+        let (view, engine, here) = (tier.view_number(), shell.id, setting::here(&self.config));
         for mut record in records {
             (record.header.stamp.epoch.site, record.header.origin) = (here, here);
             let command = Command::StoreDormant { view, record, batch: u64::MAX };

@@ -6,11 +6,12 @@ use super::Site;
 
 impl Site {
     pub(super) fn pass_routes_on(&mut self) {
-        let Some(homes) = self.engine.as_mut().and_then(|seat| seat.door.take_routed()) else {
+        let Some(homes) = self.engine.as_mut().and_then(|shell| shell.transport.take_routed())
+        else {
             return;
         };
-        if let Some(seat) = &self.tier {
-            seat.take_routed(homes, &mut self.messages);
+        if let Some(shell) = &self.tier {
+            shell.take_routed(homes, &mut self.messages);
         } else if let Some(uplinks) = &mut self.uplinks {
             uplinks.tell_all(&TierFrame::Routed { homes });
         }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use call::{Destination, Peer, Transport};
 use vocab::Instant;
 
-use super::EngineSeat;
+use super::EngineShell;
 use crate::hops::{Standing, Wanted, Way};
 use crate::names::{Found, Waiting};
 use crate::place::{Query, Server};
@@ -21,7 +21,7 @@ fn heard(answer: Bytes) -> engine::Input {
     engine::Input::Datagram { source, bytes: answer, offered_by: None }
 }
 
-impl EngineSeat {
+impl EngineShell {
     /// Sends a message, or says what the engine is to hear instead.
     pub(super) fn send(
         &mut self,
@@ -56,7 +56,7 @@ impl EngineSeat {
         self.refusals.note(now, to.addr, &bytes);
         self.capture.iter().for_each(|capture| capture.leaves(to, &bytes));
         self.transmitted += 1;
-        self.door.transmit(now, to, name, bytes);
+        self.transport.transmit(now, to, name, bytes);
     }
 
     fn send_to_name(
@@ -127,9 +127,9 @@ impl EngineSeat {
     /// Takes what the network says of hosts where nobody listens. Returns what the engine is to
     /// hear: those of its requests that can go elsewhere were refused.
     pub(super) fn take_refusals(&mut self, now: Instant) -> Vec<engine::Input> {
-        let Self { door, hops, .. } = self;
+        let Self { transport, hops, .. } = self;
         let mut refused = Vec::new();
-        door.refusals(|address| refused.extend(hops.refuse(now, Peer::from(address).into())));
+        transport.refusals(|address| refused.extend(hops.refuse(now, Peer::from(address).into())));
         refused.iter().filter_map(engine::refused).map(heard).collect()
     }
 

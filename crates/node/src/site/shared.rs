@@ -1,4 +1,4 @@
-//! What a state process has beside its replica if its site has several: links to the other ones,
+//! The parts that a state process needs only if its site has several: the links to the other ones,
 //! and the connection to the coordination store.
 
 use replica::{StoreAsk, StoreMessage};

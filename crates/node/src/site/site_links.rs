@@ -112,7 +112,7 @@ impl SiteLinks {
 
     /// Links that did not come to stand, by the names of their counters.
     pub(crate) fn counters(&self) -> Vec<(&'static str, u64)> {
-        let counts = self.links.iter().flat_map(|links| links.doors.counters());
+        let counts = self.links.iter().flat_map(|links| links.failures.counters());
         counts.chain([("links_misnamed", self.misnamed), ("links_same_id", self.same_id)]).collect()
     }
 

@@ -13,7 +13,7 @@ use tier_protocol::{Census, Progress, Return};
 use vocab::{Instant, SiteId};
 
 use super::answers::keeps_gate;
-use super::{CoreInput, Site, TierSeat};
+use super::{CoreInput, Site, TierShell};
 use crate::admin::{Answer, Body, Refusal};
 
 /// A whole site's progress.
@@ -120,7 +120,7 @@ pub(crate) fn by_number(counts: &BTreeMap<SiteId, u64>) -> BTreeMap<u16, u64> {
     counts.iter().map(|(site, calls)| (site.0, *calls)).collect()
 }
 
-impl TierSeat {
+impl TierShell {
     /// Of all partitions of the site: of a process among several as they told its gate.
     pub(crate) fn progress(&self, now: Instant) -> Whole {
         let mut whole = Whole::default();
@@ -141,8 +141,8 @@ impl Site {
 
     /// What is steered, and how far it is.
     pub(super) fn steered(&self, now: Instant) -> Result<SitesReply, Refusal> {
-        let seat = self.tier()?;
-        let (gate, whole) = (seat.gate.stats(now), seat.progress(now));
+        let shell = self.tier()?;
+        let (gate, whole) = (shell.gate.stats(now), shell.progress(now));
         let steering = gate.steering;
         let evacuation = steering.evacuate_to.map(|to| Evacuation {
             to: to.0,
@@ -164,10 +164,10 @@ impl Site {
         let (partitions, partitions_told) = (gate.partitions, whole.told);
         let sweeps = whole.swept.iter().map(|(site, sweep)| (site.0, *sweep)).collect();
         let own = whole.census(partitions).map(|census| (SiteId(self.config.site.id), census));
-        let censuses = seat.loads.censuses().chain(own);
+        let censuses = shell.loads.censuses().chain(own);
         Ok(SitesReply {
             census: censuses.map(|(site, it)| (site.0, crate::status::census(it))).collect(),
-            takeovers: seat.loads.takeovers(),
+            takeovers: shell.loads.takeovers(),
             evacuation,
             returning,
             retarget,
@@ -197,13 +197,13 @@ impl Site {
 
     pub(super) fn evacuate(&mut self, now: Instant, order: EvacuateOrder) -> Answer {
         let EvacuateOrder { from, to } = order;
-        let seat = self.tier()?;
+        let shell = self.tier()?;
         let here = self.config.site.id;
         if from != here {
             return Err(Refusal::bad(format!("this node is of site {here}: ask site {from}")));
         }
-        keeps_gate(seat)?;
-        let calls = seat.progress(now).living();
+        keeps_gate(shell)?;
+        let calls = shell.progress(now).living();
         let what = match to {
             None => "the evacuation is over; its calls come home as soon as they can".to_owned(),
             Some(to) => {
@@ -235,9 +235,9 @@ impl Site {
 
     pub(super) fn steer_return(&mut self, now: Instant, order: ReturnOrder) -> Answer {
         let ReturnOrder { order, without_keyset } = order;
-        let seat = self.tier()?;
-        keeps_gate(seat)?;
-        let whole = seat.progress(now);
+        let shell = self.tier()?;
+        keeps_gate(shell)?;
+        let whole = shell.progress(now);
         let (steer, what) = match (order, without_keyset) {
             (ReturnWord::Start, false) => (Steer::Return(Return::Runs), "calls go home"),
             (ReturnWord::Start, true) => {
@@ -263,14 +263,14 @@ impl Site {
 
     pub(super) fn retarget(&mut self, now: Instant, order: RetargetOrder) -> Answer {
         let to = SiteId(order.to);
-        let seat = self.tier()?;
+        let shell = self.tier()?;
         self.peer(to)?;
-        keeps_gate(seat)?;
-        if !seat.gate.stats(now).alive.contains_key(&to) {
+        keeps_gate(shell)?;
+        if !shell.gate.stats(now).alive.contains_key(&to) {
             let error = format!("site {} does not answer: it can keep nothing yet", to.0);
             return Err(Refusal::conflict(error));
         }
-        let calls = seat.progress(now).active;
+        let calls = shell.progress(now).active;
         self.steer(Steer::BackUpTo(to));
         tracing::info!(site = to.0, calls, "another backup site was ordered");
         let accepted = format!("copies go to site {}; write it into `sites.backup_to`, too", to.0);
@@ -284,14 +284,14 @@ impl Site {
             let error = "no site keeps copies of this site's calls: set `sites.backup_to`";
             return Err(Refusal::conflict(error.into()));
         };
-        let seat = self.tier()?;
+        let shell = self.tier()?;
         self.peer(SiteId(site))?;
-        keeps_gate(seat)?;
+        keeps_gate(shell)?;
         if backup != Some(site) {
             let error = format!("site {site} keeps no copies of this site's calls");
             return Err(Refusal::conflict(error));
         }
-        if !seat.gate.stats(now).alive.contains_key(&SiteId(site)) {
+        if !shell.gate.stats(now).alive.contains_key(&SiteId(site)) {
             let error = format!(
                 "site {site} does not answer; its copies are compared when it does, in the \
                  ordinary way, every `crossing.sweep_every_s`"

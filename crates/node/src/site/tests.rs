@@ -33,7 +33,7 @@ fn site_with(scratch: &Scratch, peer_settings: &str, own_engine: Option<EngineId
     let settings = queue::Settings::of(&config).unwrap();
     let open_queue = move |opening| Queue::open(&settings, opening, crate::event::channel().0);
     let sites = SiteLinks::new(&config, None);
-    let mut tier = TierSeat::new(
+    let mut tier = TierShell::new(
         Replica::new(clock.now(), setting::replica(&config, 1, None)),
         Gate::new(clock.now(), setting::gate(&config, 1)),
         Box::new(open_queue),
@@ -219,14 +219,14 @@ fn an_engine_that_reads_a_call_is_answered() {
     let engine = EngineId(4);
     let mut site = site_with(&scratch, "", Some(engine));
     let (now, mut messages) = (site.clock.now(), VecDeque::new());
-    let seat = site.tier.as_mut().expect("it has a tier");
-    let (key, view, turn): (_, ViewNumber, _) = (CallKey([1; 16]), seat.view_number(), 9);
-    seat.run_replica(now, replica::Input::EngineUp { engine }, &mut messages);
+    let shell = site.tier.as_mut().expect("it has a tier");
+    let (key, view, turn): (_, ViewNumber, _) = (CallKey([1; 16]), shell.view_number(), 9);
+    shell.run_replica(now, replica::Input::EngineUp { engine }, &mut messages);
     messages.clear();
-    assert_eq!(seat.record(now, key, &mut messages), None, "there is no such call");
+    assert_eq!(shell.record(now, key, &mut messages), None, "there is no such call");
     assert!(messages.is_empty(), "no engine asked");
     let command = Command::Get { view, key, turn };
-    seat.run_replica(now, replica::Input::Command { engine, command }, &mut messages);
+    shell.run_replica(now, replica::Input::Command { engine, command }, &mut messages);
     let got = Reply::Got { key, turn, record: None, dormant: false };
     let Some(CoreInput::Engine(engine::Input::Reply { reply, .. })) = messages.pop_front() else {
         panic!("the engine is told");
@@ -238,11 +238,11 @@ fn an_engine_that_reads_a_call_is_answered() {
 fn an_answer_of_an_earlier_opening_of_the_queue_is_not_taken() {
     let scratch = Scratch::new("queue-opened-again");
     let mut site = site(&scratch, "[queue]\nurl = \"nats://127.0.0.1:1\"");
-    let seat = site.tier.as_mut().expect("it keeps calls");
-    seat.open_gate().unwrap();
+    let shell = site.tier.as_mut().expect("it keeps calls");
+    shell.open_gate().unwrap();
     let answer = || queue::Answer::Appended(1 << 32);
-    assert!(seat.take_queue(queue::Told { opening: 1, answer: answer() }).is_none());
-    assert!(seat.take_queue(queue::Told { opening: 2, answer: answer() }).is_some());
+    assert!(shell.take_queue(queue::Told { opening: 1, answer: answer() }).is_none());
+    assert!(shell.take_queue(queue::Told { opening: 2, answer: answer() }).is_some());
 }
 
 #[test]
@@ -252,8 +252,8 @@ fn what_crosses_is_told_by_site() {
     let now = greet(&mut site);
     site.answer(now, Ask::Replication(PEER, false)).expect("a peer");
     site.turn(now);
-    let seat = site.tier.as_ref().expect("it keeps calls");
-    let told = crate::status::statistics(&site.config, seat, now);
+    let shell = site.tier.as_ref().expect("it keeps calls");
+    let told = crate::status::statistics(&site.config, shell, now);
     assert_eq!((told.here, told.backup_to, told.gate_counted), (1, Some(2), true));
     assert!(told.partitions == [0] && told.counted == [0], "{told:?}");
     assert!(told.outbound[&2].stopped, "{told:?}");
@@ -276,8 +276,8 @@ fn statistics_name_the_backup_site_in_force() {
     let other = "[[sites.peer]]\nid = 3\naddress = \"127.0.0.1:9300\"";
     let mut site = site(&scratch, other);
     let told = |site: &Site, now| {
-        let seat = site.tier.as_ref().expect("it keeps calls");
-        crate::status::statistics(&site.config, seat, now).backup_to
+        let shell = site.tier.as_ref().expect("it keeps calls");
+        crate::status::statistics(&site.config, shell, now).backup_to
     };
     let now = greet(&mut site);
     assert_eq!(told(&site, now), Some(2), "as configured");

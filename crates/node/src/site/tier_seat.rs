@@ -27,11 +27,11 @@ use crate::queue::{self, Order, Queue};
 use crate::schema_file::SchemaFile;
 use crate::setting::PARTITION;
 
-/// Opens the queue of batches from other sites, for the how manieth time.
+/// Opens the queue of batches from other sites, given the number of this opening.
 pub(crate) type OpenQueue = dyn Fn(u64) -> io::Result<Queue>;
 
 /// Replica, gate and queue of a site.
-pub(crate) struct TierSeat {
+pub(crate) struct TierShell {
     pub(crate) replica: Replica,
     pub(crate) gate: Gate,
     /// Of a site of several processes: while this one keeps the gate.
@@ -105,7 +105,7 @@ enum Dialler {
     Replica(ReplicaId),
 }
 
-impl TierSeat {
+impl TierShell {
     pub(crate) fn new(
         replica: Replica,
         gate: Gate,

@@ -84,7 +84,7 @@ impl Uplinks {
 
     /// Links that could not be made, by the names of their counters.
     pub(crate) fn counters(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        self.links.doors.counters()
+        self.links.failures.counters()
     }
 
     fn dial(&mut self, address: SocketAddr) {

@@ -1,5 +1,5 @@
-//! The way in for events that programs tell applications: bounds their rate, and keeps each
-//! client until the engine says what became of its event.
+//! Accepts the events that programs tell applications: limits their rate, and keeps each HTTP
+//! client waiting until the engine says what became of its event.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};

@@ -1,4 +1,4 @@
-//! The count goes up, whatever befalls the disk; else there is no start.
+//! The start count rises with each start, whatever happens to the disk, or else the start fails.
 
 use super::*;
 use crate::disk::Disk;

@@ -8,13 +8,13 @@ use admin_api::{Application, ApplicationState, Callbacks};
 use crate::callbacks::Figures;
 use crate::config::applications::Entry;
 use crate::notices::Noticed;
-use crate::site::{EngineSeat, Site};
+use crate::site::{EngineShell, Site};
 
 /// Those that are configured, in their order, and then those that only calls have named.
-pub(super) fn of(site: &Site, seat: &EngineSeat) -> Vec<Application> {
+pub(super) fn of(site: &Site, shell: &EngineShell) -> Vec<Application> {
     let mut all: Vec<Application> = site.config.installed.0.iter().map(configured).collect();
     let notices = site.notices.by_name();
-    let figures = seat.callbacks.figures();
+    let figures = shell.callbacks.figures();
     for name in notices.keys().chain(figures.keys()) {
         if all.iter().all(|known| known.name != *name) {
             let (kind, state) = match notices.get(name).is_some_and(Noticed::is_missing) {
@@ -37,7 +37,7 @@ pub(super) fn of(site: &Site, seat: &EngineSeat) -> Vec<Application> {
             application.callbacks =
                 Callbacks { count, total_us: us(total), slow, stuck, abandoned };
         }
-        if let Some(server) = seat.ports.server(&application.name) {
+        if let Some(server) = shell.ports.server(&application.name) {
             let versions: BTreeSet<_> = server.addresses.into_iter().map(|at| at.version).collect();
             application.versions = versions.into_iter().filter(|one| !one.is_empty()).collect();
             application.slowest_us = us(Duration::from_millis(server.slowest_ms));

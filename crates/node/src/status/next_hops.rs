@@ -7,7 +7,7 @@ use vocab::Instant;
 
 use super::ms;
 use crate::hops::{Hops, Seen, Standing};
-use crate::site::EngineSeat;
+use crate::site::EngineShell;
 
 /// Every next hop that stands in a group or in a list.
 pub(super) fn of(hops: &Hops, now: Instant) -> Vec<NextHop> {
@@ -30,10 +30,10 @@ fn one(seen: Seen) -> NextHop {
     NextHop { group: seen.group, hop: seen.hop, address, state, for_ms: ms(seen.since) }
 }
 
-pub(super) fn counters(seat: &EngineSeat, map: &mut BTreeMap<String, u64>) {
-    let counts = seat.hops.counts;
+pub(super) fn counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
+    let counts = shell.hops.counts;
     map.insert("hops_went_on".into(), counts.went_on);
     map.insert("hops_refused".into(), counts.refused);
     map.insert("hops_forgotten".into(), counts.forgotten);
-    map.insert("hops_unreachable".into(), seat.unreachable);
+    map.insert("hops_unreachable".into(), shell.unreachable);
 }

@@ -1,4 +1,4 @@
-//! The regions of a balancer in the words of the admin API.
+//! The regions of a balancer, in the types of the admin API.
 
 use admin_api::RegionStatus;
 use balancer::{Balancer, Detour, RegionStats};

@@ -10,15 +10,15 @@ use vocab::{Instant, SiteId};
 
 use super::ms;
 use crate::config::Config;
-use crate::site::TierSeat;
+use crate::site::TierShell;
 
 /// The numbers of a state process. What a partition holds is told by its primary alone, as the
 /// other members hold the same.
-pub(crate) fn of(config: &Config, seat: &TierSeat, now: Instant) -> StatisticsReply {
-    let stats = seat.replica.stats(now);
-    let gate = seat.gate.stats(now);
-    let own = seat.replica.view().partition.0;
-    let map = seat.replica.map();
+pub(crate) fn of(config: &Config, shell: &TierShell, now: Instant) -> StatisticsReply {
+    let stats = shell.replica.stats(now);
+    let gate = shell.gate.stats(now);
+    let own = shell.replica.view().partition.0;
+    let map = shell.replica.map();
     let with_calls = map.partitions.iter().filter(|view| !view.members.is_empty());
     let mut partitions: Vec<u16> = with_calls.map(|view| view.partition.0).collect();
     if partitions.is_empty() && stats.view.leads {
@@ -28,7 +28,7 @@ pub(crate) fn of(config: &Config, seat: &TierSeat, now: Instant) -> StatisticsRe
     let outbound = stats.outbound.iter();
     StatisticsReply {
         here: config.site.id,
-        backup_to: seat.backup_to(config, now),
+        backup_to: shell.backup_to(config, now),
         partitions,
         counted: if stats.view.leads { vec![own] } else { Vec::new() },
         gate_counted: gate.is_open,

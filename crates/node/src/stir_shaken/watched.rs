@@ -1,4 +1,4 @@
-//! What was read from files, and is read again when one of them has changed.
+//! A value that is read from files, and read again when one of them has changed.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! One request to the keeper of a folder and its answer, over a TCP connection of their own.
+//! One request to the volume of another process and its answer, on a TCP connection of their own.
 //!
 //! Each end first sends 32 random bytes. The key of each direction is the HMAC-SHA256 of both under
 //! the secret of the sites, and all that follows is sealed with ChaCha20-Poly1305 (RFC 8439) under
@@ -32,7 +32,7 @@ const GREET_WITHIN: Duration = Duration::from_secs(3);
 const PIECE_WITHIN: Duration = Duration::from_secs(15);
 const PROTOCOL: &[u8] = b"rehome storage 1";
 
-/// What a keeper is asked. `Offer` and `Copy` come from its mirror.
+/// What a volume is asked. `Offer` and `Copy` come from its mirror.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Request {
@@ -60,7 +60,7 @@ pub(super) enum Answer {
     Failed(String),
 }
 
-/// Asks the keeper at `address`.
+/// Asks the volume at `address`.
 pub(super) async fn ask(
     address: SocketAddr,
     secret: &[u8; 32],

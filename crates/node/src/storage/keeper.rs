@@ -1,8 +1,8 @@
-//! The keeper of a folder: bounds it, and sees to it that its mirror has every change.
+//! A volume: a folder of objects whose size is limited, and whose changes all reach its mirror.
 //!
 //! A change is copied to the mirror before it is acknowledged, unless the mirror is away. Each
-//! second a keeper offers what is at risk, and after a start of either it offers everything. Both
-//! keepers do the same, and neither fetches.
+//! second a volume offers what is at risk, and after a start of either it offers everything. Both
+//! volumes do the same, and neither fetches.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -26,7 +26,7 @@ const OFFER_EVERY: Duration = Duration::from_secs(1);
 /// A deletion that the mirror has is remembered for this long, since a copy may still be under way.
 const DELETIONS_FOR_MS: u64 = 3_600_000;
 
-pub(super) struct Keeper {
+pub(super) struct Volume {
     pub(super) folder: Arc<Folder>,
     /// Held during work on the disk, so that a disk that hangs takes one thread.
     disk: Arc<tokio::sync::Mutex<()>>,
@@ -48,13 +48,13 @@ pub(super) struct State {
     full: u64,
     failed: u64,
     pub(super) turned_away: u64,
-    /// They end with the keeper.
+    /// They end with the volume.
     pub(super) tasks: JoinSet<()>,
 }
 
-impl Keeper {
+impl Volume {
     pub(super) fn start(path: &Path, section: &Section, secret: [u8; 32]) -> io::Result<Arc<Self>> {
-        let keeper = Arc::new(Self {
+        let volume = Arc::new(Self {
             folder: Arc::new(Folder::open(path, section.mirror.is_some())?),
             disk: Arc::default(),
             mirror: section.mirror,
@@ -66,8 +66,8 @@ impl Keeper {
             failed_log: Seldom::default(),
             away_log: Seldom::default(),
         });
-        keeper.state().tasks.spawn(tend(Arc::downgrade(&keeper)));
-        Ok(keeper)
+        volume.state().tasks.spawn(tend(Arc::downgrade(&volume)));
+        Ok(volume)
     }
 
     /// Puts an object, or deletes it.
@@ -228,16 +228,16 @@ impl Keeper {
     }
 }
 
-async fn tend(keeper: Weak<Keeper>) {
+async fn tend(volume: Weak<Volume>) {
     let mut after = String::new();
-    while let Some(keeper) = keeper.upgrade() {
+    while let Some(volume) = volume.upgrade() {
         let has_more;
-        (after, has_more) = keeper.offer(&after).await;
+        (after, has_more) = volume.offer(&after).await;
         if !has_more {
             let before = wall_time().0.saturating_sub(DELETIONS_FOR_MS);
             // A failure has been logged, and the next round tries again.
-            drop(keeper.on_disk(move |folder| folder.forget_deletions(before)).await);
-            drop(keeper);
+            drop(volume.on_disk(move |folder| folder.forget_deletions(before)).await);
+            drop(volume);
             tokio::time::sleep(OFFER_EVERY).await;
         }
     }

@@ -1,4 +1,4 @@
-//! `storage.listen`: where a keeper answers its mirror, and processes that have no folder.
+//! `storage.listen`: where a volume answers its mirror, and processes that have no folder.
 
 use std::collections::VecDeque;
 use std::io;
@@ -10,7 +10,7 @@ use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::channel::{Answer, Channel, Request};
-use super::keeper::Keeper;
+use super::keeper::Volume;
 use crate::failure::Failure;
 
 /// Connections that have yet to prove the secret. The oldest one gives way to a new one.
@@ -20,15 +20,15 @@ const REQUESTS_MAX: usize = 256;
 /// After an accept that failed, most likely for lack of descriptors.
 const PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) fn start(address: SocketAddr, keeper: &Arc<Keeper>, secret: [u8; 32]) -> io::Result<()> {
+pub(super) fn start(address: SocketAddr, volume: &Arc<Volume>, secret: [u8; 32]) -> io::Result<()> {
     let listener = std::net::TcpListener::bind(address)?;
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
-    keeper.state().tasks.spawn(listen(listener, Arc::downgrade(keeper), secret));
+    volume.state().tasks.spawn(listen(listener, Arc::downgrade(volume), secret));
     Ok(())
 }
 
-async fn listen(listener: TcpListener, keeper: Weak<Keeper>, secret: [u8; 32]) {
+async fn listen(listener: TcpListener, volume: Weak<Volume>, secret: [u8; 32]) {
     let (mut greetings, mut requests) = (JoinSet::new(), JoinSet::new());
     let mut unproven: VecDeque<AbortHandle> = VecDeque::new();
     loop {
@@ -36,12 +36,12 @@ async fn listen(listener: TcpListener, keeper: Weak<Keeper>, secret: [u8; 32]) {
             biased;
             Some(_) = requests.join_next() => {}
             Some(greeted) = greetings.join_next() => {
-                let Some(keeper) = keeper.upgrade() else { return };
+                let Some(volume) = volume.upgrade() else { return };
                 match greeted {
                     Ok(Ok(channel)) if requests.len() < REQUESTS_MAX => {
-                        requests.spawn(serve(channel, keeper));
+                        requests.spawn(serve(channel, volume));
                     }
-                    Ok(_) | Err(_) => keeper.state().turned_away += 1,
+                    Ok(_) | Err(_) => volume.state().turned_away += 1,
                 }
             }
             accepted = listener.accept() => {
@@ -60,19 +60,19 @@ async fn listen(listener: TcpListener, keeper: Weak<Keeper>, secret: [u8; 32]) {
     }
 }
 
-async fn serve(mut channel: Channel, keeper: Arc<Keeper>) -> io::Result<()> {
+async fn serve(mut channel: Channel, volume: Arc<Volume>) -> io::Result<()> {
     let (request, content) = channel.receive().await?;
     let done = |()| Answer::Done;
     let answer = match request {
-        Request::Get { key } => match keeper.get(&key).await {
+        Request::Get { key } => match volume.get(&key).await {
             Ok(Some(content)) => return channel.send(&Answer::Done, &content).await,
             absent => absent.map(|_| Answer::Absent),
         },
-        Request::Put { key } => keeper.change(&key, Some(content)).await.map(done),
-        Request::Delete { key } => keeper.change(&key, None).await.map(done),
-        Request::List { prefix, after } => Ok(Answer::Page(keeper.folder.list(&prefix, &after))),
-        Request::Offer { versions } => Ok(keeper.wanted(&versions)),
-        Request::Copy { key, version } => keeper.take(key, version, content).await.map(done),
+        Request::Put { key } => volume.change(&key, Some(content)).await.map(done),
+        Request::Delete { key } => volume.change(&key, None).await.map(done),
+        Request::List { prefix, after } => Ok(Answer::Page(volume.folder.list(&prefix, &after))),
+        Request::Offer { versions } => Ok(volume.wanted(&versions)),
+        Request::Copy { key, version } => volume.take(key, version, content).await.map(done),
     };
     let answer = answer.unwrap_or_else(|failure| match failure {
         Failure::Rejected(why) => Answer::Rejected(why),

@@ -33,9 +33,9 @@ fn through(servers: impl IntoIterator<Item = SocketAddr>, secret: [u8; 32]) -> S
     Storage::open(&section, secret).unwrap()
 }
 
-fn keeper(storage: &Storage) -> &Arc<Keeper> {
-    let Place::Here(keeper) = &storage.0 else { panic!("it has no folder") };
-    keeper
+fn volume(storage: &Storage) -> &Arc<Volume> {
+    let Place::Here(volume) = &storage.0 else { panic!("it has no folder") };
+    volume
 }
 
 async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
@@ -54,16 +54,16 @@ async fn start(section: &Section) -> Storage {
 }
 
 async fn stop(storage: Storage) {
-    let keeper = Arc::downgrade(keeper(&storage));
+    let volume = Arc::downgrade(volume(&storage));
     drop(storage);
-    until("the end of a keeper", || (keeper.strong_count() == 0).then_some(())).await;
+    until("the end of a volume", || (volume.strong_count() == 0).then_some(())).await;
 }
 
 async fn agreed(both: [&Storage; 2], objects: u64) {
     let agrees = |status: StorageStatus| {
         status.at_risk == 0 && status.objects == objects && status.mirror_trouble.is_none()
     };
-    until("agreement", || both.iter().all(|it| agrees(keeper(it).status())).then_some(())).await;
+    until("agreement", || both.iter().all(|it| agrees(volume(it).status())).then_some(())).await;
 }
 
 async fn ask(storage: &Storage, body: Value) -> Result<Value, Failure> {
@@ -139,8 +139,8 @@ async fn both_folders_have_a_put_and_each_catches_up_with_what_it_missed() {
     two.delete("box/deleted").await.unwrap();
     two.put("box/changed", "second".into()).await.unwrap();
     assert!(two.list("box/changed", "").await.unwrap().objects[0].at_risk);
-    assert!(keeper(&two).status().mirror_trouble.is_some());
-    keeper(&two).folder.forget_deletions(u64::MAX).unwrap();
+    assert!(volume(&two).status().mirror_trouble.is_some());
+    volume(&two).folder.forget_deletions(u64::MAX).unwrap();
     stop(two).await;
     let one = start(&sections[0]).await;
     one.put("box/alone", "third".into()).await.unwrap();
@@ -149,8 +149,8 @@ async fn both_folders_have_a_put_and_each_catches_up_with_what_it_missed() {
     assert_eq!(one.get("box/changed").await, Ok(Some("second".into())));
     assert_eq!(two.get("box/alone").await, Ok(Some("third".into())));
     assert!(!scratch.path().join("0/box/deleted").exists());
-    keeper(&two).folder.forget_deletions(u64::MAX).unwrap();
-    assert_eq!(keeper(&two).status().deletions, 0);
+    volume(&two).folder.forget_deletions(u64::MAX).unwrap();
+    assert_eq!(volume(&two).status().deletions, 0);
 
     stop(one).await;
     fs::remove_dir_all(scratch.path().join("0")).unwrap();
@@ -199,7 +199,7 @@ async fn a_folder_takes_nothing_beyond_its_bounds_or_outside_itself() {
     for (key, content, fits) in [("c", "123", false), ("c", "12", true), ("d", "", false)] {
         assert_eq!(storage.put(key, content.into()).await.is_ok(), fits, "{key} {content}");
     }
-    assert_eq!(keeper(&storage).status().full, 2);
+    assert_eq!(volume(&storage).status().full, 2);
     storage.delete("a/b").await.unwrap();
     storage.put("a", "12345678".into()).await.unwrap();
 }
@@ -231,6 +231,6 @@ async fn without_the_secret_nothing_is_read_and_nothing_is_played_again() {
     storage.delete("private").await.unwrap();
     let mut again = TcpStream::connect(address).await.unwrap();
     again.write_all(&seen).await.unwrap();
-    until("two refusals", || (keeper(&storage).status().turned_away == 2).then_some(())).await;
+    until("two refusals", || (volume(&storage).status().turned_away == 2).then_some(())).await;
     assert_eq!(storage.get("private").await, Ok(None));
 }

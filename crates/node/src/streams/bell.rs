@@ -1,5 +1,5 @@
-//! Tells the owner of many sockets which of them want to be looked at. So a connection needs no
-//! task and no channel, and an idle one costs no time.
+//! Tells the owner of many sockets which of them are ready. So a connection needs no task and no
+//! channel, and an idle one costs no time.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};

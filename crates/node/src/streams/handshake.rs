@@ -1,4 +1,4 @@
-//! From a TCP socket to a connection that carries SIP.
+//! The handshakes of TLS and WebSocket, which turn a TCP socket into a connection that carries SIP.
 //!
 //! Handshakes of TLS run on a thread of their own. Each takes up to a millisecond, and when another
 //! edge dies, thousands come at once: the messages of calls must not wait behind them.

@@ -1,4 +1,4 @@
-//! One connection from its first packet to its end, told as the events that an edge takes.
+//! One connection from its first packet to its end. It reports what happens as events of an edge.
 
 use std::net::SocketAddr;
 use std::task::{Context, Poll, Waker};

@@ -71,7 +71,7 @@ pub(super) trait Wire: Send {
     /// Is ready when the kernel has all of `unsent`.
     fn write(&mut self, cx: &mut Context<'_>, unsent: &mut Unsent) -> Poll<Result<(), Fault>>;
 
-    /// Tells the other end that no message follows, if the transport has words for that.
+    /// Tells the other end that no message follows, if the transport can say so.
     fn take_leave(&mut self, _: &mut Context<'_>) -> Poll<()> {
         Poll::Ready(())
     }

@@ -1,5 +1,5 @@
-//! Hears one party for its recording, its copy and its seat, for as long as one of them listens
-//! and the relay has the session. So a call that never says `Delete` leaves nothing here.
+//! Hears one party for its recording, its copy and its conference, for as long as one of them
+//! listens and the relay has the session. So a call that never says `Delete` leaves nothing here.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

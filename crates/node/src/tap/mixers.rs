@@ -1,7 +1,7 @@
 //! The mixers of the deployment: which of them live, and which one has a room.
 //!
 //! The name of a room puts the mixers in an order (rendezvous hashing), and the room is at the
-//! first one that lives. Taps that reach the same mixers agree without a word between them. The
+//! first one that lives. Taps that reach the same mixers agree without exchanging messages. The
 //! price is that a room moves back when its mixer returns.
 
 use std::cmp::Reverse;
@@ -70,7 +70,7 @@ impl Mixers {
     }
 
     /// The number of a room at Janus, which has 53 bits, and the pin that keeps others out of it.
-    pub(super) fn door(&self, room: &str) -> (u64, String) {
+    pub(super) fn id_and_pin(&self, room: &str) -> (u64, String) {
         let derive = |what: &[u8]| self.secret.authenticate(&[what, room.as_bytes()]);
         ((derive(b"room") >> 11).max(1), format!("{:016x}", derive(b"room pin")))
     }
@@ -116,7 +116,7 @@ impl Mixers {
             for room in self.rooms(&mut janus).await?.into_iter().filter(|it| it.members == 0) {
                 if before.contains(&room.id) {
                     // Whoever enters just now is told, and makes the room again.
-                    janus.destroy(room.id, &self.door(&room.name).1).await?;
+                    janus.destroy(room.id, &self.id_and_pin(&room.name).1).await?;
                 }
                 empty.insert(room.id);
             }
@@ -126,7 +126,7 @@ impl Mixers {
     /// Those of this deployment: another one may share the mixer.
     async fn rooms(&self, janus: &mut Janus) -> Result<Vec<Room>, String> {
         let mut rooms = janus.rooms().await?;
-        rooms.retain(|room| room.id == self.door(&room.name).0);
+        rooms.retain(|room| room.id == self.id_and_pin(&room.name).0);
         Ok(rooms)
     }
 

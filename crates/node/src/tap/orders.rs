@@ -34,7 +34,7 @@ pub(super) struct Orders {
 struct Heard {
     ear: Ear,
     copy: Slot,
-    seat: Slot,
+    conference: Slot,
 }
 
 /// Work of which a party has at most one, and its destination or room.
@@ -96,14 +96,14 @@ impl Orders {
                 "add [[media.mixers]] to the configuration of the tap".into(),
             )),
             Task::Join { room, who } => {
-                let begin = |Heard { ear, seat, .. }: &mut Heard| {
-                    let take = || seat::take(self.mixers.clone(), room.clone(), who.clone(), ear);
-                    Ok(seat.fill(room, take).outcome())
+                let begin = |Heard { ear, conference, .. }: &mut Heard| {
+                    let join = || seat::join(self.mixers.clone(), room.clone(), who.clone(), ear);
+                    Ok(conference.fill(room, join).outcome())
                 };
                 self.hear(&order, begin).await
             }
             Task::Uncopy => Ok(self.change(&order, |heard| heard.copy = Slot::default())),
-            Task::Leave => Ok(self.change(&order, |heard| heard.seat = Slot::default())),
+            Task::Leave => Ok(self.change(&order, |heard| heard.conference = Slot::default())),
             Task::Delete => {
                 for party in [Party::A, Party::B] {
                     lock(&self.parties).remove(&(session.clone(), ng::tag(party)));
@@ -132,7 +132,7 @@ impl Orders {
             let heard = parties.entry(name).or_insert_with(|| {
                 let at = AtRelay { ng: self.ng.clone(), session: session.clone(), party: *party };
                 let ear = Ear::open(at, Duration::from_secs(self.section.silent_s.get()));
-                Heard { ear, copy: Slot::default(), seat: Slot::default() }
+                Heard { ear, copy: Slot::default(), conference: Slot::default() }
             });
             (heard.ear.running.outcome(), begin(heard)?)
         };

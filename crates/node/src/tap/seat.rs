@@ -1,5 +1,5 @@
-//! A party's seat in a conference. It follows the room from mixer to mixer, and the phone hears
-//! one stream all the while, so a change of mixers needs no SIP.
+//! A party as a participant of a conference. It follows the room from mixer to mixer, and the
+//! phone hears one stream all the while, so a change of mixers needs no SIP.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
@@ -24,7 +24,7 @@ const KNOCK_EVERY: Duration = Duration::from_millis(100);
 
 static LOST_LOG: LazyLock<Seldom> = LazyLock::new(Seldom::default);
 
-struct Seat {
+struct Participant {
     mixers: Arc<Mixers>,
     room: String,
     who: String,
@@ -34,18 +34,18 @@ struct Seat {
     report: Report,
 }
 
-pub(super) fn take(mixers: Arc<Mixers>, room: String, who: String, ear: &Ear) -> Running {
+pub(super) fn join(mixers: Arc<Mixers>, room: String, who: String, ear: &Ear) -> Running {
     let (ear, mouth, to_party) = (ear.listen(), ear.mouth.clone(), Stream::new());
-    Running::start(|report| Seat { mixers, room, who, ear, mouth, to_party, report }.run())
+    Running::start(|report| Participant { mixers, room, who, ear, mouth, to_party, report }.run())
 }
 
-impl Seat {
+impl Participant {
     async fn run(mut self) {
         let (mixers, room) = (self.mixers.clone(), self.room.clone());
         let mut health = mixers.health.subscribe();
         loop {
             let chosen = mixers.choose(&room, &health.borrow());
-            // While no mixer seems to live, a seat that still works is better than none.
+            // While no mixer seems to live, a connection that still works is better than none.
             let moves = |now: &Vec<_>| mixers.choose(&room, now).is_some_and(|m| Some(m) != chosen);
             tokio::select! {
                 () = async { drop(health.wait_for(moves).await) } => {}
@@ -72,7 +72,7 @@ impl Seat {
         let no_way = |error| format!("there is no socket towards the mixer: {error}");
         let mut janus = self.mixers.open(mixer).await?;
         let socket = rtp::socket_to(janus.peer).await.map_err(no_way)?;
-        let ((id, pin), here) = (self.mixers.door(&self.room), socket.local_addr());
+        let ((id, pin), here) = (self.mixers.id_and_pin(&self.room), socket.local_addr());
         let there = janus.join((id, &self.room, &pin), &self.who, here.map_err(no_way)?).await?;
         counters::SEATS_TAKEN.count();
         socket.connect(there).await.map_err(no_way)?;

@@ -1,4 +1,4 @@
-//! Work that goes on beside the orders, and for whose beginning an order waits.
+//! A background task of the tap. The order that starts it waits until it has begun or failed.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

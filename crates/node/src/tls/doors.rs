@@ -64,9 +64,9 @@ struct Count {
 
 /// The counts of a process.
 #[derive(Debug, Default)]
-pub(crate) struct Doors(Mutex<[[Count; WHYS.len()]; 2]>);
+pub(crate) struct LinkFailures(Mutex<[[Count; WHYS.len()]; 2]>);
 
-impl Doors {
+impl LinkFailures {
     /// Counts it, and says whether it is to be told.
     fn count(&self, way: Way, why: Why) -> bool {
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! When a wait is over, and what is said until then.
+//! When a command that waits for an order ends, and what progress it shows until then.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Each promise can be broken alone, and says so.
+//! Each promise can be broken without the others, and the report then names it.
 
 use super::*;
 

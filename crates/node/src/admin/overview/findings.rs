@@ -1,4 +1,5 @@
-//! Says what is wrong, for somebody who has just been woken: first what, then what it means.
+//! The findings of the overview, for an operator on call: each says what is wrong, and then what
+//! that means.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! What the admin API tells, for a reader within the process. It needs no `[admin]`.
+//! Gives the answers of the admin API to a reader within the process. That needs no `[admin]`.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Requests that set a state, and are probably not what their sender meant.
+//! Recognises requests that set the state of a resource and are probably mistakes of their sender.
 //!
 //! They get a warning and no refusal, because an application may name its resources as it likes.
 

@@ -1,4 +1,4 @@
-//! Warns of what lets an office start, and then fails at the first call that needs it.
+//! Warns of settings with which an office starts, but fails at the first call that needs them.
 
 use std::net::IpAddr;
 

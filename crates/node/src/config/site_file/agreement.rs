@@ -54,7 +54,7 @@ pub(super) fn check(parts: &[Part<'_>]) -> Vec<Mistake> {
         let before = &parts[..index];
         alike(part, before, &mut found);
         apart(part, before, &mut found);
-        keepers(part, before, &mut found);
+        state_processes(part, before, &mut found);
         links(part, parts, &mut found);
     }
     found.0
@@ -98,7 +98,7 @@ fn apart(part: &Part<'_>, before: &[Part<'_>], found: &mut Found) {
 }
 
 /// Several processes keep the calls of a site only if they know of each other.
-fn keepers(part: &Part<'_>, before: &[Part<'_>], found: &mut Found) {
+fn state_processes(part: &Part<'_>, before: &[Part<'_>], found: &mut Found) {
     let Process { name, config, .. } = &part.0;
     let mut others = before.iter().map(|(other, _)| other);
     let is_shared = |it: &Config| it.role == Role::State && it.coordination.is_some();

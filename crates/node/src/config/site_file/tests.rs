@@ -36,8 +36,8 @@ fn the_processes_find_each_other() {
         (&*tier.name, tier.connect.0.first().copied()),
         ("e1", s1.tier.as_ref().unwrap().listen)
     );
-    let (balancer, door) = (edge.balancer.as_ref().unwrap(), e1.sip.as_ref().unwrap());
-    assert_eq!(door.edge.as_ref().unwrap().balancers, [balancer.inner]);
+    let (balancer, sip) = (edge.balancer.as_ref().unwrap(), e1.sip.as_ref().unwrap());
+    assert_eq!(sip.edge.as_ref().unwrap().balancers, [balancer.inner]);
     assert_eq!((balancer.site[0].id, balancer.site[0].engines.len()), (1, 2));
 }
 

@@ -93,7 +93,7 @@ impl Servers {
     }
 
     /// Enters the first server that takes writes, by `deadline`.
-    pub(crate) async fn find(&self, deadline: Instant) -> Result<(Door, Entered), Trouble> {
+    pub(crate) async fn find(&self, deadline: Instant) -> Result<(Endpoint, Entered), Trouble> {
         let mut common = self.common.clone();
         if self.password_file.is_some() {
             let at_start = common.get_password().unwrap_or_default();
@@ -151,7 +151,7 @@ fn without_hosts(url: &Config) -> Config {
     common
 }
 
-type Answer = Result<(Door, Entered), Vec<Trouble>>;
+type Answer = Result<(Endpoint, Entered), Vec<Trouble>>;
 
 /// The first that lets us in, or why none does. The others are not waited for.
 async fn first_of(mut asked: JoinSet<Answer>) -> Answer {
@@ -172,37 +172,37 @@ async fn ask_host(
     (host, port, tls_name): (Host, u16, Option<String>),
     deadline: Instant,
 ) -> Answer {
-    let mut doors = Vec::new();
+    let mut endpoints = Vec::new();
     match host {
         Host::Unix(path) => {
             let mut config = common;
             config.host_path(&path).port(port);
-            doors.push(Door { config, named: path.display().to_string(), tls_name });
+            endpoints.push(Endpoint { config, named: path.display().to_string(), tls_name });
         }
         Host::Tcp(name) => {
             let away = |why: &dyn fmt::Display| vec![Trouble::Away(format!("{name}: {why}"))];
             let found = timeout_at(deadline, lookup_host((name.as_str(), port))).await;
             let found = found.map_err(|_| away(&"the name is not resolved in time"))?;
             for address in found.map_err(|error| away(&error))? {
-                doors.push(Door::at(common.clone(), address, tls_name.clone()));
+                endpoints.push(Endpoint::at(common.clone(), address, tls_name.clone()));
             }
         }
     }
     let mut asked = JoinSet::new();
-    for door in doors {
+    for endpoint in endpoints {
         asked.spawn(async move {
-            match timeout_at(deadline, door.enter()).await {
-                Ok(Ok(entered)) => Ok((door, entered)),
-                Ok(Err(error)) => Err(vec![door.name(error.into())]),
-                Err(_) => Err(vec![door.name(Trouble::Away("no answer in time".into()))]),
+            match timeout_at(deadline, endpoint.enter()).await {
+                Ok(Ok(entered)) => Ok((endpoint, entered)),
+                Ok(Err(error)) => Err(vec![endpoint.name(error.into())]),
+                Err(_) => Err(vec![endpoint.name(Trouble::Away("no answer in time".into()))]),
             }
         });
     }
     first_of(asked).await
 }
 
-/// The way to one server.
-pub(crate) struct Door {
+/// The address of one server, and how to connect to it.
+pub(crate) struct Endpoint {
     config: Config,
     named: String,
     tls_name: Option<String>,
@@ -211,7 +211,7 @@ pub(crate) struct Door {
 /// A connection that stands, and takes writes.
 pub(crate) type Entered = (Client, Driver);
 
-impl Door {
+impl Endpoint {
     fn at(mut config: Config, address: SocketAddr, tls_name: Option<String>) -> Self {
         config.host(address.ip().to_string()).port(address.port());
         Self { config, named: address.to_string(), tls_name }

@@ -17,7 +17,7 @@ use vocab::{CallKey, Slot, Stamp, ViewNumber};
 use super::super::row::{self, Columns, Corrupt};
 use super::super::work::{self, Clearing};
 use super::super::{CLEAR_ROWS, Row, SCHEMA_VERSION, Settings, Why, migrations};
-use super::servers::{Door, Driver, Entered, Servers, Trouble};
+use super::servers::{Driver, Endpoint, Entered, Servers, Trouble};
 use crate::clock::wall_time;
 
 /// Each brings the tables to the next schema version.
@@ -144,8 +144,8 @@ impl Server {
     /// All connections, the writer's first, within the bound.
     pub(super) async fn connect(&self) -> Result<Vec<Session>, Trouble> {
         let deadline = Instant::now() + self.timeout;
-        let (door, first) = self.servers.find(deadline).await?;
-        match timeout_at(deadline, self.connect_all(&door, first)).await {
+        let (endpoint, first) = self.servers.find(deadline).await?;
+        match timeout_at(deadline, self.connect_all(&endpoint, first)).await {
             Ok(outcome) => outcome,
             Err(_) => Err(Trouble::Away("no answer in time".into())),
         }
@@ -153,7 +153,7 @@ impl Server {
 
     async fn connect_all(
         &self,
-        door: &Door,
+        endpoint: &Endpoint,
         (mut client, driver): Entered,
     ) -> Result<Vec<Session>, Trouble> {
         self.set_up(&client).await?;
@@ -165,7 +165,7 @@ impl Server {
         self.migrate(&mut client).await?;
         let mut sessions = vec![Session::prepare(client, driver).await?];
         while sessions.len() < self.pool {
-            let (client, driver) = door.enter().await?;
+            let (client, driver) = endpoint.enter().await?;
             self.set_up(&client).await?;
             sessions.push(Session::prepare(client, driver).await?);
         }

@@ -51,7 +51,7 @@ async fn counted(links: &Links, way: Way, why: Why) {
 
 async fn counted_as_one_of(links: &Links, way: Way, whys: &[Why]) {
     let counted = async {
-        while whys.iter().all(|why| links.doors.of(way, *why) == 0) {
+        while whys.iter().all(|why| links.failures.of(way, *why) == 0) {
             tokio::task::yield_now().await;
         }
     };
@@ -180,10 +180,10 @@ async fn another_ca_is_refused_by_both_ends() {
     // Who is dialled does not, either, where the one that dials would take it.
     let good = ca.issue(&folder(&scratch, "site1"), "site1.rehome");
     let (here, _inbox) = end(tls(&CertificateFiles { ca_file: good.ca_file, ..theirs }, &[2]));
-    let refused = there.doors.of(Way::Taken, Why::Certificate);
+    let refused = there.failures.of(Way::Taken, Why::Certificate);
     assert!(dial(&here, address).await.is_err());
     counted(&here, Way::Dialled, Why::Certificate).await;
-    while there.doors.of(Way::Taken, Why::Certificate) == refused {
+    while there.failures.of(Way::Taken, Why::Certificate) == refused {
         tokio::task::yield_now().await;
     }
     assert!(inbox_there.try_recv().is_err());
@@ -221,7 +221,7 @@ async fn certificates_that_are_not_valid_at_the_moment_are_refused() {
         assert!(dial(&here, address).await.is_err(), "{name}");
         counted(&here, Way::Dialled, Why::Certificate).await;
     }
-    assert_eq!(there.doors.of(Way::Taken, Why::Certificate), 2);
+    assert_eq!(there.failures.of(Way::Taken, Why::Certificate), 2);
     assert!(inbox_there.try_recv().is_err());
     // The same at the end that is dialled.
     let files = issue(&ca, &folder(&scratch, "ended2"), "site2.rehome", Valid::Ended);
@@ -399,8 +399,8 @@ async fn a_renewed_certificate_is_taken_without_a_restart() {
     // A certificate whose key has not come yet is not used, and breaks nothing.
     let elsewhere = ca.issue(&folder(&scratch, "new"), "site1.rehome");
     replace(&elsewhere.cert_file, &ended.cert_file);
-    let failed = here.doors.of(Way::Dialled, Why::Certificate);
-    while here.doors.of(Way::Dialled, Why::Certificate) == failed {
+    let failed = here.failures.of(Way::Dialled, Why::Certificate);
+    while here.failures.of(Way::Dialled, Why::Certificate) == failed {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     assert!(inbox_here.try_recv().is_err());

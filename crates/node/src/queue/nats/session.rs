@@ -532,8 +532,10 @@ pub(super) fn publish_failure(error: PublishError) -> Failure {
         PublishErrorKind::MaxPayloadExceeded => {
             Failure::Refused(format!("{why}: raise `max_payload` of the server"))
         }
-        // With a cause it is the server's own word: it is full, or lacks room.
-        PublishErrorKind::Other if error.source().is_some_and(|cause| cause.is::<ServerWord>()) => {
+        // With this cause the server itself refused: it is full, or lacks room.
+        PublishErrorKind::Other
+            if error.source().is_some_and(|cause| cause.is::<ServerError>()) =>
+        {
             Failure::Refused(why)
         }
         PublishErrorKind::WrongLastMessageId
@@ -546,7 +548,7 @@ pub(super) fn publish_failure(error: PublishError) -> Failure {
     }
 }
 
-type ServerWord = jetstream::Error;
+type ServerError = jetstream::Error;
 
 /// What of a stream is not as it is wanted.
 fn differences(wanted: &Config, found: &Config) -> Vec<String> {

@@ -74,7 +74,7 @@ impl Original {
         }
         assert_eq!(desk.close(), []);
         let good = found.iter().filter(|batch| batch.row != 3).count();
-        assert!(good as u64 == self.rows || damage.is_some(), "lost without a word");
+        assert!(good as u64 == self.rows || damage.is_some(), "lost, and no damage was reported");
         if let Some(damage) = &damage {
             let missing = self.rows - good as u64;
             assert!(damage.lost.is_none_or(|lost| lost == missing), "{damage:?} of {missing}");

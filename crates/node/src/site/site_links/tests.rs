@@ -19,8 +19,8 @@ type Inbox = Receiver<Event>;
 fn links(secret: u8) -> (Links, Inbox) {
     let (events, inbox) = crate::event::channel();
     let secret = TokenSecret::new([secret; 32]);
-    let doors = std::sync::Arc::default();
-    (Links { events, secret, bytes_max: LINK_BYTES_MAX, tls: None, doors }, inbox)
+    let failures = std::sync::Arc::default();
+    (Links { events, secret, bytes_max: LINK_BYTES_MAX, tls: None, failures }, inbox)
 }
 
 /// Another process's end: it takes links at an address.
@@ -111,7 +111,7 @@ impl Here {
         let messages = self.messages.drain(..).map(|message| match message {
             CoreInput::Gate(GateInput::LinkUp { site }) => format!("up {}", site.0),
             CoreInput::Gate(GateInput::LinkDown { site }) => format!("down {}", site.0),
-            CoreInput::Gate(GateInput::FromSite { site, .. }) => format!("word {}", site.0),
+            CoreInput::Gate(GateInput::FromSite { site, .. }) => format!("message {}", site.0),
             _ => "something else".into(),
         });
         messages.collect()
@@ -170,7 +170,7 @@ async fn a_link_stays_the_site_s_that_greeted_first() {
     for frame in [hello(TWO), message(), hello(THREE), message()] {
         here.take(LinkId::FromSite(1), LinkMessage::Frame(frame));
     }
-    assert_eq!(here.told(), ["word 2"; 4], "nobody becomes another site");
+    assert_eq!(here.told(), ["message 2"; 4], "nobody becomes another site");
     // One that broke is not greeted by what still came of it.
     here.take(LinkId::FromSite(1), LinkMessage::Down);
     here.take(LinkId::FromSite(1), LinkMessage::Frame(message()));

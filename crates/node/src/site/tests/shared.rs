@@ -26,8 +26,8 @@ fn waiting(scratch: &Scratch, partition: u16) -> Site {
     let clock = Clock::start();
     let (events, _) = crate::event::channel();
     let (events_to, secret) = (events.clone(), setting::secret(&config));
-    let doors = std::sync::Arc::default();
-    let links = Links { events: events_to, secret, bytes_max: 1, tls: None, doors };
+    let failures = std::sync::Arc::default();
+    let links = Links { events: events_to, secret, bytes_max: 1, tls: None, failures };
     let name = setting::name(&config);
     let partition = setting::partition(&config);
     let peers = Peers::new(links, Myself { replica: OWN, partition, name });
@@ -38,7 +38,7 @@ fn waiting(scratch: &Scratch, partition: u16) -> Site {
     let settings = queue::Settings::of(&config).unwrap();
     let open_queue = move |opening| Queue::open(&settings, opening, events.clone());
     let sites = SiteLinks::new(&config, None);
-    let tier = TierSeat::new(
+    let tier = TierShell::new(
         Replica::new(clock.now(), setting::replica(&config, 1, Some(OWN))),
         Gate::new(clock.now(), setting::gate(&config, 1)),
         Box::new(open_queue),

@@ -9,8 +9,8 @@ use crate::event::Event;
 
 fn links() -> (Links, Receiver<Event>) {
     let (events, inbox) = crate::event::channel();
-    let (secret, doors) = (TokenSecret::new([7; 32]), std::sync::Arc::default());
-    (Links { events, secret, bytes_max: 1 << 20, tls: None, doors }, inbox)
+    let (secret, failures) = (TokenSecret::new([7; 32]), std::sync::Arc::default());
+    (Links { events, secret, bytes_max: 1 << 20, tls: None, failures }, inbox)
 }
 
 fn uplinks(links: Links, addresses: &[SocketAddr]) -> Uplinks {

@@ -1,5 +1,5 @@
-//! How an engine exchanges SIP messages with the outside: by its own sockets, or by balancers'
-//! frames.
+//! The SIP transport of an engine: it sends and receives on its own sockets, or in frames that it
+//! exchanges with balancers.
 //!
 //! A balancer's ping is answered here, with what the gate has last reported about this site and
 //! others. A datagram leaves through the balancer that its peer speaks with, because a NAT lets no
@@ -22,7 +22,7 @@ use crate::udp::Udp;
 /// A balancer that pinged within this time is used before others.
 const HEARD_WITHIN: Duration = Duration::from_secs(1);
 
-pub(crate) struct SipDoor {
+pub(crate) struct SipTransport {
     udp: Udp,
     mode: Mode,
     /// Frames that were not a balancer's.
@@ -41,7 +41,7 @@ struct BalancerSeen {
     heard_at: Option<Instant>,
 }
 
-impl SipDoor {
+impl SipTransport {
     pub(crate) fn direct(udp: Udp, edge: OwnEdge) -> Self {
         Self { udp, mode: Mode::Direct(Box::new(edge)), bad_frames: 0, routed: BTreeSet::new() }
     }
