@@ -126,7 +126,7 @@ fn bounds_hold_across_engines_partitions_and_new_primaries() {
 
     for partition in 0..2 {
         let primary = site.primary(partition);
-        site.kill(primary);
+        site.kill_state(primary);
         site.primary(partition);
     }
     wait_for_refusal(&mut site, pair);

@@ -116,7 +116,7 @@ fn ask_two_engines(
     method: &Method,
 ) -> u64 {
     let two = &mut sites.two;
-    two.states.iter().for_each(|(node, _)| node.signal("-STOP"));
+    two.states.iter().for_each(|state| state.node.signal("-STOP"));
     // The balancer gives the second of two datagrams to the engine that has not had the first.
     pair.caller.set_doubled(true);
     for talk in talks.iter_mut() {
@@ -129,7 +129,7 @@ fn ask_two_engines(
         let open: Vec<u64> = told.map(|engine| engine.map_or(0, |one| one.turns_open)).collect();
         open.iter().all(|open| *open >= talks.len() as u64).then(|| open.iter().sum())
     });
-    two.states.iter().for_each(|(node, _)| node.signal("-CONT"));
+    two.states.iter().for_each(|state| state.node.signal("-CONT"));
     open
 }
 

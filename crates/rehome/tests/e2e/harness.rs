@@ -36,6 +36,7 @@ pub(crate) mod sipp;
 pub(crate) mod stage;
 pub(crate) mod stream;
 pub(crate) mod tap;
+pub(crate) mod tier;
 pub(crate) mod two_edges;
 pub(crate) mod two_sites;
 pub(crate) mod waiting;

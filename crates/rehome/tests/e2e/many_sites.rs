@@ -36,7 +36,7 @@ impl Held {
     fn finish(self, stage: &Stage, what: &str) {
         let Self { mut sites, mut sipp, calls, hold } = self;
         let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
-        let activated: u64 = sites.two.led().iter().map(|status| status.activated).sum();
+        let activated = sites.two.activated();
         stage.say(&format!(
             "{calls} calls at 100/s; {what}; {} BYEs answered, {} reached the callee, {activated} \
              calls activated at site 2, {} messages repeated by SIPp",
@@ -130,9 +130,8 @@ fn many_site_evacuated() {
     let mut held = held(&stage, calls, Duration::from_secs(u64::from(calls / 100) + 14));
     let all = u64::from(calls);
     let_pass(Duration::from_secs(1));
-    let gatekeeper = held.sites.one.primary(0);
+    let admin = held.sites.one.gatekeeper();
     let order = EvacuateOrder { from: 1, to: Some(2) };
-    let admin = held.sites.one.states[gatekeeper].0.admin();
     admin.post::<OrderReply>("/v1/evacuate", &order).expect("site 2 takes calls");
     wait_for("all calls at site 2", Duration::from_secs(30), || {
         (held.sites.two.active() == all && held.sites.one.active() == 0).then_some(())

@@ -106,7 +106,7 @@ fn start() -> Ground {
 
 /// What an operator sees of a site that has `half` of the watchers.
 fn look(site: &mut ManySite, half: u64) {
-    let urls: Vec<_> = site.states.iter().map(|(node, _)| node.admin().address).collect();
+    let urls: Vec<_> = site.states.iter().map(|state| state.node.admin().address).collect();
     let urls: Vec<_> = urls.iter().map(|address| format!("http://{address}")).collect();
     let arguments = ["resources", "firmware", "--wait", "--admin", &urls.join(",")];
     wait_for("all watchers in the list", SOON, || {

@@ -15,8 +15,7 @@ const SOON: Duration = Duration::from_secs(20);
 
 /// How each state process that is up sees the database.
 fn databases(many: &mut Many) -> Vec<DatabaseStatus> {
-    let up = many.states.iter_mut().filter(|state| state.is_up);
-    up.filter_map(|state| state.node.try_status()?.database).collect()
+    many.statuses().into_iter().filter_map(|status| status.database).collect()
 }
 
 /// All calls leave the RAM of all three replicas. Their primary dies; then each gets its BYE, and
@@ -44,10 +43,10 @@ fn calls_in_the_database_outlive_their_primary() {
     many.states[leader].node.wait_until("sees that it is away", SOON, |status| {
         status.database.as_ref().is_some_and(|database| database.away)
     });
-    let before = many.calls_active();
+    let before = many.active();
     // Set-ups go on meanwhile.
     let_pass(Duration::from_secs(2));
-    let meanwhile = many.calls_active() - before;
+    let meanwhile = many.active() - before;
     postgres.start_again();
     let wanted = u64::from(calls);
     wait_for("all calls to leave the RAM of all", hold, || {
@@ -58,7 +57,7 @@ fn calls_in_the_database_outlive_their_primary() {
     let ram = databases(&mut many)[0].ram_bytes;
     let rows = postgres.query("SELECT count(*) FROM rehome_site1.record").expect("it is back");
     let leader = many.primary(0);
-    many.kill(leader);
+    many.kill_state(leader);
     let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
     stage.say(&format!(
         "{calls} calls left the RAM of 3 replicas for PostgreSQL ({rows} rows, {ram} bytes stay); \

@@ -158,7 +158,7 @@ fn a_follower_is_killed() {
     let (mut many, mut storm) = Storm::start(&stage, seconds());
     half_way();
     let follower = many.follower(0);
-    many.kill(follower);
+    many.kill_state(follower);
     storm.note_kill();
     storm.judge(&stage, &mut many, "a follower killed");
 }
@@ -169,7 +169,7 @@ fn a_primary_is_killed() {
     let (mut many, mut storm) = Storm::start_refreshed(&stage, sized(12, 40));
     until_refreshes();
     let primary = many.primary(0);
-    many.kill(primary);
+    many.kill_state(primary);
     storm.note_kill();
     storm.judge(&stage, &mut many, "a primary killed");
 }
@@ -242,8 +242,8 @@ fn an_etcd_that_is_away_loses_no_call() {
     storm.judge(&stage, &mut many, &format!("etcd killed, away for {away} s, started again"));
     // Views change again.
     let follower = many.follower(0);
-    many.kill(follower);
-    many.start_again(follower);
+    many.kill_state(follower);
+    many.start_state(follower);
     many.wait_whole(2);
 }
 
@@ -263,8 +263,8 @@ fn one_of_three_etcd_nodes_is_killed_and_nobody_notices() {
     assert!(!many.is_store_away(), "two of three nodes are a store");
     // The two others agree on views.
     let follower = many.follower(0);
-    many.kill(follower);
-    many.start_again(follower);
+    many.kill_state(follower);
+    many.start_state(follower);
     many.wait_whole(2);
 }
 
@@ -274,10 +274,10 @@ fn d10_a_replica_joins_under_load() {
     let (mut many, mut storm) = Storm::start(&stage, seconds() + 6);
     half_way();
     let follower = many.follower(0);
-    many.kill(follower);
+    many.kill_state(follower);
     storm.note_kill();
     let_pass(Duration::from_secs(1));
-    many.start_again(follower);
+    many.start_state(follower);
     many.wait_whole(2);
     let healed = many.primary(0);
     let healed = many.view(healed).expect("it answers").healed_after_ms;
@@ -315,6 +315,6 @@ fn two_partitions_become_four_under_load() {
     assert_eq!(slots, 1_024, "{:#?}", many.partitions());
     // What lingers after a BYE goes with its timers, at whichever partition it is by then.
     wait_for("the end of every call", Duration::from_secs(60), || {
-        (many.calls_active() == 0).then_some(())
+        (many.active() == 0).then_some(())
     });
 }

@@ -45,7 +45,7 @@ fn d07_one_of_two_engines_is_killed_with_a_thousand_calls_held() {
     let mut callee = Sipp::callee(&stage, "uas_change", callee_at, calls);
     let mut caller = Sipp::caller(&stage, "uac_hold_change", caller_at, many.edge, &load);
     wait_answered(&caller, calls, placing);
-    let held = many.calls_active();
+    let held = many.active();
     many.engines[0].kill();
     let killed = clock();
     let heard = caller.finish(placing + load.hold + SOON);
@@ -128,7 +128,7 @@ fn d09_all_replicas_of_one_partition_die() {
     });
     assert!(held[0] > 0 && held[0] + held[1] == calls, "calls are held as {held:?} of {calls}");
 
-    Many::replicas(0).for_each(|index| many.kill(index));
+    Many::replicas(0).for_each(|index| many.kill_state(index));
     let began = clock();
     for talk in &mut talks {
         let bye = talk.caller.request(&mut pair.caller, Method::Bye);
@@ -137,7 +137,7 @@ fn d09_all_replicas_of_one_partition_die() {
     let answers = answers(&mut pair, held[1]);
     let unharmed = clock() - began;
     assert_eq!(answers, BTreeMap::from([(200, held[1])]), "calls of the other partition");
-    Many::replicas(0).for_each(|index| many.start_again(index));
+    Many::replicas(0).for_each(|index| many.start_state(index));
     let restarted = clock();
     let answers = self::answers(&mut pair, held[0]);
     let ended = clock() - restarted;

@@ -150,7 +150,7 @@ fn killed_at(case: &mut Case, victim: usize, message: TurnMessage, role: &str) -
     case.many.states[victim].tap().stop_at(message);
     let (caller, _) = case.pair.caller.invite();
     case.work_until("the word", |many| many.states[victim].tap().is_stopped());
-    case.many.kill(victim);
+    case.many.kill_state(victim);
     let began = Instant::now();
     let there = case.heard(&Method::Invite);
     let took = began.elapsed();
@@ -164,7 +164,7 @@ fn killed_at(case: &mut Case, victim: usize, message: TurnMessage, role: &str) -
     let talk = case.answer(caller, &there);
     case.end(talk);
     case.many.states[victim].tap().pass_all();
-    case.many.start_again(victim);
+    case.many.start_state(victim);
     case.many.wait_whole(1);
     format!("{role} at {message:?} after {} ms", took.as_millis())
 }

@@ -91,9 +91,8 @@ impl Site {
     }
 
     fn statuses(&mut self) -> Vec<StatusReply> {
-        let up = self.many.states.iter_mut().filter(|state| state.is_up);
-        let nodes = up.map(|state| &mut state.node).chain(&mut self.many.engines);
-        nodes.filter_map(Node::try_status).collect()
+        let states = self.many.statuses().into_iter();
+        states.chain(self.many.engines.iter_mut().filter_map(Node::try_status)).collect()
     }
 
     /// Calls that are in the database now.
@@ -153,7 +152,7 @@ fn d40_a_wall_clock_that_is_set_anew_harms_no_call() {
     let fetched = site.many.counter("replica_fetched");
     let left =
         wait_for("calls in the database", SOON, || Some(site.spilled()).filter(|it| *it > 0));
-    site.many.kill(site.primary);
+    site.many.kill_state(site.primary);
     let heard = caller.finish(REFRESH_AFTER + Duration::from_secs(60));
     let reached = callee.finish(Duration::from_secs(10));
     let fetched_after = site.many.counter("replica_fetched");

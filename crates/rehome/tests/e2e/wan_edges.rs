@@ -79,7 +79,7 @@ fn d35_each_message_reaches_either_site_without_a_common_balancer() {
         pair.hang_up(talk, end).unwrap_or_else(|what| panic!("{number}: {what}"));
     }
     let alone = half_and_most(times);
-    let activated: u64 = sites.two.led().iter().map(|status| status.activated).sum();
+    let activated = sites.two.activated();
     stage.say(&format!(
         "no balancer in front of both sites, 40 ms between them; each message of a phone to the \
          site that the one before did not meet: {calls} calls with a re-INVITE, {begun:?} begun \

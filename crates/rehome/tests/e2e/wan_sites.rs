@@ -393,8 +393,8 @@ fn wake_all(ground: &mut Ground) {
     let order = admin_api::ActivateOrder { site: 1, force: false };
     wait_for("an order to be taken", SOON, || {
         let up = ground.sites.two.states.iter();
-        let mut asked = up.map(|(node, _)| {
-            node.admin().post::<admin_api::OrderReply>("/v1/backup/activate", &order)
+        let mut asked = up.map(|state| {
+            state.node.admin().post::<admin_api::OrderReply>("/v1/backup/activate", &order)
         });
         asked.any(|told| told.is_ok()).then_some(())
     });

@@ -159,8 +159,7 @@ fn set_up_originals(ground: &mut Ground) -> [Answering; 2] {
 
 /// What a living site owns is not taken over without force (D57, at the size of D32).
 fn refuse_while_home_lives(ground: &mut Ground) {
-    let gatekeeper = ground.sites.two.primary(0);
-    let admin = ground.sites.two.states[gatekeeper].0.admin();
+    let admin = ground.sites.two.gatekeeper();
     let order = ActivateOrder { site: 1, force: false };
     let told = admin.post::<OrderReply>("/v1/backup/activate", &order);
     assert!(told.is_err_and(|told| told.contains("409")), "site 1 lives");
@@ -168,7 +167,7 @@ fn refuse_while_home_lives(ground: &mut Ground) {
 
 /// Clones at a site, by the project's own loader.
 fn load(site: &ManySite, name: &str, calls: u64, due: Option<(u64, u64)>) {
-    let admin = site.states[0].0.admin().address;
+    let admin = site.states[0].node.admin().address;
     let states: Vec<String> = site.tiers.iter().map(SocketAddr::to_string).collect();
     let mut command = Command::new(netns::program());
     command
@@ -193,8 +192,7 @@ fn wait_dormant(ground: &mut Ground, calls: u64) {
 /// `rehome backup activate --site 1 --wait`, and the same order again while it runs and after it.
 /// Seconds until all were awake.
 fn order_and_wait(ground: &mut Ground, dormant: u64) -> f64 {
-    let gatekeeper = ground.sites.two.primary(0);
-    let admin = ground.sites.two.states[gatekeeper].0.admin();
+    let admin = ground.sites.two.gatekeeper();
     let mut command = Command::new(PROGRAM);
     command.args(["backup", "activate", "--site", "1", "--wait", "--admin"]);
     command.arg(format!("http://{}", admin.address));

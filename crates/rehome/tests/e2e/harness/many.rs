@@ -3,12 +3,11 @@
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::{Deref, DerefMut};
 use std::path::Path;
 use std::time::Duration;
 
-use admin_api::{
-    CallLine, CallStory, CallsReply, Partition, PartitionsReply, StatusReply, ViewStatus,
-};
+use admin_api::{CallLine, CallStory, CallsReply, Partition, PartitionsReply, ViewStatus};
 
 use super::config::{self, Door};
 use super::direct_site::wait_linked;
@@ -17,7 +16,8 @@ use super::process::Node;
 use super::servers::etcd::Etcd;
 use super::stage::Stage;
 use super::tap::Tap;
-use super::{try_wait_for, wait_for};
+use super::tier::{State, Tier};
+use super::try_wait_for;
 
 /// Members of a full view.
 const REPLICAS: u16 = 3;
@@ -66,24 +66,10 @@ impl Default for Shape {
     }
 }
 
-/// A state process.
-pub(crate) struct State {
-    pub(crate) node: Node,
-    pub(crate) is_up: bool,
-    tap: Option<Tap>,
-}
-
-impl State {
-    /// The tap in front of it.
-    pub(crate) fn tap(&self) -> &Tap {
-        self.tap.as_ref().expect("the site was asked for with taps")
-    }
-}
-
 /// The whole site.
 pub(crate) struct Many {
     pub(crate) etcds: Vec<Etcd>,
-    pub(crate) states: Vec<State>,
+    pub(crate) tier: Tier,
     pub(crate) engines: Vec<Node>,
     pub(crate) balancer: Node,
     /// Where SIP is sent.
@@ -111,7 +97,7 @@ impl Many {
         let (places, partitions) = (places.clone(), shape.partitions);
         let mut many = Self {
             etcds,
-            states: Vec::new(),
+            tier: Tier::default(),
             engines: Vec::new(),
             balancer,
             edge,
@@ -164,26 +150,6 @@ impl Many {
         state.node.try_status()?.view
     }
 
-    /// The state process that leads a partition.
-    pub(crate) fn primary(&mut self, partition: u16) -> usize {
-        wait_for("a primary", SOON, || {
-            (0..self.states.len()).find(|index| {
-                let view = self.view(*index);
-                view.is_some_and(|view| view.role == "primary" && view.partition == partition)
-            })
-        })
-    }
-
-    /// A state process that follows in a partition.
-    pub(crate) fn follower(&mut self, partition: u16) -> usize {
-        wait_for("a follower", SOON, || {
-            (0..self.states.len()).find(|index| {
-                let view = self.view(*index);
-                view.is_some_and(|view| view.role == "member" && view.partition == partition)
-            })
-        })
-    }
-
     /// The partitions as any state process knows them.
     pub(crate) fn partitions(&self) -> Vec<Partition> {
         let up = self.states.iter().filter(|state| state.is_up);
@@ -216,18 +182,6 @@ impl Many {
         });
     }
 
-    /// SIGKILL to a state process.
-    pub(crate) fn kill(&mut self, index: usize) {
-        self.states[index].node.kill();
-        self.states[index].is_up = false;
-    }
-
-    /// Starts a state process after a kill: it comes empty, under another id.
-    pub(crate) fn start_again(&mut self, index: usize) {
-        self.states[index].node.start_again();
-        self.states[index].is_up = true;
-    }
-
     /// The state processes of a partition, in order of their start.
     pub(crate) fn replicas(partition: u16) -> std::ops::Range<usize> {
         let first = usize::from(partition * REPLICAS);
@@ -245,11 +199,6 @@ impl Many {
         calls.unwrap_or_default().into_iter().filter_map(story).collect()
     }
 
-    /// Calls that the primaries hold.
-    pub(crate) fn calls_active(&mut self) -> u64 {
-        self.led().iter().map(|status| status.calls_active).sum()
-    }
-
     /// Locks that engines hold, as the primaries know them.
     pub(crate) fn locks(&mut self) -> u64 {
         self.led().iter().map(|status| status.locks).sum()
@@ -262,23 +211,7 @@ impl Many {
 
     /// Whether a state process misses its coordination store.
     pub(crate) fn is_store_away(&mut self) -> bool {
-        let up = self.states.iter_mut().filter(|state| state.is_up);
-        let mut views = up.filter_map(|state| state.node.try_status()?.view);
-        views.any(|view| view.store_away)
-    }
-
-    /// What the primaries say of themselves.
-    fn led(&mut self) -> Vec<StatusReply> {
-        let up = self.states.iter_mut().filter(|state| state.is_up);
-        let told = up.filter_map(|state| state.node.try_status());
-        told.filter(|s| s.view.as_ref().is_some_and(|view| view.role == "primary")).collect()
-    }
-
-    /// A counter, over all state processes that are up.
-    pub(crate) fn counter(&mut self, name: &str) -> u64 {
-        let up = self.states.iter_mut().filter(|state| state.is_up);
-        let status = up.filter_map(|state| state.node.try_status());
-        status.map(|status| status.counters.get(name).copied().unwrap_or_default()).sum()
+        self.statuses().into_iter().filter_map(|status| status.view).any(|view| view.store_away)
     }
 }
 
@@ -286,4 +219,19 @@ fn folder(stage: &Stage, name: &str) -> std::path::PathBuf {
     let folder: &Path = &stage.path(&format!("data-{name}"));
     std::fs::create_dir_all(folder).expect("the test's folder is writable");
     folder.to_path_buf()
+}
+
+/// A site offers all that its state tier does.
+impl Deref for Many {
+    type Target = Tier;
+
+    fn deref(&self) -> &Tier {
+        &self.tier
+    }
+}
+
+impl DerefMut for Many {
+    fn deref_mut(&mut self) -> &mut Tier {
+        &mut self.tier
+    }
 }

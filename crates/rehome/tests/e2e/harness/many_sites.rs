@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
 use admin_api::{CallLine, CallsReply, CrossingLag, StatusReply};
@@ -20,6 +21,7 @@ use super::servers::etcd::Etcd;
 use super::servers::nats::Nats;
 use super::servers::postgres::Postgres;
 use super::stage::Stage;
+use super::tier::{State, Tier};
 use super::wait_for;
 
 /// Partitions of a site.
@@ -84,8 +86,8 @@ pub(crate) struct ManySite {
     pub(crate) etcd: Etcd,
     pub(crate) nats: Nats,
     postgres: Option<Postgres>,
-    /// In order of partitions; with what is up.
-    pub(crate) states: Vec<(Node, bool)>,
+    /// Its processes are in the order of the partitions.
+    pub(crate) tier: Tier,
     pub(crate) engines: Vec<Node>,
     /// Where state processes take engines, and who speaks as one.
     pub(crate) tiers: Vec<SocketAddr>,
@@ -221,7 +223,7 @@ impl ManySite {
                 + &more
                 + &layout.sites(*listen, id, front, peers);
             let node = Node::start_on(site.host.as_ref(), stage, &name, &text, admin);
-            site.states.push((node, true));
+            site.states.push(State { node, is_up: true, tap: None });
             site.tiers.push(tier);
         }
         for (index, listen) in ours.engines.iter().enumerate() {
@@ -244,8 +246,8 @@ impl ManySite {
             let postgres = layout.spill.map(|_| Postgres::start(&folder));
             (Etcd::start(&folder), Nats::start(&folder), postgres)
         });
-        let (states, engines, tiers) = (Vec::new(), Vec::new(), Vec::new());
-        Self { id, host, etcd, nats, postgres, states, engines, tiers }
+        let (tier, engines, tiers) = (Tier::default(), Vec::new(), Vec::new());
+        Self { id, host, etcd, nats, postgres, tier, engines, tiers }
     }
 
     /// What the layout adds to each state process.
@@ -289,19 +291,6 @@ impl ManySite {
         !links.is_empty() && links.iter().all(|is_encrypted| *is_encrypted)
     }
 
-    /// What the state processes that are up say of themselves.
-    pub(crate) fn statuses(&mut self) -> Vec<StatusReply> {
-        let up = self.states.iter_mut().filter(|(_, is_up)| *is_up);
-        up.filter_map(|(node, _)| node.try_status()).collect()
-    }
-
-    /// What the primaries say of themselves.
-    pub(crate) fn led(&mut self) -> Vec<StatusReply> {
-        let mut told = self.statuses();
-        told.retain(|status| status.view.as_ref().is_some_and(|view| view.role == "primary"));
-        told
-    }
-
     /// Waits until the gate misses the other site.
     pub(crate) fn wait_silent(&mut self, other: u16) {
         wait_for("the silence of the other site", SOON, || {
@@ -314,18 +303,7 @@ impl ManySite {
     /// Where the process is asked that keeps the site's gate.
     pub(crate) fn gatekeeper(&mut self) -> Admin {
         let first = self.primary(0);
-        self.states[first].0.admin()
-    }
-
-    /// The state process that leads a partition.
-    pub(crate) fn primary(&mut self, partition: u16) -> usize {
-        wait_for("a primary", SOON, || {
-            self.states.iter_mut().position(|(node, is_up)| {
-                let status = if *is_up { node.try_status() } else { None };
-                let view = status.and_then(|status| status.view);
-                view.is_some_and(|view| view.role == "primary" && view.partition == partition)
-            })
-        })
+        self.states[first].node.admin()
     }
 
     /// Calls that sleep here for another site.
@@ -336,25 +314,6 @@ impl ManySite {
     /// Calls of other homes that woke here.
     pub(crate) fn activated(&mut self) -> u64 {
         self.led().iter().map(|status| status.activated).sum()
-    }
-
-    /// Calls that live here.
-    pub(crate) fn active(&mut self) -> u64 {
-        self.led().iter().map(|status| status.calls_active).sum()
-    }
-
-    /// SIGKILL to one state process.
-    pub(crate) fn kill_state(&mut self, index: usize) {
-        let (node, is_up) = &mut self.states[index];
-        node.kill();
-        *is_up = false;
-    }
-
-    /// Starts a state process after a kill: it comes empty.
-    pub(crate) fn start_state(&mut self, index: usize) {
-        let (node, is_up) = &mut self.states[index];
-        node.start_again();
-        *is_up = true;
     }
 
     /// The state processes of a partition.
@@ -392,14 +351,8 @@ impl ManySite {
     /// CPU time of its state processes and engines so far, in nanoseconds.
     #[allow(dead_code, reason = "`bench crossing` reads it")]
     pub(crate) fn cpu_ns(&self) -> u64 {
-        let states = self.states.iter().map(|(node, _)| node);
+        let states = self.states.iter().map(|state| &state.node);
         states.chain(&self.engines).map(Node::cpu_ns).sum()
-    }
-
-    /// A counter, over all state processes that are up.
-    pub(crate) fn counter(&mut self, name: &str) -> u64 {
-        let told = self.statuses();
-        told.iter().filter_map(|status| status.counters.get(name)).sum()
     }
 
     /// How long states took to cross to site `to`, of all partitions.
@@ -435,7 +388,7 @@ impl ManySite {
         let mut calls = Vec::new();
         for partition in 0..PARTITIONS {
             let primary = self.primary(partition);
-            let admin = self.states[primary].0.admin();
+            let admin = self.states[primary].node.admin();
             let mut path = format!("/v1/calls?{wanted}limit=1000");
             loop {
                 let page = admin.get::<CallsReply>(&path).expect("a primary lists its calls");
@@ -465,7 +418,7 @@ impl ManySite {
             (std::mem::replace(&mut before, puts) == puts).then_some(())
         });
         let marked = self.marked();
-        self.states.iter().filter(|(_, is_up)| *is_up).for_each(|(node, _)| node.signal("-STOP"));
+        self.states.iter().filter(|it| it.is_up).for_each(|it| it.node.signal("-STOP"));
         self.nats.pause();
         self.etcd.pause();
         self.kill();
@@ -474,9 +427,9 @@ impl ManySite {
 
     /// SIGKILL to every process of the site, its servers too.
     pub(crate) fn kill(&mut self) {
-        for (node, is_up) in self.states.iter_mut().filter(|(_, is_up)| *is_up) {
-            node.kill();
-            *is_up = false;
+        for state in self.states.iter_mut().filter(|state| state.is_up) {
+            state.node.kill();
+            state.is_up = false;
         }
         self.engines.iter_mut().for_each(Node::kill);
         self.nats.kill();
@@ -498,10 +451,22 @@ impl ManySite {
             etcd.start_again();
             nats.start_again();
         });
-        for (node, is_up) in &mut self.states {
-            node.start_again();
-            *is_up = true;
-        }
+        (0..self.states.len()).for_each(|index| self.start_state(index));
         self.engines.iter_mut().for_each(Node::start_again);
+    }
+}
+
+/// A site offers all that its state tier does.
+impl Deref for ManySite {
+    type Target = Tier;
+
+    fn deref(&self) -> &Tier {
+        &self.tier
+    }
+}
+
+impl DerefMut for ManySite {
+    fn deref_mut(&mut self) -> &mut Tier {
+        &mut self.tier
     }
 }

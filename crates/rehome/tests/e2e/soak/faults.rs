@@ -107,16 +107,16 @@ pub(super) fn strike(ground: &mut Ground, fault: Fault, outage: Duration) -> Str
         Kind::EnginePaused => pause(&site.engines[fault.which], outage),
         Kind::PrimaryKilled => {
             let primary = site.primary(partition);
-            restart(&mut site.states[primary].0, outage);
+            restart(&mut site.states[primary].node, outage);
         }
         Kind::PrimaryPaused => {
             let primary = site.primary(partition);
-            pause(&site.states[primary].0, outage);
+            pause(&site.states[primary].node, outage);
         }
         Kind::FollowerKilled => {
             let primary = site.primary(partition);
             let follower = ManySite::replicas(partition).find(|index| *index != primary);
-            restart(&mut site.states[follower.expect("two replicas")].0, outage);
+            restart(&mut site.states[follower.expect("two replicas")].node, outage);
         }
         Kind::EtcdPaused => {
             site.etcd.pause();

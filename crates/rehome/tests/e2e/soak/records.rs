@@ -9,6 +9,7 @@ use super::callee::Callee;
 use super::faults::Struck;
 use super::plan::Plan;
 use crate::harness::many_sites::ManySites;
+use crate::harness::tier::State;
 use crate::harness::{let_pass, try_wait_for};
 
 /// The copy of a call whose end was lost with its site talks until its session is refreshed, which
@@ -79,7 +80,7 @@ impl Records {
         try_wait_for(patience, || {
             let_pass(PAUSE);
             let states = sites.one.states.iter_mut().chain(&mut sites.two.states);
-            let of_state = states.filter_map(|(node, _)| {
+            let of_state = states.filter_map(|State { node, .. }| {
                 let what = node.try_status().map_or(Some("no answer".into()), |it| leftovers(&it));
                 Some(format!("{} at the end: {}", node.identity()?.0, what?))
             });

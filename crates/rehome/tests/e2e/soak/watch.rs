@@ -124,7 +124,7 @@ impl Memory {
 fn processes(sites: &ManySites) -> Vec<(&'static str, &Node)> {
     let mut nodes = vec![("balancer", &sites.balancer)];
     for site in [&sites.one, &sites.two] {
-        nodes.extend(site.states.iter().map(|(node, _)| ("state", node)));
+        nodes.extend(site.states.iter().map(|state| ("state", &state.node)));
         nodes.extend(site.engines.iter().map(|node| ("engine", node)));
     }
     nodes
