@@ -6,7 +6,7 @@ use std::time::Duration;
 use admin_api::{ActivateOrder, OrderReply};
 use sip_message::Method;
 
-use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::sized;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{Addresses, TwoSites};
@@ -26,8 +26,8 @@ fn crossed(stage: &Stage, activation: &str, calls: usize) -> Crossed {
     let two = || at.start_site(stage, 2, &at.sites(2, activation));
     let mut sites = TwoSites::start_with(stage, &at, two);
     sites.wait_ready();
-    let mut pair = Pair::new(stage, at.callee, sites.edge, Duration::from_millis(500));
-    let talks = (0..calls).map(|_| pair.call().expect("the call is answered")).collect();
+    let mut pair = Pair::new(stage, at.callee, sites.edge, T1);
+    let talks = pair.calls(calls);
     sites.wait_crossed(calls as u64);
     Crossed { sites, pair, talks }
 }
@@ -53,8 +53,7 @@ impl Crossed {
     /// Each caller says something, is told that it cannot be done now, and wakes nothing.
     fn nothing_wakes(&mut self) {
         for talk in &mut self.talks {
-            let update = talk.caller.request(&mut self.pair.caller, Method::Update);
-            self.pair.caller.ask(&update);
+            self.pair.caller.ask_in(&mut talk.caller, Method::Update);
             let answer = self.pair.response(End::Caller, &Method::Update, &[503]);
             answer.expect("the phone is told");
         }

@@ -9,7 +9,7 @@ use sip_message::{HeaderName, Method};
 use user_agent::Dialog;
 
 use crate::harness::config::{self, Door};
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::stage::Stage;
 use crate::harness::{example, sized, wait_for};
@@ -42,9 +42,7 @@ fn tell<const N: usize>(sites: [&Node; N], key: &str, once: &str, body: &str) ->
 
 /// Calls a user through the second site; his registered phone rings.
 fn ring_bob(pair: &mut Pair) {
-    let mut dialog = Dialog::outgoing(&mut pair.caller, "sip:alice@else.test", BOB);
-    let invite = dialog.request(&mut pair.caller, Method::Invite);
-    pair.caller.ask(&invite);
+    let dialog = pair.caller.dial("sip:alice@else.test", BOB);
     let there = pair.request(End::Callee, &Method::Invite).expect("a phone rings");
     assert!(there.uri.to_string().starts_with("sip:desk@"), "{}", there.uri);
     let mut talk = pair.answer(dialog, &there).expect("they talk");
@@ -73,8 +71,7 @@ fn events_and_registrations_are_the_same_at_both_sites() {
         });
     }
     let [mut one, mut two] = sites;
-    let [mut at_one, mut at_two] =
-        [0, 1].map(|at| Pair::new(&stage, phones[at], sips[at], Duration::from_millis(500)));
+    let [mut at_one, mut at_two] = [0, 1].map(|at| Pair::new(&stage, phones[at], sips[at], T1));
 
     let mut dialog = Dialog::outgoing(&mut at_one.caller, BOB, BOB);
     let mut register = dialog.request(&mut at_one.caller, Method::Register);
@@ -92,7 +89,7 @@ fn events_and_registrations_are_the_same_at_both_sites() {
         at_one.callee.respond(&invite, 486);
         at_one.request(End::Callee, &Method::Ack).unwrap();
     }
-    let rang_again = at_one.callee.take(|heard| heard.request(&Method::Invite).is_some());
+    let rang_again = at_one.callee.take_request(&Method::Invite);
     assert!(rang_again.is_none(), "each order rang once");
 
     let [before] = tell([&one], "kept", "1", r#"{"hang_up": true}"#);

@@ -12,7 +12,7 @@ use sip_message::Method;
 
 use crate::harness::config::{self, Door};
 use crate::harness::direct_site::wait_linked;
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::process::Node;
 use crate::harness::program::{ask, assert_has, rehome};
 use crate::harness::stage::Stage;
@@ -20,7 +20,6 @@ use crate::harness::two_sites::{Addresses, TwoSites};
 use crate::harness::{example, program, wait_for};
 
 const PATIENCE: Duration = Duration::from_secs(30);
-const T1: Duration = Duration::from_millis(500);
 const HANG_UP: &str = r#"{"hang_up": true}"#;
 
 #[test]
@@ -77,7 +76,7 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
     let again = told(admin, "click/order-1", "Idempotency-Key: 1\r\n", &click(&pair));
     assert_eq!(again, ToldReply { call: call.clone(), repeated: true });
     pair.turn();
-    assert!(pair.callee.take(|heard| heard.request(&Method::Bye).is_some()).is_none());
+    assert!(pair.callee.take_request(&Method::Bye).is_none());
     assert_eq!(told(admin, "click/order-1", "Idempotency-Key: 2\r\n", HANG_UP).call, call);
     both_hear_bye(&mut pair);
     assert_eq!(application(&mended, "consent").calls, 0);

@@ -8,13 +8,12 @@ use user_agent::Dialog;
 
 use crate::harness::agent::Agent;
 use crate::harness::many::{Many, Shape};
-use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::{older, wait_for};
 
-const T1: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(60);
 const AT_ONCE: &str = "403 Too Many Calls At Once";
 const OFFICE: &str = r#"
@@ -40,8 +39,8 @@ fn send(pair: &mut Pair, invite: &Request) -> Result<Request, Box<Response>> {
     pair.caller.ask(invite);
     wait_for("a call or a refusal", PATIENCE, || {
         pair.turn();
-        if let Some(heard) = pair.callee.take(|it| it.request(&Method::Invite).is_some()) {
-            return heard.request(&Method::Invite).cloned().map(Ok);
+        if let Some(there) = pair.callee.take_request(&Method::Invite) {
+            return Some(Ok(there));
         }
         let heard = pair.caller.take(|it| it.response(&Method::Invite).is_some())?;
         let response = heard.response(&Method::Invite)?;

@@ -6,7 +6,7 @@ use sip_message::Method;
 
 use crate::harness::bulk::{self, Wake};
 use crate::harness::many_sites::ManySites;
-use crate::harness::pair::{End, Pair, Talk, first_line};
+use crate::harness::pair::{End, Pair, T1, Talk, first_line};
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::{sized, wait_for, within_ms};
@@ -64,9 +64,9 @@ fn d31_one_request_reaches_two_engines_at_once() {
     let stage = Stage::new("two_engines_at_once");
     let callee_at = stage.address();
     let mut sites = ManySites::start(&stage, callee_at);
-    let mut pair = Pair::new(&stage, callee_at, sites.edge, Duration::from_millis(500));
+    let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
     let half = sized(20_usize, 200);
-    let mut talks: Vec<Talk> = (0..2 * half).map(|_| set_up(&mut pair)).collect();
+    let mut talks = pair.calls(2 * half);
     sites.wait_crossed(talks.len() as u64);
     sites.lose_site_1();
 
@@ -83,8 +83,7 @@ fn d31_one_request_reaches_two_engines_at_once() {
     let waited = waited + ask_two_engines(&mut pair, &mut sites, changing, &Method::Invite);
     answer_all(&mut pair, half, &Method::Invite);
     for talk in changing.iter_mut() {
-        let ack = talk.caller.request(&mut pair.caller, Method::Ack);
-        pair.caller.ask(&ack);
+        pair.caller.ask_in(&mut talk.caller, Method::Ack);
         pair.request(End::Callee, &Method::Ack).expect("the change is acknowledged");
     }
     for talk in changing.iter_mut() {
@@ -101,12 +100,6 @@ fn d31_one_request_reaches_two_engines_at_once() {
     assert!(too_many.is_empty(), "the callee was asked twice: {too_many:?}");
 }
 
-fn set_up(pair: &mut Pair) -> Talk {
-    let (dialog, _) = pair.caller.invite();
-    let invite = pair.request(End::Callee, &Method::Invite).expect("a new call");
-    pair.answer(dialog, &invite).expect("the call is set up")
-}
-
 /// Sends a request of each call to both engines of site 2 while nobody there grants a lock. Returns
 /// the turns that waited.
 fn ask_two_engines(
@@ -120,8 +113,7 @@ fn ask_two_engines(
     // The balancer gives the second of two datagrams to the engine that has not had the first.
     pair.caller.set_doubled(true);
     for talk in talks.iter_mut() {
-        let request = talk.caller.request(&mut pair.caller, method.clone());
-        pair.caller.ask(&request);
+        pair.caller.ask_in(&mut talk.caller, method.clone());
     }
     pair.caller.set_doubled(false);
     let open = wait_for("both engines to ask for every lock", SOON, || {

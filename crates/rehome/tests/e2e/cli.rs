@@ -11,7 +11,7 @@ use admin_api::{
 
 use crate::harness::admin::Admin;
 use crate::harness::config::SECRET;
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::{Ran, ask, assert_has, rehome, rehome_at};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
@@ -126,13 +126,8 @@ fn commands_against_live_processes() {
     let callee_at = stage.address();
     let mut sites = TwoSites::start(&stage, callee_at);
     let (one, two) = (sites.one.admin(), sites.two.admin());
-    let mut pair = Pair::new(&stage, callee_at, sites.edge, Duration::from_millis(500));
-    let mut talks = Vec::new();
-    for _ in 0..4 {
-        let (dialog, _) = pair.caller.invite();
-        let there = pair.request(End::Callee, &Method::Invite).expect("the INVITE arrives");
-        talks.push(pair.answer(dialog, &there).expect("the call is answered"));
-    }
+    let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
+    let mut talks = pair.calls(4);
     sites.wait_crossed(4);
     four_have_crossed(&one, &two);
 
@@ -174,8 +169,7 @@ fn commands_against_live_processes() {
         status.activated == 3 && status.calls_dormant.values().sum::<u64>() == 0
     });
     for talk in &mut talks {
-        let bye = talk.caller.request(&mut pair.caller, Method::Bye);
-        pair.caller.ask(&bye);
+        pair.caller.ask_in(&mut talk.caller, Method::Bye);
     }
     let mut answers = Vec::new();
     for _ in &talks {
@@ -193,10 +187,8 @@ fn a_backup_can_be_deleted() {
     let callee_at = stage.address();
     let mut sites = TwoSites::start(&stage, callee_at);
     let two = sites.two.admin();
-    let mut pair = Pair::new(&stage, callee_at, sites.edge, Duration::from_millis(500));
-    let (dialog, _) = pair.caller.invite();
-    let there = pair.request(End::Callee, &Method::Invite).expect("the INVITE arrives");
-    pair.answer(dialog, &there).expect("the call is answered");
+    let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
+    pair.call().expect("the call is answered");
     sites.wait_crossed(1);
     sites.one.kill();
     sites.two.wait_until("hears nothing of site 1", Duration::from_secs(10), |status| {

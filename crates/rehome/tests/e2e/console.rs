@@ -12,7 +12,7 @@ use user_agent::Dialog;
 
 use crate::harness::config;
 use crate::harness::judged::{DEAD_AFTER, HEALTHY_AFTER};
-use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::Addresses;
@@ -56,8 +56,7 @@ fn ring(pair: &mut Pair) -> (Dialog, Request) {
     let mut dialog = Dialog::outgoing(&mut pair.caller, &from, &to);
     let from = Bytes::from(format!("\"<img src=x>\" <{from}>"));
     dialog.local = NameAddr::parse(&from).expect("it is an address").with_tag(&pair.caller.tag());
-    let invite = dialog.request(&mut pair.caller, Method::Invite);
-    pair.caller.ask(&invite);
+    pair.caller.ask_in(&mut dialog, Method::Invite);
     let there = pair.request(End::Callee, &Method::Invite).expect("the callee is called");
     pair.callee.respond(&there, 180);
     (dialog, there)
@@ -131,7 +130,7 @@ fn the_changed_trunk_is_kept(stage: &Stage, one: &mut Node) {
 fn the_whole_disaster_is_handled_in_the_console() {
     let stage = Stage::new("console");
     let edge = stage.address();
-    let mut pair = Pair::new(&stage, stage.address(), edge, std::time::Duration::from_millis(500));
+    let mut pair = Pair::new(&stage, stage.address(), edge, T1);
     let [mut balancer, mut one, two] = start(&stage, edge, &pair);
     let front = format!("http://{}", balancer.admin().address);
     let client = Client::new(&front, Some(TOKEN.into())).expect("it is an address");

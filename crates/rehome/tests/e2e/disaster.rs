@@ -170,29 +170,24 @@ impl Calls {
     fn place(&mut self, credits_s: impl IntoIterator<Item = u64>) {
         let open = |all: &[Call]| all.iter().filter(|call| !call.is_acknowledged).count();
         for seconds in credits_s {
-            let number = self.all.len();
-            let from = format!("sip:{seconds}@{}", self.caller.local);
-            let to = format!("sip:{number}@{}", self.edge);
-            let mut dialog = Dialog::outgoing(&mut self.caller, &from, &to);
-            let invite = dialog.request(&mut self.caller, Method::Invite);
-            self.numbers.insert(invite.headers.call_id().expect("it has one").clone(), number);
-            self.caller.ask(&invite);
-            let (credit, bye_at) = (Duration::from_secs(seconds), [None; 2]);
-            self.all.push(Call {
-                dialog,
-                credit,
-                answered_at: None,
-                is_acknowledged: false,
-                bye_at,
-            });
+            self.dial_from(&seconds.to_string(), seconds);
             self.talk_until("room for another call", |all| open(all) < 20);
         }
         self.talk_until("all calls set up", |all| open(all) == 0);
     }
 
+    /// Begins the next call. Its account has `credit_s` seconds.
+    fn dial_from(&mut self, account: &str, credit_s: u64) {
+        let number = self.all.len();
+        let from = format!("sip:{account}@{}", self.caller.local);
+        let dialog = self.caller.dial(&from, &format!("sip:{number}@{}", self.edge));
+        self.numbers.insert(dialog.call_id.clone(), number);
+        let (credit, bye_at) = (Duration::from_secs(credit_s), [None; 2]);
+        self.all.push(Call { dialog, credit, answered_at: None, is_acknowledged: false, bye_at });
+    }
+
     fn hang_up(&mut self, number: usize) {
-        let bye = self.all[number].dialog.request(&mut self.caller, Method::Bye);
-        self.caller.ask(&bye);
+        self.caller.ask_in(&mut self.all[number].dialog, Method::Bye);
         self.talk_until("the end of a call", |all| all[number].is_over());
     }
 
@@ -253,8 +248,7 @@ impl Calls {
             {
                 assert!(answer.status.is_success(), "a call was refused: {answer:?}");
                 call.dialog.confirm(answer);
-                let ack = call.dialog.acknowledge(&mut self.caller, answer);
-                self.caller.ask(&ack);
+                self.caller.acknowledge(&mut call.dialog, answer);
             } else if let Some(bye) = heard.request(&Method::Bye) {
                 call.bye_at[0].get_or_insert(heard.at);
                 self.caller.respond(bye, 200);

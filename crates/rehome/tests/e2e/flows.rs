@@ -101,13 +101,10 @@ fn a_standstill_causes_no_second_call_and_no_take_over() -> Result<(), String> {
     sites.wait_crossed(1);
     sites.one.signal("-STOP");
     let (second, _) = pair.caller.invite();
-    let bye = talk.caller.request(&mut pair.caller, Bye);
-    pair.caller.ask(&bye);
+    pair.caller.ask_in(&mut talk.caller, Bye);
     pair.let_work(STANDSTILL);
     sites.one.signal("-CONT");
-    let bye = pair.request(Callee, &Bye)?;
-    pair.callee.respond(&bye, 200);
-    pair.response(Caller, &Bye, &[200])?;
+    pair.finish_hang_up(Caller)?;
     let there = pair.request(Callee, &Invite)?;
     let mut talk = pair.answer(second, &there)?;
     pair.hang_up(&mut talk, Callee)?;
@@ -137,8 +134,7 @@ fn a_phone_with_two_flows_survives_an_edge_and_one_with_none_is_waited_for() -> 
     pair.hang_up(&mut second, Callee)?;
 
     pair.callee.stream().socket.shutdown(std::net::Shutdown::Both).expect("it is open");
-    let bye = talk.caller.request(&mut pair.caller, Bye);
-    pair.caller.ask(&bye);
+    pair.caller.ask_in(&mut talk.caller, Bye);
     pair.response(Caller, &Bye, &[200])?;
     office.connect(0, 1);
     let began = Instant::now();

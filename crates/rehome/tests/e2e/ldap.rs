@@ -5,11 +5,10 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use sip_message::Method;
-use user_agent::Dialog;
 
 use crate::harness::certificates::Authority;
 use crate::harness::config::{self, Door};
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{Pair, T1};
 use crate::harness::process::Node;
 use crate::harness::servers::slapd::{LIMITED, PASSWORD, READER, Slapd};
 use crate::harness::stage::Stage;
@@ -120,13 +119,11 @@ fn users_of_slapd_log_in_and_go_on_while_it_is_away() {
 /// The final status of a call, which the callee answers with 486 if it comes there.
 fn call(pair: &mut Pair, from: &str, to: &str) -> u16 {
     let [from, to] = [from, to].map(|user| format!("sip:{user}@example.com"));
-    let mut dialog = Dialog::outgoing(&mut pair.caller, &from, &to);
-    let invite = dialog.request(&mut pair.caller, Method::Invite);
-    pair.caller.ask(&invite);
+    pair.caller.dial(&from, &to);
     wait_for("a final response", PATIENCE, || {
         pair.turn();
-        if let Some(heard) = pair.callee.take(|it| it.request(&Method::Invite).is_some()) {
-            pair.end(End::Callee).respond(heard.request(&Method::Invite)?, 486);
+        if let Some(there) = pair.callee.take_request(&Method::Invite) {
+            pair.callee.respond(&there, 486);
         }
         let heard = pair.caller.take(|it| it.response(&Method::Invite).is_some())?;
         Some(heard.response(&Method::Invite)?.status.code()).filter(|code| *code >= 200)
@@ -161,7 +158,7 @@ fn h41_an_application_asks_slapd_and_a_soap_service_and_values_stay_values() {
         assert!(is_good && said.contains("lets us log in"), "{said}");
         let mut node = Node::start(&stage, path, &text, admin);
         node.wait_serving();
-        let mut pair = Pair::new(&stage, callee, sip, Duration::from_millis(500));
+        let mut pair = Pair::new(&stage, callee, sip, T1);
 
         assert_eq!(call(&mut pair, "a%3C%26b", "+49301234"), 486);
         assert!(crm.count(&format!("asked: [a<&b] [{name}]")) > round);

@@ -11,12 +11,11 @@ use bytes::Bytes;
 use sip_message::{Method, Request};
 
 use crate::harness::config::{self, Door};
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::servers::dns::DnsServer;
 use crate::harness::stage::Stage;
 
-const T1: Duration = Duration::from_millis(500);
 const CALLS: usize = 100;
 /// Between two calls.
 const APART: Duration = Duration::from_millis(10);

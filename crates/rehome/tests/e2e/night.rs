@@ -57,12 +57,7 @@ fn press_hold(pair: &mut Pair, talk: &mut Talk, since: Instant) -> Duration {
     pair.caller.ask(&hold);
     let there = pair.request(End::Callee, &Method::Invite).expect("the call lives");
     assert!(String::from_utf8_lossy(&there.body).contains("a=sendonly"));
-    pair.callee.respond(&there, 200);
-    let answer = pair.response(End::Caller, &Method::Invite, &[200]).expect("it is on hold");
-    let ack = talk.caller.request(&mut pair.caller, Method::Ack);
-    pair.caller.ask(&ack);
-    pair.request(End::Callee, &Method::Ack).expect("the callee hears the ACK");
-    answer.at - since
+    pair.agree(talk, End::Caller, &there).expect("it is on hold").at - since
 }
 
 /// Site 1 gets `signal`, and nobody does anything. Afterwards its calls are brought home.
@@ -118,7 +113,7 @@ fn the_shipped_sites_lose_no_call_with_nobody_at_the_keyboard_or_by_the_page() {
     pair.caller.invite();
     pair.response(End::Caller, &Method::Invite, &[403]).expect("it is no open relay");
     pair.caller = agent("caller", "127.0.7.1:5090");
-    let mut talks: Vec<Talk> = (0..CALLS).map(|_| pair.call().expect("it is answered")).collect();
+    let mut talks = pair.calls(CALLS);
 
     // A process that is killed closes its connections; a machine that vanishes does not.
     let [killed, vanished] =

@@ -59,8 +59,7 @@ fn no_message_meets_the_engine_of_the_one_before() {
 fn one_call(pair: &mut Pair, number: u32) -> Result<(), String> {
     let (dialog, invite) = pair.caller.invite();
     let there = pair.request(End::Callee, &Method::Invite)?;
-    pair.callee.respond(&there, 180);
-    pair.response(End::Caller, &Method::Invite, &[180])?;
+    pair.ring(&there)?;
     if number % CANCELLED == CANCELLED - 1 {
         pair.caller.cancel(&invite);
         let cancel = pair.request(End::Callee, &Method::Cancel)?;

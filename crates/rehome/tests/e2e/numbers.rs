@@ -15,14 +15,13 @@ use crate::harness::admin::Admin;
 use crate::harness::config::{self, Door};
 use crate::harness::judged::Judged;
 use crate::harness::kamailio::Kamailio;
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::{ask, assert_has, rehome_at};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{TwoSites, whole_site};
 use crate::harness::{program, wait_for};
 use crate::registrar::{self, phone::Phone};
 
-const T1: Duration = Duration::from_millis(500);
 const SOON: Duration = Duration::from_secs(20);
 const ALERTS: &str = include_str!("../../../../deploy/monitoring/alerts.yml");
 const MANUAL: &str = include_str!("../../../../docs/operating/metrics.md");
@@ -30,12 +29,9 @@ const MANUAL: &str = include_str!("../../../../docs/operating/metrics.md");
 /// A call to `number` that rings.
 fn ring(pair: &mut Pair, number: &str) -> (Dialog, Request) {
     let (from, to) = ("sip:+4930123@here.test", format!("sip:{number}@there.test"));
-    let mut dialog = Dialog::outgoing(&mut pair.caller, from, &to);
-    let invite = dialog.request(&mut pair.caller, Method::Invite);
-    pair.caller.ask(&invite);
+    let dialog = pair.caller.dial(from, &to);
     let there = pair.request(End::Callee, &Method::Invite).expect("it is called");
-    pair.callee.respond(&there, 180);
-    pair.response(End::Caller, &Method::Invite, &[180]).expect("it rings");
+    pair.ring(&there).expect("it rings");
     (dialog, there)
 }
 

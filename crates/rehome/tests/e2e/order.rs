@@ -14,14 +14,13 @@ use user_agent::Dialog;
 use crate::engine_killed::start;
 use crate::harness::agent::Heard;
 use crate::harness::direct_site::DirectSite;
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::sized;
 use crate::harness::stage::Stage;
 
 /// Calls at once: the engines are busy all the time, and their balancer hears them in time.
 const AT_ONCE: usize = 32;
-const T1: Duration = Duration::from_millis(500);
 /// Nothing ends a run that stands still but this.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -190,8 +189,7 @@ impl Bursts {
                 self.faults.digits_refused += refused;
                 call.digits_left -= 1;
                 if call.digits_left == 0 {
-                    let bye = call.dialog.request(phone, Method::Bye);
-                    phone.ask(&bye);
+                    phone.ask_in(&mut call.dialog, Method::Bye);
                 }
             }
             _ => {

@@ -7,7 +7,7 @@ use sip_message::{Method, Request, Response};
 use user_agent::Dialog;
 
 use crate::harness::config::{self, Door};
-use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 use crate::harness::wait_for;
@@ -99,7 +99,7 @@ fn so_does_one_of_an_engine_on_its_own_thread_behind_a_balancer() {
 
 fn overload(stage: &Stage, mut node: Node, sip: SocketAddr, callee: SocketAddr) {
     node.wait_serving();
-    let pair = &mut Pair::new(stage, callee, sip, Duration::from_millis(500));
+    let pair = &mut Pair::new(stage, callee, sip, T1);
     let flooder = UdpSocket::bind(stage.address()).expect("the port is free");
 
     // If the test has to wait for the processor, the server keeps up, and it is tried again.
@@ -107,17 +107,14 @@ fn overload(stage: &Stage, mut node: Node, sip: SocketAddr, callee: SocketAddr) 
         let mut held = talk(pair, &format!("held{round}"));
         flood(&flooder, sip);
         let (_, before) = dial(pair, &format!("before{round}"));
-        let bye = held.caller.request(&mut pair.caller, Method::Bye);
-        pair.caller.ask(&bye);
+        pair.caller.ask_in(&mut held.caller, Method::Bye);
         let (emergency, to_112) = dial(pair, "112");
         let (_, after) = dial(pair, &format!("after{round}"));
 
         let outcomes = [&before, &after].map(|invite| outcome(pair, invite));
         let there = outcome(pair, &to_112).expect("an emergency call is taken");
         pair.answer(emergency, &there).expect("it is set up");
-        let there = pair.request(End::Callee, &Method::Bye).expect("the BYE is passed on");
-        pair.callee.respond(&there, 200);
-        pair.response(End::Caller, &Method::Bye, &[200]).expect("the BYE is answered");
+        pair.finish_hang_up(End::Caller).expect("the BYE is passed on and answered");
         let [Err(before), Err(after)] = outcomes else { return None };
         Some([before, after])
     });

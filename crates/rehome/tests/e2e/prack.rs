@@ -7,13 +7,12 @@ use sip_message::{HeaderName, Method, Request, StatusCode};
 use user_agent::UserAgent;
 
 use crate::harness::agent::Heard;
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::harness::{config, sized};
 
-const T1: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(30);
 
 #[test]

@@ -23,19 +23,12 @@ use crate::harness::stage::Stage;
 const T1: Duration = Duration::from_millis(500);
 const OTHERS: usize = 50;
 
-fn talk(pair: &mut Pair) -> Talk {
-    let (caller, _) = pair.caller.invite();
-    let there = pair.request(End::Callee, &Method::Invite).unwrap_or_else(|what| panic!("{what}"));
-    pair.answer(caller, &there).unwrap_or_else(|what| panic!("{what}"))
-}
-
 /// An INFO of the caller's over which the application panics, answered 500.
 fn panics(pair: &mut Pair, talk: &mut Talk) {
     let mut info = talk.caller.request(&mut pair.caller, Method::Info);
     info.headers.push(HeaderName::parse(b"X-Panic"), "now");
     pair.caller.ask(&info);
-    let refused = pair.response(End::Caller, &Method::Info, &[500]);
-    refused.unwrap_or_else(|what| panic!("{what}"));
+    pair.response(End::Caller, &Method::Info, &[500]).expect("the response arrives");
 }
 
 #[test]
@@ -44,8 +37,8 @@ fn d53_a_poison_call_is_ended_and_kept_while_fifty_others_go_on() {
     let callee_at = stage.address();
     let mut site = DirectSite::start_with(&stage, callee_at, T1, PANIC_ON);
     let mut pair = Pair::new(&stage, callee_at, site.front.address(), T1);
-    let mut others: Vec<Talk> = (0..OTHERS).map(|_| talk(&mut pair)).collect();
-    let mut poison = talk(&mut pair);
+    let mut others = pair.calls(OTHERS);
+    let mut poison = pair.call().expect("the call is answered");
     let turns = |site: &mut DirectSite| {
         site.engines.each_mut().map(|engine| {
             let status = engine.try_status().and_then(|status| status.engine);
@@ -60,15 +53,13 @@ fn d53_a_poison_call_is_ended_and_kept_while_fifty_others_go_on() {
     panics(&mut pair, &mut poison);
     assert_eq!(turns(&mut site), [1, 1], "each engine has met it once");
     for end in [End::Caller, End::Callee] {
-        let bye = pair.request(end, &Method::Bye).unwrap_or_else(|what| panic!("{what}"));
+        let bye = pair.request(end, &Method::Bye).expect("the request arrives");
         pair.end(end).respond(&bye, 200);
     }
 
     // It is worked no more.
-    let info = poison.caller.request(&mut pair.caller, Method::Info);
-    pair.caller.ask(&info);
-    let late = pair.response(End::Caller, &Method::Info, &[481]);
-    late.unwrap_or_else(|what| panic!("{what}"));
+    pair.caller.ask_in(&mut poison.caller, Method::Info);
+    pair.response(End::Caller, &Method::Info, &[481]).expect("the response arrives");
     assert_eq!(turns(&mut site), [1, 1]);
 
     let admin = site.state.admin();
@@ -91,7 +82,7 @@ fn d53_a_poison_call_is_ended_and_kept_while_fifty_others_go_on() {
         site.front.only(number % 2);
         let from = if number % 3 == 0 { End::Callee } else { End::Caller };
         if number % 5 == 0 {
-            pair.re_invite(other, from).unwrap_or_else(|what| panic!("{what}"));
+            pair.re_invite(other, from).expect("the call is changed");
         }
         pair.hang_up(other, from).unwrap_or_else(|what| panic!("call {number}: {what}"));
     }
@@ -110,13 +101,12 @@ fn d53_an_invite_that_panics_gets_500_from_every_engine_and_leaves_nothing() {
         let mut invite = dialog.request(&mut pair.caller, Method::Invite);
         invite.headers.push(HeaderName::parse(b"X-Panic"), "now");
         pair.caller.ask(&invite);
-        let refused = pair.response(End::Caller, &Method::Invite, &[500]);
-        refused.unwrap_or_else(|what| panic!("{what}"));
+        pair.response(End::Caller, &Method::Invite, &[500]).expect("the response arrives");
     }
     let status = site.state.try_status().expect("it lives");
     assert_eq!((status.quarantined, status.calls_held), (0, 0));
-    let mut next = talk(&mut pair);
-    pair.hang_up(&mut next, End::Caller).unwrap_or_else(|what| panic!("{what}"));
+    let mut next = pair.call().expect("the call is answered");
+    pair.hang_up(&mut next, End::Caller).expect("the call ends");
 }
 
 const PANIC_ON: &str = "[test]\nallow_faults = true\npanic_on = \"X-Panic\"\n\n";

@@ -153,16 +153,14 @@ impl Rig {
         let invite = self.request(callee, &Method::Invite);
         let incoming = Dialog::incoming(&invite, &self.phones[callee].respond(&invite, 200));
         let ok = self.answer(caller, &Method::Invite);
-        let ack = outgoing.acknowledge(&mut self.phones[caller], &ok);
-        self.phones[caller].ask(&ack);
+        self.phones[caller].acknowledge(&mut outgoing, &ok);
         self.request(callee, &Method::Ack);
         assert_eq!(self.calls_at(site), before + 1, "from {} to {to}", USERS[caller]);
         [(caller, outgoing), (callee, incoming)]
     }
 
     fn hang_up(&mut self, [(caller, mut dialog), (callee, _)]: Talk) {
-        let bye = dialog.request(&mut self.phones[caller], Method::Bye);
-        self.phones[caller].ask(&bye);
+        self.phones[caller].ask_in(&mut dialog, Method::Bye);
         let there = self.request(callee, &Method::Bye);
         self.phones[callee].respond(&there, 200);
         assert_eq!(self.answer(caller, &Method::Bye).status.code(), 200);

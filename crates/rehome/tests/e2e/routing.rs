@@ -58,8 +58,8 @@ impl Rig<'_> {
             for (_, agent) in &mut self.agents {
                 agent.turn();
                 for method in [Method::Options, Method::Bye] {
-                    while let Some(heard) = agent.take(|it| it.request(&method).is_some()) {
-                        agent.respond(heard.request(&method).expect("it was asked for"), 200);
+                    while let Some(request) = agent.take_request(&method) {
+                        agent.respond(&request, 200);
                     }
                 }
             }
@@ -81,10 +81,9 @@ impl Rig<'_> {
     #[track_caller]
     fn offered(&mut self, trunk: Party, uri: &str) -> Request {
         let (party, invite) = self.wait(uri, |rig| {
-            rig.agents.iter_mut().find_map(|(party, agent)| {
-                let heard = agent.take(|it| it.request(&Method::Invite).is_some())?;
-                Some((*party, heard.request(&Method::Invite)?.clone()))
-            })
+            rig.agents
+                .iter_mut()
+                .find_map(|(party, agent)| Some((*party, agent.take_request(&Method::Invite)?)))
         });
         assert_eq!((party, &*String::from_utf8_lossy(invite.uri.as_bytes())), (trunk, uri));
         invite
@@ -99,14 +98,10 @@ impl Rig<'_> {
 
     /// The next final status of a call of this party. A 200 is acknowledged.
     fn status(&mut self, (from, dialog): &mut (Party, Dialog)) -> u16 {
-        let heard = self.wait("a final response", |rig| {
-            let agent = rig.agent(*from);
-            agent.take(|it| it.response(&Method::Invite).is_some_and(|it| it.status.is_final()))
-        });
-        let response = heard.response(&Method::Invite).expect("it was asked for");
+        let response =
+            &self.wait("a final response", |rig| rig.agent(*from).take_final(&Method::Invite));
         if response.status.is_success() {
-            let ack = dialog.acknowledge(self.agent(*from), response);
-            self.agent(*from).ask(&ack);
+            self.agent(*from).acknowledge(dialog, response);
         }
         response.status.code()
     }
@@ -117,8 +112,7 @@ impl Rig<'_> {
     }
 
     fn hang_up(&mut self, (from, mut dialog): (Party, Dialog)) {
-        let bye = dialog.request(self.agent(from), Method::Bye);
-        self.agent(from).ask(&bye);
+        self.agent(from).ask_in(&mut dialog, Method::Bye);
     }
 
     /// Waits until so many calls hold a place.
@@ -211,7 +205,7 @@ fn a_trunk_that_makes_no_progress_is_given_up(rig: &mut Rig<'_>) {
     rig.offered_and(Solid, AT_SOLID, 100);
     rig.offered_and(World, AT_WORLD, 200);
     assert_eq!(rig.status(&mut call), 200);
-    rig.wait("the CANCEL", |rig| rig.agent(Solid).take(|it| it.request(&Method::Cancel).is_some()));
+    rig.wait("the CANCEL", |rig| rig.agent(Solid).take_request(&Method::Cancel));
     rig.hang_up(call);
     rig.holding(0);
 }

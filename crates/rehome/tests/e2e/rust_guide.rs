@@ -87,8 +87,7 @@ fn the_time_limit_holds_after_the_site_has_died() {
     let (answered_at, answer) = hear(&mut alice, &mut bob, |it| {
         Some((it.at, it.response(&Method::Invite).filter(|it| it.status.is_success())?.clone()))
     });
-    let ack = dialog.acknowledge(&mut alice, &answer);
-    alice.ask(&ack);
+    alice.acknowledge(&mut dialog, &answer);
     sites.wait_crossed(1);
     sites.one.kill();
 

@@ -56,29 +56,25 @@ impl Case {
     }
 
     fn there(&mut self) -> Request {
-        self.pair.request(End::Callee, &Method::Invite).unwrap_or_else(|what| panic!("{what}"))
+        self.pair.request(End::Callee, &Method::Invite).expect("the request arrives")
     }
 
     fn ring(&mut self, there: &Request) {
-        self.pair.callee.respond(there, 180);
-        let heard = self.pair.response(End::Caller, &Method::Invite, &[180]);
-        heard.unwrap_or_else(|what| panic!("{what}"));
+        self.pair.ring(there).expect("the caller hears it ring");
     }
 
     /// The call goes on to its end: 200, ACK, BYE, and the callee has seen one INVITE only.
     fn answer_and_end(mut self, caller: Dialog, there: &Request) -> Told {
-        let talk = self.pair.answer(caller, there);
-        let mut talk = talk.unwrap_or_else(|what| panic!("{what}"));
+        let mut talk = self.pair.answer(caller, there).expect("the call is answered");
         let took = self.began.elapsed();
-        let ended = self.pair.hang_up(&mut talk, End::Caller);
-        ended.unwrap_or_else(|what| panic!("{what}"));
+        self.pair.hang_up(&mut talk, End::Caller).expect("the call ends");
         self.no_second_leg();
         self.told(took)
     }
 
     fn no_second_leg(&mut self) {
         self.pair.let_work(4 * T1);
-        let second = self.pair.callee.take(|heard| heard.request(&Method::Invite).is_some());
+        let second = self.pair.callee.take_request(&Method::Invite);
         assert!(second.is_none(), "a second leg rang at the callee");
     }
 
@@ -111,9 +107,9 @@ fn answer_lost_at(stage: &Stage, message: TurnMessage) -> Told {
     case.kill_when_stopped();
     let callee = Dialog::incoming(&there, &tag);
     let mut talk = crate::harness::pair::Talk { caller, callee };
-    case.pair.acknowledge(&mut talk.caller).unwrap_or_else(|what| panic!("{what}"));
+    case.pair.acknowledge(&mut talk.caller).expect("the call is answered");
     let took = case.began.elapsed();
-    case.pair.hang_up(&mut talk, End::Callee).unwrap_or_else(|what| panic!("{what}"));
+    case.pair.hang_up(&mut talk, End::Callee).expect("the call ends");
     case.no_second_leg();
     case.told(took)
 }
@@ -124,20 +120,19 @@ fn ack_lost_at(stage: &Stage, message: TurnMessage) -> Told {
     let (mut caller, _) = case.invite();
     let there = case.there();
     let tag = case.pair.callee.respond(&there, 200);
-    let heard = case.pair.response(End::Caller, &Method::Invite, &[200]);
-    let heard = heard.unwrap_or_else(|what| panic!("{what}"));
+    let heard =
+        case.pair.response(End::Caller, &Method::Invite, &[200]).expect("the response arrives");
     caller.confirm(heard.response(&Method::Invite).expect("it was asked for"));
     // The turn of the 200 is over when its lock is free.
     case.site.state.wait_until("has no lock", Duration::from_secs(5), |status| status.locks == 0);
     case.site.tap.stop_at(message);
-    let ack = caller.request(&mut case.pair.caller, Method::Ack);
-    case.pair.caller.ask(&ack);
+    case.pair.caller.ask_in(&mut caller, Method::Ack);
     case.kill_when_stopped();
-    case.pair.request(End::Callee, &Method::Ack).unwrap_or_else(|what| panic!("{what}"));
+    case.pair.request(End::Callee, &Method::Ack).expect("the request arrives");
     let took = case.began.elapsed();
     let callee = Dialog::incoming(&there, &tag);
     let mut talk = crate::harness::pair::Talk { caller, callee };
-    case.pair.hang_up(&mut talk, End::Caller).unwrap_or_else(|what| panic!("{what}"));
+    case.pair.hang_up(&mut talk, End::Caller).expect("the call ends");
     case.no_second_leg();
     case.told(took)
 }
@@ -181,8 +176,7 @@ fn killed_after_180_then_cancelled(stage: &Stage) -> Told {
     case.pair.callee.respond(&cancel, 200);
     case.pair.callee.respond(&there, 487);
     for (method, status) in [(Method::Cancel, 200), (Method::Invite, 487)] {
-        let heard = case.pair.response(End::Caller, &method, &[status]);
-        heard.unwrap_or_else(|what| panic!("{what}"));
+        case.pair.response(End::Caller, &method, &[status]).expect("the response arrives");
     }
     case.no_second_leg();
     case.told(took)

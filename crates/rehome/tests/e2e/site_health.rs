@@ -4,19 +4,16 @@
 use std::time::{Duration, Instant};
 
 use admin_api::{HealthState, SiteHealth, SitesReply};
-use sip_message::Method;
 
 use crate::harness::admin::Admin;
 use crate::harness::held::HeldCalls;
 use crate::harness::judged::{DEAD_AFTER, Judged, is_healthy_to_all};
 use crate::harness::many_sites::{Layout, ManySites};
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::{assert_has, rehome_at};
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::{sized, wait_for};
-
-const T1: Duration = Duration::from_millis(500);
 
 fn is_missed_by_all(health: &SiteHealth) -> bool {
     let speak = health.observers.iter().filter(|one| !one.silent);
@@ -122,9 +119,7 @@ fn by_default_what_should_be_done_is_told_and_works() {
     let callee_at = stage.address();
     let mut judged = Judged::start(&stage, callee_at, false);
     let mut pair = Pair::new(&stage, callee_at, judged.sites.edge, T1);
-    let (dialog, _) = pair.caller.invite();
-    let invite = pair.request(End::Callee, &Method::Invite).expect("it is called");
-    let mut talk = pair.answer(dialog, &invite).expect("it is answered");
+    let mut talk = pair.call().expect("it is answered");
     judged.sites.wait_crossed(1);
 
     judged.sites.one.kill();
@@ -171,9 +166,7 @@ fn a_cut_link_between_two_sites_is_no_death() {
     let callee_at = stage.address();
     let mut judged = Judged::start(&stage, callee_at, true);
     let mut pair = Pair::new(&stage, callee_at, judged.sites.edge, T1);
-    let (dialog, _) = pair.caller.invite();
-    let invite = pair.request(End::Callee, &Method::Invite).expect("it is called");
-    let mut talk = pair.answer(dialog, &invite).expect("it is answered");
+    let mut talk = pair.call().expect("it is answered");
     judged.sites.wait_crossed(1);
 
     let mut looks = 0;

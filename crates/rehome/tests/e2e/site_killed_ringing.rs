@@ -8,7 +8,7 @@ use bytes::Bytes;
 use sip_message::{Method, Request};
 
 use crate::harness::config;
-use crate::harness::pair::{End, Pair, SOON};
+use crate::harness::pair::{End, Pair, SOON, T1};
 use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::sized;
@@ -27,7 +27,7 @@ fn site_killed_while_ringing() {
     let calls = sized(40, 200);
     let callee_at = stage.address();
     let mut sites = TwoSites::start(&stage, callee_at);
-    let mut pair = Pair::new(&stage, callee_at, sites.edge, Duration::from_millis(500));
+    let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
     let invites: Vec<Request> = (0..calls).map(|_| pair.caller.invite().1).collect();
     let ringing = ring(&mut pair, calls);
     let kept = sites.two.try_status().expect("it lives").calls_held;

@@ -8,12 +8,11 @@ use user_agent::Dialog;
 
 use crate::harness::config::{self, Door};
 use crate::harness::direct_site::DirectSite;
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::process::Node;
 use crate::harness::sized;
 use crate::harness::stage::Stage;
 
-const T1: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(60);
 const FOR_EVER_MS: u64 = 3_600_000;
 /// Longer than the lease of a lock, and than the silence after which a site is missed.
@@ -133,7 +132,7 @@ fn a_call_that_hangs_two_engines_is_ended_and_no_other() {
     let callee = stage.address();
     let mut site = DirectSite::start_with(&stage, callee, T1, &blocking(sized(2_000, 10_000)));
     let mut pair = Pair::new(&stage, callee, site.front.address(), T1);
-    let mut others: Vec<_> = (0..10).map(|_| pair.call().unwrap()).collect();
+    let mut others = pair.calls(10);
     let mut poison = pair.call().unwrap();
     // A successful turn between two strikes would begin their count anew.
     site.state.wait_until("has no turn under way", PATIENCE, |status| status.locks == 0);

@@ -7,7 +7,7 @@ use admin_api::HealthState;
 use serde_json::Value;
 
 use crate::harness::config::{self, Door};
-use crate::harness::pair::Pair;
+use crate::harness::pair::{Pair, T1};
 use crate::harness::process::Node;
 use crate::harness::program::rehome;
 use crate::harness::servers::snmp::{NetSnmp, V2C, V3, WRITER};
@@ -161,7 +161,7 @@ fn snmpwalk_and_snmptrapd_show_the_death_of_a_site_and_its_return() {
     // The processes serve without the daemon, and find it when it comes.
     let callee = stage.address();
     let mut sites = start(&stage, callee);
-    let mut pair = Pair::new(&stage, callee, sites.edge, Duration::from_millis(500));
+    let mut pair = Pair::new(&stage, callee, sites.edge, T1);
     let _talks = [(); 3].map(|()| pair.call().expect("it is answered"));
     snmp.start_daemon();
     for name in ["balancer", "site1", "site2"] {

@@ -12,14 +12,13 @@ use crate::harness::ground::Ground;
 use crate::harness::held::HeldCalls;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::mesh::{Links, Mesh};
-use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::program::ask;
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, sized, wait_for};
 
 const SOON: Duration = Duration::from_secs(30);
-const T1: Duration = Duration::from_millis(500);
 
 fn at_risk(status: &StatusReply, to: u16) -> u64 {
     status.at_risk.get(&to).map_or(0, |risk| risk.calls)
@@ -84,7 +83,7 @@ fn replication_stops_starts_and_goes_to_a_third_site_under_load() {
 
 /// Calls of site 1 that have crossed to site 2.
 fn talks(pair: &mut Pair, sites: &mut ManySites, calls: usize) -> Vec<Talk> {
-    let talks = (0..calls).map(|_| pair.call().expect("the call is answered")).collect();
+    let talks = pair.calls(calls);
     sites.wait_crossed(calls as u64);
     talks
 }
@@ -198,8 +197,7 @@ fn a_site_that_cannot_ask_serves_by_order() {
     let placed = ground.sites.one.active();
     assert_eq!(placed, new as u64, "new calls belong to the site that serves");
     let mut waiting = talks.remove(0);
-    let bye = waiting.caller.request(&mut pair.caller, Method::Bye);
-    pair.caller.ask(&bye);
+    pair.caller.ask_in(&mut waiting.caller, Method::Bye);
     pair.let_work(Duration::from_secs(1));
     let is_answer = |heard: &Heard| heard.response(&Method::Bye).is_some();
     assert!(!pair.caller.heard().iter().any(is_answer), "answered by a site that cannot know");
@@ -212,9 +210,7 @@ fn a_site_that_cannot_ask_serves_by_order() {
         let (home, away) = (ground.sites.one.active(), ground.sites.two.active());
         (away <= 1 && home + away == all).then_some(())
     });
-    let there = pair.request(End::Callee, &Method::Bye).expect("it is repeated");
-    pair.callee.respond(&there, 200);
-    pair.response(End::Caller, &Method::Bye, &[200]).expect("the call was at home");
+    pair.finish_hang_up(End::Caller).expect("the BYE is repeated, and its call is at home");
     pair.hang_up_all(&mut talks);
     ground.stage.say(&format!(
         "{calls} calls woken at site 2, the way to it cut; site 1 back, returning for 2 s, serves \

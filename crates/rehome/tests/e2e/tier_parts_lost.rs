@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use sip_message::{Message, Method, Request};
+use sip_message::{Message, Method};
 
 use crate::harness::config;
 use crate::harness::many::{Many, Shape};
-use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::sipp::{Load, Sipp, Steps, clock};
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, sized, try_wait_for, wait_for, within_ms};
@@ -119,8 +119,8 @@ fn d09_all_replicas_of_one_partition_die() {
     let calls = sized(40, 200);
     let callee_at = stage.address();
     let mut many = Many::start(&stage, callee_at, Shape::default());
-    let mut pair = Pair::new(&stage, callee_at, many.edge, Duration::from_millis(500));
-    let mut talks: Vec<Talk> = (0..calls).map(|_| set_up(&mut pair)).collect();
+    let mut pair = Pair::new(&stage, callee_at, many.edge, T1);
+    let mut talks = pair.calls(calls);
     pair.caller.leave();
     let held = [0, 1].map(|partition| {
         let primary = many.primary(partition);
@@ -131,8 +131,7 @@ fn d09_all_replicas_of_one_partition_die() {
     Many::replicas(0).for_each(|index| many.kill_state(index));
     let began = clock();
     for talk in &mut talks {
-        let bye = talk.caller.request(&mut pair.caller, Method::Bye);
-        pair.caller.ask(&bye);
+        pair.caller.ask_in(&mut talk.caller, Method::Bye);
     }
     let answers = answers(&mut pair, held[1]);
     let unharmed = clock() - began;
@@ -145,13 +144,13 @@ fn d09_all_replicas_of_one_partition_die() {
 
     many.wait_whole(2);
     let whole = clock() - restarted;
-    let talks: Vec<Talk> = (0..calls).map(|_| set_up(&mut pair)).collect();
+    let talks = pair.calls(calls);
     let anew = [0, 1].map(|partition| {
         let primary = many.primary(partition);
         many.states[primary].node.try_status().expect("it lives").calls_active as usize
     });
     for mut talk in talks {
-        pair.hang_up(&mut talk, End::Caller).unwrap_or_else(|what| panic!("{what}"));
+        pair.hang_up(&mut talk, End::Caller).expect("the call ends");
     }
     stage.say(&format!(
         "all replicas of a partition with {} calls killed: {} of {} BYEs of the other partition \
@@ -168,15 +167,6 @@ fn d09_all_replicas_of_one_partition_die() {
     assert!(anew[0] > 0, "the partition takes no calls");
 }
 
-fn set_up(pair: &mut Pair) -> Talk {
-    let mut begin = || -> Result<Talk, String> {
-        let (caller, _) = pair.caller.invite();
-        let there: Request = pair.request(End::Callee, &Method::Invite)?;
-        pair.answer(caller, &there)
-    };
-    begin().unwrap_or_else(|what| panic!("{what}"))
-}
-
 /// The final answers to the caller's BYEs, until there are `wanted`; the callee agrees to each that
 /// reaches it.
 fn answers(pair: &mut Pair, wanted: usize) -> BTreeMap<u16, usize> {
@@ -185,8 +175,8 @@ fn answers(pair: &mut Pair, wanted: usize) -> BTreeMap<u16, usize> {
         for _ in 0..20 {
             pair.turn();
         }
-        while let Some(bye) = pair.callee.take(|heard| heard.request(&Method::Bye).is_some()) {
-            pair.callee.respond(bye.request(&Method::Bye).expect("it was asked for"), 200);
+        while let Some(bye) = pair.callee.take_request(&Method::Bye) {
+            pair.callee.respond(&bye, 200);
         }
         while let Some(heard) = pair.caller.take(|heard| heard.response(&Method::Bye).is_some()) {
             let Message::Response(response) = heard.message else { continue };

@@ -11,12 +11,11 @@ use user_agent::Dialog;
 use vocab::LockToken;
 
 use crate::harness::many::{Many, Shape};
-use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::stage::Stage;
 use crate::harness::tap::TurnMessage;
 use crate::harness::{try_wait_for, wait_for};
 
-const T1: Duration = Duration::from_millis(500);
 /// Longer than the lease of a lock, 3 s, which an engine renews each second.
 const SLOW: Duration = Duration::from_secs(4);
 /// How long an engine stands still.
@@ -53,7 +52,7 @@ impl Case {
     }
 
     fn heard(&mut self, method: &Method) -> Request {
-        self.pair.request(End::Callee, method).unwrap_or_else(|what| panic!("{what}"))
+        self.pair.request(End::Callee, method).expect("the request arrives")
     }
 
     /// Whether the callee has heard something that it has not been asked about.
@@ -69,14 +68,12 @@ impl Case {
 
     fn answer(&mut self, caller: Dialog, there: &Request) -> Talk {
         self.pair.callee.respond(there, 180);
-        let talk = self.pair.answer(caller, there);
-        talk.unwrap_or_else(|what| panic!("{what}"))
+        self.pair.answer(caller, there).expect("the call is answered")
     }
 
     /// The call ends, and the callee has heard nothing that was not wanted.
     fn end(&mut self, mut talk: Talk) {
-        let ended = self.pair.hang_up(&mut talk, End::Caller);
-        ended.unwrap_or_else(|what| panic!("{what}"));
+        self.pair.hang_up(&mut talk, End::Caller).expect("the call ends");
         self.pair.let_work(2 * T1);
         let rest: Vec<_> =
             self.pair.callee.heard().iter().map(crate::harness::pair::first_line).collect();
@@ -86,12 +83,7 @@ impl Case {
 
     /// The callee's half of a re-INVITE of the caller.
     fn agree(&mut self, talk: &mut Talk, there: &Request) {
-        self.pair.callee.respond(there, 200);
-        let heard = self.pair.response(End::Caller, &Method::Invite, &[200]);
-        heard.unwrap_or_else(|what| panic!("{what}"));
-        let ack = talk.caller.request(&mut self.pair.caller, Method::Ack);
-        self.pair.caller.ask(&ack);
-        self.heard(&Method::Ack);
+        self.pair.agree(talk, End::Caller, there).expect("the change goes through");
     }
 
     fn keep(&self, message: TurnMessage, of: Option<&str>) {
@@ -178,8 +170,7 @@ fn d03_an_engine_stands_still_with_a_lock_and_comes_back() {
     case.pair.let_work(T1);
     let begun = case.puts();
     case.keep(TurnMessage::Grant, None);
-    let invite = talk.caller.request(&mut case.pair.caller, Method::Invite);
-    case.pair.caller.ask(&invite);
+    case.pair.caller.ask_in(&mut talk.caller, Method::Invite);
     let (engine, name) = case.holder();
     case.keep(TurnMessage::Put, Some(&name));
     case.let_go_of_grants();
@@ -266,8 +257,7 @@ fn d04_a_turn_is_longer_than_the_lease_of_its_lock() {
         let mut talk = case.set_up();
         case.pair.let_work(T1);
         case.keep(message, None);
-        let invite = talk.caller.request(&mut case.pair.caller, Method::Invite);
-        case.pair.caller.ask(&invite);
+        case.pair.caller.ask_in(&mut talk.caller, Method::Invite);
         case.work_until("the word", |many| Case::caught(many).is_some());
         let began = Instant::now();
         case.work_to(began, SLOW);

@@ -1,12 +1,10 @@
 //! A transfer after consultation, whose two calls have lost their site: the transfer target's phone
 //! hears of the dialog that it knows, at its own address, and the news of it reach who asked.
 
-use std::time::Duration;
-
 use sip_message::{HeaderName, Method};
 use user_agent::Dialog;
 
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 
@@ -16,7 +14,7 @@ fn a_transfer_completes_when_the_site_of_its_calls_is_dead() {
     let callee_at = stage.address();
     let mut sites = TwoSites::start(&stage, callee_at);
     // The callee is two phones: the one that is transferred, and the one that was asked.
-    let mut pair = Pair::new(&stage, callee_at, sites.edge, Duration::from_millis(500));
+    let mut pair = Pair::new(&stage, callee_at, sites.edge, T1);
     let mut transferred = pair.call().expect("the first call is answered");
     let mut asked = pair.call().expect("the second call is answered");
     sites.wait_crossed(2);

@@ -10,12 +10,11 @@ use sip_message::{HeaderName, Method};
 use crate::harness::figures::half_and_most;
 use crate::harness::many_sites::{Layout, ManySite};
 use crate::harness::netns::{self, Wan};
-use crate::harness::pair::{End, Pair, Talk};
+use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::stage::Stage;
 use crate::harness::two_edges::{NAME, TwoEdges};
 use crate::harness::{sized, wait_for};
 
-const T1: Duration = Duration::from_millis(500);
 const SOON: Duration = Duration::from_secs(20);
 const ENDS: [End; 2] = [End::Caller, End::Callee];
 
@@ -112,8 +111,7 @@ fn a_phone_is_sent_to_the_site_where_its_call_lives() {
         let mut talk = pair.call().unwrap_or_else(|what| panic!("{number}: {what}"));
         for (end, method) in [(ENDS[number / 2 % 2], Method::Invite), (End::Caller, Method::Bye)] {
             pair.end(end).set_edges(NAME, &[away]);
-            let request = talk.half(end).request(pair.end(end), method.clone());
-            pair.end(end).ask(&request);
+            pair.end(end).ask_in(talk.half(end), method.clone());
             let moved = pair.response(end, &method, &[302]).expect("it is told where");
             let moved = moved.response(&method).expect("it was asked for").headers.contact();
             let contact = moved.expect("it can be read").expect("a 302 has a Contact").uri;
@@ -153,8 +151,7 @@ fn one_call(pair: &mut Pair, number: usize) -> Result<(), String> {
         let value = String::from_utf8_lossy(value);
         assert!(value.contains(NAME), "{header:?} names {value}");
     }
-    pair.callee.respond(&there, 180);
-    pair.response(End::Caller, &Method::Invite, &[180])?;
+    pair.ring(&there)?;
     let mut talk = pair.answer(dialog, &there)?;
     pair.re_invite(&mut talk, ENDS[number % 2])?;
     pair.hang_up(&mut talk, ENDS[number / 2 % 2])

@@ -6,12 +6,11 @@ use admin_api::BackupReply;
 
 use crate::harness::ground::Ground;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::ask;
 use crate::harness::{sized, wait_for};
 
 const SOON: Duration = Duration::from_secs(30);
-const T1: Duration = Duration::from_millis(500);
 
 /// Waits until nothing of the site would be lost with it; its calls.
 fn settled(site: &mut ManySite) -> u64 {
@@ -31,7 +30,7 @@ fn d38_both_sites_are_told_to_take_over() {
     for site in [1, 2] {
         let weights = [(1, u32::from(site == 1)), (2, u32::from(site == 2))];
         ground.sites.balancer.admin().routes(&[(1, 1), (2, 2)], &weights);
-        talks.extend((0..half).map(|_| pair.call().expect("the call is answered")));
+        talks.extend(pair.calls(half));
     }
     let begun = [settled(&mut ground.sites.one), settled(&mut ground.sites.two)];
     assert_eq!(begun, [half as u64; 2]);

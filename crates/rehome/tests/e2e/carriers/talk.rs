@@ -74,12 +74,11 @@ pub(super) fn call(
     if !response.status.is_success() {
         return Err(response.into());
     }
-    let ack = dialog.acknowledge(caller, &response);
-    caller.ask(&ack);
+    caller.acknowledge(dialog, &response);
     wait_for("the ACK", PATIENCE, || {
         caller.turn();
         callee.turn();
-        callee.take(|it| it.request(&Method::Ack).is_some())
+        callee.take_request(&Method::Ack)
     });
     let bye = dialog.request(caller, Method::Bye);
     let (response, ended) = send([caller, callee], &bye);
@@ -88,7 +87,7 @@ pub(super) fn call(
     if ended.is_none() {
         let bye = wait_for("the BYE", PATIENCE, || {
             callee.turn();
-            callee.take(|it| it.request(&Method::Bye).is_some())?.request(&Method::Bye).cloned()
+            callee.take_request(&Method::Bye)
         });
         callee.respond(&bye, 200);
     }

@@ -2,15 +2,13 @@
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
 use sip_message::Method;
 use socket2::{Domain, Socket, Type};
-use user_agent::Dialog;
 
 use super::SOON;
 use crate::harness::config::{self, Door};
-use crate::harness::pair::{End, Pair};
+use crate::harness::pair::{End, Pair, T1};
 use crate::harness::stage::{Stage, tail};
 use crate::harness::two_sites::whole_site;
 use crate::harness::wait_for;
@@ -25,7 +23,7 @@ const HOST: &str = "kitchen-phone";
 fn calls_registrations_and_failures_leave_no_number_and_no_phone_in_the_log() {
     let stage = Stage::new("closed_log");
     let [edge, admin, no_dns] = [(); 3].map(|()| stage.address());
-    let mut pair = Pair::new(&stage, stage.address(), edge, Duration::from_millis(500));
+    let mut pair = Pair::new(&stage, stage.address(), edge, T1);
     let sip = config::sip(edge, &Door::Listen(edge), pair.callee.local, 500)
         .replace("[sip]\n", &format!("[sip]\nnat = 'never'\ndns_servers = ['{no_dns}']\n"));
     let keys = format!(
@@ -39,9 +37,7 @@ fn calls_registrations_and_failures_leave_no_number_and_no_phone_in_the_log() {
     node.wait_serving();
 
     let from = format!("sip:{NUMBER}6@{}", pair.caller.local);
-    let mut dialog = Dialog::outgoing(&mut pair.caller, &from, &format!("sip:+{NUMBER}7@{edge}"));
-    let invite = dialog.request(&mut pair.caller, Method::Invite);
-    pair.caller.ask(&invite);
+    let dialog = pair.caller.dial(&from, &format!("sip:+{NUMBER}7@{edge}"));
     let there = pair.request(End::Callee, &Method::Invite).expect("the callee is called");
     let mut talk = pair.answer(dialog, &there).expect("the call is answered");
     pair.hang_up(&mut talk, End::Caller).expect("the call ends");

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use sip_message::Method;
-use user_agent::Dialog;
 
 use super::{Call, Calls, PATIENCE};
 use crate::billing::faults::wait_crossed;
@@ -20,26 +19,11 @@ const BATCH: usize = 20;
 const PLENTY: u64 = 3_600;
 
 impl Calls {
-    /// Dials calls from the accounts `CREDIT-NUMBER`, and gives their numbers.
-    fn dial(&mut self, count: usize, credit: u64) -> Range<usize> {
-        let numbers = self.all.len()..self.all.len() + count;
-        for number in numbers.clone() {
-            let from = format!("sip:{credit}-{number}@{}", self.caller.local);
-            let to = format!("sip:{number}@{}", self.edge);
-            let mut dialog = Dialog::outgoing(&mut self.caller, &from, &to);
-            let invite = dialog.request(&mut self.caller, Method::Invite);
-            self.numbers.insert(invite.headers.call_id().expect("it has one").clone(), number);
-            self.caller.ask(&invite);
-            let (credit, bye_at) = (Duration::from_secs(credit), [None; 2]);
-            self.all.push(Call {
-                dialog,
-                credit,
-                answered_at: None,
-                is_acknowledged: false,
-                bye_at,
-            });
+    /// Dials calls from the accounts `CREDIT-NUMBER`.
+    fn dial(&mut self, count: usize, credit: u64) {
+        for number in self.all.len()..self.all.len() + count {
+            self.dial_from(&format!("{credit}-{number}"), credit);
         }
-        numbers
     }
 
     /// Dials a batch at a time, and after each waits until the reservations are booked.
@@ -100,8 +84,7 @@ fn every_second_is_charged_once_at_freediameter_when_the_site_dies() {
     let talked_least = set_up_at.elapsed().as_secs();
     for batch in talking.clone().collect::<Vec<_>>().chunks(BATCH) {
         for number in batch {
-            let bye = calls.all[*number].dialog.request(&mut calls.caller, Method::Bye);
-            calls.caller.ask(&bye);
+            calls.caller.ask_in(&mut calls.all[*number].dialog, Method::Bye);
         }
         calls.talk_until("their ends", |all| batch.iter().all(|number| all[*number].is_over()));
     }

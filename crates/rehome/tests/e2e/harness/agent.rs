@@ -139,6 +139,17 @@ impl Agent {
         Some(self.heard.remove(index))
     }
 
+    /// Takes the first request of this method.
+    pub(crate) fn take_request(&mut self, method: &Method) -> Option<Request> {
+        self.take(|heard| heard.request(method).is_some())?.request(method).cloned()
+    }
+
+    /// Takes the first final response to a request of this method.
+    pub(crate) fn take_final(&mut self, method: &Method) -> Option<Response> {
+        let heard = self.take(|it| it.response(method).is_some_and(|it| it.status.is_final()))?;
+        heard.response(method).cloned()
+    }
+
     /// A call that is about to begin.
     pub(crate) fn dialog(&mut self) -> Dialog {
         let (from, to) =
@@ -149,9 +160,28 @@ impl Agent {
     /// Begins a call: the INVITE is on its way.
     pub(crate) fn invite(&mut self) -> (Dialog, Request) {
         let mut dialog = self.dialog();
-        let invite = dialog.request(self, Method::Invite);
-        self.ask(&invite);
+        let invite = self.ask_in(&mut dialog, Method::Invite);
         (dialog, invite)
+    }
+
+    /// Begins a call between these two URIs.
+    pub(crate) fn dial(&mut self, from: &str, to: &str) -> Dialog {
+        let mut dialog = Dialog::outgoing(self, from, to);
+        self.ask_in(&mut dialog, Method::Invite);
+        dialog
+    }
+
+    /// Makes the next request of a dialog, sends it as [`Self::ask`] does, and returns it.
+    pub(crate) fn ask_in(&mut self, dialog: &mut Dialog, method: Method) -> Request {
+        let request = dialog.request(self, method);
+        self.ask(&request);
+        request
+    }
+
+    /// Sends the ACK of a 2xx.
+    pub(crate) fn acknowledge(&mut self, dialog: &mut Dialog, answer: &Response) {
+        let ack = dialog.acknowledge(self, answer);
+        self.ask(&ack);
     }
 
     /// Sends `request` and repeats it until it is answered. ACK is sent once.

@@ -15,6 +15,9 @@ use super::stage::Stage;
 /// Patience with a message that nothing delays; several repetitions fit.
 pub(crate) const SOON: Duration = Duration::from_secs(10);
 
+/// T1 of RFC 3261.
+pub(crate) const T1: Duration = Duration::from_millis(500);
+
 /// Which of the two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
@@ -119,6 +122,17 @@ impl Pair {
         self.answer(dialog, &there)
     }
 
+    /// So many calls, one after the other. Each must be answered.
+    pub(crate) fn calls(&mut self, count: usize) -> Vec<Talk> {
+        (0..count).map(|_| self.call().expect("the call is answered")).collect()
+    }
+
+    /// The callee rings, and the caller hears it.
+    pub(crate) fn ring(&mut self, invite: &Request) -> Result<(), String> {
+        self.callee.respond(invite, 180);
+        self.response(End::Caller, &Method::Invite, &[180]).map(drop)
+    }
+
     /// The callee answers `invite` and both ends know it.
     pub(crate) fn answer(&mut self, mut caller: Dialog, invite: &Request) -> Result<Talk, String> {
         let tag = self.callee.respond(invite, 200);
@@ -131,32 +145,41 @@ impl Pair {
     pub(crate) fn acknowledge(&mut self, caller: &mut Dialog) -> Result<(), String> {
         let answer = self.response(End::Caller, &Method::Invite, &[200])?;
         caller.confirm(answer.response(&Method::Invite).expect("it was asked for"));
-        let ack = caller.request(&mut self.caller, Method::Ack);
-        self.caller.ask(&ack);
+        self.caller.ask_in(caller, Method::Ack);
         self.request(End::Callee, &Method::Ack).map(drop)
     }
 
     /// `from` changes the session and the other end agrees.
     pub(crate) fn re_invite(&mut self, talk: &mut Talk, from: End) -> Result<(), String> {
-        let to = other(from);
-        let dialog = talk.half(from);
-        let invite = dialog.request(self.end(from), Method::Invite);
-        self.end(from).ask(&invite);
-        let there = self.request(to, &Method::Invite)?;
-        self.end(to).respond(&there, 200);
-        self.response(from, &Method::Invite, &[200])?;
-        let ack = talk.half(from).request(self.end(from), Method::Ack);
-        self.end(from).ask(&ack);
-        self.request(to, &Method::Ack).map(drop)
+        self.end(from).ask_in(talk.half(from), Method::Invite);
+        let there = self.request(other(from), &Method::Invite)?;
+        self.agree(talk, from, &there).map(drop)
+    }
+
+    /// The other end accepts the re-INVITE that `from` has sent, and hears the ACK. Returns the 200
+    /// as `from` heard it.
+    pub(crate) fn agree(
+        &mut self,
+        talk: &mut Talk,
+        from: End,
+        there: &Request,
+    ) -> Result<Heard, String> {
+        self.end(other(from)).respond(there, 200);
+        let answer = self.response(from, &Method::Invite, &[200])?;
+        self.end(from).ask_in(talk.half(from), Method::Ack);
+        self.request(other(from), &Method::Ack).map(|_| answer)
     }
 
     /// `from` hangs up and the other end hears it.
     pub(crate) fn hang_up(&mut self, talk: &mut Talk, from: End) -> Result<(), String> {
-        let to = other(from);
-        let bye = talk.half(from).request(self.end(from), Method::Bye);
-        self.end(from).ask(&bye);
-        let there = self.request(to, &Method::Bye)?;
-        self.end(to).respond(&there, 200);
+        self.end(from).ask_in(talk.half(from), Method::Bye);
+        self.finish_hang_up(from)
+    }
+
+    /// The other end answers the BYE that `from` has sent, and `from` hears that.
+    pub(crate) fn finish_hang_up(&mut self, from: End) -> Result<(), String> {
+        let there = self.request(other(from), &Method::Bye)?;
+        self.end(other(from)).respond(&there, 200);
         self.response(from, &Method::Bye, &[200]).map(drop)
     }
 

@@ -23,8 +23,7 @@ fn call(pair: &mut Pair, user: &str) {
     let mut talk = pair.answer(dialog, &invite).expect("the call is connected");
     // A call that ends in the millisecond of its answer is charged nothing.
     pair.let_work(Duration::from_millis(20));
-    let bye = talk.caller.request(&mut pair.caller, Method::Bye);
-    pair.caller.ask(&bye);
+    pair.caller.ask_in(&mut talk.caller, Method::Bye);
     accept(pair, End::Callee, &Method::Bye);
 }
 

@@ -71,7 +71,7 @@ fn a_hundred_calls_outlive_their_server_its_code_and_its_site() {
     let mut server = Script::serve(&stage, "old", keypad(&stage, 1).env("HANG_AT", "2"), at_1);
     let mut sites = TwoSites::start(&stage, callee);
     let mut pair = Pair::new(&stage, callee, sites.edge, T1);
-    let mut talks: Vec<Talk> = (0..CALLS).map(|_| pair.call().expect("it is answered")).collect();
+    let mut talks = pair.calls(CALLS);
     press(&mut pair, &mut talks, "1");
     assert_eq!(states(&mut pair, &talks), ["1"; CALLS]);
 

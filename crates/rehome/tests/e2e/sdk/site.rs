@@ -30,10 +30,7 @@ pub(super) fn start(stage: &Stage, id: u16, callee: SocketAddr, sections: &str) 
 /// The caller calls the user `to` as the user `from`.
 pub(super) fn dial(pair: &mut Pair, from: &str, to: &str) -> Dialog {
     let [from, to] = [from, to].map(|user| format!("sip:{user}@example.com"));
-    let mut dialog = Dialog::outgoing(&mut pair.caller, &from, &to);
-    let invite = dialog.request(&mut pair.caller, Method::Invite);
-    pair.caller.ask(&invite);
-    dialog
+    pair.caller.dial(&from, &to)
 }
 
 /// The next request of this method at one end.

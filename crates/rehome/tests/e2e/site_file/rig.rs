@@ -163,8 +163,7 @@ impl Rig {
         if !answer.status.is_success() {
             return Err(answer.status.code());
         }
-        let ack = dialog.acknowledge(&mut self.caller, &answer);
-        self.caller.ask(&ack);
+        self.caller.acknowledge(&mut dialog, &answer);
         self.held.push(dialog);
         self.calls += 1;
         Ok(self.asked.iter().rfind(|(_, it)| *it == Method::Invite).expect("a hop answered").0)

@@ -116,8 +116,7 @@ fn outlive_the_connection(
     (carrier, far): (&mut Agent, &mut Dialog),
 ) {
     let server = TcpListener::bind((HERE, 7001)).expect("the port is free");
-    let info = far.request(carrier, Method::Info);
-    carrier.ask(&info);
+    carrier.ask_in(far, Method::Info);
     let info = rig::request(phone, &Method::Info);
     carrier.stream().socket.shutdown(Shutdown::Both).expect("it is open");
     rig.wait_closed("peer", 1);
@@ -126,8 +125,7 @@ fn outlive_the_connection(
     rig::response(carrier, &Method::Info);
     carrier.stream().socket.shutdown(Shutdown::Both).expect("it is open");
     rig.wait_closed("peer", 2);
-    let bye = near.request(phone, Method::Bye);
-    phone.ask(&bye);
+    phone.ask_in(near, Method::Bye);
     *carrier.stream() = accept_tls(&server, files).expect("the BYE finds the carrier");
     let bye = rig::request(carrier, &Method::Bye);
     carrier.respond(&bye, 200);

@@ -170,15 +170,13 @@ pub(super) fn connect(
     let answer = response(phone, &Method::Invite);
     assert_eq!(answer.status.code(), 200);
     near.confirm(&answer);
-    let ack = near.acknowledge(phone, &answer);
-    phone.ask(&ack);
+    phone.acknowledge(near, &answer);
     (Dialog::incoming(&invite, &tag), invite)
 }
 
 /// Returns the BYE as the other end got it.
 pub(super) fn hang_up(one: &mut Agent, dialog: &mut Dialog, other: &mut Agent) -> Request {
-    let bye = dialog.request(one, Method::Bye);
-    one.ask(&bye);
+    one.ask_in(dialog, Method::Bye);
     let bye = wait_for("the BYE", PATIENCE, || {
         one.turn();
         try_request(other, &Method::Bye)
@@ -190,7 +188,7 @@ pub(super) fn hang_up(one: &mut Agent, dialog: &mut Dialog, other: &mut Agent) -
 
 pub(super) fn try_request(agent: &mut Agent, method: &Method) -> Option<Request> {
     agent.turn();
-    agent.take(|heard| heard.request(method).is_some())?.request(method).cloned()
+    agent.take_request(method)
 }
 
 pub(super) fn request(agent: &mut Agent, method: &Method) -> Request {
@@ -201,8 +199,7 @@ pub(super) fn request(agent: &mut Agent, method: &Method) -> Request {
 pub(super) fn response(agent: &mut Agent, method: &Method) -> Response {
     wait_for(&format!("the answer to {method} at {}", agent.name), PATIENCE, || {
         agent.turn();
-        let heard = agent.take(|it| it.response(method).is_some_and(|it| it.status.is_final()))?;
-        heard.response(method).cloned()
+        agent.take_final(method)
     })
 }
 

@@ -56,12 +56,10 @@ impl Calls {
 
 /// The final response to a request.
 pub(super) fn ask(agent: &mut Agent, dialog: &mut Dialog, method: Method) -> Response {
-    let request = dialog.request(agent, method.clone());
-    agent.ask(&request);
+    agent.ask_in(dialog, method.clone());
     wait_for(&format!("the answer to {method}"), PATIENCE, || {
         agent.turn();
-        let heard = agent.take(|it| it.response(&method).is_some_and(|it| it.status.is_final()))?;
-        heard.response(&method).cloned()
+        agent.take_final(&method)
     })
 }
 
@@ -69,14 +67,13 @@ fn succeed(agent: &mut Agent, dialog: &mut Dialog, method: Method) {
     let response = ask(agent, dialog, method.clone());
     assert_eq!(response.status.code(), 200, "{method}: {:?}", response.reason);
     if method == Method::Invite {
-        let ack = dialog.acknowledge(agent, &response);
-        agent.ask(&ack);
+        agent.acknowledge(dialog, &response);
     }
 }
 
 fn request(agent: &mut Agent, method: &Method) -> Request {
     wait_for(&format!("{method} at the PBX"), PATIENCE, || {
         agent.turn();
-        agent.take(|it| it.request(method).is_some())?.request(method).cloned()
+        agent.take_request(method)
     })
 }
