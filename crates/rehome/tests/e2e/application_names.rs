@@ -13,7 +13,7 @@ use sip_message::Method;
 use crate::harness::config::{self, Door};
 use crate::harness::direct_site::wait_linked;
 use crate::harness::pair::{End, Pair, T1};
-use crate::harness::process::Node;
+use crate::harness::process::{Node, has_nothing_at_risk};
 use crate::harness::program::{ask, assert_has, rehome};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{Addresses, TwoSites};
@@ -54,8 +54,7 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
     answer_both(&mut pair);
     wait_for("a copy of the call", PATIENCE, || {
         pair.turn();
-        let at_risk = sites.one.try_status()?.at_risk;
-        at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0).then_some(())
+        has_nothing_at_risk(&sites.one.try_status()?).then_some(())
     });
     sites.wait_crossed(1);
     sites.lose_site_1();

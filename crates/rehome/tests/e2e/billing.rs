@@ -15,7 +15,7 @@ use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{restart_balancer_with, whole_site};
-use crate::harness::{example, messages, sized, wait_for};
+use crate::harness::{example, messages, sized, wait_for, wait_until};
 
 /// Patience with what takes a few seconds at most.
 const SOON: Duration = Duration::from_secs(40);
@@ -39,17 +39,14 @@ fn callers(stage: &Stage, name: &str, scenario: &str, edge: SocketAddr, calls: u
 /// Starts the balancer anew, so that it gives up no engine that stands still on a busy machine.
 fn make_patient(stage: &Stage, balancer: &mut Node) {
     restart_balancer_with(stage, balancer, "down_after_ms = 10000\ndead_after_ms = 20000\n");
-    balancer.wait_until("hears all engines", SOON, |status| {
-        let mut engines = status.balancer.iter().flat_map(|seen| &seen.engines);
-        engines.all(|engine| engine.health == admin_api::Health::Up)
-    });
+    balancer.wait_engines_up(SOON);
 }
 
 /// Waits until the callee has got a BYE for each call, and checks that it was called no more often.
 /// It counts messages, because a late repetition makes SIPp lose its place in the scenario.
 fn wait_hung_up(callee: &Sipp, calls: u32) {
     let received = |method| messages::received(&callee.messages(), method);
-    wait_for("a BYE for each call", SOON, || (received("BYE") >= calls as usize).then_some(()));
+    wait_until("a BYE for each call", SOON, || received("BYE") >= calls as usize);
     assert_eq!(received("INVITE"), calls as usize);
 }
 
@@ -79,8 +76,7 @@ fn three_applications_work_one_call_and_accounting_has_the_second_of_the_answer(
         + &documented("toml").replace("billing.db", &file.to_string_lossy())
         + &format!("[accounting]\nfile = {accounts:?}\n");
     let sip = config::sip(edge, &Door::Listen(edge), stage.address(), 500);
-    let mut site = whole_site(&stage, 1, admin, &sip, &more);
-    site.wait_serving();
+    let mut site = whole_site(&stage, 1, admin, &sip, &more).serving();
     // Nobody answers at the desk, and the mobile rings for two seconds.
     let desk = UdpSocket::bind(desk_at).expect("a free port");
     let mobile = Sipp::callee_after(&stage, "uas_slow", mobile_at, calls, Duration::from_secs(2));

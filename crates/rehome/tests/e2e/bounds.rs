@@ -12,7 +12,7 @@ use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::{older, wait_for};
+use crate::harness::{older, wait_for, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const AT_ONCE: &str = "403 Too Many Calls At Once";
@@ -97,9 +97,9 @@ fn bounds_hold_across_engines_partitions_and_new_primaries() {
     let pair = &mut Pair::new(&stage, callee, site.edge, T1);
 
     let mut talks: Vec<_> = (0..6).map(|_| talk(pair, "alice", "030123456")).collect();
-    wait_for("a refusal by each engine", PATIENCE, || {
+    wait_until("a refusal by each engine", PATIENCE, || {
         assert_eq!(refusal(pair, "alice", "030123456"), AT_ONCE);
-        (!counters(&mut site, "engine_bound_user").contains(&0)).then_some(())
+        !counters(&mut site, "engine_bound_user").contains(&0)
     });
     for old in &mut talks {
         pair.hang_up(old, End::Caller).expect("the call lives");

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use admin_api::{ResourcesReply, StateReply};
 
-use crate::harness::process::Node;
+use crate::harness::process::{Node, has_nothing_at_risk};
 use crate::harness::program::ask;
 use crate::harness::sipp::{self, Sipp};
 use crate::harness::stage::Stage;
@@ -59,8 +59,7 @@ impl Story {
     fn wait_at_home_and_copied(&mut self) {
         let (TwoSites { one, two, .. }, boxes) = (&mut self.sites, self.boxes as u64);
         one.wait_until("has all boxes, and none at risk", LATE, |status| {
-            status.subscriptions.active == boxes
-                && status.at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0)
+            status.subscriptions.active == boxes && has_nothing_at_risk(status)
         });
         two.wait_until("keeps all boxes", LATE, |status| {
             status.inbox_batches == 0 && status.subscriptions.dormant.get(&1) == Some(&boxes)

@@ -22,7 +22,7 @@ use crate::harness::config::{self, Door};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::{program, sized, wait_for};
+use crate::harness::{program, sized, wait_for, wait_until};
 use site::{ADMINISTER, NAME, ROLES, Site, client, issue, status, table};
 
 const SOON: Duration = Duration::from_secs(60);
@@ -165,12 +165,12 @@ fn rehome_check_reaches_all_servers(stage: &Stage) {
     for (name, servers) in [("s1", 2), ("e1", 2), ("b1", 4)] {
         let words =
             format!("check --reach --config {}", stage.path(&format!("{name}.toml")).display());
-        wait_for(&words, SOON, || {
+        wait_until(&words, SOON, || {
             // The ports are taken by the process itself, which is not what is asked here.
             let said = rehome(&words, &[]).unwrap_or_else(|said| said);
             let reached =
                 said.matches("accepts ours").count() + said.matches("lets us log in").count();
-            (reached == servers).then_some(())
+            reached == servers
         });
     }
 }

@@ -10,12 +10,12 @@ use serde_json::{Value, json};
 use sip_message::{Bytes, Method, NameAddr, Request};
 use user_agent::Dialog;
 
-use crate::harness::config;
 use crate::harness::judged::{DEAD_AFTER, HEALTHY_AFTER};
 use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::Addresses;
+use crate::harness::{config, wait_until};
 use crate::harness::{program, wait_for};
 use crate::sdk::script::{PATIENCE, Script, node};
 
@@ -153,7 +153,7 @@ fn the_whole_disaster_is_handled_in_the_console() {
     let mut browser =
         Script::start(&stage, "browser", command.args([&front, TOKEN, &own, SITE_TOKEN]));
     let mut when_asked = |what: &str, act: &mut dyn FnMut()| {
-        wait_for(what, PATIENCE, || browser.has_said(&format!("please {what}")).then_some(()));
+        wait_until(what, PATIENCE, || browser.has_said(&format!("please {what}")));
         act();
         browser.press_enter();
     };
@@ -184,7 +184,7 @@ fn the_whole_disaster_is_handled_in_the_console() {
         pair.hang_up_all(&mut talks);
         balancer.kill();
     });
-    wait_for("the end", PATIENCE, || browser.has_said("the night is over").then_some(()));
+    wait_until("the end", PATIENCE, || browser.has_said("the night is over"));
     both_sites_have_the_changed_users(&stage);
     the_changed_trunk_is_kept(&stage, &mut one);
     let seen = rehome(&format!("watch --once --json --admin {own} --token {SITE_TOKEN}"));

@@ -18,7 +18,7 @@ use crate::harness::process::Node;
 use crate::harness::program::ask;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::{example, sized, wait_for, within_ms};
+use crate::harness::{example, sized, wait_until, within_ms};
 
 const DOMAIN: &str = "home.test";
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -213,10 +213,10 @@ impl Calls {
     }
 
     fn talk_until(&mut self, what: &str, mut is_so: impl FnMut(&[Call]) -> bool) {
-        wait_for(what, PATIENCE, || {
+        wait_until(what, PATIENCE, || {
             self.serve_callee();
             self.serve_caller();
-            is_so(&self.all).then_some(())
+            is_so(&self.all)
         });
     }
 

@@ -25,7 +25,7 @@ fn engine_killed_at_100_calls_a_second() {
     let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, edge, &load);
 
     let_pass(Duration::from_secs(u64::from(seconds) / 2));
-    let turns = one.try_status().and_then(|status| status.engine).map_or(0, |engine| engine.turns);
+    let turns = one.turns();
     one.kill();
     let killed = clock();
     let heard = caller.finish(Duration::from_secs(u64::from(seconds) + 50));
@@ -75,8 +75,7 @@ pub(crate) fn start(
     let data = stage.path("data");
     std::fs::create_dir_all(&data).expect("the test's folder is writable");
     let text = config::head("state", 1, Some(&data), state_admin) + &config::tier_listen(tier);
-    let mut state = Node::start(stage, "state", &text, state_admin);
-    state.wait_serving();
+    let state = Node::start(stage, "state", &text, state_admin).serving();
     let engine = |name: &str, listen| {
         let admin = stage.address();
         let door = Door::Edge { listen, balancer: inner };
@@ -89,10 +88,6 @@ pub(crate) fn start(
     engines.iter_mut().for_each(wait_linked);
     let text = config::balancer(front, edge, inner, &[(1, &[edge_1, edge_2], 1)]);
     let mut balancer = Node::start(stage, "balancer", &text, front);
-    balancer.wait_until("hears both engines", Duration::from_secs(10), |status| {
-        status.balancer.as_ref().is_some_and(|seen| {
-            seen.engines.iter().all(|engine| engine.health == admin_api::Health::Up)
-        })
-    });
+    balancer.wait_engines_up(Duration::from_secs(10));
     (state, engines, balancer)
 }

@@ -42,7 +42,7 @@ pub(crate) mod two_sites;
 pub(crate) mod waiting;
 pub(crate) mod wall_clock;
 
-pub(crate) use waiting::{let_pass, try_wait_for, wait_for};
+pub(crate) use waiting::{let_pass, try_wait_for, wait_for, wait_until};
 
 /// A bound of time that the product keeps on a machine of its own, in milliseconds. At the short
 /// size other tests run beside this one, and what is far beyond the bound fails it.

@@ -156,8 +156,7 @@ fn h41_an_application_asks_slapd_and_a_soap_service_and_values_stay_values() {
             + &soap.replace("\"1.1\"", &format!("{version:?}"));
         let (is_good, said) = reach(&stage, &text);
         assert!(is_good && said.contains("lets us log in"), "{said}");
-        let mut node = Node::start(&stage, path, &text, admin);
-        node.wait_serving();
+        let _node = Node::start(&stage, path, &text, admin).serving();
         let mut pair = Pair::new(&stage, callee, sip, T1);
 
         assert_eq!(call(&mut pair, "a%3C%26b", "+49301234"), 486);

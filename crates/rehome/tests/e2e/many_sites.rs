@@ -9,7 +9,7 @@ use crate::harness::held::HeldCalls;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
-use crate::harness::{let_pass, sized, wait_for};
+use crate::harness::{let_pass, sized, wait_for, wait_until};
 
 struct Held {
     sites: ManySites,
@@ -114,9 +114,7 @@ fn many_site_returns() {
     held.sites.lose_site_1();
     held.sites.one.start_again();
     held.sites.wait_engines_of(&[1]);
-    wait_for("all calls at home", Duration::from_secs(40), || {
-        (held.sites.one.active() == all).then_some(())
-    });
+    wait_until("all calls at home", Duration::from_secs(40), || held.sites.one.active() == all);
     assert!(held.sites.one.link_is_encrypted(2), "it came home in the clear");
     held.sites.balancer.admin().route(1, 1, &[(1, 1), (2, 0)]);
     held.finish(&stage, "inside TLS; every process of site 1 killed, and back with all calls");
@@ -133,8 +131,8 @@ fn many_site_evacuated() {
     let admin = held.sites.one.gatekeeper();
     let order = EvacuateOrder { from: 1, to: Some(2) };
     admin.post::<OrderReply>("/v1/evacuate", &order).expect("site 2 takes calls");
-    wait_for("all calls at site 2", Duration::from_secs(30), || {
-        (held.sites.two.active() == all && held.sites.one.active() == 0).then_some(())
+    wait_until("all calls at site 2", Duration::from_secs(30), || {
+        held.sites.two.active() == all && held.sites.one.active() == 0
     });
     // On a busy machine, the first calls may have ended by now.
     let answered = |census: &admin_api::Census| census.talking + census.lingering;
@@ -144,10 +142,10 @@ fn many_site_evacuated() {
         let calls: Vec<u64> = sites.census.values().map(answered).collect();
         (calls == [0, all] && sites.takeovers.len() == 2).then_some(())
     });
-    wait_for("each call to count once, on all members together", Duration::from_secs(10), || {
+    wait_until("each call to count once, on all members together", Duration::from_secs(10), || {
         let statuses = held.sites.two.statuses();
         let censuses = statuses.iter().filter_map(|status| status.census.as_ref());
-        (censuses.map(answered).sum::<u64>() == all).then_some(())
+        censuses.map(answered).sum::<u64>() == all
     });
     assert!(held.sites.one.counter("replica_evacuated") >= all, "they went by order");
     held.sites.lose_site_1();
@@ -167,8 +165,8 @@ fn d09_calls_of_a_lost_partition_come_from_the_other_site() {
         let replicas = ManySite::replicas(partition);
         replicas.clone().for_each(|index| held.sites.one.kill_state(index));
         replicas.for_each(|index| held.sites.one.start_state(index));
-        wait_for("all calls of the partition", Duration::from_secs(20), || {
-            (held.sites.one.active() == all).then_some(())
+        wait_until("all calls of the partition", Duration::from_secs(20), || {
+            held.sites.one.active() == all
         });
     }
     held.finish(&stage, "both replicas of one partition killed, and then those of the other");

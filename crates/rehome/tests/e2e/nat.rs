@@ -29,19 +29,13 @@ fn start(stage: &Stage, callee: SocketAddr) -> ([SocketAddr; 2], Vec<Node>) {
     let sip = config::sip(edges[0], &door, callee, T1_MS);
     let sip = sip.replace(&format!("balancers = [\"{}\"]", inner[0]), &both);
     let text = config::head("all", 1, Some(&stage.path("data")), admin) + &sip;
-    let mut site = Node::start(stage, "site", &text, admin);
-    site.wait_serving();
+    let site = Node::start(stage, "site", &text, admin).serving();
     let mut nodes = vec![site];
     for number in 0..2 {
         let admin = stage.address();
         let text = config::balancer(admin, edges[number], inner[number], &[(1, &[engine], 1)]);
         let mut balancer = Node::start(stage, &format!("balancer{number}"), &text, admin);
-        balancer.wait_until("hears its engine", PATIENCE, |status| {
-            let seen = status.balancer.as_ref();
-            seen.is_some_and(|seen| {
-                seen.engines.iter().all(|one| one.health == admin_api::Health::Up)
-            })
-        });
+        balancer.wait_engines_up(PATIENCE);
         nodes.push(balancer);
     }
     (edges, nodes)

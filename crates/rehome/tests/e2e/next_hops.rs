@@ -108,9 +108,7 @@ fn start(stage: &Stage, listen: SocketAddr, next_hop: &str, more: &str) -> Node 
     let sip = config::sip(listen, &Door::Listen(listen), nobody, t1);
     let sip = sip.replace(&format!("next_hop = \"{nobody}\""), &format!("next_hop = {next_hop}"));
     let text = config::head("all", 1, Some(&data), admin) + &sip + more;
-    let mut node = Node::start(stage, "site", &text, admin);
-    node.wait_serving();
-    node
+    Node::start(stage, "site", &text, admin).serving()
 }
 
 fn states(status: &StatusReply) -> Vec<HopState> {
@@ -263,8 +261,7 @@ fn a_carrier_is_found_by_naptr_and_srv_and_calls_fail_over_its_transports() {
          to = ['carrier.test', 'other.test;transport=tcp', 'sbc.test']\n",
             dns.address
         );
-    let mut node = Node::start(&stage, "site", &text, admin);
-    node.wait_serving();
+    let mut node = Node::start(&stage, "site", &text, admin).serving();
     let status = node.wait_until("has looked the names up", SOON, |status| {
         !states(status).contains(&HopState::NotFound)
     });

@@ -7,6 +7,7 @@ use sip_message::Method;
 
 use crate::harness::direct_site::DirectSite;
 use crate::harness::pair::{End, Pair};
+use crate::harness::process::Node;
 use crate::harness::sized;
 use crate::harness::stage::Stage;
 
@@ -37,9 +38,7 @@ fn no_message_meets_the_engine_of_the_one_before() {
         assert!(failures.len() < 5, "{failures:#?}");
     }
     let sent = site.front.sent();
-    let turns = site.engines.each_mut().map(|engine| {
-        engine.try_status().and_then(|status| status.engine).map_or(0, |engine| engine.turns)
-    });
+    let turns = site.engines.each_mut().map(Node::turns);
     stage.say(&format!(
         "{calls} calls, {} of them cancelled, {} with every message twice; {} and {} datagrams in \
          turn to two engines ({} and {} turns); {} failed",

@@ -201,8 +201,7 @@ fn kamailio_reads_what_is_captured_and_calls_go_on_without_it() {
         registrar::section("keep_file = \"kept\""),
     );
     let sip = config::sip(edge, &Door::Listen(edge), callee_at, 500);
-    let mut site = whole_site(&stage, 1, admin, &sip, &more);
-    site.wait_serving();
+    let mut site = whole_site(&stage, 1, admin, &sip, &more).serving();
     let mut pair = Pair::new(&stage, callee_at, edge, T1);
     let mut talk = pair.call().expect("it is answered");
     pair.hang_up(&mut talk, End::Callee).expect("it ends");

@@ -15,6 +15,7 @@ use crate::engine_killed::start;
 use crate::harness::agent::Heard;
 use crate::harness::direct_site::DirectSite;
 use crate::harness::pair::{End, Pair, T1};
+use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::sized;
 use crate::harness::stage::Stage;
@@ -62,9 +63,7 @@ fn bursts_keep_their_order_behind_a_balancer() {
     let (_state, mut engines, _balancer) = start(&stage, callee, stage.address(), edge);
     let began = Instant::now();
     let faults = Bursts::run(Pair::new(&stage, callee, edge, T1), calls);
-    let turns = engines.each_mut().map(|engine| {
-        engine.try_status().and_then(|status| status.engine).map_or(0, |engine| engine.turns)
-    });
+    let turns = engines.each_mut().map(Node::turns);
     stage.say(&format!(
         "{calls} calls in {:.1} s, {AT_ONCE} at once, {turns:?} turns at two engines: {faults:?}",
         began.elapsed().as_secs_f64(),

@@ -8,7 +8,7 @@ use crate::harness::config;
 use crate::harness::direct_site::wait_linked;
 use crate::harness::disk::Disk;
 use crate::harness::held::HeldCalls;
-use crate::harness::process::Node;
+use crate::harness::process::{Node, has_nothing_at_risk};
 use crate::harness::servers::nats::Nats;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
@@ -160,8 +160,7 @@ fn outlives_both_sites(stage: &Stage, mut nats: Option<Nats>) {
     let load = Load { calls, per_second: 100, hold };
     let mut sipp = HeldCalls::place(stage, callee_at, sites.edge, &load);
     sites.one.wait_until("has nothing at risk", Duration::from_secs(30), |status| {
-        status.calls_active == u64::from(calls)
-            && status.at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0)
+        status.calls_active == u64::from(calls) && has_nothing_at_risk(status)
     });
     let before = sites.two.try_status().expect("it lives");
     assert_eq!(before.calls_held, 0, "a call was stored without an engine");

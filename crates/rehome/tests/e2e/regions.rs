@@ -9,12 +9,12 @@ use sip_message::{HeaderName, Message, Method, Request, Response};
 use user_agent::Dialog;
 
 use crate::harness::agent::Agent;
-use crate::harness::config;
-use crate::harness::process::Node;
+use crate::harness::process::{Node, has_nothing_at_risk};
 use crate::harness::program::rehome_at;
 use crate::harness::stage::Stage;
 use crate::harness::stream::Stream;
 use crate::harness::two_sites::Addresses;
+use crate::harness::{config, wait_until};
 use crate::harness::{let_pass, wait_for};
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -178,17 +178,16 @@ impl Rig {
     fn wait_crossed(&mut self, dormant: [u64; 2]) {
         for (site, copies) in self.sites.iter_mut().zip(dormant) {
             site.wait_until("has its copies", PATIENCE, |status: &StatusReply| {
-                status.at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0)
-                    && status.calls_dormant.values().sum::<u64>() >= copies
+                has_nothing_at_risk(status) && status.calls_dormant.values().sum::<u64>() >= copies
             });
         }
     }
 
     /// Waits until `rehome route show` prints this.
     fn shows(&self, text: &str) {
-        wait_for(text, PATIENCE, || {
+        wait_until(text, PATIENCE, || {
             let_pass(Duration::from_millis(200));
-            rehome_at(&self.balancer.admin(), &["route", "show"]).out.contains(text).then_some(())
+            rehome_at(&self.balancer.admin(), &["route", "show"]).out.contains(text)
         });
     }
 }
@@ -226,7 +225,7 @@ fn a_range_moves(stage: &Stage, rig: &mut Rig) {
     stage.write("balancer.toml", &text.replace("'+49221'", "'1500-2500'"));
     rig.balancer.signal("-HUP");
     let log = || std::fs::read_to_string(stage.path("balancer.log")).expect("it logs");
-    wait_for("the mistake in the log", PATIENCE, || log().contains("overlaps").then_some(()));
+    wait_until("the mistake in the log", PATIENCE, || log().contains("overlaps"));
     rig.shows("+49221, west.test, 127.0.2.0/24");
     stage.write("balancer.toml", &text.replace("'+49221'", "'+49221', '1000-1099'"));
     rig.balancer.signal("-HUP");

@@ -12,7 +12,7 @@ use crate::harness::process::Node;
 use crate::harness::program::rehome_at;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{TwoSites, whole_site};
-use crate::harness::{sized, wait_for};
+use crate::harness::{sized, wait_until};
 use phone::Phone;
 
 const DOMAIN: &str = "home.test";
@@ -27,8 +27,7 @@ pub(crate) fn section(keys: &str) -> String {
 fn alone(stage: &Stage, keys: &str) -> (Node, SocketAddr) {
     let [edge, admin, trunk] = [(); 3].map(|()| stage.address());
     let sip = config::sip(edge, &Door::Listen(edge), trunk, 500);
-    let mut node = whole_site(stage, 1, admin, &sip, &section(keys));
-    node.wait_serving();
+    let node = whole_site(stage, 1, admin, &sip, &section(keys)).serving();
     (node, edge)
 }
 
@@ -141,9 +140,9 @@ fn pings_do_not_cross_go_on_at_the_backup_site_and_notice_a_dead_flow() {
     let [mut hidden, mut open] = [(); 2].map(|()| Phone::new(&stage, "al", sites.edge));
     open.registers(&format!("<sip:al@{}>", open.at));
     hidden.registers("<sip:al@10.0.0.1>");
-    wait_for("the copy", SOON, || {
+    wait_until("the copy", SOON, || {
         hidden.answers_ping();
-        (listed(&sites.two).len() == 2).then_some(())
+        listed(&sites.two).len() == 2
     });
     sites.wait_crossed(1);
     let crossed = || {
@@ -162,13 +161,13 @@ fn pings_do_not_cross_go_on_at_the_backup_site_and_notice_a_dead_flow() {
     hidden.heard().for_each(drop);
     hidden.answers_ping();
     let is_silent = |node: &Node| listed(node).iter().any(|phone| phone.silent);
-    wait_for("a silent phone", SOON, || is_silent(&sites.two).then_some(()));
+    wait_until("a silent phone", SOON, || is_silent(&sites.two));
     assert_eq!(open.heard().find(|it| it.starts_with("OPTIONS")), None, "it has no NAT");
     assert_eq!(open.finds("al"), [format!("al@{}", open.at)]);
     assert!(noticed(&mut sites.two, "phone_silent") >= 1);
-    wait_for("its return", SOON, || {
+    wait_until("its return", SOON, || {
         hidden.answers_ping();
-        (open.finds("al").len() == 2).then_some(())
+        open.finds("al").len() == 2
     });
     stage.say(&format!("{pings} pings, none crossed; site 2 went on {woke:.1?} after the kill"));
 }

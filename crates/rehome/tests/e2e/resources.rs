@@ -15,7 +15,7 @@ use crate::harness::netns::Wan;
 use crate::harness::program::ask;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::{netns, sized, try_wait_for, wait_for};
+use crate::harness::{netns, sized, try_wait_for, wait_for, wait_until};
 
 const SOON: Duration = Duration::from_secs(60);
 pub(crate) const STATE: &str = "/v1/resources/firmware/state";
@@ -67,10 +67,10 @@ impl Boxes {
 
     /// Waits until so many have this as their last state.
     fn wait(&mut self, count: usize, state: &str) {
-        wait_for(&format!("{count} boxes with {state:?}"), SOON, || {
+        wait_until(&format!("{count} boxes with {state:?}"), SOON, || {
             self.answer();
             let lasts = self.heard.iter().filter_map(|heard| heard.last());
-            (lasts.filter(|(_, body)| body == state).count() >= count).then_some(())
+            lasts.filter(|(_, body)| body == state).count() >= count
         });
     }
 }
@@ -109,10 +109,10 @@ fn look(site: &mut ManySite, half: u64) {
     let urls: Vec<_> = site.states.iter().map(|state| state.node.admin().address).collect();
     let urls: Vec<_> = urls.iter().map(|address| format!("http://{address}")).collect();
     let arguments = ["resources", "firmware", "--wait", "--admin", &urls.join(",")];
-    wait_for("all watchers in the list", SOON, || {
+    wait_until("all watchers in the list", SOON, || {
         let list: Value = ask(&site.gatekeeper(), &arguments);
         let counts = ["watchers", "told", "dormant", "dormant_told"];
-        counts.iter().all(|count| list["resources"][0][count] == half).then_some(())
+        counts.iter().all(|count| list["resources"][0][count] == half)
     });
     let subscriptions: u64 = site.led().iter().map(|status| status.subscriptions.active).sum();
     assert_eq!((subscriptions, site.active()), (half, 0));
@@ -146,9 +146,9 @@ fn two_sites_behind_a_cut_agree_on_the_later_state_and_all_watchers_end_with_it(
     put(two, "2");
     boxes.wait(2 * half, "2");
     // A NOTIFY whose answer was lost comes again, and nobody answers while the operator looks.
-    wait_for("all watchers at rest", SOON, || {
+    wait_until("all watchers at rest", SOON, || {
         boxes.answer();
-        (one.at_risk() + two.at_risk() == 0).then_some(())
+        one.at_risk() + two.at_risk() == 0
     });
     look(one, half as u64);
 

@@ -221,9 +221,7 @@ fn play(stage: &Stage, url: &str, sql: &dyn Fn(&str) -> String) {
         let text = SITE.replace("sqlite:routing.db", url).replace("\"secret.hex\"", &secret);
         let text = text.replace("\"data\"", &format!("{:?}", stage.path(name)));
         let more = format!("[application.routing]\nwithin_ms = 30000\nprogress_ms = {progress_ms}");
-        let mut node = Node::start(stage, name, &(text + &more), at(1, 8080));
-        node.wait_serving();
-        node
+        Node::start(stage, name, &(text + &more), at(1, 8080)).serving()
     };
     let node = start("patient", 60_000);
     trunks_are_tried_by_cost_each_with_its_own_headers(&mut rig);

@@ -19,7 +19,7 @@ use crate::harness::child::Owned;
 use crate::harness::process::PROGRAM;
 use crate::harness::program::rehome;
 use crate::harness::stage::Stage;
-use crate::harness::{config, wait_for};
+use crate::harness::{config, wait_for, wait_until};
 use phone::Call;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -190,7 +190,7 @@ fn a_node_whose_terminal_is_gone_serves_and_keeps_its_files_to_itself() {
     call.set_up();
     call.hang_up();
     let data = stage.path(&format!("data{}", lone.sip.port()));
-    wait_for("the queue", PATIENCE, || data.join("queue.sqlite").exists().then_some(()));
+    wait_until("the queue", PATIENCE, || data.join("queue.sqlite").exists());
     assert!(private_files(&data) >= 5, "lock, start counts, queue and database");
     assert!(private_files(&records) == 1 && private_files(&storage) >= 1);
 }

@@ -13,7 +13,7 @@ use crate::harness::config::SECRET;
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::Stage;
 use crate::harness::stream::{NAME, Stream};
-use crate::harness::{program, wait_for};
+use crate::harness::{program, wait_until};
 use rig::{PATIENCE, Rig, TOKEN};
 
 const EXAMPLE: &str = include_str!("../../../../docs/operating/examples/site.toml");
@@ -101,11 +101,11 @@ fn a_site_changes_at_all_its_processes_or_at_none() {
     assert_eq!([(); 4].map(|()| (rig.call("0301"), rig.call("0044"))), [(1, 2); 4]);
     assert_eq!(certificates.each_ref().map(is_shown), [false, true]);
     assert_eq!(rig.log_in("bob", "first"), 200);
-    wait_for("the trunk to register", PATIENCE, || {
+    wait_until("the trunk to register", PATIENCE, || {
         rig.turn();
-        rig.asked.contains(&(2, Method::Register)).then_some(())
+        rig.asked.contains(&(2, Method::Register))
     });
-    wait_for("ann to be gone", PATIENCE, || (rig.log_in("ann", "first") != 200).then_some(()));
+    wait_until("ann to be gone", PATIENCE, || rig.log_in("ann", "first") != 200);
 
     let full = changed(&second_file(), &[("5000", "1\nengines_max = 9")]);
     rig.stage.write("full.toml", &full);

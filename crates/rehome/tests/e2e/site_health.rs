@@ -13,7 +13,7 @@ use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::{assert_has, rehome_at};
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
-use crate::harness::{sized, wait_for};
+use crate::harness::{sized, wait_until};
 
 fn is_missed_by_all(health: &SiteHealth) -> bool {
     let speak = health.observers.iter().filter(|one| !one.silent);
@@ -90,9 +90,7 @@ fn a_dead_site_of_many_processes_is_given_up_by_itself() {
 
     sites.one.kill();
     let killed_at = Instant::now();
-    wait_for("all calls awake", Duration::from_secs(20), || {
-        (sites.two.active() == all).then_some(())
-    });
+    wait_until("all calls awake", Duration::from_secs(20), || sites.two.active() == all);
     let awake_after = killed_at.elapsed();
     assert!(awake_after >= DEAD_AFTER, "{awake_after:?}");
     sipp.assert_none_has_ended("they woke by a message, not by the order");

@@ -9,7 +9,7 @@ use crate::harness::many::{Many, Shape};
 use crate::harness::servers::postgres::Postgres;
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
-use crate::harness::{let_pass, sized, wait_for};
+use crate::harness::{let_pass, sized, wait_until};
 
 const SOON: Duration = Duration::from_secs(20);
 
@@ -35,8 +35,8 @@ fn calls_in_the_database_outlive_their_primary() {
     let hold = Duration::from_secs(u64::from(calls / per_second) + 18);
     let load = Load { calls, per_second, hold };
     let mut sipp = HeldCalls::place(&stage, callee_at, many.edge, &load);
-    wait_for("the first calls to leave RAM", SOON, || {
-        databases(&mut many).iter().any(|database| database.calls > 0).then_some(())
+    wait_until("the first calls to leave RAM", SOON, || {
+        databases(&mut many).iter().any(|database| database.calls > 0)
     });
     postgres.kill();
     let leader = many.primary(0);
@@ -49,10 +49,10 @@ fn calls_in_the_database_outlive_their_primary() {
     let meanwhile = many.active() - before;
     postgres.start_again();
     let wanted = u64::from(calls);
-    wait_for("all calls to leave the RAM of all", hold, || {
+    wait_until("all calls to leave the RAM of all", hold, || {
         let databases = databases(&mut many);
         let gone = databases.iter().filter(|database| !database.away && database.calls == wanted);
-        (gone.count() == 3).then_some(())
+        gone.count() == 3
     });
     let ram = databases(&mut many)[0].ram_bytes;
     let rows = postgres.query("SELECT count(*) FROM rehome_site1.record").expect("it is back");

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use admin_api::{MoveOrder, OrderReply};
 
-use crate::harness::config;
 use crate::harness::many::{Many, Shape};
 use crate::harness::netns;
 use crate::harness::sipp::{Load, Sipp, Steps, clock};
 use crate::harness::stage::Stage;
+use crate::harness::{config, wait_until};
 use crate::harness::{let_pass, sized, try_wait_for, wait_for};
 
 /// Around a kill: calls invited in this window may fail, one in a hundred at most.
@@ -314,7 +314,5 @@ fn two_partitions_become_four_under_load() {
     let slots: u64 = many.partitions().iter().map(|one| one.slot_count).sum();
     assert_eq!(slots, 1_024, "{:#?}", many.partitions());
     // What lingers after a BYE goes with its timers, at whichever partition it is by then.
-    wait_for("the end of every call", Duration::from_secs(60), || {
-        (many.active() == 0).then_some(())
-    });
+    wait_until("the end of every call", Duration::from_secs(60), || many.active() == 0);
 }

@@ -16,7 +16,7 @@ use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::program::ask;
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
-use crate::harness::{let_pass, sized, wait_for};
+use crate::harness::{let_pass, sized, wait_for, wait_until};
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -132,7 +132,7 @@ fn the_way_home_is_paused_aborted_and_started() {
 
     sites.one.start_again();
     sites.wait_engines_of(&[1]);
-    wait_for("calls on their way", SOON, || (sites.one.active() > 0).then_some(()));
+    wait_until("calls on their way", SOON, || sites.one.active() > 0);
     let _order: OrderReply = ask(&sites.two.gatekeeper(), &["return", "pause"]);
     assert_eq!(returning(&mut sites.two).state, "paused");
     let paused = at_rest(&mut sites.one);
@@ -150,9 +150,7 @@ fn the_way_home_is_paused_aborted_and_started() {
 
     let reply: SitesReply = ask(&sites.two.gatekeeper(), &["return", "start", "--wait"]);
     assert_eq!(reply.returning.state, "runs");
-    wait_for("all calls at home", SOON, || {
-        (sites.one.active() == all && sites.two.active() == 0).then_some(())
-    });
+    wait_until("all calls at home", SOON, || sites.one.active() == all && sites.two.active() == 0);
     sites.balancer.admin().route(1, 1, &[(1, 1), (2, 0)]);
     pair.hang_up_all(&mut talks);
     stage.say(&format!(
@@ -186,9 +184,9 @@ fn a_site_that_cannot_ask_serves_by_order() {
     let_pass(Duration::from_secs(2));
     assert_eq!(state(&mut ground.sites.one).as_deref(), Some("returning"), "it asked nobody");
     let _order: OrderReply = ask(&gatekeeper, &["return", "start", "--without-keyset"]);
-    wait_for("a site that serves", SOON, || {
+    wait_until("a site that serves", SOON, || {
         let led = ground.sites.one.led();
-        (led.len() == 2 && led.iter().all(|status| status.state == "serving")).then_some(())
+        led.len() == 2 && led.iter().all(|status| status.state == "serving")
     });
     ground.sites.wait_engines_of(&[1]);
     ground.sites.balancer.admin().route(1, 1, &[(1, 1), (2, 0)]);
@@ -205,10 +203,10 @@ fn a_site_that_cannot_ask_serves_by_order() {
     ground.wan.say("heal all");
     ground.sites.one.wait_linked_to(2);
     let all = all + new as u64;
-    wait_for("all calls at home", SOON, || {
+    wait_until("all calls at home", SOON, || {
         // If the waiting BYE reaches its call first, that call is not steady and does not move.
         let (home, away) = (ground.sites.one.active(), ground.sites.two.active());
-        (away <= 1 && home + away == all).then_some(())
+        away <= 1 && home + away == all
     });
     pair.finish_hang_up(End::Caller).expect("the BYE is repeated, and its call is at home");
     pair.hang_up_all(&mut talks);
@@ -231,9 +229,9 @@ fn an_order_to_wake_all_outlives_those_who_carry_it_out() {
     let _order: OrderReply = ask(&sites.two.gatekeeper(), &["backup", "activate", "--site", "1"]);
     let mut left = Vec::new();
     for partition in [1, 0] {
-        wait_for("half of what is left", SOON, || {
+        wait_until("half of what is left", SOON, || {
             let asleep = sites.two.dormant(1);
-            (asleep <= left.last().unwrap_or(&all) / 2).then_some(())
+            asleep <= left.last().unwrap_or(&all) / 2
         });
         let primary = sites.two.primary(partition);
         sites.two.kill_state(primary);
@@ -241,11 +239,11 @@ fn an_order_to_wake_all_outlives_those_who_carry_it_out() {
         left.push(sites.two.dormant(1));
     }
     assert!(left[1] > 0, "all were awake before the second one died: {left:?}");
-    wait_for("all calls awake", SOON, || (sites.two.active() == all).then_some(()));
-    wait_for("the end of the order", SOON, || {
+    wait_until("all calls awake", SOON, || sites.two.active() == all);
+    wait_until("the end of the order", SOON, || {
         let reply: BackupReply = ask(&sites.two.gatekeeper(), &["backup", "stats"]);
         let kept = reply.kept.get(&1).cloned().unwrap_or_default();
-        (!kept.activating && kept.order_pending == 0 && kept.calls == 0).then_some(())
+        !kept.activating && kept.order_pending == 0 && kept.calls == 0
     });
     pair.hang_up_all(&mut talks);
     stage.say(&format!(

@@ -9,7 +9,7 @@ use crate::harness::program::ask;
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::{let_pass, sized, wait_for};
+use crate::harness::{let_pass, sized, wait_until};
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -33,17 +33,17 @@ fn a_sweep_restores_the_copies_that_a_site_lost_without_a_word() {
         let reply: BackupReply = ask(&two, &["backup", "stats"]);
         reply.kept.get(&1).map_or(0, |kept| kept.calls)
     };
-    wait_for("the loss of every copy", SOON, || (kept() == 0).then_some(()));
+    wait_until("the loss of every copy", SOON, || kept() == 0);
     // The home does not know, and nothing makes it send them again.
     let_pass(Duration::from_secs(2));
     let status = sites.one.try_status().expect("it lives");
     assert!(status.at_risk.values().all(|risk| risk.calls == 0), "site 1 knows of the loss");
     assert_eq!(kept(), 0, "something else than a sweep restores copies");
     let mut sweeps = 0;
-    wait_for("copies of all calls", SOON, || {
+    wait_until("copies of all calls", SOON, || {
         sweeps += 1;
         let _reply: SitesReply = ask(&one, &["replication", "sweep", "--site", "2", "--wait"]);
-        (kept() == all).then_some(())
+        kept() == all
     });
     let reply: SitesReply = ask(&one, &["replication", "sweep", "--wait"]);
     let swept = reply.sweeps[&2];

@@ -9,9 +9,9 @@ use sip_message::{Message, Method};
 use crate::harness::config;
 use crate::harness::many::{Many, Shape};
 use crate::harness::pair::{End, Pair, T1};
-use crate::harness::sipp::{Load, Sipp, Steps, clock};
+use crate::harness::sipp::{Load, Sipp, Steps, clock, pass_until};
 use crate::harness::stage::Stage;
-use crate::harness::{let_pass, sized, try_wait_for, wait_for, within_ms};
+use crate::harness::{sized, try_wait_for, wait_for, within_ms};
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -28,10 +28,6 @@ fn wait_answered(caller: &Sipp, calls: u32, placing: Duration) -> Vec<f64> {
         let answered = times(&caller.steps(), |step| step.answered);
         (answered.len() == calls as usize).then_some(answered)
     })
-}
-
-fn pass_until(time: f64) {
-    let_pass(Duration::from_secs_f64((time - clock()).max(0.0)));
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::harness::many::{Many, Shape};
 use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::stage::Stage;
 use crate::harness::tap::TurnMessage;
-use crate::harness::{try_wait_for, wait_for};
+use crate::harness::{try_wait_for, wait_until};
 
 /// Longer than the lease of a lock, 3 s, which an engine renews each second.
 const SLOW: Duration = Duration::from_secs(4);
@@ -281,5 +281,5 @@ fn d04_a_turn_is_longer_than_the_lease_of_its_lock() {
         assert!(waiters > 0, "the other engine had no part in it");
         assert_eq!(after, before, "the lock did not last as long as its turn");
     }
-    wait_for("the end of every lock", SOON, || (case.many.locks() == 0).then_some(()));
+    wait_until("the end of every lock", SOON, || case.many.locks() == 0);
 }

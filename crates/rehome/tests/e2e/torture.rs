@@ -52,8 +52,7 @@ fn rfc_4475_at_the_port() {
     std::fs::create_dir_all(&data).expect("the test's folder is writable");
     let text = config::head("all", 1, Some(&data), admin)
         + &config::sip(sip, &Door::Listen(sip), callee_at, 500);
-    let mut node = Node::start(&stage, "site1", &text, admin);
-    node.wait_serving();
+    let mut node = Node::start(&stage, "site1", &text, admin).serving();
     let callee = Callee::new(callee_at);
     let probe = listen(probe_at);
     let (mut counts, mut others) = ([0_u32; 3], Vec::new());

@@ -16,7 +16,7 @@ use crate::harness::agent::Agent;
 use crate::harness::process::PROGRAM;
 use crate::harness::program::rehome_at;
 use crate::harness::stream::{PATIENCE, Stream};
-use crate::harness::{program, wait_for};
+use crate::harness::{program, wait_until};
 use rig::{HERE, Plan, Rig, TRANSPORTS, port, text};
 
 #[test]
@@ -71,12 +71,9 @@ fn calls_pass(rig: &mut Rig) {
     for transport in TRANSPORTS {
         assert!(metrics.contains(&format!("rehome_connections{{transport=\"{transport}\"}} 1\n")));
         rig.wait_logged(&format!("listening transport={transport} listen={}", rig.at(transport)));
-        wait_for("the keep-alive of TCP", PATIENCE, || {
+        wait_until("the keep-alive of TCP", PATIENCE, || {
             let sockets = format!("sport = :{}", port(transport));
-            program::run(Command::new("ss").args(["-tno", &sockets]))
-                .out
-                .contains("keepalive")
-                .then_some(())
+            program::run(Command::new("ss").args(["-tno", &sockets])).out.contains("keepalive")
         });
     }
     drop(phones);
@@ -102,7 +99,7 @@ fn an_edge_that_ends_sends_its_phones_to_the_other() {
     rig.edge.signal("-TERM");
     for (mut dialog, mut phone) in calls {
         let transport = phone.transport;
-        wait_for("the end of a connection", PATIENCE, || phone.stream().is_closed().then_some(()));
+        wait_until("the end of a connection", PATIENCE, || phone.stream().is_closed());
         assert!(TcpStream::connect((HERE, port(transport))).is_err(), "its ports closed first");
         let other = (IpAddr::from([127, 0, 0, 2]), port(transport)).into();
         *phone.stream() = Stream::open(transport, other, &rig.plan.files);

@@ -15,7 +15,7 @@ use crate::harness::process::Node;
 use crate::harness::program::rehome;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::wait_for;
+use crate::harness::wait_until;
 use calls::Calls;
 use carrier::{Carrier, PASSWORD};
 
@@ -98,7 +98,7 @@ fn wait_kept_by(site: &mut Node, by: u16) {
 }
 
 fn wait_registration(carrier: &Carrier, before: usize) {
-    wait_for("a REGISTER", PATIENCE, || (carrier.told("registered").len() > before).then_some(()));
+    wait_until("a REGISTER", PATIENCE, || carrier.told("registered").len() > before);
 }
 
 /// Returns the site that keeps the registration.

@@ -58,8 +58,7 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
         + &config::sip(sip, &Door::Listen(sip), trunk, 500)
         + "[registrar]\ndomains = ['office.example']\n"
         + &format!("[users]\nfile = {:?}\n", stage.path("users.toml"));
-    let mut node = Node::start(&stage, "office", &text, admin);
-    node.wait_serving();
+    let mut node = Node::start(&stage, "office", &text, admin).serving();
 
     assert!(!users(&stage, "add ann", "first\n").0, "there is no terminal");
     assert!(!users(&stage, "add ann --password-stdin", "\n").0, "the password is empty");

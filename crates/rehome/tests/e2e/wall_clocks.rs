@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use admin_api::{Partition, StatusReply};
 
-use crate::harness::config;
 use crate::harness::many::{Many, Shape};
 use crate::harness::process::Node;
 use crate::harness::servers::postgres::Postgres;
 use crate::harness::sipp::{Load, Sipp, Steps, clock};
 use crate::harness::stage::Stage;
 use crate::harness::wall_clock::{WallClock, smear};
+use crate::harness::{config, wait_until};
 use crate::harness::{let_pass, sized, wait_for};
 
 const SOON: Duration = Duration::from_secs(30);
@@ -105,7 +105,7 @@ impl Site {
     /// The clocks are an hour on, two hours back, and smeared, for `phase` each: nothing changes.
     /// Says when each began, and when all was over.
     fn set_anew(&mut self, phase: Duration, smeared: Duration) -> [f64; 4] {
-        wait_for("calls in the database", SOON, || (self.spilled() > 0).then_some(()));
+        wait_until("calls in the database", SOON, || self.spilled() > 0);
         let before = self.standing();
         let on = self.set(HOUR_S);
         self.wait_row(HOUR_S);
@@ -144,9 +144,9 @@ fn d40_a_wall_clock_that_is_set_anew_harms_no_call() {
     let mut callee = Sipp::callee(&stage, "uas_refreshed", callee_at, calls);
     let mut caller = Sipp::caller(&stage, "uac_refreshed", caller_at, site.many.edge, &load);
     let moments = site.set_anew(phase, smeared);
-    wait_for("the last answer", SOON, || {
+    wait_until("the last answer", SOON, || {
         let answered = caller.steps().values().filter(|call| call.answered.is_some()).count();
-        (answered == calls as usize).then_some(())
+        answered == calls as usize
     });
     // Whoever leads next reads the rows by a clock that is an hour ahead of theirs.
     let fetched = site.many.counter("replica_fetched");

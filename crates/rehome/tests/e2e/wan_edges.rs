@@ -11,9 +11,10 @@ use crate::harness::figures::half_and_most;
 use crate::harness::many_sites::{Layout, ManySite};
 use crate::harness::netns::{self, Wan};
 use crate::harness::pair::{End, Pair, T1, Talk};
+use crate::harness::process::has_nothing_at_risk;
 use crate::harness::stage::Stage;
 use crate::harness::two_edges::{NAME, TwoEdges};
-use crate::harness::{sized, wait_for};
+use crate::harness::{sized, wait_until};
 
 const SOON: Duration = Duration::from_secs(20);
 const ENDS: [End; 2] = [End::Caller, End::Callee];
@@ -65,9 +66,9 @@ fn d35_each_message_reaches_either_site_without_a_common_balancer() {
     for end in ENDS {
         pair.end(end).set_edges(NAME, &sites.edges[1..]);
     }
-    wait_for("site 1 to be silent", SOON, || {
+    wait_until("site 1 to be silent", SOON, || {
         let told = sites.two.statuses();
-        told.iter().any(|status| status.peers.get(&1).is_some_and(|one| !one.alive)).then_some(())
+        told.iter().any(|status| status.peers.get(&1).is_some_and(|one| !one.alive))
     });
     let mut times = Vec::new();
     for (number, talk) in talks.iter_mut().enumerate() {
@@ -177,14 +178,10 @@ fn forwarded(sites: &mut TwoEdges) -> [u64; 2] {
 
 fn wait_crossed(sites: &mut TwoEdges) {
     for site in [&mut sites.one, &mut sites.two] {
-        wait_for("nothing at risk", SOON, || {
-            let led = site.led();
-            let mut risks = led.iter().flat_map(|status| status.at_risk.values());
-            risks.all(|risk| risk.calls + risk.in_set_up == 0).then_some(())
-        });
+        wait_until("nothing at risk", SOON, || site.led().iter().all(has_nothing_at_risk));
     }
-    wait_for("an empty inbox", SOON, || {
+    wait_until("an empty inbox", SOON, || {
         let told = sites.two.statuses();
-        told.iter().all(|status| status.inbox_batches == 0).then_some(())
+        told.iter().all(|status| status.inbox_batches == 0)
     });
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::harness::ground::Ground;
 use crate::harness::many_sites::Layout;
 use crate::harness::messages::{Asked, answered_twice, asked};
-use crate::harness::sipp::{Figures, Load, Sipp, Steps, clock};
-use crate::harness::{let_pass, sized, wait_for};
+use crate::harness::sipp::{Figures, Load, Sipp, Steps, pass_until};
+use crate::harness::{sized, wait_for, wait_until};
 
 const SOON: Duration = Duration::from_secs(30);
 /// Seconds from the start of the returning site until phones begin to change their calls again.
@@ -54,14 +54,14 @@ fn d37_all_calls_come_home_once_while_phones_talk() {
     let marked = ground.lose_site_1();
     assert!(marked.is_empty(), "everything had crossed: {marked:?}");
     assert_eq!(count(&changing, |step| step.asked.is_some()), 0, "changed before the death");
-    wait_for("a change of each", hold + SOON, || {
-        (count(&changing, |step| step.changed.is_some()) == half as usize).then_some(())
+    wait_until("a change of each", hold + SOON, || {
+        count(&changing, |step| step.changed.is_some()) == half as usize
     });
     let moved = ground.sites.two.activated();
     // It takes longer to come home than this.
     let invited = changing.steps().into_values().filter_map(|step| step.invited);
     let second = invited.fold(f64::INFINITY, f64::min) + 2.0 * hold.as_secs_f64();
-    let_pass(Duration::from_secs_f64((second - BEFORE_CHANGE - clock()).max(0.0)));
+    pass_until(second - BEFORE_CHANGE);
 
     let talking = ground.caller("talking", "uac_hold_logged", &new);
     ground.site_1_returns();
@@ -69,7 +69,7 @@ fn d37_all_calls_come_home_once_while_phones_talk() {
     ground.sites.balancer.admin().route(1, 1, &[(1, 1), (2, 1)]);
     let keys: BTreeSet<String> =
         [&changing, &quiet].into_iter().flat_map(|caller| caller.keys().into_values()).collect();
-    wait_for("all calls at home", hold + SOON, || all_at_home(&mut ground, &keys).then_some(()));
+    wait_until("all calls at home", hold + SOON, || all_at_home(&mut ground, &keys));
     let meanwhile = count(&changing, |step| step.again.is_some());
     for caller in [&changing, &quiet] {
         assert_eq!(count(caller, |step| step.ended.is_some()), 0, "hung up before it was at home");

@@ -13,8 +13,8 @@ use crate::harness::figures::{half_and_most, most};
 use crate::harness::ground::Ground;
 use crate::harness::many_sites::{Layout, ManySites};
 use crate::harness::messages::{Asked, asked};
-use crate::harness::sipp::{Figures, Load, Sipp, Steps, clock};
-use crate::harness::{let_pass, sized, try_wait_for, wait_for, within_ms};
+use crate::harness::sipp::{Figures, Load, Sipp, Steps, clock, pass_until};
+use crate::harness::{let_pass, sized, try_wait_for, wait_for, wait_until, within_ms};
 
 const SOON: Duration = Duration::from_secs(30);
 /// RFC 3261 T1: a phone repeats a request that was not answered within this.
@@ -41,14 +41,10 @@ fn answered_and_open(caller: &Sipp) -> (usize, Vec<u32>) {
 /// Waits until every caller is answered. All were begun `since`.
 fn wait_answered(caller: &Sipp, load: &Load, since: f64) {
     pass_until(since + load.placing().as_secs_f64());
-    wait_for("every answer", SOON, || {
+    wait_until("every answer", SOON, || {
         let steps = caller.steps();
-        (count(&steps, |step| step.answered.is_some()) == load.calls as usize).then_some(())
+        count(&steps, |step| step.answered.is_some()) == load.calls as usize
     });
-}
-
-fn pass_until(time: f64) {
-    let_pass(Duration::from_secs_f64((time - clock()).max(0.0)));
 }
 
 /// What the calls of a lost site came to.
@@ -90,7 +86,7 @@ fn killed_over_the_wan(name: &'static str, copies: Copies, calls: u32) {
     let load = Load { hold: load.placing() + Duration::from_secs(sized(5, 8)), ..load };
     let mut callee = ground.callee("uas_change", 2 * calls);
     let mut caller = ground.caller("caller", "uac_hold_change", &load);
-    wait_for("the first call", SOON, || (!caller.steps().is_empty()).then_some(()));
+    wait_until("the first call", SOON, || !caller.steps().is_empty());
     // It dies while the last ones are being placed.
     let_pass(load.placing().mul_f64(0.97));
     let lag = ground.sites.one.lag(2);
@@ -259,7 +255,7 @@ fn d27_the_way_between_the_sites_is_cut() {
     ground.wan.say("heal one two");
     let (heard_after, drained_after) = drained(&mut ground.sites);
     let local = talking.finish(passing.hold + passing.placing() + SOON);
-    wait_for("nothing at risk at site 1", SOON, || (ground.sites.one.at_risk() == 0).then_some(()));
+    wait_until("nothing at risk at site 1", SOON, || ground.sites.one.at_risk() == 0);
     ground.wait_applied();
     let asked = count(&holding.steps(), |step| step.asked.is_some());
     let dormant = ground.sites.two.dormant(1);
@@ -302,11 +298,11 @@ fn drained(sites: &mut ManySites) -> (f64, f64) {
     sites.two.wait_linked_to(1);
     let heard = clock() - healed;
     for site in [&mut sites.one, &mut sites.two] {
-        wait_for("what was marked to cross", 2 * SOON, || {
+        wait_until("what was marked to cross", 2 * SOON, || {
             let since_ms = ((clock() - healed) * 1_000.0) as u64;
             let led = site.led();
             let mut risks = led.iter().flat_map(|status| status.at_risk.values());
-            risks.all(|risk| risk.oldest_ms < since_ms).then_some(())
+            risks.all(|risk| risk.oldest_ms < since_ms)
         });
     }
     (heard, clock() - healed)
@@ -391,12 +387,12 @@ fn d36_a_site_is_killed_again_while_its_calls_come_home() {
 /// Site 2 is told to wake the calls of site 1, so that all of them have moved.
 fn wake_all(ground: &mut Ground) {
     let order = admin_api::ActivateOrder { site: 1, force: false };
-    wait_for("an order to be taken", SOON, || {
+    wait_until("an order to be taken", SOON, || {
         let up = ground.sites.two.states.iter();
         let mut asked = up.map(|state| {
             state.node.admin().post::<admin_api::OrderReply>("/v1/backup/activate", &order)
         });
-        asked.any(|told| told.is_ok()).then_some(())
+        asked.any(|told| told.is_ok())
     });
-    wait_for("calls to wake", SOON, || (ground.sites.two.dormant(1) == 0).then_some(()));
+    wait_until("calls to wake", SOON, || ground.sites.two.dormant(1) == 0);
 }

@@ -8,13 +8,13 @@ use crate::harness::ground::Ground;
 use crate::harness::many_sites::{Layout, ManySite, ManySites};
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::ask;
-use crate::harness::{sized, wait_for};
+use crate::harness::{sized, wait_until};
 
 const SOON: Duration = Duration::from_secs(30);
 
 /// Waits until nothing of the site would be lost with it; its calls.
 fn settled(site: &mut ManySite) -> u64 {
-    wait_for("nothing at risk", SOON, || (site.at_risk() == 0).then_some(()));
+    wait_until("nothing at risk", SOON, || site.at_risk() == 0);
     site.active()
 }
 
@@ -34,9 +34,9 @@ fn d38_both_sites_are_told_to_take_over() {
     }
     let begun = [settled(&mut ground.sites.one), settled(&mut ground.sites.two)];
     assert_eq!(begun, [half as u64; 2]);
-    wait_for("every copy", SOON, || {
+    wait_until("every copy", SOON, || {
         let copies = [ground.sites.two.dormant(1), ground.sites.one.dormant(2)];
-        (copies == begun).then_some(())
+        copies == begun
     });
 
     ground.wan.say("cut one two");
@@ -57,10 +57,10 @@ fn d38_both_sites_are_told_to_take_over() {
     let ManySites { one, two, .. } = &mut ground.sites;
     one.wait_linked_to(2);
     two.wait_linked_to(1);
-    wait_for("one home for each call", SOON, || {
+    wait_until("one home for each call", SOON, || {
         let (at_one, at_two) = (one.living(), two.living());
         let is_one = at_one.is_disjoint(&at_two) && at_one.len() + at_two.len() == calls;
-        (is_one && [one.active(), two.active()] == begun).then_some(())
+        is_one && [one.active(), two.active()] == begun
     });
     ground.sites.balancer.admin().routes(&[(1, 1), (2, 2)], &[(1, 1), (2, 1)]);
     pair.hang_up_all(&mut talks);

@@ -101,9 +101,7 @@ pub(crate) fn calls_through(stage: &Stage) -> Vec<Played> {
 fn site(stage: &Stage) -> Node {
     let sip = config::sip(TRUNK, &Door::Listen(TRUNK), CARRIER, 500);
     let text = sip + &config::session_timer(SESSION_S);
-    let mut site = whole_site(stage, 8, stage.address(), &text, "");
-    site.wait_serving();
-    site
+    whole_site(stage, 8, stage.address(), &text, "").serving()
 }
 
 fn one_call(carrier: &Carrier<'_>, pbx: &mut Phone, callee: &mut Phone, end: End) -> Outcome {

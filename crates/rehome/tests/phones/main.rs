@@ -27,7 +27,7 @@ mod harness {
     pub(crate) mod waiting;
     pub(crate) mod wall_clock;
 
-    pub(crate) use waiting::{let_pass, try_wait_for, wait_for};
+    pub(crate) use waiting::{let_pass, try_wait_for, wait_for, wait_until};
 }
 mod carrier;
 mod conference;

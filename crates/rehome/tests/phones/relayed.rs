@@ -9,7 +9,7 @@ use crate::ear::Heard;
 use crate::harness::program::rehome;
 use crate::harness::servers::rtpengine::Rtpengine;
 use crate::harness::stage::Stage;
-use crate::harness::wait_for;
+use crate::harness::{wait_for, wait_until};
 use crate::network::Line::{BehindNat, Open};
 use crate::office::{self, Office};
 use crate::phone::Kind::{Baresip, Linphone, Pjsip};
@@ -165,8 +165,8 @@ impl<'a> Scene<'a> {
             assert!(metrics.contains(line), "{metrics}");
         }
         let admin = site.admin().address.to_string();
-        wait_for("the relay in `rehome status`", SOON, || {
-            rehome(&["status", "--admin", &admin]).out.contains("at site 1: SILENT").then_some(())
+        wait_until("the relay in `rehome status`", SOON, || {
+            rehome(&["status", "--admin", &admin]).out.contains("at site 1: SILENT")
         });
     }
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::harness::config::{self, Door};
-use crate::harness::process::Node;
+use crate::harness::process::{Node, has_nothing_at_risk};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{Addresses, TwoSites, whole_site};
 use crate::network::{EDGE, sip_at};
@@ -30,9 +30,7 @@ fn sip(door: &Door) -> String {
 /// One process that the phones reach directly.
 pub(crate) fn one(stage: &Stage) -> Node {
     let admin = stage.address();
-    let mut site = whole_site(stage, 9, admin, &sip(&Door::Listen(EDGE)), "");
-    site.wait_serving();
-    site
+    whole_site(stage, 9, admin, &sip(&Door::Listen(EDGE)), "").serving()
 }
 
 /// Two sites that back each other up. New calls go to site 1.
@@ -61,9 +59,7 @@ pub(crate) fn lose_site_1(sites: &mut TwoSites) {
 
 /// Waits until site 2 has all calls and registrations of site 1.
 pub(crate) fn wait_crossed(sites: &mut TwoSites) {
-    sites.one.wait_until("has nothing at risk", Duration::from_secs(30), |status| {
-        status.at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0)
-    });
+    sites.one.wait_until("has nothing at risk", Duration::from_secs(30), has_nothing_at_risk);
     sites
         .two
         .wait_until("has stored all", Duration::from_secs(30), |status| status.inbox_batches == 0);

@@ -189,8 +189,7 @@ fn example(stage: &Stage) -> Outcome {
     let (here, trunk) = (EDGE.ip().to_string(), sip_at(99).ip().to_string());
     let text = text.replace("127.0.0.1:5060", &EDGE.to_string()).replace("127.0.8.1", &trunk);
     let text = text.replace("\"127.0.0.1\"", &format!("{here:?}"));
-    let mut site = Node::start(stage, "office", &text, admin);
-    site.wait_serving();
+    let mut site = Node::start(stage, "office", &text, admin).serving();
     let start = |kind, user| {
         let settings = json!({ "domain": here, "password": format!("change-me-{user}") });
         office::phone(stage, (kind, user, Line::Open), &settings)

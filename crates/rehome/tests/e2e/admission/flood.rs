@@ -22,8 +22,7 @@ fn h43_h47_h48_a_flood_of_wrong_passwords_costs_one_answer_each_and_harms_no_cal
     let (seconds, per_s, hosts) = sized((3, 1_000, 10), (60, 2_000, 100));
     let [edge, admin, trunk_at, alice_at, guessing] = [(); 5].map(|()| stage.address());
     let sip = config::sip(edge, &Door::Listen(edge), trunk_at, 500);
-    let mut site = whole_site(&stage, 1, admin, &sip, &users(""));
-    site.wait_serving();
+    let mut site = whole_site(&stage, 1, admin, &sip, &users("")).serving();
     // The first of them shares its address with Alice, and all of them guess her password, too.
     let at = |thread, host| SocketAddr::from(([127, 0, thread, host], guessing.port()));
     let lines = |thread| (1..=hosts).map(|host| Line::new(at(thread, host), edge)).collect();

@@ -8,7 +8,7 @@ use crate::harness::process::Node;
 use crate::harness::sipp::Sipp;
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
-use crate::harness::{example, sized, wait_for};
+use crate::harness::{example, sized, wait_for, wait_until};
 
 /// Runs the chain in the processes whose names begin with `names`. Gives the addresses of the
 /// callee and of the billing service.
@@ -28,7 +28,7 @@ fn counted(engines: &mut [Node], outcome: &str) -> u64 {
 
 fn wait_counted(engines: &mut [Node], outcome: &str, count: u64) {
     let what = format!("{count} questions that are counted as `{outcome}`");
-    wait_for(&what, SOON, || (counted(engines, outcome) >= count).then_some(()));
+    wait_until(&what, SOON, || counted(engines, outcome) >= count);
 }
 
 #[track_caller]
@@ -62,8 +62,8 @@ fn credit_moves_once_when_billing_is_away_slow_double_or_late_and_when_the_engin
         [("reserve", &["charge"][..]), ("charge", &[])].into_iter().enumerate()
     {
         billing.wait_booked(question, 2 * calls);
-        wait_for("a question from both engines", SOON, || {
-            (billing.repeated(question) > repeated[index]).then_some(())
+        wait_until("a question from both engines", SOON, || {
+            billing.repeated(question) > repeated[index]
         });
         billing.hold(next);
     }

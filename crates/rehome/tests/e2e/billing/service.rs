@@ -10,7 +10,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread;
 
 use super::SOON;
-use crate::harness::wait_for;
+use crate::harness::wait_until;
 
 #[derive(Clone, Default)]
 pub(super) struct Billing(Arc<(Mutex<Books>, Condvar)>);
@@ -48,9 +48,9 @@ impl Billing {
 
     /// Waits until so many questions of this name were booked since the start.
     pub(super) fn wait_booked(&self, question: &str, count: u32) {
-        wait_for(&format!("{count} times `{question}`"), SOON, || {
+        wait_until(&format!("{count} times `{question}`"), SOON, || {
             let booked = self.books().entries.values().filter(|it| it.question == question).count();
-            (booked >= count as usize).then_some(())
+            booked >= count as usize
         });
     }
 

@@ -8,7 +8,7 @@ use crate::harness::agent::Agent;
 use crate::harness::config::SECRET;
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
-use crate::harness::wait_for;
+use crate::harness::wait_until;
 
 const PAGE: &str = include_str!("../../../../../docs/operating/behind-kamailio.md");
 
@@ -38,8 +38,7 @@ fn calls_go_through_rehome_and_the_old_way_while_it_is_away() {
             .replace("/var/lib/rehome/", &folder)
     };
     stage.write("secret.hex", SECRET);
-    let mut site = Node::start(&stage, "site", &here(block(PAGE, "toml")), admin);
-    site.wait_serving();
+    let mut site = Node::start(&stage, "site", &here(block(PAGE, "toml")), admin).serving();
     stage.write("rehome.list", &here(block(PAGE, "text")));
     stage.write("rehome.cfg", &here(block(PAGE, "kamailio")));
     let own = std::fs::read_to_string("/etc/kamailio/kamailio.cfg").expect("it is installed");
@@ -57,7 +56,7 @@ fn calls_go_through_rehome_and_the_old_way_while_it_is_away() {
         let invite = talk::call([&mut alice, &mut bob], &mut dialog, &[]).expect("bob answers");
         invite.headers.call_id() != Ok(&dialog.call_id)
     };
-    wait_for("a call through Rehome", PATIENCE, || is_through_rehome().then_some(()));
+    wait_until("a call through Rehome", PATIENCE, &mut is_through_rehome);
     assert_eq!(talk::records(&stage, 1)[0]["identity"]["peer"], "kamailio");
 
     site.kill();
@@ -65,6 +64,6 @@ fn calls_go_through_rehome_and_the_old_way_while_it_is_away() {
     assert!(!is_through_rehome() && !is_through_rehome());
     site.start_again();
     site.wait_serving();
-    wait_for("a call through Rehome again", PATIENCE, || is_through_rehome().then_some(()));
+    wait_until("a call through Rehome again", PATIENCE, &mut is_through_rehome);
     stage.say("calls went through Rehome, the old way after its kill, and through it again");
 }

@@ -69,8 +69,7 @@ fn an_s_cscf_sends_calls_through_rehome_and_gets_them_back_on_its_route() {
            [[user]]\nname = 'carol'\npassword = 'long enough to be one'\n"
         + &format!("[accounting]\nfile = {:?}\n{application}", stage.path("calls.jsonl"))
         + &block(PAGE, "toml").replace("192.0.2.0/28", &scscf.to_string());
-    let mut site = Node::start(&stage, "site", &text, admin);
-    site.wait_serving();
+    let _site = Node::start(&stage, "site", &text, admin).serving();
     let [_hss, core] = core(&stage, scscf, rehome);
     let mut alice = Agent::new("alice", stage.address(), scscf);
     let mut bob = Agent::new("bob", stage.address(), scscf);

@@ -61,8 +61,7 @@ impl Between {
                  watch_s = 0\ndial = ['*']\nnumbers = {{ 'alice@office.test' = '+12025550101' }}\n\
                  {more}"
             );
-        let mut site = Node::start(stage, name, &text, admin);
-        site.wait_serving();
+        let site = Node::start(stage, name, &text, admin).serving();
         let (pbx, carrier) = (Agent::new("pbx", pbx, sip), Agent::new("carrier", carrier, sip));
         Self { site, sip, pbx, carrier }
     }

@@ -11,7 +11,7 @@ use crate::harness::config::{self, Door};
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::stage::{Stage, tail};
 use crate::harness::two_sites::whole_site;
-use crate::harness::wait_for;
+use crate::harness::wait_until;
 use crate::registrar::phone::Phone;
 use crate::registrar::section;
 
@@ -33,8 +33,7 @@ fn calls_registrations_and_failures_leave_no_number_and_no_phone_in_the_log() {
          [[peer]]\nname = 'pbx'\naddress = '127.0.0.1'\ndial = ['*']\n\
          [[listener]]\ntransport = 'tcp'\nlisten = '{edge}'"
     );
-    let mut node = whole_site(&stage, 1, admin, &sip, &section(&keys));
-    node.wait_serving();
+    let _node = whole_site(&stage, 1, admin, &sip, &section(&keys)).serving();
 
     let from = format!("sip:{NUMBER}6@{}", pair.caller.local);
     let dialog = pair.caller.dial(&from, &format!("sip:+{NUMBER}7@{edge}"));
@@ -58,7 +57,7 @@ fn calls_registrations_and_failures_leave_no_number_and_no_phone_in_the_log() {
     // The log tells of each failure all the same.
     let read = || tail(&stage.path("site1.log"), usize::MAX);
     for told in ["kind=phone_evicted", "a host name is not found", "a connection is given up"] {
-        wait_for(told, SOON, || read().contains(told).then_some(()));
+        wait_until(told, SOON, || read().contains(told));
     }
     let log = read();
     let addresses = [phone.at, wrong.at, pair.caller.local].map(|at| at.to_string());

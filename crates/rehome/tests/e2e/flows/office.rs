@@ -39,10 +39,7 @@ pub(super) fn listener(at: SocketAddr) -> String {
 fn wait_ready(engines: &mut [Node], edges: &mut [Node]) {
     engines.iter_mut().for_each(wait_linked);
     for edge in edges {
-        edge.wait_until("hears its engines", PATIENCE, |status| {
-            let seen = status.balancer.as_ref();
-            seen.is_some_and(|it| it.engines.iter().all(|it| it.health == admin_api::Health::Up))
-        });
+        edge.wait_engines_up(PATIENCE);
     }
 }
 

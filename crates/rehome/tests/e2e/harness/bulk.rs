@@ -17,9 +17,9 @@ use super::figures::half_and_most;
 use super::ground::{Ground, phone};
 use super::many_sites::{Layout, ManySite};
 use super::process::PROGRAM;
-use super::sipp::{Figures, Load, Sipp, clock};
+use super::sipp::{Figures, Load, Sipp, clock, pass_until};
 use super::stage::Stage;
-use super::{config, let_pass, try_wait_for, wait_for};
+use super::{config, try_wait_for, wait_until};
 use super::{netns, program};
 
 const SOON: Duration = Duration::from_secs(30);
@@ -105,15 +105,15 @@ pub(crate) fn run(ground: &mut Ground, wake: &Wake) -> Woken {
     let callee_at = ground.sites.callee_of_two;
     let mut callee = Sipp::callee(&ground.stage, "uas_patient", callee_at, wake.new.calls);
     // Every deadline that is to pass in the sleep has.
-    let_pass(Duration::from_secs_f64((loaded + DUE.1 as f64 + 0.2 - clock()).max(0.0)));
+    pass_until(loaded + DUE.1 as f64 + 0.2);
     let mut caller = ground.caller("new", "uac_hold_logged", &wake.new);
-    wait_for("new calls", SOON, || (caller.steps().len() > 20).then_some(()));
+    wait_until("new calls", SOON, || caller.steps().len() > 20);
     let ordered = clock();
     let took = order_and_wait(ground, dormant);
     let activated = ground.sites.two.activated();
-    wait_for("every deadline that passed", 2 * SPREAD, || {
+    wait_until("every deadline that passed", 2 * SPREAD, || {
         let seen: usize = peers.iter().map(|peer| peer.asked().len()).sum();
-        (seen as u64 >= 2 * wake.due).then_some(())
+        seen as u64 >= 2 * wake.due
     });
     let new = caller.finish(wake.new.placing() + wake.new.hold + SOON);
     callee.stop();
@@ -148,9 +148,7 @@ fn set_up_originals(ground: &mut Ground) -> [Answering; 2] {
     let at = phone(&ground.stage);
     let way = [at, ground.sites.edge];
     let mut caller = Sipp::caller_named(&ground.stage, "first", "uac_hold_logged", way, &load);
-    wait_for("the calls to clone", SOON, || {
-        (caller.tags().len() == ORIGINALS as usize).then_some(())
-    });
+    wait_until("the calls to clone", SOON, || caller.tags().len() == ORIGINALS as usize);
     wait_dormant(ground, ORIGINALS.into());
     caller.stop();
     callee.stop();
@@ -183,9 +181,9 @@ fn load(site: &ManySite, name: &str, calls: u64, due: Option<(u64, u64)>) {
 
 /// Waits until every call of site 1 sleeps at site 2 too.
 fn wait_dormant(ground: &mut Ground, calls: u64) {
-    wait_for("every call to cross", LONG, || {
+    wait_until("every call to cross", LONG, || {
         let dormant = ground.sites.two.dormant(1);
-        (dormant == calls && ground.sites.one.at_risk() == 0).then_some(())
+        dormant == calls && ground.sites.one.at_risk() == 0
     });
 }
 
@@ -201,12 +199,12 @@ fn order_and_wait(ground: &mut Ground, dormant: u64) -> f64 {
     let mut child = netns::on(admin.host.as_ref(), || command.spawn()).expect("it was built");
     let order = ActivateOrder { site: 1, force: false };
     let again = || admin.post::<OrderReply>("/v1/backup/activate", &order);
-    wait_for("some calls to wake", SOON, || {
+    wait_until("some calls to wake", SOON, || {
         let has_ended = child.try_wait().expect("it is our child").is_some();
-        (has_ended || ground.sites.two.dormant(1) < dormant).then_some(())
+        has_ended || ground.sites.two.dormant(1) < dormant
     });
     again().expect("an order may be given twice");
-    wait_for("all calls to wake", LONG, || (ground.sites.two.dormant(1) == 0).then_some(()));
+    wait_until("all calls to wake", LONG, || ground.sites.two.dormant(1) == 0);
     let took = clock() - began;
     let ended = child.wait_with_output().expect("it is our child");
     assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));

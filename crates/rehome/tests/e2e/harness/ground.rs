@@ -14,7 +14,7 @@ use super::many_sites::{Layout, ManySites};
 use super::netns::{self, Wan};
 use super::sipp::{Load, Sipp};
 use super::stage::Stage;
-use super::wait_for;
+use super::wait_until;
 
 const SOON: Duration = Duration::from_secs(30);
 
@@ -75,10 +75,10 @@ impl Ground {
 
     /// Waits until site 2 has applied all that had come to it.
     pub(crate) fn wait_applied(&mut self) {
-        wait_for("an empty inbox", SOON, || {
+        wait_until("an empty inbox", SOON, || {
             let waiting: u64 =
                 self.sites.two.statuses().iter().map(|status| status.inbox_batches).sum();
-            (waiting == 0).then_some(())
+            waiting == 0
         });
     }
 }

@@ -22,7 +22,7 @@ use super::servers::nats::Nats;
 use super::servers::postgres::Postgres;
 use super::stage::Stage;
 use super::tier::{State, Tier};
-use super::wait_for;
+use super::wait_until;
 
 /// Partitions of a site.
 const PARTITIONS: u16 = 2;
@@ -169,12 +169,7 @@ impl ManySites {
 
     /// Waits until the balancer hears every engine of the sites.
     pub(crate) fn wait_engines_of(&mut self, sites: &[u16]) {
-        self.balancer.wait_until("hears the engines", SOON, |status| {
-            status.balancer.as_ref().is_some_and(|seen| {
-                let mut wanted = seen.engines.iter().filter(|engine| sites.contains(&engine.site));
-                wanted.all(|engine| engine.health == admin_api::Health::Up)
-            })
-        });
+        self.balancer.wait_engines_of(SOON, |site| sites.contains(site));
     }
 
     /// Kills every process of site 1, and routes its calls and all new ones to site 2.
@@ -185,14 +180,14 @@ impl ManySites {
 
     /// Waits until no call of site 1 would be lost with it.
     pub(crate) fn wait_crossed(&mut self, calls: u64) {
-        wait_for("nothing at risk", SOON, || {
+        wait_until("nothing at risk", SOON, || {
             let led = self.one.led();
             let active: u64 = led.iter().map(|status| status.calls_active).sum();
             let risks = led.iter().flat_map(|status| status.at_risk.values());
             let at_risk: u64 = risks.map(|risk| risk.calls + risk.in_set_up).sum();
-            (active >= calls && at_risk == 0).then_some(())
+            active >= calls && at_risk == 0
         });
-        wait_for("every call dormant", SOON, || (self.two.dormant(1) == calls).then_some(()));
+        wait_until("every call dormant", SOON, || self.two.dormant(1) == calls);
     }
 }
 
@@ -263,13 +258,13 @@ impl ManySite {
 
     /// Waits until every view is full, the engines serve, and the gate hears the other site.
     pub(crate) fn wait_ready(&mut self, other: u16) {
-        wait_for("full views", SOON, || {
+        wait_until("full views", SOON, || {
             let led = self.led();
             let is_full = |status: &StatusReply| {
                 let view = status.view.as_ref().expect("it leads one");
                 view.members == u64::from(REPLICAS) && view.joining == 0
             };
-            (led.len() == usize::from(PARTITIONS) && led.iter().all(is_full)).then_some(())
+            led.len() == usize::from(PARTITIONS) && led.iter().all(is_full)
         });
         self.engines.iter_mut().for_each(wait_linked);
         self.wait_linked_to(other);
@@ -277,9 +272,9 @@ impl ManySite {
 
     /// Waits until the gate hears the other site.
     pub(crate) fn wait_linked_to(&mut self, other: u16) {
-        wait_for("the other site", SOON, || {
+        wait_until("the other site", SOON, || {
             let hears = |status: &StatusReply| status.peers.get(&other).is_some_and(|p| p.alive);
-            self.statuses().iter().any(hears).then_some(())
+            self.statuses().iter().any(hears)
         });
     }
 
@@ -293,10 +288,10 @@ impl ManySite {
 
     /// Waits until the gate misses the other site.
     pub(crate) fn wait_silent(&mut self, other: u16) {
-        wait_for("the silence of the other site", SOON, || {
+        wait_until("the silence of the other site", SOON, || {
             let hears = |status: &StatusReply| status.peers.get(&other).is_some_and(|p| p.alive);
             let told = self.statuses();
-            (!told.is_empty() && !told.iter().any(hears)).then_some(())
+            !told.is_empty() && !told.iter().any(hears)
         });
     }
 
@@ -413,9 +408,9 @@ impl ManySite {
     pub(crate) fn freeze_and_kill(&mut self) -> Vec<CallLine> {
         self.engines.iter().for_each(|engine| engine.signal("-STOP"));
         let mut before = None;
-        wait_for("the last put", SOON, || {
+        wait_until("the last put", SOON, || {
             let puts = Some(self.counter("replica_puts"));
-            (std::mem::replace(&mut before, puts) == puts).then_some(())
+            std::mem::replace(&mut before, puts) == puts
         });
         let marked = self.marked();
         self.states.iter().filter(|it| it.is_up).for_each(|it| it.node.signal("-STOP"));

@@ -8,7 +8,7 @@ use admin_api::{ActivateOrder, OrderReply};
 
 use super::certificates::Authority;
 use super::config::{self, Door};
-use super::process::Node;
+use super::process::{Node, has_nothing_at_risk};
 use super::stage::Stage;
 
 const SOON: Duration = Duration::from_secs(15);
@@ -80,19 +80,14 @@ impl Mesh {
                 status.peers.len() == others && status.peers.values().all(|peer| peer.alive)
             });
         }
-        self.balancer.wait_until("hears the engines", SOON, |status| {
-            status.balancer.as_ref().is_some_and(|seen| {
-                seen.engines.iter().all(|engine| engine.health == admin_api::Health::Up)
-            })
-        });
+        self.balancer.wait_engines_up(SOON);
     }
 
     /// Waits until site `id` has `calls` active calls, all of which are elsewhere too, if they are
     /// to be.
     pub(crate) fn wait_settled(&mut self, id: u16, calls: u64) {
         self.site(id).wait_until("has its calls, none at risk", SOON, |status| {
-            let has_crossed = |risk: &admin_api::AtRisk| risk.calls + risk.in_set_up == 0;
-            status.calls_active == calls && status.at_risk.values().all(has_crossed)
+            status.calls_active == calls && has_nothing_at_risk(status)
         });
     }
 

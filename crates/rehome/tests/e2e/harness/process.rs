@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use admin_api::StatusReply;
+use admin_api::{Health, StatusReply};
 
 use super::admin::Admin;
 use super::child::Owned;
@@ -213,6 +213,37 @@ impl Node {
     pub(crate) fn wait_serving(&mut self) -> StatusReply {
         self.wait_until("serves", START, |status| status.state == "serving")
     }
+
+    /// The same process, once it takes calls.
+    pub(crate) fn serving(mut self) -> Self {
+        self.wait_serving();
+        self
+    }
+
+    /// Waits until this balancer hears all its engines: before, it may answer 503.
+    pub(crate) fn wait_engines_up(&mut self, patience: Duration) {
+        self.wait_engines_of(patience, |_| true);
+    }
+
+    /// The same for the engines of the sites that `is_wanted` chooses.
+    pub(crate) fn wait_engines_of(&mut self, patience: Duration, is_wanted: impl Fn(&u16) -> bool) {
+        self.wait_until("hears its engines", patience, |status| {
+            status.balancer.as_ref().is_some_and(|seen| {
+                let mut wanted = seen.engines.iter().filter(|engine| is_wanted(&engine.site));
+                wanted.all(|engine| engine.health == Health::Up)
+            })
+        });
+    }
+
+    /// The turns that this engine has worked; 0 if it does not answer.
+    pub(crate) fn turns(&mut self) -> u64 {
+        self.try_status().and_then(|status| status.engine).map_or(0, |engine| engine.turns)
+    }
+}
+
+/// Whether the loss of this site would cost no call, not even one that is being set up.
+pub(crate) fn has_nothing_at_risk(status: &StatusReply) -> bool {
+    status.at_risk.values().all(|risk| risk.calls + risk.in_set_up == 0)
 }
 
 /// A status without what is zero or empty.

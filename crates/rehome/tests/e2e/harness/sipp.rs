@@ -11,9 +11,8 @@ use vocab::TokenSecret;
 use super::child::Owned;
 use super::config::SECRET;
 use super::messages::Line;
-use super::netns;
 use super::stage::Stage;
-use super::wait_for;
+use super::{let_pass, netns, wait_until};
 
 /// One SIPp process, killed when this is dropped.
 pub(crate) struct Sipp {
@@ -88,9 +87,9 @@ impl Sipp {
         let mut command = command(stage, "callee", scenario, address);
         command.args(["-m", &calls.to_string(), "-d", &rings.as_millis().to_string()]);
         let callee = Self::spawn(stage, "callee", command);
-        wait_for("SIPp as callee", Duration::from_secs(10), || {
+        wait_until("SIPp as callee", Duration::from_secs(10), || {
             let is_taken = || std::net::UdpSocket::bind(address).is_err();
-            netns::on(stage.host(), is_taken).then_some(())
+            netns::on(stage.host(), is_taken)
         });
         callee
     }
@@ -146,9 +145,9 @@ impl Sipp {
     pub(crate) fn finish(&mut self, patience: Duration) -> Figures {
         let deadline = std::time::Instant::now() + patience;
         let what = format!("SIPp as {}", self.name);
-        wait_for(&what, patience + Duration::from_secs(5), || {
+        wait_until(&what, patience + Duration::from_secs(5), || {
             let ended = self.child.try_wait().expect("it is our child").is_some();
-            (ended || std::time::Instant::now() > deadline).then_some(())
+            ended || std::time::Instant::now() > deadline
         });
         self.child.end();
         self.figures().expect("SIPp wrote its statistics")
@@ -271,4 +270,9 @@ fn command(stage: &Stage, name: &str, scenario: &str, address: SocketAddr) -> Co
         command.args(["-trace_shortmsg", "-shortmessage_file", &format!("{name}.messages")]);
     }
     command
+}
+
+/// Lets time pass until [`clock`] shows `time`.
+pub(crate) fn pass_until(time: f64) {
+    let_pass(Duration::from_secs_f64((time - clock()).max(0.0)));
 }

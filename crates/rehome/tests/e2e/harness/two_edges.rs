@@ -47,13 +47,7 @@ impl TwoEdges {
         sites.one.wait_ready(2);
         sites.two.wait_ready(1);
         for balancer in &mut sites.balancers {
-            balancer.wait_until("hears its engines", Duration::from_secs(30), |status| {
-                let seen = status.balancer.as_ref();
-                seen.is_some_and(|seen| {
-                    let mut engines = seen.engines.iter();
-                    engines.all(|engine| engine.health == admin_api::Health::Up)
-                })
-            });
+            balancer.wait_engines_up(Duration::from_secs(30));
         }
         sites
     }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::config::{self, Door};
-use super::process::Node;
+use super::process::{Node, has_nothing_at_risk};
 use super::stage::Stage;
 
 /// Balancer, site 1 and site 2. New calls go to site 1.
@@ -118,12 +118,7 @@ impl TwoSites {
 
     /// Waits until the balancer hears every engine of the sites: before, it may answer 503.
     pub(crate) fn wait_engines_of(&mut self, sites: &[u16]) {
-        self.balancer.wait_until("hears the engines", Duration::from_secs(10), |status| {
-            status.balancer.as_ref().is_some_and(|seen| {
-                let mut wanted = seen.engines.iter().filter(|engine| sites.contains(&engine.site));
-                wanted.all(|engine| engine.health == admin_api::Health::Up)
-            })
-        });
+        self.balancer.wait_engines_of(Duration::from_secs(10), |site| sites.contains(site));
     }
 
     /// Starts the balancer anew, so that it takes no site of a busy machine for silent. A killed
@@ -143,8 +138,7 @@ impl TwoSites {
     /// Waits until no call of site 1 would be lost with it.
     pub(crate) fn wait_crossed(&mut self, calls: u64) {
         self.one.wait_until("has nothing at risk", Duration::from_secs(30), |status| {
-            let has_crossed = |risk: &admin_api::AtRisk| risk.calls + risk.in_set_up == 0;
-            status.calls_active >= calls && status.at_risk.values().all(has_crossed)
+            status.calls_active >= calls && has_nothing_at_risk(status)
         });
         self.two.wait_until("keeps every call", Duration::from_secs(30), |status| {
             status.inbox_batches == 0 && status.calls_dormant.get(&1) == Some(&calls)

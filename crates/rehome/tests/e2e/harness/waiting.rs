@@ -31,3 +31,8 @@ pub(crate) fn try_wait_for<T>(
 pub(crate) fn let_pass(time: Duration) {
     thread::sleep(time);
 }
+
+/// Asks `is_so` until it says yes; fails with what was waited for after `patience`.
+pub(crate) fn wait_until(what: &str, patience: Duration, mut is_so: impl FnMut() -> bool) {
+    wait_for(what, patience, || is_so().then_some(()));
+}

@@ -14,7 +14,7 @@ use super::{pack, repository};
 use crate::harness::process::PROGRAM;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::{sized, wait_for};
+use crate::harness::{sized, wait_for, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// All that is named after Rehome, or belongs to its user.
@@ -63,9 +63,9 @@ fn one_machine(stage: &Stage, system: &System) {
     assert!(!checked.contains("chmod"), "{checked}");
     let id = system.run(&format!("echo {main}"));
     system.run("systemctl reload rehome");
-    wait_for("the users and the signal", PATIENCE, || {
+    wait_until("the users and the signal", PATIENCE, || {
         let log = system.run("journalctl -u rehome");
-        (log.contains("signal=SIGHUP") && log.contains("users=1")).then_some(())
+        log.contains("signal=SIGHUP") && log.contains("users=1")
     });
     assert_eq!(system.run(&format!("echo {main}")), id);
     assert_eq!(system.run("find /var/lib/rehome -perm /077"), "");
@@ -81,7 +81,7 @@ fn one_machine(stage: &Stage, system: &System) {
     let load = Load { calls: 1, per_second: 10, hold: Duration::from_secs(20) };
     let edge = SocketAddr::from(([127, 0, 0, 1], 5060));
     let mut caller = Sipp::caller_named(stage, "one", "uac_hold_logged", [caller_at, edge], &load);
-    wait_for("the call", PATIENCE, || (!caller.tags().is_empty()).then_some(()));
+    wait_until("the call", PATIENCE, || !caller.tags().is_empty());
     system.run("systemctl stop rehome");
     assert_eq!([caller.finish(PATIENCE).successful, callee.finish(PATIENCE).successful], [1, 1]);
     assert!(system.run("journalctl -u rehome").contains("draining"));
@@ -132,7 +132,7 @@ fn two_sites(stage: &Stage, system: &System) {
     let mut callee = Sipp::callee(stage, "uas_patient", callee_at, load.calls);
     let edge = SocketAddr::from(([127, 0, 9, 1], 5060));
     let mut caller = Sipp::caller(stage, "uac_hold_logged", caller_at, edge, &load);
-    wait_for("calls", PATIENCE, || (calls(system, "127.0.1.1:8080") > 50).then_some(()));
+    wait_until("calls", PATIENCE, || calls(system, "127.0.1.1:8080") > 50);
 
     let said = system.run("apt-get install --yes --no-install-recommends /srv/new/*.deb");
     assert!(said.contains("still run the earlier program: rehome@balancer"), "{said}");

@@ -9,7 +9,7 @@ use user_agent::Dialog;
 use super::script::PATIENCE;
 use crate::harness::config::{self, Door};
 use crate::harness::pair::{End, Pair};
-use crate::harness::process::Node;
+use crate::harness::process::{Node, has_nothing_at_risk};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{TwoSites, whole_site};
 use crate::harness::wait_for;
@@ -22,8 +22,7 @@ pub(super) const PATIENT: &str = "within_ms = 30000\n";
 pub(super) fn start(stage: &Stage, id: u16, callee: SocketAddr, sections: &str) -> (Node, Pair) {
     let edge = stage.address();
     let sip = config::sip(edge, &Door::Listen(edge), callee, 500);
-    let mut node = whole_site(stage, id, stage.address(), &sip, sections);
-    node.wait_serving();
+    let node = whole_site(stage, id, stage.address(), &sip, sections).serving();
     (node, Pair::new(stage, callee, edge, T1))
 }
 
@@ -70,8 +69,7 @@ pub(super) fn subject(request: &Request) -> String {
 /// Kills site 1 once all its calls have crossed, and sends them to site 2.
 pub(super) fn lose_site_1(sites: &mut TwoSites, pair: &mut Pair, calls: u64) {
     wait_until(pair, "nothing at risk", || {
-        let risks = sites.one.try_status().map(|status| status.at_risk);
-        risks.is_some_and(|risks| risks.values().all(|risk| risk.calls + risk.in_set_up == 0))
+        sites.one.try_status().is_some_and(|status| has_nothing_at_risk(&status))
     });
     // A balancer on a busy machine may have sent a few calls to site 2 in the first place.
     sites.two.wait_until("has every call", PATIENCE, |status| {

@@ -17,7 +17,7 @@ use crate::harness::child::Owned;
 use crate::harness::config::SECRET;
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::{Stage, tail};
-use crate::harness::wait_for;
+use crate::harness::{wait_for, wait_until};
 
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 pub(super) const TOKEN: &str = "the-token-of-the-test";
@@ -188,10 +188,10 @@ impl Rig {
         while !self.held.is_empty() {
             self.hang_up(0);
         }
-        wait_for("a BYE for each call", PATIENCE, || {
+        wait_until("a BYE for each call", PATIENCE, || {
             self.turn();
             let ended = self.asked.iter().filter(|(_, method)| *method == Method::Bye);
-            (ended.count() == self.calls).then_some(())
+            ended.count() == self.calls
         });
     }
 

@@ -10,7 +10,7 @@ use crate::harness::ground::Ground;
 use crate::harness::many_sites::{ManySite, ManySites};
 use crate::harness::process::Node;
 use crate::harness::sipp::clock;
-use crate::harness::{let_pass, netns, wait_for};
+use crate::harness::{let_pass, netns, wait_for, wait_until};
 
 /// Patience with calls that go home, and with copies that are made again.
 const SETTLED_WITHIN: Duration = Duration::from_secs(120);
@@ -182,8 +182,8 @@ fn wait_settled(sites: &mut ManySites) {
         status.refill_pending == 0 && status.at_risk.values().all(|risk| risk.to_refill == 0)
     };
     for site in [&mut sites.one, &mut sites.two] {
-        wait_for("calls to be fetched and copied again", SETTLED_WITHIN, || {
-            site.led().iter().all(is_settled).then_some(())
+        wait_until("calls to be fetched and copied again", SETTLED_WITHIN, || {
+            site.led().iter().all(is_settled)
         });
     }
 }

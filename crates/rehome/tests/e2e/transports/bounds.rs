@@ -10,7 +10,7 @@ use super::rig::{self, EMPTY, HERE, Plan, Rig, TRANSPORTS, options, ping, status
 use crate::harness::agent::Agent;
 use crate::harness::process::PROGRAM;
 use crate::harness::stream::{PATIENCE, Stream};
-use crate::harness::{sized, wait_for};
+use crate::harness::{sized, wait_until};
 
 #[test]
 fn h03_h04_h05_content_length_parts_a_stream_or_ends_it() {
@@ -84,11 +84,11 @@ fn h06_a_message_without_end_is_ended_by_its_time() {
     let [mut mixed, mut quiet] = [(); 2].map(|()| rig.open("ws"));
     let (pong, fragment) = (b"\x8a\x82maskhi", b"\x00\x81maskX");
     mixed.socket.write_all(b"\x01\x81maskX").unwrap();
-    wait_for("the end of those that send byte after byte", PATIENCE, || {
+    wait_until("the end of those that send byte after byte", PATIENCE, || {
         let _may_have_ended = (tcp.send("X"), tls.send("X"), web.socket.write(b"X"));
         let _these_too =
             (mixed.socket.write(fragment), mixed.socket.write(pong), quiet.socket.write(pong));
-        [&mut tcp, &mut tls, &mut web, &mut mixed].into_iter().all(Stream::is_closed).then_some(())
+        [&mut tcp, &mut tls, &mut web, &mut mixed].into_iter().all(Stream::is_closed)
     });
     silent.into_iter().for_each(|mut one| assert_eq!(one.try_next(), None));
     for (reason, count) in [("slow_message", 4), ("handshake", 3), ("idle", 2)] {
@@ -109,7 +109,7 @@ fn h07_idle_connections_push_out_each_other_and_no_call() {
     for (sources, kept, reason) in [(1, 20, "source_full"), (250, 100, "strangers")] {
         crowd(&mut rig, count, sources, kept);
         rig.wait_closed(reason, count - kept);
-        wait_for("the crowd to go", PATIENCE, || (rig.connections().strangers == 0).then_some(()));
+        wait_until("the crowd to go", PATIENCE, || rig.connections().strangers == 0);
     }
     rig::hang_up(&mut oldest, &mut call, &mut rig.callee);
     rig.plan.stage.say(&format!("h07: twice {count} idle connections, 17 of 17 calls served"));

@@ -11,7 +11,7 @@ use super::carrier::Carrier;
 use crate::harness::agent::Agent;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::wait_for;
+use crate::harness::{wait_for, wait_until};
 
 pub(super) struct Calls {
     outward: Dialog,
@@ -32,8 +32,8 @@ impl Calls {
         assert_eq!(invite.uri.user().expect("a number"), "+4930123456", "the number in To");
         let pracks = carrier.told("PRACK answered").len();
         pbx.respond(&invite, 180);
-        wait_for("the caller's PRACK", PATIENCE, || {
-            (carrier.told("PRACK answered").len() > pracks).then_some(())
+        wait_until("the caller's PRACK", PATIENCE, || {
+            carrier.told("PRACK answered").len() > pracks
         });
         let inward = Dialog::incoming(&invite, &pbx.respond(&invite, 200));
         request(pbx, &Method::Ack);

@@ -15,7 +15,7 @@ use super::{SOON, edges};
 use crate::harness::agent::Agent;
 use crate::harness::sipp::Sipp;
 use crate::harness::stage::Stage;
-use crate::harness::wait_for;
+use crate::harness::wait_until;
 use crate::network::{self, CARRIER, EDGE};
 use crate::office;
 use crate::phone::DOMAIN;
@@ -82,7 +82,7 @@ impl Trunk {
     fn answer(&mut self, count: usize) {
         let Self { agent, dialogs } = self;
         let mut acknowledged = 0;
-        wait_for("the calls of SIPp", SOON, || {
+        wait_until("the calls of SIPp", SOON, || {
             agent.turn();
             while let Some(heard) = agent.take(|_| true) {
                 if let Some(invite) = heard.request(&Method::Invite) {
@@ -91,7 +91,7 @@ impl Trunk {
                 }
                 acknowledged += usize::from(heard.request(&Method::Ack).is_some());
             }
-            (acknowledged >= count).then_some(())
+            acknowledged >= count
         });
     }
 
@@ -102,7 +102,7 @@ impl Trunk {
             hold.body = [&hold.body[..], b"a=sendonly\r\n"].concat().into();
             agent.ask(&hold);
         }
-        wait_for("the answers to hold and hang-up", SOON, || {
+        wait_until("the answers to hold and hang-up", SOON, || {
             agent.turn();
             while let Some(heard) = agent.take(|_| true) {
                 let Message::Response(response) = &heard.message else { continue };
@@ -118,7 +118,7 @@ impl Trunk {
                     agent.ask(&bye);
                 }
             }
-            dialogs.is_empty().then_some(())
+            dialogs.is_empty()
         });
     }
 }

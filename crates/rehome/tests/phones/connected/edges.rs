@@ -88,10 +88,7 @@ impl Edges {
         };
         let (one, two) = (site(1, engine_1, [link_1, link_2]), site(2, engine_2, [link_2, link_1]));
         for balancer in &mut balancers {
-            balancer.wait_until("hears the engines", SOON, |status| {
-                let mut engines = status.balancer.iter().flat_map(|seen| &seen.engines);
-                engines.all(|engine| engine.health == admin_api::Health::Up)
-            });
+            balancer.wait_engines_up(SOON);
         }
         let balancer = balancers.pop().expect("there is an edge");
         let mut sites = TwoSites { edge: EDGE, balancer, one, two };

@@ -27,9 +27,7 @@ fn start(stage: &Stage, name: &str, text: &str) -> Node {
         .replace("127.0.7.1", &sip_at(22).ip().to_string())
         .replace("change-me-", "the-password-of-")
         .replace("\"data/office\"", &format!("{:?}", stage.path(name)));
-    let mut site = Node::start(stage, name, &text, ADMIN.parse::<SocketAddr>().expect("it is one"));
-    site.wait_serving();
-    site
+    Node::start(stage, name, &text, ADMIN.parse::<SocketAddr>().expect("it is one")).serving()
 }
 
 fn play(stage: &Stage) -> Outcome {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::SOON;
 use crate::harness::stage::Stage;
-use crate::harness::wait_for;
+use crate::harness::wait_until;
 use crate::phone::Event::{Incoming, Talking};
 use crate::phone::{Outcome, Phone};
 use crate::script::{self, Script};
@@ -18,7 +18,7 @@ pub(super) fn serve(stage: &Stage) -> (Script, SocketAddr) {
 }
 
 pub(super) fn hears_both(listener: &mut Script, caller: &mut Phone, bob: &mut Phone) -> Outcome {
-    let mut says = |line: &str| wait_for(line, SOON, || listener.has_said(line).then_some(()));
+    let mut says = |line: &str| wait_until(line, SOON, || listener.has_said(line));
     let ours = caller.call("600")?;
     let theirs = bob.new_call(Incoming)?;
     bob.tell("answer", theirs)?;
