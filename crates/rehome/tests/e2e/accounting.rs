@@ -32,14 +32,13 @@ fn wait_written(site: &mut Node, records: u64) {
 fn d33_a_call_has_one_record_wherever_it_ends() {
     let mut stage = Stage::new("accounting");
     for (names, site) in [("site1", 1), ("site2", 2)] {
-        let folder = stage.path(&format!("accounts{site}"));
-        std::fs::create_dir_all(&folder).expect("the test's folder is writable");
+        let folder = stage.subfolder(&format!("accounts{site}"));
         let file = folder.join("calls.jsonl");
         let more = format!("[accounting]\nfile = {file:?}\nrotate_bytes = {ROTATE_BYTES}\n\n");
         stage.configure(names, more);
     }
     let (short, long) = sized((100, 200), (1_000, 1_000));
-    let [callee_at, first_at, second_at] = [(); 3].map(|()| stage.address());
+    let [callee_at, first_at, second_at] = stage.addresses();
     let mut sites = TwoSites::start(&stage, callee_at);
     let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, short + long);
     let load = Load { calls: short, per_second: 100, hold: Duration::from_secs(1) };

@@ -30,7 +30,7 @@ fn users(admission: &str) -> String {
 #[test]
 fn identities_are_told_to_peers_alone_and_outlive_their_site() {
     let mut stage = Stage::new("admission");
-    let [trunk_at, alice_at, other_at] = [(); 3].map(|()| stage.address());
+    let [trunk_at, alice_at, other_at] = stage.addresses();
     let accounts = stage.path("calls.jsonl");
     let peer = format!("[[peer]]\nname = \"trunk\"\naddress = \"{trunk_at}\"\n");
     // A next hop by name, whose address a call does not know.

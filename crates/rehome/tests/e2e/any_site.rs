@@ -55,8 +55,7 @@ fn events_and_registrations_are_the_same_at_both_sites() {
     stage.run_as("", &example::program());
     let [phones, sips, links] = [(); 3].map(|()| [stage.address(), stage.address()]);
     let mut sites = [(1, 0), (2, 1)].map(|(id, at): (u16, usize)| {
-        let (admin, data) = (stage.address(), stage.path(&format!("data{id}")));
-        std::fs::create_dir_all(&data).unwrap();
+        let (admin, data) = (stage.address(), stage.subfolder(&format!("data{id}")));
         let text = config::head("all", id, Some(&data), admin)
             + &config::sip(sips[at], &Door::Listen(sips[at]), phones[1], 500)
             + &config::sites(links[at], 3 - id, links[1 - at])

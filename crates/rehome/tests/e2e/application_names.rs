@@ -28,7 +28,7 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
     stage.run_as("site1", &example::program());
     stage.run_as("mended", &example::program());
     stage.configure("site1", "[applications]\norder = [\"click\"]\n".into());
-    let [callee, tier, admin, server] = [(); 4].map(|()| stage.address());
+    let [callee, tier, admin, server] = stage.addresses();
     let at = Addresses::new(&stage, callee);
     let mut sites = TwoSites::start_with(&stage, &at, || {
         let text = config::head("state", 2, Some(&stage.path("data2")), at.admin(2))
@@ -106,7 +106,7 @@ fn it_is_missed_loudly(stage: &Stage, engine: &mut Node, call: &str) {
     let (_, metrics) = http(admin, "GET /metrics", "", "");
     let sample = r#"rehome_application_errors_total{application="click",kind="missing"}"#;
     assert!(metrics.contains(sample), "{metrics}");
-    let log = std::fs::read_to_string(stage.path("lacking.log")).expect("it has a log");
+    let log = stage.read("lacking.log");
     assert!(log.contains(&format!("application=click call={call} kind=missing")), "{log}");
 }
 
@@ -115,7 +115,7 @@ fn an_event_needs_a_token_and_is_taken_once_and_at_a_bounded_rate() {
     const OWN: &str = "Authorization: Bearer for-click\r\n";
     let mut stage = Stage::new("application_way_in");
     stage.run_as("", &example::program());
-    let [callee, sip, admin] = [(); 3].map(|()| stage.address());
+    let [callee, sip, admin] = stage.addresses();
     let text = config::head("all", 1, Some(&stage.path("data")), admin)
         + "token = \"operator\"\n"
         + &config::sip(sip, &Door::Listen(sip), callee, 500)

@@ -68,7 +68,7 @@ fn three_applications_work_one_call_and_accounting_has_the_second_of_the_answer(
     stage.keep_messages();
     stage.run_as("", &example::program());
     let calls = sized(5, 50);
-    let [edge, admin, desk_at, mobile_at] = [(); 4].map(|()| stage.address());
+    let [edge, admin, desk_at, mobile_at] = stage.addresses();
     let (file, accounts) = (stage.path("billing.db"), stage.path("calls.jsonl"));
     let books = rusqlite::Connection::open(&file).expect("the test's folder is writable");
     books.execute_batch(&documented("sql").replace("alice", "caller")).expect("the page's tables");

@@ -139,7 +139,7 @@ fn strangers_are_refused_and_counted(stage: &Stage, site: &Site, ca: &Authority)
     let of_site_2 = table(&issue(ca, &folder, "site2.rehome", 30));
     let engines =
         [("certificate", table(&foreign)), ("plain", String::new())].map(|(reason, tls)| {
-            let [edge, admin] = [(); 2].map(|()| stage.address());
+            let [edge, admin] = stage.addresses();
             let text = config::head("engine", 1, None, admin)
                 + &config::sip(edge, &Door::Listen(edge), stage.address(), 500)
                 + &config::tier_connect(site.tiers[0], reason)
@@ -154,8 +154,7 @@ fn strangers_are_refused_and_counted(stage: &Stage, site: &Site, ca: &Authority)
         assert!(!status.engine.expect("it is an engine").tier_up, "{reason}");
     }
     // The certificate of another site is of the same CA, and does not open this one.
-    let text =
-        std::fs::read_to_string(stage.path("plain.toml")).expect("it was written") + &of_site_2;
+    let text = stage.read("plain.toml") + &of_site_2;
     let error =
         rehome(&format!("check --config {}", stage.write("other.toml", &text).display()), &[]);
     assert!(error.expect_err("it is a mistake").contains("does not name `site1.rehome`"));
@@ -178,7 +177,7 @@ fn rehome_check_reaches_all_servers(stage: &Stage) {
 #[test]
 fn a_site_with_tls_on_every_link_carries_calls_and_renews_its_certificates() {
     let stage = Stage::new("closed");
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     let ca = Authority::new("ca");
     let mut site = Site::start(&stage, &ca, callee_at);
     each_token_opens_the_routes_of_its_role(&site);

@@ -109,7 +109,7 @@ fn both_sites_have_the_changed_users(stage: &Stage) {
 /// Both sites have what the browser saved, and site 1 has it after a restart.
 fn the_changed_trunk_is_kept(stage: &Stage, one: &mut Node) {
     for site in ["site1.toml", "site2.toml"] {
-        let text = std::fs::read_to_string(stage.path(site)).expect("it is there");
+        let text = stage.read(site);
         assert!(text.contains("# the PBX checks them\n") && !text.contains("spare"), "{text}");
         let password = std::fs::read_to_string(stage.path(&format!("{site}.carrier.password")));
         assert_eq!(password.expect("it was written"), "for the carrier\n");

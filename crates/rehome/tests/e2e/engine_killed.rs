@@ -19,7 +19,7 @@ fn engine_killed_at_100_calls_a_second() {
     let stage = Stage::new("engine_killed");
     let seconds = sized(12, 40);
     let load = Load { calls: 100 * seconds, per_second: 100, hold: Duration::from_secs(3) };
-    let [callee_at, caller_at, tier, edge] = [(); 4].map(|()| stage.address());
+    let [callee_at, caller_at, tier, edge] = stage.addresses();
     let (mut state, [mut one, mut two], mut balancer) = start(&stage, callee_at, tier, edge);
     let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, load.calls);
     let mut caller = Sipp::caller(&stage, "uac_hold_logged", caller_at, edge, &load);
@@ -71,9 +71,8 @@ pub(crate) fn start(
     tier: std::net::SocketAddr,
     edge: std::net::SocketAddr,
 ) -> (Node, [Node; 2], Node) {
-    let [inner, front, state_admin, edge_1, edge_2] = [(); 5].map(|()| stage.address());
-    let data = stage.path("data");
-    std::fs::create_dir_all(&data).expect("the test's folder is writable");
+    let [inner, front, state_admin, edge_1, edge_2] = stage.addresses();
+    let data = stage.subfolder("data");
     let text = config::head("state", 1, Some(&data), state_admin) + &config::tier_listen(tier);
     let state = Node::start(stage, "state", &text, state_admin).serving();
     let engine = |name: &str, listen| {

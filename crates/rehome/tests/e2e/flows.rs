@@ -92,7 +92,7 @@ fn d05_d06_an_engine_dies_or_stands_still_at_each_step_of_an_invite_over_tcp() {
 #[test]
 fn a_standstill_causes_no_second_call_and_no_take_over() -> Result<(), String> {
     let mut stage = Stage::new("flows-still");
-    let [tcp, callee] = [(); 2].map(|()| stage.address());
+    let [tcp, callee] = stage.addresses();
     stage.configure("balancer", listener(tcp));
     let mut sites = TwoSites::start(&stage, callee);
     let caller = Agent::over("caller", Stream::tcp(tcp));

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use sip_message::Method;
 
 use crate::harness::certificates::Authority;
-use crate::harness::config::{self, Door};
+use crate::harness::config;
 use crate::harness::pair::{Pair, T1};
 use crate::harness::process::Node;
 use crate::harness::servers::slapd::{LIMITED, PASSWORD, READER, Slapd};
@@ -62,10 +62,9 @@ fn users_of_slapd_log_in_and_go_on_while_it_is_away() {
     let entries: String = (0..count).map(user).collect();
     let hashed = person("hashed", "cn: -\nuserPassword: {SSHA}c2FsdGVk");
     let mut slapd = start_slapd(&stage, &(entries + &hashed));
-    let [sip, admin, trunk] = [(); 3].map(|()| stage.address());
+    let [sip, admin, trunk] = stage.addresses();
     let section = documented(&stage, LDAP_PAGE, "[users.ldap]", &slapd.secure_url());
-    let text = config::head("all", 1, Some(&stage.path("data")), admin)
-        + &config::sip(sip, &Door::Listen(sip), trunk, 500)
+    let text = config::lone(&stage.path("data"), admin, sip, trunk)
         + &section.replace("\"example.com\"", "\"office.example\"")
         + "every_s = 1\n";
 
@@ -137,7 +136,7 @@ fn h41_an_application_asks_slapd_and_a_soap_service_and_values_stay_values() {
     let entries = person("bob", &format!("cn: {name}\ntelephoneNumber: +49 30 1234"));
     let slapd = start_slapd(&stage, &entries);
     stage.write("crm.password", "crm word\n");
-    let [callee, crm_at, server_at] = [(); 3].map(|()| stage.address());
+    let [callee, crm_at, server_at] = stage.addresses();
     // Debian's packages are for Debian's Python.
     let mut crm = Command::new("/usr/bin/python3");
     crm.args(["-u", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/ldap/crm.py")]);
@@ -145,11 +144,10 @@ fn h41_an_application_asks_slapd_and_a_soap_service_and_values_stay_values() {
     let _server = Script::serve(&stage, "look_up", &mut example("look_up.py"), server_at);
 
     for (round, (version, path)) in [("1.1", "soap"), ("1.2", "soap12")].into_iter().enumerate() {
-        let [sip, admin] = [(); 2].map(|()| stage.address());
+        let [sip, admin] = stage.addresses();
         let soap =
             documented(&stage, SERVICES_PAGE, "[service.crm]", &format!("http://{crm_at}/{path}"));
-        let text = config::head("all", 1, Some(&stage.path(path)), admin)
-            + &config::sip(sip, &Door::Listen(sip), callee, 500)
+        let text = config::lone(&stage.path(path), admin, sip, callee)
             + &format!("[application.look-up]\nurl = 'http://{server_at}/'\nwithin_ms = 30000\n")
             + "events = ['begin', 'replied']\n"
             + &documented(&stage, LDAP_PAGE, "[service.directory]", &slapd.url())
@@ -166,7 +164,7 @@ fn h41_an_application_asks_slapd_and_a_soap_service_and_values_stay_values() {
             assert_eq!(call(&mut pair, "alice", number), 404, "{number}");
         }
         assert_eq!(call(&mut pair, "unknown", "+49301234"), 503);
-        let log = std::fs::read_to_string(stage.path(&format!("{path}.log"))).expect("it logs");
+        let log = stage.read(&format!("{path}.log"));
         assert!(log.contains(".NoSuchCustomer: we do not know this caller"), "{log}");
     }
 }

@@ -101,8 +101,7 @@ impl Calls {
 
 /// A site of one process whose calls go to `next_hop`, as it stands in the file.
 fn start(stage: &Stage, listen: SocketAddr, next_hop: &str, more: &str) -> Node {
-    let (admin, data) = (stage.address(), stage.path("data"));
-    std::fs::create_dir_all(&data).expect("the test's folder is writable");
+    let (admin, data) = (stage.address(), stage.subfolder("data"));
     let nobody = SocketAddr::from(([127, 0, 0, 1], 9));
     let t1 = u64::try_from(T1.as_millis()).expect("T1 is short");
     let sip = config::sip(listen, &Door::Listen(listen), nobody, t1);
@@ -123,7 +122,7 @@ fn slowest_of_all(rang: &[Duration]) -> Duration {
 #[test]
 fn when_a_next_hop_refuses_the_next_one_rings() {
     let stage = Stage::new("hops_refused");
-    let [listen, dead, alive] = [(); 3].map(|()| stage.address());
+    let [listen, dead, alive] = stage.addresses();
     let mut pair = Pair::new(&stage, alive, listen, T1);
     let mut node = start(&stage, listen, &format!("[\"{dead}\", \"{alive}\"]"), "");
     let slowest = slowest_of_all(&Calls::ring(&mut pair, CALLS));
@@ -138,7 +137,7 @@ fn when_a_next_hop_refuses_the_next_one_rings() {
 #[test]
 fn when_a_next_hop_is_silent_the_next_one_rings() {
     let stage = Stage::new("hops_silent");
-    let [listen, dead, alive] = [(); 3].map(|()| stage.address());
+    let [listen, dead, alive] = stage.addresses();
     // It takes what comes, and nobody reads it.
     let _silent = UdpSocket::bind(dead).expect("the port is free");
     let mut pair = Pair::new(&stage, alive, listen, T1);
@@ -171,7 +170,7 @@ fn when_a_next_hop_is_silent_the_next_one_rings() {
 #[test]
 fn a_name_is_reached_by_the_addresses_that_the_socket_can_send_to() {
     let mut stage = Stage::new("hops_family");
-    let [listen, callee] = [(); 2].map(|()| stage.address());
+    let [listen, callee] = stage.addresses();
     // A carrier that publishes both kinds: the resolver gives the IPv6 address first.
     let hosts = stage.write("hosts", "::1 trunk.test\n127.0.0.1 trunk.test\n");
     let script = format!(
@@ -191,11 +190,10 @@ fn a_name_is_reached_by_the_addresses_that_the_socket_can_send_to() {
 #[test]
 fn every_engine_behind_a_balancer_hears_the_next_hops_that_it_asks() {
     let stage = Stage::new("hops_balancer");
-    let [edge, inner, edge_admin, tier, state_admin] = [(); 5].map(|()| stage.address());
-    let [callee, one, two] = [(); 3].map(|()| stage.address());
+    let [edge, inner, edge_admin, tier, state_admin] = stage.addresses();
+    let [callee, one, two] = stage.addresses();
     let mut pair = Pair::new(&stage, callee, edge, T1);
-    let data = stage.path("data");
-    std::fs::create_dir_all(&data).expect("the test's folder is writable");
+    let data = stage.subfolder("data");
     let text = config::head("state", 1, Some(&data), state_admin) + &config::tier_listen(tier);
     let _state = Node::start(&stage, "state", &text, state_admin);
     let text = config::balancer(edge_admin, edge, inner, &[(1, &[one, two], 1)]);
@@ -233,7 +231,7 @@ fn every_engine_behind_a_balancer_hears_the_next_hops_that_it_asks() {
 #[test]
 fn a_carrier_is_found_by_naptr_and_srv_and_calls_fail_over_its_transports() {
     let stage = Stage::new("hops_naptr");
-    let [listen, admin, tls, tcp, udp, spare] = [(); 6].map(|()| stage.address());
+    let [listen, admin, tls, tcp, udp, spare] = stage.addresses();
     let naptr = |order, service, name| {
         format!("naptr-record=carrier.test,{order},1,s,{service},,{name}.test")
     };

@@ -119,7 +119,7 @@ fn the_shipped_sites_lose_no_call_with_nobody_at_the_keyboard_or_by_the_page() {
     let [killed, vanished] =
         ["-KILL", "-STOP"].map(|signal| unattended(&mut sites, &mut pair, &mut talks, signal));
 
-    let file = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was copied");
+    let file = stage.read("balancer.toml");
     stage.write("balancer.toml", &file.replace("auto_failover = true", "auto_failover = false"));
     sites.start("balancer");
     let mut page = Page::new();

@@ -155,10 +155,8 @@ fn a_backup_site_that_is_too_small_is_told_of() {
     wait_fits(0);
     let short = "site 2 COULD NOT carry both: 4 calls, and `limits.calls_max` allows 3";
     wait_for("the same at site 1", SOON, || printed(&sites.one.admin(), &["sites"]).find(short));
-    wait_for("the warning, which comes with the next measurement", SOON, || {
-        let log = fs::read_to_string(stage.path("site2.log")).ok()?;
-        log.find("the backup site could not carry the load")
-    });
+    // The warning comes with the next measurement.
+    stage.wait_logged("site2.log", "the backup site could not carry the load", SOON);
     stage.say("4 calls at site 1, room for 3 at site 2: both sites say so");
 }
 
@@ -192,7 +190,7 @@ fn start_collector(stage: &Stage, at: SocketAddr) -> Kamailio {
 #[test]
 fn kamailio_reads_what_is_captured_and_calls_go_on_without_it() {
     let stage = Stage::new("numbers_capture");
-    let [edge, admin, callee_at, at] = [(); 4].map(|()| stage.address());
+    let [edge, admin, callee_at, at] = stage.addresses();
     let collector = start_collector(&stage, at);
     let more = format!(
         "[capture]\nto = \"{at}\"\npassword = \"open\"\nskip_methods = [\"ACK\"]\n\

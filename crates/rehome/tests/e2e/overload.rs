@@ -69,8 +69,7 @@ fn flood(socket: &UdpSocket, to: SocketAddr) {
 
 /// A site of one process that counts a millisecond as too long a wait.
 fn start(stage: &Stage, sip: &str, more: &str) -> Node {
-    let (admin, data) = (stage.address(), stage.path("data"));
-    std::fs::create_dir_all(&data).expect("the test's folder is writable");
+    let (admin, data) = (stage.address(), stage.subfolder("data"));
     let text = config::head("all", 1, Some(&data), admin) + sip + "[limits]\nbacklog_ms = 1\n";
     Node::start(stage, "site", &(text + more), admin)
 }
@@ -78,7 +77,7 @@ fn start(stage: &Stage, sip: &str, more: &str) -> Node {
 #[test]
 fn a_standing_backlog_refuses_new_calls_alone() {
     let stage = Stage::new("overload");
-    let [callee, sip] = [(); 2].map(|()| stage.address());
+    let [callee, sip] = stage.addresses();
     let node = start(&stage, &config::sip(sip, &Door::Listen(sip), callee, 500), "");
     overload(&stage, node, sip, callee);
 }
@@ -86,7 +85,7 @@ fn a_standing_backlog_refuses_new_calls_alone() {
 #[test]
 fn so_does_one_of_an_engine_on_its_own_thread_behind_a_balancer() {
     let stage = Stage::new("overload_apart");
-    let [callee, outer, inner, edge, admin] = [(); 5].map(|()| stage.address());
+    let [callee, outer, inner, edge, admin] = stage.addresses();
     let sip = config::sip(outer, &Door::Edge { listen: edge, balancer: inner }, callee, 500);
     // This application is never asked to block. With it, the engine gets a thread.
     let node = start(&stage, &sip, "[test]\nallow_faults = true\nblock_on = \"X-Block\"\n");

@@ -165,9 +165,8 @@ fn rows(data: &Path, table: &str) -> i64 {
 #[test]
 fn d54_a_poison_record_costs_no_other_and_the_queue_goes_on() {
     let stage = Stage::new("quarantine_record");
-    let [listen, admin_at, links, other, callee] = [(); 5].map(|()| stage.address());
-    let data = stage.path("data");
-    std::fs::create_dir_all(&data).expect("the test's folder is writable");
+    let [listen, admin_at, links, other, callee] = stage.addresses();
+    let data = stage.subfolder("data");
     let bytes: Vec<Bytes> = (1..=3).map(|number| batch::entry_bytes(&record(number))).collect();
     let poison = batch::encode_raw(&[bytes[0].clone(), without_stamp(&bytes[1]), bytes[2].clone()]);
     queue(&data, &[poison, batch::encode(&[record(4)])]);

@@ -140,13 +140,12 @@ fn start_late_engine(stage: &Stage, at: &Addresses, tier: SocketAddr) -> Node {
 /// Site 2 has no engine yet: what crosses to it is on its queue and nowhere else. Both sites die.
 fn outlives_both_sites(stage: &Stage, mut nats: Option<Nats>) {
     let calls = sized(200_u32, 1_000);
-    let [callee_at, tier] = [(); 2].map(|()| stage.address());
+    let [callee_at, tier] = stage.addresses();
     let at = Addresses::new(stage, callee_at);
     let queue = nats.as_ref().map(|nats| format!("[queue]\nurl = \"nats://{}\"\n", nats.address()));
     let queue = queue.unwrap_or_default();
     let mut sites = TwoSites::start_with(stage, &at, || {
-        let data = stage.path("data2");
-        std::fs::create_dir_all(&data).expect("the test's folder is writable");
+        let data = stage.subfolder("data2");
         let text = config::head("state", 2, Some(&data), at.admin(2))
             + &config::tier_listen(tier)
             + &at.sites(2, "on_message")
@@ -219,12 +218,11 @@ fn d29_a_full_queue_on_a_server_costs_no_call() {
 fn full_without_a_consumer(stage: &Stage, nats: Option<Nats>) {
     const ROOM: u64 = 3;
     let calls = sized(80_u32, 1_000);
-    let [callee_at, tier] = [(); 2].map(|()| stage.address());
+    let [callee_at, tier] = stage.addresses();
     let at = Addresses::new(stage, callee_at);
     let queue = nats.as_ref().map(|nats| format!("[queue]\nurl = \"nats://{}\"\n", nats.address()));
     let mut sites = TwoSites::start_with(stage, &at, || {
-        let data = stage.path("data2");
-        std::fs::create_dir_all(&data).expect("the test's folder is writable");
+        let data = stage.subfolder("data2");
         let text = config::head("state", 2, Some(&data), at.admin(2))
             + &config::tier_listen(tier)
             + &at.sites(2, "on_message")

@@ -53,7 +53,7 @@ type Talk = [(usize, Dialog); 2];
 
 impl Rig {
     fn start(stage: &Stage) -> Self {
-        let [tcp, carrier] = [(); 2].map(|()| stage.address());
+        let [tcp, carrier] = stage.addresses();
         let at = Addresses::new(stage, carrier);
         let text = config::with_balancer_keys(&at.balancer(1), "down_after_ms = 4000\n");
         let text = at.judging(&text, true, [Duration::from_millis(4_100); 2])
@@ -221,11 +221,10 @@ fn subscribers_meet_at_their_homes(rig: &mut Rig) -> Vec<Talk> {
 
 /// The regions are read again, but not from a file with a mistake.
 fn a_range_moves(stage: &Stage, rig: &mut Rig) {
-    let text = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was written");
+    let text = stage.read("balancer.toml");
     stage.write("balancer.toml", &text.replace("'+49221'", "'1500-2500'"));
     rig.balancer.signal("-HUP");
-    let log = || std::fs::read_to_string(stage.path("balancer.log")).expect("it logs");
-    wait_until("the mistake in the log", PATIENCE, || log().contains("overlaps"));
+    stage.wait_logged("balancer.log", "overlaps", PATIENCE);
     rig.shows("+49221, west.test, 127.0.2.0/24");
     stage.write("balancer.toml", &text.replace("'+49221'", "'+49221', '1000-1099'"));
     rig.balancer.signal("-HUP");

@@ -25,7 +25,7 @@ pub(crate) fn section(keys: &str) -> String {
 }
 
 fn alone(stage: &Stage, keys: &str) -> (Node, SocketAddr) {
-    let [edge, admin, trunk] = [(); 3].map(|()| stage.address());
+    let [edge, admin, trunk] = stage.addresses();
     let sip = config::sip(edge, &Door::Listen(edge), trunk, 500);
     let node = whole_site(stage, 1, admin, &sip, &section(keys)).serving();
     (node, edge)
@@ -123,12 +123,12 @@ fn a_lone_server_has_its_registrations_again_after_it_was_killed() {
 
     bo.registers("<sip:bo@10.0.0.2>");
     node.kill();
-    let whole = std::fs::read_to_string(stage.path("data1/kept")).expect("it is there");
+    let whole = stage.read("data1/kept");
     stage.write("data1/kept", &whole[..whole.len() - 9]);
     node.start_again();
     assert_eq!(node.wait_serving().counters["keep_file_damaged"], 1);
     assert_eq!(["al", "bo", "cy"].map(|user| bo.finds(user).concat()), found);
-    let log = std::fs::read_to_string(stage.path("site1.log")).expect("it is there");
+    let log = stage.read("site1.log");
     assert!(log.contains("are damaged") && stage.path("data1/kept.damaged").exists(), "{log}");
 }
 
@@ -175,7 +175,7 @@ fn pings_do_not_cross_go_on_at_the_backup_site_and_notice_a_dead_flow() {
 #[test]
 fn phones_behind_a_nat_and_an_sbc_ring_through_their_own_balancer_also_after_a_restart() {
     let stage = Stage::new("registrar_ways");
-    let [engine, admin, near, near_inner, far, far_inner] = [(); 6].map(|()| stage.address());
+    let [engine, admin, near, near_inner, far, far_inner] = stage.addresses();
     let mut balancers = [("near", near, near_inner), ("far", far, far_inner)].map(|it| {
         let ((name, edge, inner), admin) = (it, stage.address());
         let text = config::balancer(admin, edge, inner, &[(1, &[engine], 1)]);

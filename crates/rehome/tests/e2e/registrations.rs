@@ -30,7 +30,7 @@ fn d39_half_of_all_users_register_again_when_their_site_is_lost() {
     let per_s = sized(20, 150);
     stage.configure("site1", registrar(5_000));
     stage.configure("site2", registrar(per_s));
-    let [callee_at, caller_at, new_at] = [(); 3].map(|()| stage.address());
+    let [callee_at, caller_at, new_at] = stage.addresses();
     let mut sites = TwoSites::start(&stage, callee_at);
     let mut phones = Phones::new(&stage, sites.edge, DOMAIN, users);
     let patience = Duration::from_secs(60);

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::harness::config::{self, Door};
+use crate::harness::config;
 use crate::harness::process::PROGRAM;
 use crate::harness::program::{assert_has, rehome};
 use crate::harness::stage::Stage;
@@ -29,9 +29,8 @@ fn listener(transport: &str, listen: SocketAddr) -> String {
 #[test]
 fn the_check_says_whether_this_kernel_has_what_the_file_needs() {
     let stage = Stage::new("sctp_check");
-    let [admin, listen, hop] = [(); 3].map(|()| stage.address());
-    let plain = config::head("all", 1, Some(stage.folder()), admin)
-        + &config::sip(listen, &Door::Listen(listen), hop, 500);
+    let [admin, listen, hop] = stage.addresses();
+    let plain = config::lone(stage.folder(), admin, listen, hop);
     let sctp = Some(socket2::Protocol::from(nix::libc::IPPROTO_SCTP));
     let lacks = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, sctp).is_err();
     // TCP and SCTP may have the same port.

@@ -37,12 +37,12 @@ struct Lone {
 impl Lone {
     /// Returns when it has said that it is ready. Without `has_log`, nobody reads what it writes.
     fn start(stage: &Stage, more: &str, has_log: bool) -> (Self, Call) {
-        let [sip, admin] = [(); 2].map(|()| stage.address());
+        let [sip, admin] = stage.addresses();
         let (call, name) = (Call::new(sip), sip.port().to_string());
-        let text = config::head("all", 1, Some(&stage.path(&format!("data{name}"))), admin)
-            + &config::sip(sip, &config::Door::Listen(sip), call.callee_address(), 500)
-            + "[registrar]\ndomains = ['example.com']\n"
-            + more;
+        let text =
+            config::lone(&stage.path(&format!("data{name}")), admin, sip, call.callee_address())
+                + "[registrar]\ndomains = ['example.com']\n"
+                + more;
         let file = stage.write(&format!("{name}.toml"), &text);
         let [log, socket] = ["log", "socket"].map(|end| file.with_extension(end));
         let manager = UnixDatagram::bind(&socket).expect("the folder is ours");

@@ -55,7 +55,7 @@ fn site_killed_while_ringing() {
 fn site_killed_while_sipp_rings() {
     let stage = Stage::new("site_killed_while_sipp_rings");
     let calls: u32 = sized(100, 400);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     let mut sites = TwoSites::start(&stage, callee_at);
     let placing = Duration::from_millis(u64::from(calls) * 10);
     let before_cancel = placing + Duration::from_secs(3);
@@ -89,7 +89,7 @@ fn site_killed_while_sipp_rings() {
 fn early_calls_complete_at_the_other_site() {
     let stage = Stage::new("early_calls_complete");
     let calls: u32 = sized(100, 400);
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     let mut sites = TwoSites::start_as(&stage, callee_at, config::early);
     let placing = Duration::from_millis(u64::from(calls) * 10);
     let rings = placing + Duration::from_secs(5);

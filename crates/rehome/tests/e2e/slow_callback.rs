@@ -48,11 +48,10 @@ fn work_until(pair: &mut Pair, what: &str, mut holds: impl FnMut() -> bool) {
 
 /// Two sites of one process each, and a balancer in front of the first.
 fn start(stage: &Stage, limit_ms: u64) -> ([Node; 3], Pair) {
-    let [callee, outer, inner, edge, sip, admin] = [(); 6].map(|()| stage.address());
+    let [callee, outer, inner, edge, sip, admin] = stage.addresses();
     let links = [stage.address(), stage.address()];
     let site = |id: u16, door: Door| {
-        let (admin, data) = (stage.address(), stage.path(&format!("data{id}")));
-        std::fs::create_dir_all(&data).expect("the test's folder is writable");
+        let (admin, data) = (stage.address(), stage.subfolder(&format!("data{id}")));
         let text = config::head("all", id, Some(&data), admin)
             + &config::sip(outer, &door, callee, 500)
             + &config::sites(links[usize::from(id - 1)], 3 - id, links[usize::from(2 - id)])
@@ -114,7 +113,7 @@ fn a_site_of_one_process_outlives_an_invite_that_hangs_and_serves_a_slow_one() {
     pair.hang_up(&mut talk, End::Caller).unwrap();
     work_until(&mut pair, "two threads hang", || metric(&site, "abandoned_threads") == 2.0);
 
-    let log = std::fs::read_to_string(stage.path("site1.log")).unwrap();
+    let log = stage.read("site1.log");
     let calls_of = |words: &str| -> Vec<&str> {
         let lines = log.lines().filter(|it| it.contains(words) && it.contains("application=block"));
         lines.filter_map(|line| line.split_once("call=")?.1.split([' ', '}']).next()).collect()

@@ -1,6 +1,5 @@
 //! Net-SNMP's own daemon, tools and receiver watch a balancer and two sites, in v2c and in v3.
 
-use std::fs;
 use std::time::{Duration, Instant};
 
 use admin_api::HealthState;
@@ -131,7 +130,7 @@ fn a_whole_walk_has_every_metric(snmp: &NetSnmp, sites: &TwoSites) -> usize {
 
 /// An engine whose state process is missing, first under a name that is taken.
 fn a_name_is_given_once_and_an_engine_has_its_own_alarms(stage: &Stage, snmp: &NetSnmp) {
-    let [admin, listen, nobody] = [(); 3].map(|()| stage.address());
+    let [admin, listen, nobody] = stage.addresses();
     let text = |name: &str| {
         config::head("engine", 3, None, admin)
             + &config::sip(listen, &Door::Listen(listen), nobody, 500)
@@ -139,10 +138,8 @@ fn a_name_is_given_once_and_an_engine_has_its_own_alarms(stage: &Stage, snmp: &N
             + &format!("[snmp]\nagentx = {:?}\nname = '{name}'\n", snmp.socket())
     };
     let twin = Node::start(stage, "twin", &text("site2"), admin);
-    wait_for("a line about the name", PATIENCE, || {
-        let log = fs::read_to_string(stage.path("twin.log")).ok()?;
-        log.contains("another process is called `site2` there: set `snmp.name`").then_some(())
-    });
+    let line = "another process is called `site2` there: set `snmp.name`";
+    stage.wait_logged("twin.log", line, PATIENCE);
     drop(twin);
     has_value(snmp, V2C, "rehomeGaugeValue.\"site2\".'serving'", "1");
     let _engine = Node::start(stage, "engine", &text("e1"), admin);
@@ -212,10 +209,9 @@ fn snmpwalk_and_snmptrapd_show_the_death_of_a_site_and_its_return() {
 #[test]
 fn the_check_names_each_wrong_key_and_a_daemon_that_is_away() {
     let stage = Stage::new("snmp_check");
-    let [admin, listen, next_hop] = [(); 3].map(|()| stage.address());
+    let [admin, listen, next_hop] = stage.addresses();
     let check = |section: &str| {
-        let text = config::head("all", 1, Some(stage.folder()), admin)
-            + &config::sip(listen, &Door::Listen(listen), next_hop, 500);
+        let text = config::lone(stage.folder(), admin, listen, next_hop);
         let file = stage.write("site.toml", &format!("{text}[snmp]\n{section}\n"));
         let output = rehome(&["check", "--reach", "--config", &file.to_string_lossy()]);
         assert!(!output.status.success(), "{section}");
@@ -228,8 +224,7 @@ fn the_check_names_each_wrong_key_and_a_daemon_that_is_away() {
     let said = check(&format!("agentx = {:?}", stage.path("nobody")));
     assert!(said.contains("is not reached") && said.contains("`master agentx`"), "{said}");
     // This one is only read: nothing connects to the address.
-    let text = config::head("all", 1, Some(stage.folder()), admin)
-        + &config::sip(listen, &Door::Listen(listen), next_hop, 500)
+    let text = config::lone(stage.folder(), admin, listen, next_hop)
         + "[snmp]\nagentx = '192.0.2.1:705'\n";
     let mistakes = node::config::parse("site.toml", &text, None).expect_err("it is refused");
     assert!(mistakes[0].what.contains("AgentX has no authentication"), "{mistakes:?}");

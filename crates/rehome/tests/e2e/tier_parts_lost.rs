@@ -33,7 +33,7 @@ fn wait_answered(caller: &Sipp, calls: u32, placing: Duration) -> Vec<f64> {
 #[test]
 fn d07_one_of_two_engines_is_killed_with_a_thousand_calls_held() {
     let stage = Stage::new("d07");
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     let mut many = Many::start(&stage, callee_at, Shape::default());
     let calls = sized(1_000, 5_000);
     let placing = Duration::from_secs(u64::from(calls) / 200);
@@ -71,7 +71,7 @@ const REFRESH_AFTER: f64 = 9.0;
 #[test]
 fn d08_all_engines_die_and_their_timers_catch_up() {
     let stage = Stage::new("d08");
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     let engines = config::session_timer(2 * REFRESH_AFTER as u32);
     let mut many = Many::start(&stage, callee_at, Shape { engines, ..Shape::default() });
     let calls = sized(200, 400);

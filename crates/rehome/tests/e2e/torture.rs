@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use sip_message::{Limits, Message, Method, Request, Response, StatusCode, parse_datagram};
 
-use crate::harness::config::{self, Door};
+use crate::harness::config;
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 
@@ -47,11 +47,9 @@ pub(crate) enum Verdict {
 #[test]
 fn rfc_4475_at_the_port() {
     let stage = Stage::new("torture");
-    let [sip, admin, callee_at, probe_at] = [(); 4].map(|()| stage.address());
-    let data = stage.path("data");
-    std::fs::create_dir_all(&data).expect("the test's folder is writable");
-    let text = config::head("all", 1, Some(&data), admin)
-        + &config::sip(sip, &Door::Listen(sip), callee_at, 500);
+    let [sip, admin, callee_at, probe_at] = stage.addresses();
+    let data = stage.subfolder("data");
+    let text = config::lone(&data, admin, sip, callee_at);
     let mut node = Node::start(&stage, "site1", &text, admin).serving();
     let callee = Callee::new(callee_at);
     let probe = listen(probe_at);

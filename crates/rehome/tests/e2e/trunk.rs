@@ -144,7 +144,7 @@ fn check_logs(stage: &Stage, carrier: &Carrier) {
         assert!(carrier.told("proven").contains(&method.to_owned()), "{method}");
     }
     for name in ["site1.log", "site2.log"] {
-        let log = std::fs::read_to_string(stage.path(name)).expect("each site has a log");
+        let log = stage.read(name);
         assert!(!log.contains(PASSWORD), "{name}");
     }
 }

@@ -51,7 +51,7 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     ["e", "s"].into_iter().for_each(|names| stage.run_as(names, &old));
     // At the short size other tests keep the machine busy.
     let (calls, per_second) = sized((1_500, 50), (10_000, 100));
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     // Otherwise the balancer gives up the only engine that is left when that waits for a processor.
     let balancer = sized("down_after_ms = 4000\n", "");
     let shape = Shape { partitions: 1, balancer, ..Shape::default() };

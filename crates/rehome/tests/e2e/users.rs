@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::harness::config::{self, Door};
+use crate::harness::config;
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, sized, wait_for};
@@ -53,9 +53,8 @@ fn time_until_refused(stage: &Stage, server: SocketAddr, user: &str, password: &
 #[test]
 fn users_are_added_changed_and_removed_while_the_server_runs() {
     let stage = Stage::new("users");
-    let [sip, admin, trunk] = [(); 3].map(|()| stage.address());
-    let text = config::head("all", 1, Some(&stage.path("data")), admin)
-        + &config::sip(sip, &Door::Listen(sip), trunk, 500)
+    let [sip, admin, trunk] = stage.addresses();
+    let text = config::lone(&stage.path("data"), admin, sip, trunk)
         + "[registrar]\ndomains = ['office.example']\n"
         + &format!("[users]\nfile = {:?}\n", stage.path("users.toml"));
     let mut node = Node::start(&stage, "office", &text, admin).serving();

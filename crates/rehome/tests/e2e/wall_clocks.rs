@@ -138,7 +138,7 @@ fn d40_a_wall_clock_that_is_set_anew_harms_no_call() {
     let smeared = Duration::from_secs(sized(4, 20));
     let placing = Duration::from_secs(sized(10, 20)) + 2 * phase + smeared;
     let calls = per_second * u32::try_from(placing.as_secs()).expect("a minute or two");
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     let mut site = Site::start(&stage, callee_at);
     let load = Load { calls, per_second, hold: Duration::from_secs(1) };
     let mut callee = Sipp::callee(&stage, "uas_refreshed", callee_at, calls);

@@ -20,7 +20,7 @@ const CALL_EVERY: Duration = Duration::from_millis(100);
 fn h43_h47_h48_a_flood_of_wrong_passwords_costs_one_answer_each_and_harms_no_call() {
     let stage = Stage::new("wrong_passwords");
     let (seconds, per_s, hosts) = sized((3, 1_000, 10), (60, 2_000, 100));
-    let [edge, admin, trunk_at, alice_at, guessing] = [(); 5].map(|()| stage.address());
+    let [edge, admin, trunk_at, alice_at, guessing] = stage.addresses();
     let sip = config::sip(edge, &Door::Listen(edge), trunk_at, 500);
     let mut site = whole_site(&stage, 1, admin, &sip, &users("")).serving();
     // The first of them shares its address with Alice, and all of them guess her password, too.

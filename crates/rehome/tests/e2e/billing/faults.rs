@@ -13,7 +13,7 @@ use crate::harness::{example, sized, wait_for, wait_until};
 /// Runs the chain in the processes whose names begin with `names`. Gives the addresses of the
 /// callee and of the billing service.
 fn install(stage: &mut Stage, names: &'static str, early: bool) -> [SocketAddr; 2] {
-    let [callee, billing] = [(); 2].map(|()| stage.address());
+    let [callee, billing] = stage.addresses();
     let service = format!("[service.billing]\nurl = 'http://{billing}/'\n");
     stage.keep_messages();
     stage.run_as("", &example::program());
@@ -40,7 +40,7 @@ fn all_end_well(mut end: Sipp, calls: u32) {
 fn credit_moves_once_when_billing_is_away_slow_double_or_late_and_when_the_engine_dies() {
     let mut stage = Stage::new("billing_faults");
     let [callee_at, billing_at] = install(&mut stage, "e", false);
-    let [nobody, tier, edge] = [(); 3].map(|()| stage.address());
+    let [nobody, tier, edge] = stage.addresses();
     let (_state, mut engines, mut balancer) =
         crate::engine_killed::start(&stage, nobody, tier, edge);
     make_patient(&stage, &mut balancer);

@@ -28,7 +28,7 @@ fn patched(mut file: String) -> String {
 #[test]
 fn calls_go_through_rehome_and_the_old_way_while_it_is_away() {
     let stage = Stage::new("behind_kamailio");
-    let [kamailio, rehome, admin] = [(); 3].map(|()| stage.address());
+    let [kamailio, rehome, admin] = stage.addresses();
     let here = |text: &str| {
         let folder = format!("{}/", stage.folder().display());
         text.replace("192.0.2.1:5060", &kamailio.to_string())

@@ -23,7 +23,7 @@ const VECTOR: &str = "icid-value=\"4711 a\";icid-generated-at=192.0.2.1;orig-ioi
 
 /// The HSS and the S-CSCF.
 fn core(stage: &Stage, scscf: SocketAddr, rehome: SocketAddr) -> [Running; 2] {
-    let [hss_sip, cx, unused] = [(); 3].map(|()| stage.address());
+    let [hss_sip, cx, unused] = stage.addresses();
     // Each names the other by what resolves. The HSS needs its peer's port, which stays closed.
     let peer = |host, port| format!("<Peer FQDN='{host}' Realm='ims.test' port='{port}'/>");
     let acceptor = format!("<Acceptor port='{}' bind='127.0.0.1'/>", cx.port());
@@ -60,11 +60,10 @@ fn mark(method: &str, scscf: SocketAddr, direction: u8, user: &str) -> String {
 #[test]
 fn an_s_cscf_sends_calls_through_rehome_and_gets_them_back_on_its_route() {
     let stage = Stage::new("ims");
-    let [scscf, rehome, admin, elsewhere] = [(); 4].map(|()| stage.address());
+    let [scscf, rehome, admin, elsewhere] = stage.addresses();
     let (seen, application) = Seen::start(&stage);
     // Rehome has users and a route of its own. Neither may catch a request of the core.
-    let text = config::head("all", 1, Some(&stage.path("data")), admin)
-        + &config::sip(rehome, &config::Door::Listen(rehome), elsewhere, 500)
+    let text = config::lone(&stage.path("data"), admin, rehome, elsewhere)
         + "host = 'elsewhere.test'\n[registrar]\ndomains = ['127.0.0.1']\n\
            [[user]]\nname = 'carol'\npassword = 'long enough to be one'\n"
         + &format!("[accounting]\nfile = {:?}\n{application}", stage.path("calls.jsonl"))

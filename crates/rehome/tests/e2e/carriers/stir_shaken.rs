@@ -49,11 +49,10 @@ struct Between {
 
 impl Between {
     fn start(stage: &Stage, name: &str, more: &str) -> Self {
-        let [sip, admin] = [(); 2].map(|()| stage.address());
+        let [sip, admin] = stage.addresses();
         let [carrier, pbx] =
             [2, 3].map(|host| SocketAddr::from(([127, 0, 0, host], stage.address().port())));
-        let text = config::head("all", 1, Some(&stage.path(name)), admin)
-            + &config::sip(sip, &config::Door::Listen(sip), pbx, 500)
+        let text = config::lone(&stage.path(name), admin, sip, pbx)
             + &format!(
                 "[[b2bua.routes]]\nuser_prefix = '+1303'\nnext_hop = 'carrier'\n\
                  [[peer]]\nname = 'pbx'\naddress = '{pbx}'\ndial = ['*']\n\

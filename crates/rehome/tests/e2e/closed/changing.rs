@@ -19,7 +19,7 @@ fn with_allow_plain_a_process_speaks_with_those_before_and_after_the_change() {
     for (of_state, of_others) in
         [(plain, mixed), (mixed, plain), (mixed, mixed), (mixed, strict), (strict, mixed)]
     {
-        let [tier, door, edge, inner, admin, own, front] = [(); 7].map(|()| stage.address());
+        let [tier, door, edge, inner, admin, own, front] = stage.addresses();
         let text =
             config::head("state", 1, Some(&stage.path("data")), admin) + &config::tier_listen(tier);
         let _state = Node::start(&stage, "state", &(text + of_state), admin);

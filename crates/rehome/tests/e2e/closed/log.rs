@@ -22,7 +22,7 @@ const HOST: &str = "kitchen-phone";
 #[test]
 fn calls_registrations_and_failures_leave_no_number_and_no_phone_in_the_log() {
     let stage = Stage::new("closed_log");
-    let [edge, admin, no_dns] = [(); 3].map(|()| stage.address());
+    let [edge, admin, no_dns] = stage.addresses();
     let mut pair = Pair::new(&stage, stage.address(), edge, T1);
     let sip = config::sip(edge, &Door::Listen(edge), pair.callee.local, 500)
         .replace("[sip]\n", &format!("[sip]\nnat = 'never'\ndns_servers = ['{no_dns}']\n"));

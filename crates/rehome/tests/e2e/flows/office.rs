@@ -46,7 +46,7 @@ fn wait_ready(engines: &mut [Node], edges: &mut [Node]) {
 impl Office {
     /// Returns when the user has registered at the first edge.
     pub(super) fn start(stage: &Stage) -> Self {
-        let [tier, admin, tapped, trunk] = [(); 4].map(|()| stage.address());
+        let [tier, admin, tapped, trunk] = stage.addresses();
         let [udp, inner, doors, listeners] = [(); 4].map(|()| [stage.address(), stage.address()]);
         let text = config::head("state", 1, Some(&stage.path("data")), admin);
         let state = Node::start(stage, "state", &(text + &config::tier_listen(tier)), admin);

@@ -40,6 +40,11 @@ pub(crate) fn sip(
     )
 }
 
+/// The beginning of the file of a lone server: site 1 as one process, with plain SIP at `listen`.
+pub(crate) fn lone(data: &Path, admin: SocketAddr, listen: SocketAddr, hop: SocketAddr) -> String {
+    head("all", 1, Some(data), admin) + &sip(listen, &Door::Listen(listen), hop, 500)
+}
+
 /// The same, where calls cross while they ring. It ends with `[b2bua]`.
 pub(crate) fn early(sip: &str) -> String {
     format!("{}\nearly = true\n\n", sip.trim_end())

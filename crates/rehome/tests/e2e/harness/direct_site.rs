@@ -26,13 +26,12 @@ impl DirectSite {
 
     /// The same, with `more` in the configuration of each engine.
     pub(crate) fn start_with(stage: &Stage, callee: SocketAddr, t1: Duration, more: &str) -> Self {
-        let [tier, state_admin, tapped, outside] = [(); 4].map(|()| stage.address());
-        let data = stage.path(&format!("data{}", outside.port()));
-        std::fs::create_dir_all(&data).expect("the test's folder is writable");
+        let [tier, state_admin, tapped, outside] = stage.addresses();
+        let data = stage.subfolder(&format!("data{}", outside.port()));
         let text = config::head("state", 1, Some(&data), state_admin) + &config::tier_listen(tier);
         let state = Node::start(stage, &format!("state{}", tier.port()), &text, state_admin);
         let tap = Tap::start(tapped, tier);
-        let [sip_1, sip_2] = [(); 2].map(|()| stage.address());
+        let [sip_1, sip_2] = stage.addresses();
         let t1_ms = u64::try_from(t1.as_millis()).expect("T1 is short");
         let engine = |name: &str, listen: SocketAddr, connect: SocketAddr| {
             let admin = stage.address();

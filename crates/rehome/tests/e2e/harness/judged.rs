@@ -27,7 +27,7 @@ impl Judged {
     /// Starts all four; returns when both sites are healthy and the witness has said so.
     pub(crate) fn start(stage: &Stage, callee: SocketAddr, auto_failover: bool) -> Self {
         let at = Addresses::new(stage, callee);
-        let [witness_admin, probes] = [(); 2].map(|()| stage.address());
+        let [witness_admin, probes] = stage.addresses();
         let links = at.links.map(|target| Relay::start(stage.address(), target));
         let text = at.judging(&at.balancer(0), auto_failover, [DEAD_AFTER, HEALTHY_AFTER]);
         let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);

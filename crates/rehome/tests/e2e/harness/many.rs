@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::{Deref, DerefMut};
-use std::path::Path;
 use std::time::Duration;
 
 use admin_api::{CallLine, CallStory, CallsReply, Partition, PartitionsReply, ViewStatus};
@@ -83,7 +82,7 @@ impl Many {
     pub(crate) fn start(stage: &Stage, callee: SocketAddr, shape: Shape) -> Self {
         let places = &shape.places;
         let ip = places.etcd.as_ref().map_or(Ipv4Addr::LOCALHOST.into(), |host| host.ip);
-        let start = || Etcd::cluster_at(&folder(stage, "etcd"), shape.etcds, ip);
+        let start = || Etcd::cluster_at(&stage.subfolder("data-etcd"), shape.etcds, ip);
         let etcds = netns::on(places.etcd.as_ref(), start);
         let in_front = places.edge.as_ref();
         let [edge, inner] = [(); 2].map(|()| netns::at(in_front, stage.address()));
@@ -134,7 +133,7 @@ impl Many {
         let reached = tap.as_ref().map_or(listen, Tap::address);
         let endpoints: Vec<String> = self.etcds.iter().map(Etcd::endpoint).collect();
         let seat = (partition, self.shape.partitions, REPLICAS);
-        let text = config::head("state", 1, Some(&folder(stage, name)), admin)
+        let text = config::head("state", 1, Some(&stage.subfolder(&format!("data-{name}"))), admin)
             + &config::tier_shared(listen, reached, name, seat)
             + &config::coordination(&endpoints)
             + &self.shape.states;
@@ -213,12 +212,6 @@ impl Many {
     pub(crate) fn is_store_away(&mut self) -> bool {
         self.statuses().into_iter().filter_map(|status| status.view).any(|view| view.store_away)
     }
-}
-
-fn folder(stage: &Stage, name: &str) -> std::path::PathBuf {
-    let folder: &Path = &stage.path(&format!("data-{name}"));
-    std::fs::create_dir_all(folder).expect("the test's folder is writable");
-    folder.to_path_buf()
 }
 
 /// A site offers all that its state tier does.

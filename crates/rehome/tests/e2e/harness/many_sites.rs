@@ -209,8 +209,7 @@ impl ManySite {
             let (admin, tier) = (*admin, stage.address());
             let partition = u16::try_from(index).expect("a few") / REPLICAS;
             let name = format!("site{id}-s{index}");
-            let data = stage.path(&format!("data-{name}"));
-            std::fs::create_dir_all(&data).expect("the test's folder is writable");
+            let data = stage.subfolder(&format!("data-{name}"));
             let text = config::head("state", id, Some(&data), admin)
                 + &config::tier_shared(tier, tier, &name, (partition, PARTITIONS, REPLICAS))
                 + &config::coordination(&[site.etcd.endpoint()])
@@ -235,8 +234,7 @@ impl ManySite {
     }
 
     fn with_servers(stage: &Stage, id: u16, host: Option<Host>, layout: &Layout) -> Self {
-        let folder = stage.path(&format!("servers-{id}"));
-        std::fs::create_dir_all(&folder).expect("the test's folder is writable");
+        let folder = stage.subfolder(&format!("servers-{id}"));
         let (etcd, nats, postgres) = netns::on(host.as_ref(), || {
             let postgres = layout.spill.map(|_| Postgres::start(&folder));
             (Etcd::start(&folder), Nats::start(&folder), postgres)

@@ -37,7 +37,7 @@ impl Mesh {
         links: Links,
         backups: &[(Option<u16>, u32)],
     ) -> Self {
-        let [edge, front, inner] = [(); 3].map(|()| stage.address());
+        let [edge, front, inner] = stage.addresses();
         let numbers = 1..=u16::try_from(backups.len()).expect("a few sites");
         let addresses = |_| (stage.address(), stage.address(), stage.address());
         let all: Vec<_> = numbers.clone().map(addresses).collect();
@@ -51,8 +51,7 @@ impl Mesh {
         let peers: Vec<_> = numbers.clone().zip(&all).map(|(id, (.., link))| (id, *link)).collect();
         let mut sites = Vec::new();
         for ((id, (door, admin, link)), (backup, _)) in numbers.zip(&all).zip(backups) {
-            let data = stage.path(&format!("data{id}"));
-            std::fs::create_dir_all(&data).expect("the test's folder is writable");
+            let data = stage.subfolder(&format!("data{id}"));
             let door = Door::Edge { listen: *door, balancer: inner };
             let mut others = peers.clone();
             others.retain(|(other, _)| *other != id);

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::OnceLock;
 
-use nix::sched::{CloneFlags, setns};
+use nix::sched::{CloneFlags, setns, unshare};
 use serde_json::Value;
 
 /// A host of the network; loopback of this machine when a process has none.
@@ -37,6 +37,13 @@ pub(crate) fn on<T>(host: Option<&Host>, act: impl FnOnce() -> T) -> T {
     let outcome = act();
     setns(before, CloneFlags::CLONE_NEWNET).expect("it came from there");
     outcome
+}
+
+/// Moves this thread, and what it starts from now on, to a new network that has only loopback.
+pub(crate) fn enter_empty() {
+    unshare(CloneFlags::CLONE_NEWNET).expect("the tests run as root");
+    let up = Command::new("ip").args(["link", "set", "lo", "up"]).status();
+    assert!(up.expect("iproute2 is installed").success());
 }
 
 /// A network between hosts, gone when this is dropped.

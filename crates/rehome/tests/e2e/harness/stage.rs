@@ -6,10 +6,11 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::netns::Host;
 use super::process::PROGRAM;
+use super::wait_until;
 use super::wall_clock::WallClock;
 
 /// Held by the test whose turn it is: a test has the machine for itself, but for those of other
@@ -119,6 +120,25 @@ impl Stage {
         &self.folder
     }
 
+    /// Makes a folder inside the test's folder.
+    pub(crate) fn subfolder(&self, name: &str) -> PathBuf {
+        let path = self.path(name);
+        fs::create_dir_all(&path).expect("the temporary directory is writable");
+        path
+    }
+
+    /// The text of a file in the test's folder, which must exist.
+    #[track_caller]
+    pub(crate) fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).expect(name)
+    }
+
+    /// Waits until a file in the test's folder contains `part`.
+    pub(crate) fn wait_logged(&self, name: &str, part: &str, patience: Duration) {
+        let has_it = || tail(&self.path(name), usize::MAX).contains(part);
+        wait_until(&format!("`{part}` in {name}"), patience, has_it);
+    }
+
     /// Writes a file into the test's folder.
     pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path(name);
@@ -139,6 +159,11 @@ impl Stage {
             }
         }
         panic!("loopback has no free port");
+    }
+
+    /// Several such addresses.
+    pub(crate) fn addresses<const N: usize>(&self) -> [SocketAddr; N] {
+        [(); N].map(|()| self.address())
     }
 
     /// One line about what the test found.

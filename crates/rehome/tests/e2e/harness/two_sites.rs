@@ -36,7 +36,7 @@ pub(crate) struct Addresses {
 
 impl Addresses {
     pub(crate) fn new(stage: &Stage, callee: SocketAddr) -> Self {
-        let [edge, inner, balancer_admin] = [(); 3].map(|()| stage.address());
+        let [edge, inner, balancer_admin] = stage.addresses();
         let [engines, admins, links] = [(); 3].map(|()| [stage.address(), stage.address()]);
         Self { edge, callee, inner, balancer_admin, engines, admins, links }
     }
@@ -154,15 +154,14 @@ pub(crate) fn whole_site(
     sip: &str,
     sites: &str,
 ) -> Node {
-    let data = stage.path(&format!("data{id}"));
-    std::fs::create_dir_all(&data).expect("the test's folder is writable");
+    let data = stage.subfolder(&format!("data{id}"));
     let text = config::head("all", id, Some(&data), admin) + sip + sites;
     Node::start(stage, &format!("site{id}"), &text, admin)
 }
 
 /// Adds keys to `[balancer]` in `balancer.toml`, and starts the balancer again with them.
 pub(crate) fn restart_balancer_with(stage: &Stage, balancer: &mut Node, keys: &str) {
-    let text = std::fs::read_to_string(stage.path("balancer.toml")).expect("it was written");
+    let text = stage.read("balancer.toml");
     stage.write("balancer.toml", &config::with_balancer_keys(&text, keys));
     balancer.kill();
     balancer.start_again();

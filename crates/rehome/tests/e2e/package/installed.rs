@@ -70,7 +70,7 @@ fn one_machine(stage: &Stage, system: &System) {
     assert_eq!(system.run(&format!("echo {main}")), id);
     assert_eq!(system.run("find /var/lib/rehome -perm /077"), "");
 
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     let trunk = format!(
         "[[peer]]\nname = 'trunk'\naddress = '{caller_at}'\ndial = ['*']\n[b2bua]\n\
          routes = [{{ user_prefix = 'service', next_hop = '{callee_at}' }}]\n"
@@ -114,7 +114,7 @@ fn configure_two_sites(system: &System, callee: SocketAddr) {
 }
 
 fn two_sites(stage: &Stage, system: &System) {
-    let [callee_at, caller_at] = [(); 2].map(|()| stage.address());
+    let [callee_at, caller_at] = stage.addresses();
     configure_two_sites(system, callee_at);
     let units = "rehome@site1 rehome@site2 rehome@balancer";
     system.run(&format!("systemctl enable --now {units}"));

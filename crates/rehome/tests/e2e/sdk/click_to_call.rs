@@ -55,7 +55,7 @@ impl Phone {
 #[test]
 fn a_click_in_a_browser_rings_two_phones_and_connects_them() {
     let stage = Stage::new("sdk_click_to_call");
-    let [sip, admin, page] = [(); 3].map(|()| stage.address());
+    let [sip, admin, page] = stage.addresses();
     let mut alice = Phone::new(&stage, "alice", sip, 4_000, 0);
     let mut bob = Phone::new(&stage, "bob", sip, 5_000, 1);
     let mut command = example("click_to_call");

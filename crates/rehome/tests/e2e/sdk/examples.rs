@@ -131,7 +131,7 @@ fn boxes_tells_a_box_what_is_posted_for_it() {
 #[test]
 fn screening_prepaid_and_follow_me_work_in_one_chain() {
     let stage = Stage::new("sdk_chain");
-    let [callee, billing_at] = [(); 2].map(|()| stage.address());
+    let [callee, billing_at] = stage.addresses();
     let phones = ["desk", "mobile"].map(|name| format!("sip:{name}@{callee}"));
     let mut billing = example("billing.py");
     billing.args(["alice=600", "poor=2", "caller=1000000"]);

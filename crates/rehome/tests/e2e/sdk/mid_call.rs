@@ -65,7 +65,7 @@ fn states(pair: &mut Pair, talks: &[Talk]) -> Vec<String> {
 #[test]
 fn a_hundred_calls_outlive_their_server_its_code_and_its_site() {
     let mut stage = Stage::new("sdk_mid_call");
-    let [callee, at_1, at_2] = [(); 3].map(|()| stage.address());
+    let [callee, at_1, at_2] = stage.addresses();
     let (text, ledger) = sections(&stage, [at_1, at_2]);
     stage.configure("site", text);
     let mut server = Script::serve(&stage, "old", keypad(&stage, 1).env("HANG_AT", "2"), at_1);
@@ -118,7 +118,7 @@ fn a_hundred_calls_outlive_their_server_its_code_and_its_site() {
 #[test]
 fn a_call_keeps_its_version_while_that_answers() {
     let stage = Stage::new("sdk_versions");
-    let [new_at, old_at] = [(); 2].map(|()| stage.address());
+    let [new_at, old_at] = stage.addresses();
     let (text, _ledger) = sections(&stage, [new_at, old_at]);
     let mut old = Script::serve(&stage, "old", &mut keypad(&stage, 1), old_at);
     let (_node, mut pair) = site::start(&stage, 1, stage.address(), &text);

@@ -7,7 +7,6 @@ use std::process::Command;
 use std::time::Duration;
 
 use admin_api::{Health, StatusReply};
-use nix::sched::{CloneFlags, unshare};
 use serde_json::Value;
 use sip_message::{HeaderName, Message, Method, Request, Response};
 use user_agent::Dialog;
@@ -17,7 +16,7 @@ use crate::harness::child::Owned;
 use crate::harness::config::SECRET;
 use crate::harness::process::PROGRAM;
 use crate::harness::stage::{Stage, tail};
-use crate::harness::{wait_for, wait_until};
+use crate::harness::{netns, wait_for, wait_until};
 
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 pub(super) const TOKEN: &str = "the-token-of-the-test";
@@ -43,9 +42,7 @@ fn at(third: u8, fourth: u8) -> SocketAddr {
 
 impl Rig {
     pub(super) fn new(name: &'static str) -> Self {
-        unshare(CloneFlags::CLONE_NEWNET).expect("the tests run as root");
-        let up = Command::new("ip").args(["link", "set", "lo", "up"]).status();
-        assert!(up.expect("iproute2 is installed").success());
+        netns::enter_empty();
         let stage = Stage::new(name);
         stage.write("secret.hex", SECRET);
         let caller = Agent::new("caller", at(7, 1), at(9, 1));
@@ -80,9 +77,7 @@ impl Rig {
     }
 
     pub(super) fn wait_logged(&self, name: &str, part: &str) {
-        let log = self.stage.path(&format!("{name}.log"));
-        let has_it = || tail(&log, usize::MAX).contains(part).then_some(());
-        wait_for(&format!("`{part}` in the log of {name}"), PATIENCE, has_it);
+        self.stage.wait_logged(&format!("{name}.log"), part, PATIENCE);
     }
 
     pub(super) fn wait_for_engines(&self) {

@@ -4,11 +4,9 @@
 //! hostile message names can be reached.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use admin_api::{ConnectionsStatus, Health};
-use nix::sched::{CloneFlags, unshare};
 use sip_message::{Method, Request, Response};
 use user_agent::Dialog;
 
@@ -17,7 +15,7 @@ use crate::harness::certificates::{Authority, CertificateFiles};
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 use crate::harness::stream::{self, NAME, PATIENCE, Stream};
-use crate::harness::{config, wait_for};
+use crate::harness::{config, netns, wait_for};
 
 pub(super) const TRANSPORTS: [&str; 4] = ["tcp", "tls", "ws", "wss"];
 pub(super) const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -59,9 +57,7 @@ pub(super) struct Rig {
 impl Plan {
     /// Moves this thread to a new network.
     pub(super) fn new(name: &'static str) -> Self {
-        unshare(CloneFlags::CLONE_NEWNET).expect("the tests run as root");
-        let up = Command::new("ip").args(["link", "set", "lo", "up"]).status();
-        assert!(up.expect("iproute2 is installed").success());
+        netns::enter_empty();
         let (stage, authority) = (Stage::new(name), Authority::new("the test"));
         let files = authority.issue(stage.folder(), NAME);
         let (connections, routes) = Default::default();
@@ -84,7 +80,7 @@ impl Plan {
     pub(super) fn start(self) -> Rig {
         let stage = &self.stage;
         let [sip, callee] = [port("udp"), 5080].map(|port| SocketAddr::new(self.ip, port));
-        let [admin, engine] = [(); 2].map(|()| stage.address());
+        let [admin, engine] = stage.addresses();
         let (mut nodes, mut inners) = (Vec::new(), Vec::new());
         for number in 1..=self.balancers {
             let (ip, [admin, inner]) =
@@ -152,10 +148,7 @@ impl Rig {
     }
 
     pub(super) fn wait_logged(&self, words: &str) {
-        wait_for(&format!("`{words}` in the log"), PATIENCE, || {
-            let log = std::fs::read_to_string(self.plan.stage.path("edge1.log")).ok()?;
-            log.contains(words).then_some(())
-        });
+        self.plan.stage.wait_logged("edge1.log", words, PATIENCE);
     }
 }
 

@@ -21,7 +21,7 @@ impl Carrier {
     /// It needs the certificate for `localhost` in the folder of the test.
     pub(super) fn start(stage: &Stage, transport: &str) -> Self {
         let folder = stage.folder().to_str().expect("a plain path");
-        let [outer, inner, callee] = [(); 3].map(|()| stage.address());
+        let [outer, inner, callee] = stage.addresses();
         let text = include_str!("carrier.cfg")
             .replace("TRANSPORT", transport)
             .replace("PASSWORD", PASSWORD)

@@ -63,7 +63,7 @@ impl Edges {
         let media: String = relays.iter().map(Rtpengine::section).collect();
         let media = format!("[media]\ndead_after_ms = 20000\n{media}");
 
-        let [engine_1, engine_2, link_1, link_2] = [(); 4].map(|()| stage.address());
+        let [engine_1, engine_2, link_1, link_2] = stage.addresses();
         let inner: Vec<_> = edges.iter().map(|_| stage.address()).collect();
         let balancer = |(place, &at): (usize, &SocketAddr)| {
             let engines: [(u16, &[SocketAddr], u32); 2] =
