@@ -20,7 +20,7 @@ use sip_message::Method;
 #[test]
 fn mistakes_are_told_with_line_and_remedy() {
     let stage = Stage::new("cli_check");
-    // What is wrong, the line, messages of the complaint, messages of the remedy.
+    // Each case has a wrong file, its line, a part of the complaint, and a part of the remedy.
     let balancer = "role = \"balancer\"\n[balancer]\n";
     let good = format!("[site]\nid = 1\ndata_dir = \"/tmp\"\nsecret = \"{SECRET}\"\n");
     let sip = "[sip]\nadvertise = \"127.0.0.1:5060\"\nlisten = \"127.0.0.1:5060\"\n";

@@ -44,8 +44,8 @@ pub(crate) mod wall_clock;
 
 pub(crate) use waiting::{let_pass, try_wait_for, wait_for, wait_until};
 
-/// A bound of time that the product keeps on a machine of its own, in milliseconds. At the short
-/// size other tests run beside this one, and what is far beyond the bound fails it.
+/// A time limit in milliseconds that the product keeps on a machine of its own. At the short size
+/// other tests run beside this one, so the limit is four times as long.
 pub(crate) fn within_ms(bound: f64) -> f64 {
     sized(4.0 * bound, bound)
 }

@@ -41,7 +41,7 @@ fn queue_survives_kill9() {
     let last = sites.two.try_status().expect("it lives");
     let sent = sites.one.try_status().expect("it lives").crossing;
 
-    // Nothing is at risk, says site 1. It is taken at its message.
+    // Site 1 says that nothing is at risk, so its death must lose no call.
     sites.lose_site_1();
     let [heard, reached] = sipp.finish(hold + Duration::from_secs(45));
     stage.say(&format!(

@@ -1,4 +1,4 @@
-//! Copies that a site lost without a word are made again by a sweep; then their home dies.
+//! A sweep restores copies that the backup site lost without telling; then their home site dies.
 
 use std::time::Duration;
 

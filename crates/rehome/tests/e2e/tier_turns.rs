@@ -141,7 +141,7 @@ fn d01_a_replica_is_killed_in_the_middle_of_a_put() {
 fn killed_at(case: &mut Case, victim: usize, message: TurnMessage, role: &str) -> String {
     case.many.states[victim].tap().stop_at(message);
     let (caller, _) = case.pair.caller.invite();
-    case.work_until("the word", |many| many.states[victim].tap().is_stopped());
+    case.work_until("the message at the tap", |many| many.states[victim].tap().is_stopped());
     case.many.kill_state(victim);
     let began = Instant::now();
     let there = case.heard(&Method::Invite);
@@ -258,7 +258,7 @@ fn d04_a_turn_is_longer_than_the_lease_of_its_lock() {
         case.pair.let_work(T1);
         case.keep(message, None);
         case.pair.caller.ask_in(&mut talk.caller, Method::Invite);
-        case.work_until("the word", |many| Case::caught(many).is_some());
+        case.work_until("the message at the tap", |many| Case::caught(many).is_some());
         let began = Instant::now();
         case.work_to(began, SLOW);
         // Repetitions have reached both engines: one waits for the lock.

@@ -120,7 +120,7 @@ fn send(
     Outcome::Silence
 }
 
-/// The manifest's messages, for a back-to-back user agent that keeps no registrations.
+/// Compares an outcome with the manifest, for a back-to-back user agent without a registrar.
 pub(crate) fn judge(row: &BTreeMap<String, String>, outcome: Outcome) -> Verdict {
     use Outcome::{Answered, Forwarded, Silence};
     let is_response = row["kind"] == "response";

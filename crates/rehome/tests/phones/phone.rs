@@ -250,7 +250,7 @@ impl Phone {
         shown.call.ok_or_else(|| format!("{self}: {event:?} without a call"))
     }
 
-    /// Does `message` to a call: `answer`, `refuse`, `hang up`, `hold` or `resume`.
+    /// Does one of these to a call: `answer`, `refuse`, `hang up`, `hold` or `resume`.
     pub(crate) fn tell(&mut self, what: &str, call: Call) -> Outcome {
         if matches!(what, "hold" | "resume") {
             let_pass(SETTLED);

@@ -44,7 +44,7 @@ pub(crate) struct Wake {
     pub(crate) new: Load,
 }
 
-/// What it came to.
+/// The results of [`run`].
 pub(crate) struct Woken {
     /// Calls that slept.
     pub(crate) dormant: u64,
@@ -77,7 +77,7 @@ impl Woken {
     }
 }
 
-/// Two sites for it.
+/// Starts the two sites that [`run`] needs.
 pub(crate) fn ground(name: &'static str) -> Ground {
     Ground::start_with(Stage::new(name), |stage| Layout {
         t1_ms: Some(T1_MS),
@@ -86,7 +86,7 @@ pub(crate) fn ground(name: &'static str) -> Ground {
     })
 }
 
-/// Runs it.
+/// Loads the calls, kills site 1, and has site 2 wake them.
 pub(crate) fn run(ground: &mut Ground, wake: &Wake) -> Woken {
     let peers = set_up_originals(ground);
     refuse_while_home_lives(ground);

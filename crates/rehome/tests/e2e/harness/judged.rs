@@ -16,7 +16,7 @@ pub(crate) const DEAD_AFTER: Duration = Duration::from_millis(1_500);
 /// A site that was dead and that all hear for so long is healthy.
 pub(crate) const HEALTHY_AFTER: Duration = Duration::from_millis(3_000);
 
-/// See the module.
+/// The two sites, the witness, and the relays through which the sites reach each other.
 pub(crate) struct Judged {
     pub(crate) sites: TwoSites,
     pub(crate) witness: Node,
@@ -65,7 +65,7 @@ impl Judged {
         self.links.iter().for_each(Relay::cut);
     }
 
-    /// They can.
+    /// The sites can hear each other again.
     pub(crate) fn mend(&self) {
         self.links.iter().for_each(Relay::mend);
     }

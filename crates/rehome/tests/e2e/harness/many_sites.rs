@@ -89,7 +89,7 @@ pub(crate) struct ManySite {
     /// Its processes are in the order of the partitions.
     pub(crate) tier: Tier,
     pub(crate) engines: Vec<Node>,
-    /// Where state processes take engines, and who speaks as one.
+    /// The addresses at which engines, and the loader of clones, reach the state processes.
     pub(crate) tiers: Vec<SocketAddr>,
 }
 
@@ -108,7 +108,7 @@ pub(crate) struct ManySites {
 pub(crate) struct Front {
     /// What Via and Contact name.
     pub(crate) advertise: String,
-    /// The balancer's door for engines.
+    /// The address at which the balancer talks with engines.
     pub(crate) inner: SocketAddr,
     pub(crate) callee: SocketAddr,
     /// Where phones are sent whose calls live at the other site; these are passed on where there
@@ -192,7 +192,7 @@ impl ManySites {
 }
 
 impl ManySite {
-    /// Starts the processes of site `id`. `doors`: of both sites.
+    /// Starts the processes of site `id`. `doors` has the addresses of both sites.
     pub(crate) fn start(
         stage: &Stage,
         id: u16,
@@ -293,7 +293,7 @@ impl ManySite {
         });
     }
 
-    /// Where the process is asked that keeps the site's gate.
+    /// The admin API of the gatekeeper, which is the primary of partition 0.
     pub(crate) fn gatekeeper(&mut self) -> Admin {
         let first = self.primary(0);
         self.states[first].node.admin()

@@ -100,7 +100,7 @@ impl Mesh {
         });
     }
 
-    /// Site `id` dies, and `heir` serves its calls from here on.
+    /// Kills site `id`, and gives the balancer these routes and weights.
     pub(crate) fn lose(&mut self, id: u16, routes: &[(u16, u16)], weights: &[(u16, u32)]) {
         self.site(id).kill();
         self.balancer.admin().routes(routes, weights);

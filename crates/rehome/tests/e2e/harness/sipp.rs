@@ -206,7 +206,7 @@ impl Sipp {
         })
     }
 
-    /// The log lines of the scenario by call: `WORD NUMBER DATE TIME SECONDS`.
+    /// The log lines of the scenario by call: `STEP NUMBER DATE TIME SECONDS`.
     pub(crate) fn steps(&self) -> BTreeMap<u32, Steps> {
         let text = std::fs::read_to_string(&self.lines).unwrap_or_default();
         let mut calls: BTreeMap<u32, Steps> = BTreeMap::new();

@@ -102,7 +102,7 @@ impl<'a> Shipped<'a> {
         admin("balancer").get("/v1/route").ok()
     }
 
-    /// Waits until site 1 is judged so with the witness's word, and site 2 is healthy.
+    /// Waits until site 1 has this state, the witness has reported on it, and site 2 is healthy.
     pub(super) fn wait_judged(&self, state: HealthState) -> RouteReply {
         wait_for(&format!("site 1 to be {state:?}"), PATIENCE, || {
             self.route().filter(|route| {
