@@ -44,8 +44,8 @@ use vocab::{
 };
 
 use crate::{
-    Config, DatabaseAsk, GateBound, Input, Limits, Order, Output, Pace, Reason, Replica, SiteInput,
-    SiteOrder, SiteStatus,
+    CallStory, Config, DatabaseAsk, GateBound, Input, Limits, Order, Output, Pace, Reason, Replica,
+    SiteInput, SiteOrder, SiteStatus, Stats, Steering,
 };
 
 const A: EngineId = EngineId(1);
@@ -100,6 +100,45 @@ fn from_there(number: u8, version: u64) -> Record {
     record(key(number), stamp(65_536, THERE, version), THERE)
 }
 
+/// The stamp of a put under `token` that follows `base`, or that begins a call here.
+fn next_stamp(base: Option<Stamp>, token: LockToken) -> Stamp {
+    let epoch = base.map_or(Epoch::of_start(HERE, 1), |base| base.epoch);
+    Stamp { epoch, token, version: Version(base.map_or(1, |base| base.version.0 + 1)) }
+}
+
+/// Asks for the lock of a call, for a turn that may begin it.
+fn lock_and_get(view: ViewNumber, key: CallKey, turn: u64) -> Command {
+    Command::LockAndGet { view, key, turn, begins: true, cached: None, yields: false }
+}
+
+/// A replica of this site with a fixed view and a backup site, but without a database.
+fn config_of(replica: ReplicaId, view: PartitionView) -> Config {
+    Config {
+        here: HERE,
+        partition: PartitionId(0),
+        replica,
+        view,
+        shared: None,
+        backup_to: Some(THERE),
+        limits: Limits::default(),
+        // The tests count in tens of seconds.
+        pace: Pace { lock_lease: ms(10_000), ..Pace::default() },
+        spill: None,
+    }
+}
+
+/// Another site that serves, and has started only once.
+fn serving(site: SiteId) -> SiteStatus {
+    let (state, course) = (SiteState::Serving, Course::default());
+    SiteStatus { site, state, start: 1, dictionary: 1, course }
+}
+
+/// The status from the gate of a serving site: which sites answer, and whose batches wait.
+fn gate_status(alive: Vec<SiteStatus>, waiting: Vec<SiteId>, steering: Steering) -> SiteInput {
+    let (view, here) = (ViewNumber::default(), SiteState::Serving);
+    SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() }
+}
+
 const BOUNDARY: PutFlags = PutFlags {
     boundary: true,
     crossing_unchanged: false,
@@ -129,20 +168,16 @@ impl Bench {
         Self::with(|_| {})
     }
 
+    /// A replica whose backup site answers.
+    fn linked() -> Self {
+        let mut bench = Self::new();
+        bench.alive(&[THERE]);
+        bench
+    }
+
     fn with(change: impl FnOnce(&mut Config)) -> Self {
         let view = PartitionView::alone(PartitionId(0), VIEW, ReplicaId(1));
-        let mut config = Config {
-            here: HERE,
-            partition: PartitionId(0),
-            replica: ReplicaId(1),
-            view,
-            shared: None,
-            backup_to: Some(THERE),
-            limits: Limits::default(),
-            // The tests count in tens of seconds.
-            pace: Pace { lock_lease: ms(10_000), ..Pace::default() },
-            spill: None,
-        };
+        let mut config = config_of(ReplicaId(1), view);
         change(&mut config);
         let now = Instant(1_000_000_000);
         let replica = Replica::new(now, config);
@@ -202,14 +237,7 @@ impl Bench {
     fn replies(&self) -> Vec<Reply> {
         let replies = self.said.iter().filter_map(|output| match output {
             Output::Reply { reply, .. } => Some(reply.clone()),
-            Output::Gate(_)
-            | Output::WakeAt(..)
-            | Output::Peer { .. }
-            | Output::Store(_)
-            | Output::Database(_)
-            | Output::Map(_)
-            | Output::Dropped { .. }
-            | Output::Expelled => None,
+            _ => None,
         });
         replies.collect()
     }
@@ -256,13 +284,11 @@ impl Bench {
         change: impl FnOnce(&mut Record),
     ) -> Stamp {
         let base = old.as_ref().map(|record| record.header.stamp);
-        let epoch = base.map_or(Epoch::of_start(HERE, 1), |base| base.epoch);
-        let version = Version(base.map_or(1, |base| base.version.0 + 1));
-        let next = Stamp { epoch, token, version };
+        let next = next_stamp(base, token);
         let mut record = match old {
             Some(old) => Record {
                 header: Box::new(RecordHeader { stamp: next, age: Duration::ZERO, ..*old.header }),
-                crossing: Bytes::from(format!("dialog of {} at {version:?}", key.0[0])),
+                crossing: Bytes::from(format!("dialog of {} at {:?}", key.0[0], next.version)),
                 local: old.local,
             },
             None => record(key, next, HERE),
@@ -276,7 +302,7 @@ impl Bench {
     fn delete(&mut self, key: CallKey) -> Stamp {
         let (token, old) = self.lock(A, key);
         let base = old.expect("a call to delete").header.stamp;
-        let stamp = Stamp { token, version: Version(base.version.0 + 1), ..base };
+        let stamp = next_stamp(Some(base), token);
         let tombstone = Tombstone { key, stamp };
         let replies = self.command(A, Command::Delete { view: VIEW, tombstone, base });
         assert_eq!(replies, [Reply::Stored { key, stamp }]);
@@ -315,20 +341,43 @@ impl Bench {
         start: u64,
         course: Course,
     ) -> Vec<Output> {
-        let alive = sites
-            .iter()
-            .map(|site| SiteStatus { site: *site, state, start, dictionary: 1, course })
-            .collect();
-        let (here, waiting, steering) =
-            (SiteState::Serving, Vec::new(), self.replica.partition.steering().clone());
-        self.site(SiteInput::Status {
-            view: ViewNumber::default(),
-            here,
-            alive,
-            waiting,
-            steering,
-            schemas: Vec::new(),
-        })
+        let alive = sites.iter().map(|site| SiteStatus { state, start, course, ..serving(*site) });
+        self.hear_of(alive.collect())
+    }
+
+    /// The gate reports that these sites answer. The steering stays as it is.
+    fn hear_of(&mut self, alive: Vec<SiteStatus>) -> Vec<Output> {
+        let steering = self.replica.partition.steering().clone();
+        self.site(gate_status(alive, Vec::new(), steering))
+    }
+
+    /// The gate reports that its link to `site` broke.
+    fn link_down(&mut self, site: SiteId) {
+        self.site(SiteInput::LinkDown { view: ViewNumber::default(), site });
+    }
+
+    /// Acknowledges every batch among `said`, and returns their entries.
+    fn acknowledge(&mut self, said: &[Output]) -> Vec<Entry> {
+        let mut all = Vec::new();
+        for (site, id, entries) in batches(said) {
+            self.site(SiteInput::BatchStored { site, id });
+            all.extend(entries);
+        }
+        all
+    }
+
+    /// Lets time pass, then acknowledges the batches that were sent, and returns their entries.
+    fn crossed(&mut self, time: Duration) -> Vec<Entry> {
+        let said = self.pass(time);
+        self.acknowledge(&said)
+    }
+
+    fn stats(&self) -> Stats {
+        self.replica.stats(self.now)
+    }
+
+    fn story(&self, key: CallKey) -> CallStory {
+        self.replica.get(self.now, key).expect("the call is held")
     }
 
     /// An operator orders something, and the gate tells it.
@@ -350,6 +399,30 @@ impl Bench {
         self.put_next(key, token, Some(old), flags, |record| {
             record.header.stamp.epoch = record.header.stamp.epoch.woken_at(HERE);
         })
+    }
+
+    /// One whole turn that activates a dormant call, as a SIP message of the call would.
+    fn take_over(&mut self, key: CallKey, flags: PutFlags) -> Stamp {
+        let (token, old) = self.lock(A, key);
+        let stamp = self.activate(key, token, old.expect("dormant"), flags);
+        self.unlock(A, key, token);
+        stamp
+    }
+
+    /// Gives a locked call to another site as an engine does, and unlocks it.
+    fn give(&mut self, key: CallKey, token: LockToken, old: Option<Record>, to: SiteId) {
+        self.put_next(key, token, old, BOUNDARY, |record| {
+            record.header.stamp.epoch = record.header.stamp.epoch.given_to(to);
+        });
+        self.unlock(A, key, token);
+    }
+
+    /// Applies an entry of another site's batch, as an engine does.
+    fn apply(&mut self, entry: Entry) {
+        match entry {
+            Entry::Record(record) => self.store_dormant(record),
+            Entry::Tombstone(Tombstone { key, stamp }) => self.store_tombstone(key, stamp),
+        };
     }
 }
 
@@ -373,14 +446,25 @@ fn batches(said: &[Output]) -> Vec<(SiteId, u64, Vec<Entry>)> {
     batches.collect()
 }
 
-/// The grants among `said`: engine, call, token, cause, record, resume.
-fn grants(said: &[Output]) -> Vec<(EngineId, CallKey, LockToken, Cause, Option<Record>, bool)> {
-    let grants = said.iter().filter_map(|output| match output {
+/// A lock that an engine was granted.
+#[derive(Clone, Debug, PartialEq)]
+struct Grant {
+    engine: EngineId,
+    key: CallKey,
+    token: LockToken,
+    cause: Cause,
+    record: Option<Record>,
+    resume: bool,
+}
+
+/// The grants among `said`.
+fn grants(said: &[Output]) -> Vec<Grant> {
+    let grants = said.iter().cloned().filter_map(|output| match output {
         Output::Reply {
             engine,
-            view: _,
-            reply: Reply::Granted { key, token, cause, record, dormant: _, resume, floor: _ },
-        } => Some((*engine, *key, *token, *cause, record.clone(), *resume)),
+            reply: Reply::Granted { key, token, cause, record, resume, .. },
+            ..
+        } => Some(Grant { engine, key, token, cause, record, resume }),
         _ => None,
     });
     grants.collect()

@@ -69,6 +69,32 @@ fn up(engine: EngineId) -> GateInput {
 /// What a site that was ordered nothing says it does.
 const SWEEPS: Course = Course { evacuates: false, backup_to: None, sweeps: true };
 
+/// The greeting of a site whose engines read schema 2.
+fn hello_of(
+    site: SiteId,
+    start: u64,
+    state: SiteState,
+    dictionary: u16,
+    course: Course,
+) -> SiteMessage {
+    SiteMessage::Hello { site, start, state, dictionary, course, schema: 2 }
+}
+
+/// A batch of ten bytes.
+fn batch(id: u64) -> SiteMessage {
+    let bytes = Bytes::from_static(b"0123456789");
+    SiteMessage::Batch { id, partition: ONLY, view: ViewNumber(3), bytes }
+}
+
+/// The rows that the gate wants written to the queue.
+fn appended(said: &[GateOutput]) -> Vec<u64> {
+    let rows = said.iter().filter_map(|output| match output {
+        GateOutput::QueueAppend { batch } => Some(batch.row),
+        _ => None,
+    });
+    rows.collect()
+}
+
 struct Bench {
     gate: Gate,
     now: Instant,
@@ -79,6 +105,14 @@ struct Bench {
 impl Bench {
     fn new() -> Self {
         Self::with(1, |_| {})
+    }
+
+    /// A gate with one engine, and one other site that answers.
+    fn linked() -> Self {
+        let mut bench = Self::new();
+        bench.input(up(A));
+        bench.up(THERE);
+        bench
     }
 
     fn with(start: u64, change: impl FnOnce(&mut GateConfig)) -> Self {
@@ -128,17 +162,7 @@ impl Bench {
     }
 
     fn hello(&mut self, site: SiteId, start: u64, state: SiteState) -> Vec<GateOutput> {
-        self.message(
-            site,
-            SiteMessage::Hello {
-                site,
-                start,
-                state,
-                dictionary: 1,
-                course: Course::default(),
-                schema: 2,
-            },
-        )
+        self.message(site, hello_of(site, start, state, 1, Course::default()))
     }
 
     fn message(&mut self, site: SiteId, message: SiteMessage) -> Vec<GateOutput> {
@@ -151,6 +175,21 @@ impl Bench {
 
     fn replica(&mut self, output: GateBound) -> Vec<GateOutput> {
         self.input(GateInput::FromReplica { partition: ONLY, output })
+    }
+
+    /// A batch comes and reaches the disk. Returns its row, and the outputs that follow the write.
+    fn queue(&mut self, batch: SiteMessage) -> (u64, Vec<GateOutput>) {
+        let row = appended(&self.message(THERE, batch))[0];
+        (row, self.input(GateInput::QueueAppended { row }))
+    }
+
+    /// [`Self::queue`] with [`batch`].
+    fn take(&mut self, id: u64) -> (u64, Vec<GateOutput>) {
+        self.queue(batch(id))
+    }
+
+    fn stats(&self) -> GateStats {
+        self.gate.stats(self.now)
     }
 
     /// Lets time pass while the site goes on greeting.
@@ -218,14 +257,7 @@ fn a_site_answers_from_its_greeting_until_it_falls_silent() {
     bench.input(up(A));
     assert_eq!(told(&bench.said), Some((SiteState::Serving, vec![], 0)));
     let said = bench.input(GateInput::LinkUp { site: THERE });
-    let hello = SiteMessage::Hello {
-        site: HERE,
-        start: 1,
-        state: SiteState::Serving,
-        dictionary: dictionary::NEWEST,
-        course: SWEEPS,
-        schema: 2,
-    };
+    let hello = hello_of(HERE, 1, SiteState::Serving, dictionary::NEWEST, SWEEPS);
     assert_eq!(said, [GateOutput::ToSite { site: THERE, message: hello }]);
     let said = bench.hello(THERE, 1, SiteState::Serving);
     assert_eq!(told(&said), Some((SiteState::Serving, vec![THERE], 0)));
@@ -237,9 +269,7 @@ fn a_site_answers_from_its_greeting_until_it_falls_silent() {
 
 #[test]
 fn a_broken_link_ends_it_at_once_and_partitions_hear_of_both() {
-    let mut bench = Bench::new();
-    bench.input(up(A));
-    bench.up(THERE);
+    let mut bench = Bench::linked();
     let said = bench.input(GateInput::LinkDown { site: THERE });
     assert_eq!(
         to_replica(&said),
@@ -307,17 +337,7 @@ fn replicas_are_told_which_dictionary_a_site_reads() {
     };
     let mut bench = Bench::new();
     bench.input(GateInput::LinkUp { site: THERE });
-    let hello = |dictionary| {
-        let (start, state) = (1, SiteState::Serving);
-        SiteMessage::Hello {
-            site: THERE,
-            start,
-            state,
-            dictionary,
-            course: Course::default(),
-            schema: 2,
-        }
-    };
+    let hello = |dictionary| hello_of(THERE, 1, SiteState::Serving, dictionary, Course::default());
     assert_eq!(told(&bench.message(THERE, hello(0))), Some(0));
     assert_eq!(told(&bench.message(THERE, hello(0))), None, "nothing new");
     assert_eq!(told(&bench.message(THERE, hello(3))), Some(3));
@@ -328,26 +348,12 @@ fn replicas_are_told_which_dictionary_a_site_reads() {
 fn strangers_are_not_heard() {
     let mut bench = Bench::new();
     bench.input(GateInput::LinkUp { site: SiteId(9) });
-    let message = SiteMessage::Hello {
-        site: SiteId(9),
-        start: 1,
-        state: SiteState::Serving,
-        dictionary: 0,
-        course: Course::default(),
-        schema: 2,
-    };
+    let message = hello_of(SiteId(9), 1, SiteState::Serving, 0, Course::default());
     assert!(bench.message(SiteId(9), message).is_empty());
-    let forged = SiteMessage::Hello {
-        site: THIRD,
-        start: 1,
-        state: SiteState::Serving,
-        dictionary: 0,
-        course: Course::default(),
-        schema: 2,
-    };
+    let forged = hello_of(THIRD, 1, SiteState::Serving, 0, Course::default());
     bench.input(GateInput::LinkUp { site: THERE });
     assert!(bench.message(THERE, forged).is_empty());
-    assert_eq!(bench.gate.stats(bench.now).words_dropped, 3);
+    assert_eq!(bench.stats().words_dropped, 3);
 }
 
 #[test]
@@ -421,7 +427,7 @@ fn messages_are_passed_on_in_turn_and_dropped_when_nobody_is_there() {
     bench.input(GateInput::EngineDown { engine: A });
     bench.input(GateInput::EngineDown { engine: B });
     bench.message(THERE, SiteMessage::Forward(message));
-    assert_eq!(bench.gate.stats(bench.now).forwards_dropped, 2);
+    assert_eq!(bench.stats().forwards_dropped, 2);
 }
 
 #[test]
@@ -491,15 +497,13 @@ fn a_silent_or_lost_site_counts_as_no() {
     bench.up(THERE);
     bench.engine(A, EngineMessage::Pull { key: key(1), turn: 2 });
     assert_eq!(pulled(&bench.pass(ms(2_000))), [(A, 2, PullAnswer::NoSuch)]);
-    assert_eq!(bench.gate.stats(bench.now).pulls_timed_out, 1);
+    assert_eq!(bench.stats().pulls_timed_out, 1);
 }
 
 /// A request of a call that lives there was answered with 481.
 #[test]
 fn a_site_whose_link_has_just_broken_has_not_said_no() {
-    let mut bench = Bench::new();
-    bench.input(up(A));
-    bench.up(THERE);
+    let mut bench = Bench::linked();
     bench.pass_greeted(ms(5_000), THERE, SiteState::Serving);
     bench.engine(A, EngineMessage::Pull { key: key(1), turn: 1 });
     let said = bench.input(GateInput::LinkDown { site: THERE });
@@ -514,9 +518,7 @@ fn a_site_whose_link_has_just_broken_has_not_said_no() {
 
 #[test]
 fn a_site_that_speaks_and_owes_its_answer_has_not_said_no() {
-    let mut bench = Bench::new();
-    bench.input(up(A));
-    bench.up(THERE);
+    let mut bench = Bench::linked();
     bench.engine(A, EngineMessage::Pull { key: key(1), turn: 1 });
     let said = bench.pass_greeted(ms(2_000), THERE, SiteState::Serving);
     assert_eq!(pulled(&said), [(A, 1, PullAnswer::AskLater)]);

@@ -1,11 +1,10 @@
 //! Orders over many calls: activation of a dead site's calls, dropping a backup.
 
 use super::*;
-use crate::Steering;
 use crate::stats::{BulkKind, BulkStats};
 
 fn progress(bench: &Bench, kind: BulkKind) -> BulkStats {
-    let bulk = bench.replica.stats(bench.now).bulk;
+    let bulk = bench.stats().bulk;
     *bulk.iter().find(|bulk| bulk.kind == kind).expect("ordered")
 }
 
@@ -25,7 +24,7 @@ pub(super) fn wake(bench: &mut Bench, mut said: Vec<Output>) -> u32 {
             return woken;
         }
         said.clear();
-        for (_, key, token, cause, record, _) in granted {
+        for Grant { key, token, cause, record, .. } in granted {
             assert_eq!(cause, Cause::Activate);
             woken += 1;
             bench.activate(key, token, record.expect("dormant"), BOUNDARY);
@@ -54,7 +53,7 @@ fn every_call_of_a_dead_site_is_woken_once_and_paced() {
     }
     assert_eq!(woken, 2_500);
     assert!((200..=260).contains(&steps), "2.5 s at 1,000 a second: {steps}");
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.active, stats.counts.activated, stats.dormant.len()), (2_500, 2_500, 0));
 }
 
@@ -64,18 +63,7 @@ fn an_activation_waits_until_the_site_s_last_words_are_applied() {
     asleep(&mut bench, 1);
     let mut steering = Steering::default();
     steering.standing.note(SiteOrder::ActivateAll { site: THERE, force: false }, 0);
-    let status = |waiting| {
-        let steering = steering.clone();
-        let (here, alive) = (SiteState::Serving, vec![]);
-        SiteInput::Status {
-            view: ViewNumber::default(),
-            here,
-            alive,
-            waiting,
-            steering,
-            schemas: Vec::new(),
-        }
-    };
+    let status = |waiting| gate_status(Vec::new(), waiting, steering.clone());
     bench.site(status(vec![THERE]));
     assert!(bench.pass(ms(10_000)).is_empty());
     let said = bench.site(status(vec![]));
@@ -116,19 +104,16 @@ fn a_dropped_backup_is_gone_but_for_what_is_on_its_way_home() {
     // A call on its way home: the only copy.
     bench.turn(key(250), BOUNDARY, |_| {});
     let (token, old) = bench.lock(A, key(250));
-    bench.put_next(key(250), token, old, BOUNDARY, |record| {
-        record.header.stamp.epoch = record.header.stamp.epoch.given_to(THERE);
-    });
-    bench.unlock(A, key(250), token);
+    bench.give(key(250), token, old, THERE);
     let (token, _) = bench.lock(A, wide_key(3));
     bench.order(SiteOrder::DropBackup { site: THERE });
     bench.pass(ms(1_000));
     assert!(!progress(&bench, BulkKind::Drop).is_running);
-    assert_eq!(bench.replica.stats(bench.now).dormant[&THERE], 2, "locked; on its way");
+    assert_eq!(bench.stats().dormant[&THERE], 2, "locked; on its way");
     bench.unlock(A, wide_key(3), token);
     bench.order(SiteOrder::DropBackup { site: THERE });
     bench.pass(ms(1_000));
-    assert_eq!(bench.replica.stats(bench.now).dormant[&THERE], 1);
+    assert_eq!(bench.stats().dormant[&THERE], 1);
 }
 
 #[test]
@@ -141,7 +126,7 @@ fn what_a_living_site_owns_is_not_taken_over() {
     said.extend(bench.pass(ms(10_000)));
     assert!(grants(&said).is_empty(), "{said:?}");
     assert!(!progress(&bench, BulkKind::Activate).is_running);
-    assert_eq!(bench.replica.stats(bench.now).dormant[&THERE], 3);
+    assert_eq!(bench.stats().dormant[&THERE], 3);
 }
 
 #[test]
@@ -159,5 +144,5 @@ fn calls_wake_as_fast_as_engines_give_them_back() {
     bench.turn(key(250), BOUNDARY, |_| {});
     // Each that comes back makes room for the next, without waiting for time to pass.
     assert_eq!(wake(&mut bench, said), 100);
-    assert_eq!(bench.replica.stats(bench.now).counts.activated, 100);
+    assert_eq!(bench.stats().counts.activated, 100);
 }

@@ -12,7 +12,7 @@ fn said(phase: Phase, flags: PutFlags) -> PutFlags {
 
 /// Talking, ringing, registered, lingering, probes. A walk over all calls must come to the same.
 fn counted(bench: &Bench) -> [u64; 5] {
-    let (census, mut walked) = (bench.replica.stats(bench.now).census, Census::default());
+    let (census, mut walked) = (bench.stats().census, Census::default());
     bench.replica.calls(None, usize::MAX).iter().for_each(|call| walked.replace(None, call.phase));
     assert_eq!(census, walked);
     [census.talking, census.ringing, census.registered, census.lingering, census.probes]
@@ -81,19 +81,11 @@ fn a_record_counts_the_same_in_the_database_and_when_it_is_back() {
 
 #[test]
 fn an_ended_call_is_not_over_while_another_site_could_wake_it() {
-    let mut bench = Bench::new();
-    bench.alive(&[THERE]);
+    let mut bench = Bench::linked();
     bench.turn(key(1), said(Phase::Talking, BOUNDARY), |_| {});
-    let acknowledge = |bench: &mut Bench| {
-        for output in bench.pass(ms(1_000)) {
-            if let Output::Gate(GateBound::Publish { site, id, .. }) = output {
-                bench.site(SiteInput::BatchStored { site, id });
-            }
-        }
-    };
-    acknowledge(&mut bench);
+    bench.crossed(ms(1_000));
     bench.turn(key(1), said(Phase::Lingering, ENDED), |_| {});
     assert_eq!(bench.replica.progress().over, 0);
-    acknowledge(&mut bench);
+    bench.crossed(ms(1_000));
     assert_eq!(bench.replica.progress().over, 1);
 }

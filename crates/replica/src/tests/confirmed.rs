@@ -11,8 +11,7 @@ const ASK: u64 = 8;
 
 /// The primary of two.
 fn primary() -> Seated {
-    let mut bench = Seated::new("t1", ReplicaId(1));
-    bench.map(true, 5, &map_of(5, &[1, 2]));
+    let mut bench = Seated::on_map("t1", ReplicaId(1), &map_of(5, &[1, 2]));
     bench.peer(2, PeerNews::Up);
     bench
 }
@@ -61,7 +60,7 @@ fn without_the_others_the_site_asks_later() {
     bench.now = bench.now + ms(1);
     assert!(is_said(bench.input(Input::Wake)));
     assert_eq!(same(&mut bench, 5, ask), [], "too late");
-    assert_eq!(bench.replica.stats(bench.now).counts.unconfirmed, 1);
+    assert_eq!(bench.stats().counts.unconfirmed, 1);
 }
 
 #[test]
@@ -76,8 +75,7 @@ fn a_view_that_changes_meanwhile_puts_the_answer_off() {
 
 #[test]
 fn a_follower_confirms_its_view_and_denies_no_call() {
-    let mut bench = Seated::new("t2", MEMBER);
-    bench.map(true, 5, &map_of(5, &[1, 2]));
+    let mut bench = Seated::on_map("t2", MEMBER, &map_of(5, &[1, 2]));
     bench.peer(1, PeerNews::Up);
     let ask = |view| PeerNews::Message(PeerMessage::ViewAsk { view: ViewNumber(view), ask: 3 });
     let message = PeerMessage::ViewSame { view: ViewNumber(5), ask: 3 };
@@ -102,8 +100,7 @@ fn the_gate_is_told_whether_it_is_its_to_keep() {
     let said = bench.map(false, 6, &map_of(6, &[2, 1])).to_vec();
     assert!(said.contains(&told(false)), "it leads no more");
     assert_eq!(bench.input(ask(gatekeeper)), [told(false)]);
-    let mut alone = Seated::new("t1", gatekeeper);
-    alone.map(true, 5, &map_of(5, &[1]));
+    let mut alone = Seated::on_map("t1", gatekeeper, &map_of(5, &[1]));
     assert_eq!(alone.input(ask(gatekeeper)), [told(true)]);
 }
 
@@ -111,8 +108,7 @@ fn the_gate_is_told_whether_it_is_its_to_keep() {
 fn the_map_says_that_a_life_is_settled_once_the_gate_says_so() {
     let mut map = map_of(5, &[1, 2]);
     map.partitions[0].life = 3;
-    let mut bench = Seated::new("t1", ReplicaId(1));
-    bench.map(true, 5, &map);
+    let mut bench = Seated::on_map("t1", ReplicaId(1), &map);
     bench.peer(2, PeerNews::Up);
     bench.input(Input::Site(SiteInput::Settled { life: 3 }));
     let next = bench.proposed(5, &map).expect("it says so");
@@ -133,8 +129,7 @@ fn where_a_call_went_the_others_learn_at_once() {
         _ => None,
     });
     let told = told.expect("the other is told").clone();
-    let mut other = Seated::new("t2", MEMBER);
-    other.map(true, 5, &map_of(5, &[1, 2]));
+    let mut other = Seated::on_map("t2", MEMBER, &map_of(5, &[1, 2]));
     other.peer(1, PeerNews::Message(told));
     let held = other.replica.get(other.now, key(1)).expect("it has it");
     assert!(held.summary.is_stub);

@@ -12,7 +12,7 @@
 //! site2 stored|refused|linkdown answers to the oldest batch that is under way
 //! site2 record k1 3@2 v4        a record of epoch 3 at site 2, version 4, comes from a batch
 //! site2 removal k1 3@2 v5       a removal
-//! order activate|drop|sweep 2
+//! order activate|drop 2
 //! database 60s                  as the first line: records leave memory after so long
 //! database does|refuses         the oldest thing that it was asked
 //! database loses k1             its row is gone
@@ -116,7 +116,7 @@ impl Script {
             self.shown -= 1;
             ask
         };
-        let word = match *what {
+        let message = match *what {
             ["does"] => self.disk.carry_out(bench.now, oldest()),
             ["refuses"] => Some(refused(&oldest())),
             ["away"] => Some(DatabaseMessage::Away),
@@ -128,8 +128,8 @@ impl Script {
             // The first line, see above.
             _ => None,
         };
-        match word {
-            Some(word) => bench.input(Input::Database(word)),
+        match message {
+            Some(message) => bench.input(Input::Database(message)),
             None => bench.input(Input::Wake),
         };
     }
@@ -190,8 +190,7 @@ impl Script {
             "delete" => {
                 let (token, old) = self.holds.remove(&(engine, key)).expect("a lock");
                 let base = old.expect("a record").header.stamp;
-                let stamp = Stamp { token, version: Version(base.version.0 + 1), ..base };
-                let tombstone = Tombstone { key, stamp };
+                let tombstone = Tombstone { key, stamp: next_stamp(Some(base), token) };
                 bench.command(engine, Command::Delete { view: VIEW, tombstone, base });
             }
             other => panic!("{other}"),
@@ -209,28 +208,13 @@ impl Script {
                 self.sites.remove(&site);
                 self.sites.extend(state.map(|state| (site, state)));
                 let alive = self.sites.iter();
-                let alive = alive
-                    .map(|(site, state)| SiteStatus {
-                        site: *site,
-                        state: *state,
-                        start: 1,
-                        dictionary: 1,
-                        course: Course::default(),
-                    })
-                    .collect();
-                let (here, waiting) = (SiteState::Serving, Vec::new());
-                bench.site(SiteInput::Status {
-                    view: ViewNumber::default(),
-                    here,
-                    alive,
-                    waiting,
-                    steering: bench.replica.partition.steering().clone(),
-                    schemas: Vec::new(),
-                });
+                let alive =
+                    alive.map(|(site, state)| SiteStatus { state: *state, ..serving(*site) });
+                bench.hear_of(alive.collect());
             }
             ("linkdown", []) => {
                 self.under_way.retain(|(to, _)| *to != site);
-                bench.site(SiteInput::LinkDown { view: ViewNumber::default(), site });
+                bench.link_down(site);
             }
             ("stored" | "refused", []) => {
                 let at = self.under_way.iter().position(|(to, _)| *to == site);
@@ -260,15 +244,7 @@ impl Script {
             Output::Gate(GateBound::Publish { site, id, .. }) => {
                 self.under_way.push_back((*site, *id));
             }
-            Output::Reply { .. }
-            | Output::Gate(_)
-            | Output::WakeAt(..)
-            | Output::Peer { .. }
-            | Output::Store(_)
-            | Output::Database(_)
-            | Output::Map(_)
-            | Output::Dropped { .. }
-            | Output::Expelled => {}
+            _ => {}
         }
     }
 }
@@ -280,10 +256,10 @@ fn next_record(
     words: &[&str],
 ) -> (Record, Option<Stamp>, PutFlags) {
     let base = old.as_ref().map(|record| record.header.stamp);
-    let mut epoch = base.map_or(Epoch::of_start(HERE, 1), |base| base.epoch);
-    let version = Version(base.map_or(1, |base| base.version.0 + 1));
+    let stamp = next_stamp(base, token);
+    let mut epoch = stamp.epoch;
     let mut flags = PutFlags::default();
-    let mut next = record(key, Stamp { epoch, token, version }, HERE);
+    let mut next = record(key, stamp, HERE);
     if let Some(old) = old {
         next.header.origin = old.header.origin;
     }

@@ -6,16 +6,13 @@ use tier_protocol::{KeysetEntry, KeysetKind, PullAnswer, Return, Superseded};
 /// A call of THERE's that was taken over here.
 fn moved(bench: &mut Bench, number: u8, flags: PutFlags) -> Stamp {
     bench.store_dormant(from_there(number, 1));
-    let (token, old) = bench.lock(A, key(number));
-    let stamp = bench.activate(key(number), token, old.expect("dormant"), flags);
-    bench.unlock(A, key(number), token);
-    stamp
+    bench.take_over(key(number), flags)
 }
 
 fn hand_backs(said: &[Output]) -> Vec<(CallKey, LockToken, Option<Record>)> {
     let all = grants(said).into_iter();
-    all.filter(|grant| grant.3 == Cause::HandBack { to: THERE })
-        .map(|(_, key, token, _, record, _)| (key, token, record))
+    all.filter(|grant| grant.cause == Cause::HandBack { to: THERE })
+        .map(|Grant { key, token, record, .. }| (key, token, record))
         .collect()
 }
 
@@ -103,8 +100,7 @@ fn whoever_reads_a_call_gets_a_copy_wherever_it_lives() {
 
 #[test]
 fn a_returning_site_knows_where_its_calls_went_and_fetches_the_sleeping_ones() {
-    let mut bench = Bench::new();
-    bench.alive(&[THERE]);
+    let mut bench = Bench::linked();
     let gone = Epoch { n: 65_537, site: THERE };
     let asleep = Epoch { n: 65_536, site: HERE };
     let entries = vec![
@@ -125,8 +121,8 @@ fn a_returning_site_knows_where_its_calls_went_and_fetches_the_sleeping_ones() {
     let record = record(key(2), Stamp { epoch: asleep, ..stamp(0, HERE, 3) }, HERE);
     let answer = PullAnswer::Yours(record);
     let said = bench.site(SiteInput::Pulled { from: Some(THERE), key: key(2), answer });
-    assert_eq!(grants(&said)[0].3, Cause::Activate);
-    let stats = bench.replica.stats(bench.now);
+    assert_eq!(grants(&said)[0].cause, Cause::Activate);
+    let stats = bench.stats();
     assert_eq!((stats.stubs, stats.refills_left, stats.counts.refilled), (1, 0, 1));
 }
 
@@ -160,7 +156,7 @@ fn a_refill_is_paced_bounded_and_tried_again() {
         let (from, answer) = (Some(THERE), PullAnswer::NoSuch);
         bench.site(SiteInput::Pulled { from, key: key(number), answer });
     }
-    assert_eq!(bench.replica.stats(bench.now).refills_left, 1);
+    assert_eq!(bench.stats().refills_left, 1);
     let said = bench.pass(ms(1_000));
     assert_eq!(said, [Output::Gate(GateBound::Pull { key: key(0) })]);
     for _ in 0..100 {
@@ -168,7 +164,7 @@ fn a_refill_is_paced_bounded_and_tried_again() {
         bench.site(SiteInput::Pulled { from: None, key: key(0), answer });
         bench.pass(ms(2_000));
     }
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.refills_left, stats.counts.refill_missed), (0, 10), "given up in the end");
 }
 
@@ -207,8 +203,7 @@ fn a_stub_gives_way_to_the_removal_of_its_call() {
 
 #[test]
 fn a_superseded_call_yields() {
-    let mut bench = Bench::new();
-    bench.alive(&[THERE]);
+    let mut bench = Bench::linked();
     let ours = bench.turn(key(1), UNRELEASED, |record| record.header.deadline = Some(ms(500)));
     let epoch = ours.epoch.given_to(THERE);
     bench.site(SiteInput::Superseded(vec![Superseded { key: key(1), epoch }]));
@@ -239,7 +234,7 @@ fn a_given_call_wakes_when_its_returning_site_has_heard_where_it_lives() {
     bench.site(SiteInput::KeysetPage { entries: vec![entry] });
     let mut said = status(&mut bench, SiteState::Serving);
     said.extend(bench.pass(ms(1_100)));
-    let woken: Vec<_> = grants(&said).into_iter().map(|grant| (grant.1, grant.3)).collect();
+    let woken: Vec<_> = grants(&said).into_iter().map(|grant| (grant.key, grant.cause)).collect();
     assert_eq!(woken, [(key(2), Cause::Activate)]);
 }
 
@@ -266,9 +261,9 @@ fn calls_go_home_when_their_site_serves_and_they_are_steady() {
         *site == THERE && entries.iter().any(|entry| entry.stamp() == home)
     };
     let batch = out.iter().find(|batch| mine(batch)).expect("on its way home at once");
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.counts.handed_back, stats.dormant[&THERE]), (1, 1));
-    bench.site(SiteInput::LinkDown { view: ViewNumber::default(), site: THERE });
+    bench.link_down(THERE);
     bench.alive(&[THERE]);
     let again = batches(&bench.pass(ms(100)));
     let batch = again.iter().find(|batch| mine(batch)).unwrap_or(batch);
@@ -293,7 +288,7 @@ fn a_call_that_the_engine_would_not_give_back_is_offered_again_later() {
 #[test]
 fn nothing_goes_home_while_that_is_paused() {
     let mut bench = Bench::new();
-    let returning = |returning| crate::Steering { returning, ..Default::default() };
+    let returning = |returning| Steering { returning, ..Default::default() };
     super::steering::steer(&mut bench, returning(Return::Paused));
     moved(&mut bench, 1, BOUNDARY);
     bench.alive(&[THERE]);
@@ -309,9 +304,7 @@ fn a_call_of_ours_that_was_taken_back_from_a_dead_site_stays() {
     let mut bench = Bench::new();
     // It began here, lived there, and slept here when that site died.
     bench.store_dormant(record(key(1), stamp(65_537, THERE, 4), HERE));
-    let (token, old) = bench.lock(A, key(1));
-    bench.activate(key(1), token, old.expect("dormant"), BOUNDARY);
-    bench.unlock(A, key(1), token);
+    bench.take_over(key(1), BOUNDARY);
     bench.alive(&[THERE]);
     assert!(hand_backs(&bench.pass(ms(60_000))).is_empty(), "it is home");
     let said = bench.site(SiteInput::KeysetAsk { site: THERE, cursor: None, ask: 1 });
@@ -326,19 +319,19 @@ fn a_call_that_arrives_home_is_woken_and_a_fruitless_waking_tried_later() {
     let mut bench = Bench::new();
     let arriving = record(key(1), stamp(65_537, HERE, 7), HERE);
     assert_eq!(bench.store_dormant(arriving.clone()), DormantOutcome::Stored);
-    let (_, _, token, cause, record, _) = grants(&bench.said)[0].clone();
+    let Grant { token, cause, record, .. } = grants(&bench.said)[0].clone();
     assert_eq!(cause, Cause::Activate);
     bench.unlock(A, key(1), token);
     assert!(bench.pass(ms(999)).is_empty());
     let said = bench.pass(ms(10));
-    let (_, _, token, _, _, _) = grants(&said)[0].clone();
+    let token = grants(&said)[0].token;
     bench.activate(key(1), token, record.expect("arrived"), BOUNDARY);
     bench.unlock(A, key(1), token);
     assert_eq!(
         bench.store_dormant(arriving),
         DormantOutcome::Superseded { held: Epoch { n: 65_538, site: HERE } }
     );
-    assert_eq!(bench.replica.stats(bench.now).active, 1);
+    assert_eq!(bench.stats().active, 1);
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn a_record_from_another_site_sleeps() {
         panic!("{replies:?}");
     };
     assert_eq!(held.crossing, record.crossing);
-    assert_eq!(bench.replica.stats(bench.now).dormant[&THERE], 1);
+    assert_eq!(bench.stats().dormant[&THERE], 1);
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn what_became_of_them_is_counted_by_home() {
     bench.store_dormant(from_there(1, 4));
     bench.store_dormant(record(key(2), stamp(65_536, THIRD, 1), THIRD));
     bench.store_tombstone(key(2), stamp(65_536, THIRD, 2));
-    let inbound = bench.replica.stats(bench.now).inbound;
+    let inbound = bench.stats().inbound;
     let of = |stored, stale| InboundStats { stored, stale, ..InboundStats::default() };
     assert_eq!(inbound, [(THERE, of(1, 1)), (THIRD, of(2, 0))].into());
 }
@@ -66,19 +66,16 @@ fn a_tombstone_forbids_what_is_older_and_lets_through_what_is_newer() {
 fn a_lower_epoch_is_told_to_yield() {
     let mut bench = Bench::new();
     bench.store_dormant(from_there(1, 1));
-    let (token, old) = bench.lock(A, key(1));
-    let active = bench.activate(key(1), token, old.expect("dormant"), BOUNDARY);
-    bench.unlock(A, key(1), token);
+    let active = bench.take_over(key(1), BOUNDARY);
     assert_eq!(active.epoch, Epoch { n: 65_538, site: HERE });
     let held = active.epoch;
     assert_eq!(bench.store_dormant(from_there(1, 9)), DormantOutcome::Superseded { held });
-    assert_eq!(bench.replica.stats(bench.now).counts.activated, 1);
+    assert_eq!(bench.stats().counts.activated, 1);
 }
 
 #[test]
 fn a_higher_epoch_makes_an_active_call_yield_even_under_its_lock() {
-    let mut bench = Bench::new();
-    bench.alive(&[THERE]);
+    let mut bench = Bench::linked();
     let ours = bench.turn(key(1), BOUNDARY, |record| {
         record.header.deadline = Some(ms(500));
     });
@@ -91,7 +88,7 @@ fn a_higher_epoch_makes_an_active_call_yield_even_under_its_lock() {
     assert_eq!(refusal(&bench.command(A, command)), Refusal::NotTheBase { held });
     bench.unlock(A, key(1), token);
     assert!(bench.pass(ms(60_000)).is_empty(), "asleep: no timer, no crossing");
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.active, stats.counts.yielded), (0, 1));
 }
 
@@ -121,8 +118,7 @@ fn an_active_call_takes_no_version_of_its_own_epoch_from_outside() {
 #[test]
 fn a_call_that_its_old_home_had_ended_ends_here_without_effects() {
     for is_locked in [false, true] {
-        let mut bench = Bench::new();
-        bench.alive(&[THERE]);
+        let mut bench = Bench::linked();
         bench.store_dormant(from_there(1, 1));
         let (token, old) = bench.lock(A, key(1));
         let active = bench.activate(key(1), token, old.expect("dormant"), UNRELEASED);
@@ -139,7 +135,7 @@ fn a_call_that_its_old_home_had_ended_ends_here_without_effects() {
         let out = batches(&said);
         let [Entry::Tombstone(ours)] = out[0].2.as_slice() else { panic!("{out:?}") };
         assert!(ours.stamp > active, "our removal crosses, above every put of ours");
-        assert_eq!(bench.replica.stats(bench.now).counts.ended_by_old_home, 1);
+        assert_eq!(bench.stats().counts.ended_by_old_home, 1);
     }
 }
 
@@ -168,18 +164,10 @@ fn a_record_that_comes_while_a_call_begins_makes_the_beginner_step_again() {
     let held = Some(from_there(1, 1).header.stamp);
     assert_eq!(refusal(&bench.command(A, command)), Refusal::NotTheBase { held });
     // The same ask again brings the newest copy, under the same lock.
-    let ask = Command::LockAndGet {
-        view: VIEW,
-        key: key(1),
-        turn: 1,
-        begins: true,
-        cached: None,
-        yields: false,
-    };
-    bench.command(A, ask);
+    bench.command(A, lock_and_get(VIEW, key(1), 1));
     let granted = grants(&bench.said);
-    assert_eq!(granted[0].2, token);
-    assert_eq!(granted[0].4.as_ref().map(|record| record.header.stamp), held);
+    assert_eq!(granted[0].token, token);
+    assert_eq!(granted[0].record.as_ref().map(|record| record.header.stamp), held);
 }
 
 #[test]
@@ -205,7 +193,7 @@ fn tombstones_are_bounded_by_number() {
     for number in 0..100 {
         bench.store_tombstone(key(number), stamp(65_536, THERE, 2));
     }
-    assert_eq!(bench.replica.stats(bench.now).tombstones, 10);
+    assert_eq!(bench.stats().tombstones, 10);
     assert_eq!(bench.store_dormant(from_there(99, 1)), DormantOutcome::Stale);
     assert_eq!(bench.store_dormant(from_there(1, 1)), DormantOutcome::Stored);
 }
@@ -217,7 +205,7 @@ fn a_tombstone_that_leaves_for_lack_of_room_takes_its_mark_along() {
         bench.turn(key(number), BOUNDARY, |record| record.header.origin = THERE);
         bench.delete(key(number));
     }
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.outbound[&THERE].removals, stats.counts.tombstones_lost), (2, 3));
 }
 

@@ -40,7 +40,7 @@ fn nudge(engine: EngineId) -> Input {
 
 /// Unlocks the calls that were nudged, and returns them.
 fn work(bench: &mut Bench, said: &[Output]) -> Vec<CallKey> {
-    let unlock = |(engine, key, token, cause, ..): (_, _, _, Cause, _, _)| {
+    let unlock = |Grant { engine, key, token, cause, .. }| {
         assert_eq!(cause, Cause::Nudged);
         assert_eq!(bench.unlock(engine, key, token), []);
         key
@@ -76,9 +76,7 @@ fn a_call_of_another_site_counts_once_asleep_and_awake() {
     let mut bench = Bench::new();
     sleep(&mut bench, 1, alice());
     sleep(&mut bench, 2, alice());
-    let (token, old) = bench.lock(A, key(1));
-    bench.activate(key(1), token, old.unwrap(), BOUNDARY);
-    bench.unlock(A, key(1), token);
+    bench.take_over(key(1), BOUNDARY);
     assert_eq!(counted(&bench.command(A, count(VIEW))), (2, 0));
     bench.store_tombstone(key(2), stamp(65_536, THERE, 2));
     bench.delete(key(1));
@@ -120,20 +118,13 @@ fn a_nudge_waits_for_a_lock_outlives_an_engine_and_delays_no_deadline() {
     assert!(matches!(replies[..], [Reply::Granted { cause: Cause::Nudged, .. }]), "{replies:?}");
     bench.input(Input::EngineDown { engine: A });
     assert_eq!(nudged(&mut bench, Input::EngineUp { engine: B }), [key(1)]);
-    assert_eq!(grants(&bench.pass(ms(50)))[0].3, Cause::Due);
+    assert_eq!(grants(&bench.pass(ms(50)))[0].cause, Cause::Due);
 }
 
 #[test]
 fn a_joiner_that_comes_to_lead_counts_and_nudges_a_spilled_call() {
     let (mut tier, joiner) = (Tier::new(), ReplicaId(3));
-    let (token, _) = tier.lock(key(1)).unwrap();
-    let mut record = record(key(1), Stamp { token, ..stamp(65_536, HERE, 1) }, HERE);
-    record.header.labels = [alice(), relay()].into();
-    let command = Command::Put { view: VIEW, record, base: None, flags: BOUNDARY };
-    for member in tier.all() {
-        tier.input(member, Input::Command { engine: A, command: command.clone() });
-    }
-    tier.unlock(key(1), token);
+    tier.begin(key(1), |record| record.header.labels = [alice(), relay()].into());
     tier.pass(ms(120_000), true);
     tier.join(joiner);
     assert_eq!(tier.spilled(joiner), 1);
@@ -159,6 +150,6 @@ fn a_dormant_call_with_a_relay_wakes_as_soon_as_its_silent_home_is_routed_here()
     sleep(&mut bench, 2, relay());
     assert_eq!(grants(&bench.pass(ms(1_000))), []);
     let granted = grants(bench.input(Input::Routed { homes: vec![THERE] }));
-    let woken: Vec<_> = granted.iter().map(|grant| (grant.1, grant.3)).collect();
+    let woken: Vec<_> = granted.iter().map(|grant| (grant.key, grant.cause)).collect();
     assert_eq!(woken, [(key(2), Cause::Activate)]);
 }

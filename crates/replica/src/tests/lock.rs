@@ -23,12 +23,12 @@ fn waiters_are_served_in_order_with_the_newest_record() {
     let put = bench.put_next(key(1), token, None, BOUNDARY, |_| {});
     bench.unlock(A, key(1), token);
     let granted = grants(&bench.said);
-    let (engine, _, second, cause, record, resume) = granted[0].clone();
+    let Grant { engine, token: second, cause, record, resume, .. } = granted[0].clone();
     assert_eq!((engine, cause, resume), (B, Cause::Asked { turn: 2 }, false));
     assert_eq!(record.expect("the put").header.stamp, put);
     assert!(second > token, "tokens only grow");
     bench.unlock(B, key(1), second);
-    assert_eq!(grants(&bench.said)[0].3, Cause::Asked { turn: 3 });
+    assert_eq!(grants(&bench.said)[0].cause, Cause::Asked { turn: 3 });
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn a_waiter_that_cannot_begin_hears_that_the_call_is_not_here() {
     bench.ask(A, key(1), true);
     bench.unlock(A, key(1), token);
     assert_eq!(bench.replies()[0], Reply::NotHere { key: key(1), turn: 2 });
-    assert_eq!(grants(&bench.said)[0].3, Cause::Asked { turn: 3 });
+    assert_eq!(grants(&bench.said)[0].cause, Cause::Asked { turn: 3 });
 }
 
 #[test]
@@ -49,50 +49,35 @@ fn waiters_are_bounded() {
     bench.ask(A, key(1), false);
     bench.ask(A, key(1), false);
     assert_eq!(bench.ask(A, key(1), false), [Reply::Busy { key: key(1), turn: 4 }]);
-    assert_eq!(bench.replica.stats(bench.now).waiters, 2);
+    assert_eq!(bench.stats().waiters, 2);
 }
 
 #[test]
 fn a_repeated_ask_is_the_same_lock_and_the_same_place_in_the_queue() {
     let mut bench = Bench::new();
     let (token, _) = bench.lock(A, key(1));
-    let again = Command::LockAndGet {
-        view: VIEW,
-        key: key(1),
-        turn: 1,
-        begins: true,
-        cached: None,
-        yields: false,
-    };
-    bench.command(A, again);
-    assert_eq!(grants(&bench.said)[0].2, token);
-    let waits = Command::LockAndGet {
-        view: VIEW,
-        key: key(1),
-        turn: 9,
-        begins: true,
-        cached: None,
-        yields: false,
-    };
+    bench.command(A, lock_and_get(VIEW, key(1), 1));
+    assert_eq!(grants(&bench.said)[0].token, token);
+    let waits = lock_and_get(VIEW, key(1), 9);
     bench.command(A, waits.clone());
     assert_eq!(bench.command(A, waits), []);
-    assert_eq!(bench.replica.stats(bench.now).waiters, 1);
+    assert_eq!(bench.stats().waiters, 1);
 }
 
 #[test]
 fn a_cached_copy_is_not_sent_again_unless_it_must_be_resumed() {
     let mut bench = Bench::new();
     let stamp = bench.turn(key(1), BOUNDARY, |_| {});
-    let ask = |turn| Command::LockAndGet {
+    let ask = |turn, cached| Command::LockAndGet {
         view: VIEW,
         key: key(1),
         turn,
         begins: false,
-        cached: Some(stamp),
+        cached: Some(cached),
         yields: false,
     };
     bench.now = bench.now + ms(30);
-    let replies = bench.command(A, ask(50));
+    let replies = bench.command(A, ask(50, stamp));
     let [Reply::Unchanged { token, .. }] = replies.as_slice() else {
         panic!("{replies:?}");
     };
@@ -106,18 +91,9 @@ fn a_cached_copy_is_not_sent_again_unless_it_must_be_resumed() {
     let stamp = bench.put_next(key(1), token, Some(old), UNRELEASED, |_| {});
     bench.input(Input::EngineDown { engine: A });
     bench.replica.handle_input(bench.now, Input::EngineUp { engine: B });
-    let cached = Some(stamp);
-    let ask = Command::LockAndGet {
-        view: VIEW,
-        key: key(1),
-        turn: 51,
-        begins: false,
-        cached,
-        yields: false,
-    };
-    bench.command(B, ask);
+    bench.command(B, ask(51, stamp));
     let resumed = grants(&bench.said);
-    assert_eq!(resumed[0].3, Cause::Resume, "it was handed to the only engine before it asked");
+    assert_eq!(resumed[0].cause, Cause::Resume, "it was handed to the only engine before it asked");
 }
 
 #[test]
@@ -125,14 +101,7 @@ fn an_old_view_is_refused_by_every_command() {
     let mut bench = Bench::new();
     let view = ViewNumber(6);
     let commands = [
-        Command::LockAndGet {
-            view,
-            key: key(1),
-            turn: 1,
-            begins: true,
-            cached: None,
-            yields: false,
-        },
+        lock_and_get(view, key(1), 1),
         Command::Get { view, key: key(1), turn: 1 },
         Command::Confirm { view, key: key(1), turn: 1 },
         Command::StoreDormant { view, batch: 1, record: from_there(1, 1) },
@@ -168,7 +137,7 @@ fn a_put_needs_the_current_token_and_the_newest_base() {
     bench.put(A, record(key(1), next, HERE), Some(first), BOUNDARY);
     bench.unlock(A, key(1), token);
     bench.put(A, record(key(1), next, HERE), Some(first), BOUNDARY);
-    assert_eq!(bench.replica.stats(bench.now).counts.puts, 2);
+    assert_eq!(bench.stats().counts.puts, 2);
 }
 
 #[test]
@@ -196,12 +165,12 @@ fn a_broken_lock_is_resumed_by_a_waiter_or_handed_but_not_both() {
         bench.input(Input::EngineDown { engine: A });
         let granted = grants(&bench.said);
         assert_eq!(granted.len(), 1);
-        let (engine, _, second, cause, _, resume) = granted[0].clone();
+        let Grant { engine, token: second, cause, resume, .. } = granted[0].clone();
         assert_eq!((engine, resume), (B, true));
         assert_eq!(cause == Cause::Resume, !has_waiter);
         bench.unlock(B, key(1), second);
         assert!(bench.pass(ms(60_000)).is_empty(), "exactly once");
-        assert_eq!(bench.replica.stats(bench.now).counts.resumed, 1);
+        assert_eq!(bench.stats().counts.resumed, 1);
     }
 }
 
@@ -213,13 +182,13 @@ fn a_resume_waits_for_an_engine_and_survives_the_next_break() {
     bench.input(Input::EngineDown { engine: A });
     assert!(bench.pass(ms(5_000)).is_empty());
     bench.input(Input::EngineUp { engine: B });
-    assert_eq!(grants(&bench.said)[0].3, Cause::Resume);
+    assert_eq!(grants(&bench.said)[0].cause, Cause::Resume);
     bench.input(Input::EngineUp { engine: EngineId(3) });
     bench.input(Input::EngineDown { engine: B });
     let said = bench.pass(ms(1));
     let granted = if said.is_empty() { grants(&bench.said) } else { grants(&said) };
-    assert!(granted.is_empty() || granted[0].0 == EngineId(3));
-    assert_eq!(bench.replica.get(bench.now, key(1)).expect("held").broken_locks, 1);
+    assert!(granted.is_empty() || granted[0].engine == EngineId(3));
+    assert_eq!(bench.story(key(1)).broken_locks, 1);
     let holder = bench.replica.get(bench.now, key(1)).and_then(|story| story.summary.locked_by);
     assert_eq!(holder, Some(EngineId(3)));
 }
@@ -232,7 +201,7 @@ fn an_unlocked_put_is_not_resumed() {
     bench.input(Input::EngineUp { engine: B });
     assert!(bench.pass(ms(1_000)).iter().all(|output| matches!(output, Output::Gate(_))));
     let (_, _) = bench.lock(B, key(1));
-    assert!(!grants(&bench.said)[0].5);
+    assert!(!grants(&bench.said)[0].resume);
 }
 
 #[test]
@@ -243,11 +212,11 @@ fn an_engine_that_went_down_while_waiting_is_forgotten() {
     bench.ask(B, key(1), true);
     bench.ask(A, key(1), true);
     bench.input(Input::EngineDown { engine: B });
-    assert_eq!(bench.replica.stats(bench.now).waiters, 1);
+    assert_eq!(bench.stats().waiters, 1);
     bench.unlock(A, key(1), token);
-    assert_eq!(grants(&bench.said)[0].0, A);
+    assert_eq!(grants(&bench.said)[0].engine, A);
     let late = bench.ask(B, key(2), true);
-    assert!(late.is_empty(), "words of a broken link are dropped: {late:?}");
+    assert!(late.is_empty(), "commands of a broken link are dropped: {late:?}");
 }
 
 #[test]
@@ -260,8 +229,8 @@ fn a_lease_ends_a_lock_that_nobody_renews() {
         bench.command(A, Command::Renew { view: VIEW, key: key(1), token });
     }
     let said = bench.pass(ms(10_000));
-    assert_eq!(grants(&said)[0].3, Cause::Resume);
-    assert_eq!(bench.replica.stats(bench.now).counts.leases_over, 1);
+    assert_eq!(grants(&said)[0].cause, Cause::Resume);
+    assert_eq!(bench.stats().counts.leases_over, 1);
     let old = record(key(1), Stamp { version: Version(2), ..bench.held(key(1)).unwrap() }, HERE);
     let base = bench.held(key(1));
     let replies = bench.command(A, Command::Put { view: VIEW, record: old, base, flags: BUSY });
@@ -307,7 +276,7 @@ fn only_calls_that_begin_are_refused_for_lack_of_room() {
     // The call that is held may grow beyond the bound.
     bench.turn(key(1), BOUNDARY, |record| record.local = Bytes::from(vec![0; 1_000]));
     assert_eq!(bench.store_dormant(from_there(4, 1)), DormantOutcome::Full);
-    assert_eq!(bench.replica.stats(bench.now).active, 1);
+    assert_eq!(bench.stats().active, 1);
 }
 
 #[test]
@@ -324,7 +293,7 @@ fn a_delete_frees_the_waiters_and_answers_a_repetition_alike() {
     assert_eq!(replies, [stored.clone(), Reply::NotHere { key: key(1), turn: 3 }]);
     assert_eq!(bench.command(A, delete), [stored]);
     assert!(bench.replica.calls(None, 10).is_empty());
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.bytes, stats.locks, stats.active), (0, 0, 0));
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use tier_protocol::{PeerMessage, SiteMap, Steering};
+use tier_protocol::{PeerMessage, SiteMap};
 
 use super::*;
 use crate::{PeerNews, Sender, Shared, StoreAsk, StoreMessage, outside};
@@ -18,7 +18,7 @@ pub(super) struct Site {
     pub(super) now: Instant,
     pub(super) replicas: BTreeMap<u64, Replica>,
     /// What engines were told: by whom, in which view, what.
-    told: Vec<(u64, EngineId, ViewNumber, Reply)>,
+    replies: Vec<(u64, EngineId, ViewNumber, Reply)>,
     asks: VecDeque<(u64, StoreAsk)>,
     pub(super) messages: VecDeque<(u64, u64, PeerMessage)>,
     expelled: Vec<u64>,
@@ -41,7 +41,7 @@ impl Site {
         let mut site = Self {
             now: Instant(1_000_000_000),
             replicas: BTreeMap::new(),
-            told: Vec::new(),
+            replies: Vec::new(),
             asks: VecDeque::new(),
             messages: VecDeque::new(),
             expelled: Vec::new(),
@@ -59,23 +59,18 @@ impl Site {
     }
 
     fn start(&mut self, number: u64) {
+        let shared = Shared {
+            name: format!("state-{number}"),
+            address: format!("192.0.2.{number}:9000"),
+            partitions: 1,
+            replicas: 3,
+            join_after: Duration::ZERO,
+            sender: self.sender.unwrap_or_default(),
+        };
         let config = Config {
-            here: HERE,
-            partition: PartitionId(0),
-            replica: ReplicaId(number),
-            view: outside(PartitionId(0)),
-            shared: Some(Shared {
-                name: format!("state-{number}"),
-                address: format!("192.0.2.{number}:9000"),
-                partitions: 1,
-                replicas: 3,
-                join_after: Duration::ZERO,
-                sender: self.sender.unwrap_or_default(),
-            }),
-            backup_to: Some(THERE),
-            spill: None,
+            shared: Some(shared),
             limits: Limits { copy_page_max: 2, ..Limits::default() },
-            pace: Pace { lock_lease: ms(10_000), ..Pace::default() },
+            ..config_of(ReplicaId(number), outside(PartitionId(0)))
         };
         self.replicas.insert(number, Replica::new(self.now, config));
         let others: Vec<u64> = self.replicas.keys().copied().filter(|n| *n != number).collect();
@@ -94,7 +89,7 @@ impl Site {
         loop {
             match replica.poll_output() {
                 Output::Reply { engine, view, reply } => {
-                    self.told.push((number, engine, view, reply));
+                    self.replies.push((number, engine, view, reply));
                 }
                 Output::Store(ask) => self.asks.push_back((number, ask)),
                 Output::Peer { replica, message } => {
@@ -169,10 +164,10 @@ impl Site {
     }
 
     fn command(&mut self, number: u64, engine: EngineId, command: Command) -> Vec<Reply> {
-        self.told.clear();
+        self.replies.clear();
         self.input(number, Input::Command { engine, command });
-        let told = std::mem::take(&mut self.told);
-        told.into_iter().filter(|(from, ..)| *from == number).map(|(.., reply)| reply).collect()
+        let replies = std::mem::take(&mut self.replies);
+        replies.into_iter().filter(|(from, ..)| *from == number).map(|(.., reply)| reply).collect()
     }
 
     /// Asks the primary for a lock.
@@ -180,9 +175,7 @@ impl Site {
         self.turn += 1;
         let primary = self.map.partitions[0].members[0].0;
         let (view, turn) = (self.view(primary).number, self.turn);
-        let ask =
-            Command::LockAndGet { view, key, turn, begins: true, cached: None, yields: false };
-        self.command(primary, engine, ask)
+        self.command(primary, engine, lock_and_get(view, key, turn))
     }
 
     pub(super) fn lock(
@@ -247,26 +240,15 @@ impl Site {
     }
 
     /// The gate says that the other site answers.
-    fn hear_of_there(&mut self) {
-        let status = SiteStatus {
-            site: THERE,
-            state: SiteState::Serving,
-            start: 1,
-            dictionary: 1,
-            course: Course::default(),
-        };
+    pub(super) fn hear_of_there(&mut self) {
+        self.hear_status(vec![serving(THERE)], Steering::default());
+    }
+
+    /// Every replica of the view gets this status from the gate.
+    fn hear_status(&mut self, alive: Vec<SiteStatus>, steering: Steering) {
+        let status = gate_status(alive, Vec::new(), steering);
         for number in self.everybody() {
-            let (here, steering) = (SiteState::Serving, Steering::default());
-            let (alive, waiting) = (vec![status], Vec::new());
-            let input = SiteInput::Status {
-                view: ViewNumber::default(),
-                here,
-                alive,
-                waiting,
-                steering,
-                schemas: Vec::new(),
-            };
-            self.input(number, Input::Site(input));
+            self.input(number, Input::Site(status.clone()));
         }
     }
 
@@ -502,8 +484,8 @@ fn a_replica_that_proposes_is_mute_while_it_is_decided() {
     assert_eq!(site.command(2, E, get), [], "the view may be over");
     site.settle();
     assert_eq!(site.members(2), [2]);
-    let answered = site.told.iter().any(|(.., reply)| matches!(reply, Reply::StaleView { .. }));
-    assert!(answered, "what waited is answered in the new view: {:?}", site.told);
+    let answered = site.replies.iter().any(|(.., reply)| matches!(reply, Reply::StaleView { .. }));
+    assert!(answered, "what waited is answered in the new view: {:?}", site.replies);
 }
 
 #[test]

@@ -11,12 +11,11 @@ const AWAY: Input = Input::Store(StoreMessage::Away { may_have_happened: false }
 /// A replica that waits for the partition of two others, and was told to begin it anew while the
 /// coordination store is away.
 fn ordered() -> Seated {
-    let mut bench = Seated::new("t3", ME);
-    bench.map(true, 5, &with_me(5));
+    let mut bench = Seated::on_map("t3", ME, &with_me(5));
     bench.input(Input::Order(Order::Refound));
     assert_eq!(bench.asked(), Some(&StoreAsk::Read), "the newest map first");
     assert!(bench.input(AWAY).is_empty());
-    assert_eq!(bench.replica.stats(bench.now).view.ordered, Some(Order::Refound), "it waits");
+    assert_eq!(bench.stats().view.ordered, Some(Order::Refound), "it waits");
     bench
 }
 
@@ -35,8 +34,7 @@ fn dropped(bench: &Seated) -> Option<Lapse> {
 
 /// The store is back: what the replica proposes within some seconds.
 fn proposed_later(bench: &mut Seated, number: u64) -> Option<Vec<ReplicaId>> {
-    bench.now = bench.now + ms(1_000);
-    bench.input(Input::Wake);
+    bench.wake_after(ms(1_000));
     bench.proposed(number, &with_me(number)).map(|map| map.partitions[0].members.clone())
 }
 
@@ -65,8 +63,7 @@ fn the_first_sign_of_life_of_a_member_ends_the_order_to_begin_anew() {
 
 #[test]
 fn an_order_to_begin_anew_is_not_taken_while_a_member_answers() {
-    let mut bench = Seated::new("t3", ME);
-    bench.map(true, 5, &with_me(5));
+    let mut bench = Seated::on_map("t3", ME, &with_me(5));
     bench.peer(1, PeerNews::Up);
     bench.peer(1, PONG);
     bench.input(Input::Order(Order::Refound));
@@ -76,8 +73,7 @@ fn an_order_to_begin_anew_is_not_taken_while_a_member_answers() {
 #[test]
 fn an_order_to_begin_anew_ends_with_the_view_that_it_was_given_for() {
     let mut bench = ordered();
-    bench.now = bench.now + ms(1_000);
-    bench.input(Input::Wake);
+    bench.wake_after(ms(1_000));
     assert_eq!(bench.asked(), Some(&StoreAsk::Read));
     bench.map(true, 6, &with_me(6));
     assert_eq!(dropped(&bench), Some(Lapse::Overtaken), "somebody changed it, and serves");
@@ -106,10 +102,9 @@ fn a_move_is_taken_back_before_it_was_begun_and_after() {
     bench.input(Input::Order(Order::MoveSlots(of)));
     bench.input(AWAY);
     bench.input(cancel.clone());
-    bench.now = bench.now + ms(1_000);
-    bench.input(Input::Wake);
+    bench.wake_after(ms(1_000));
     assert_eq!(bench.proposed(5, &map), None, "nothing was planned yet");
-    assert_eq!(bench.replica.stats(bench.now).view.ordered, None);
+    assert_eq!(bench.stats().view.ordered, None);
     map.moves.push(of);
     bench.map(false, 6, &map);
     bench.input(cancel);

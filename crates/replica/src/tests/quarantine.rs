@@ -34,7 +34,7 @@ impl Bench {
     /// What a condemned call is handed with: the engine, the token, the record.
     fn handed(said: &[Output]) -> (EngineId, LockToken, Record) {
         match &grants(said)[..] {
-            [(engine, _, token, Cause::Quarantined, Some(record), _)] => {
+            [Grant { engine, token, cause: Cause::Quarantined, record: Some(record), .. }] => {
                 (*engine, *token, record.clone())
             }
             other => panic!("{other:?}"),
@@ -67,7 +67,7 @@ fn a_call_that_panics_twice_is_set_aside_and_handed_once() {
     let kept = aside.record.clone().expect("a record");
     assert_eq!((kept.crossing, kept.local), (record.crossing, record.local));
     assert_eq!(aside.strikes.len(), 2);
-    assert_eq!(aside.strikes[0].engine, A, "the replica knows whose words these are");
+    assert_eq!(aside.strikes[0].engine, A, "the replica knows whose report this is");
     assert!(aside.strikes[1].message.starts_with(b"INFO"));
     // Nobody else gets it meanwhile.
     assert_eq!(bench.ask(B, key(1), false), []);
@@ -75,7 +75,7 @@ fn a_call_that_panics_twice_is_set_aside_and_handed_once() {
     bench.unlock(engine, key(1), token);
     assert!(bench.held(key(1)).is_none());
     assert!(bench.replies().iter().any(|reply| matches!(reply, Reply::NotHere { .. })));
-    let counts = bench.replica.stats(bench.now).counts;
+    let counts = bench.stats().counts;
     assert_eq!((counts.quarantined_panicked, counts.condemned_removed), (1, 1));
     let said = bench.pass(ms(60_000));
     assert!(grants(&said).is_empty());
@@ -101,7 +101,7 @@ fn what_its_end_leaves_lingers_and_its_end_crosses() {
     }
     assert_eq!(batches(&said).len(), 4, "one removal, repeated until it is acknowledged");
     bench.turn(key(1), ENDED, |_| {});
-    assert!(!bench.replica.get(bench.now, key(1)).expect("held").is_set_aside);
+    assert!(!bench.story(key(1)).is_set_aside);
     bench.delete(key(1));
     assert_eq!(bench.aside(key(1)).strikes.len(), 2, "it is kept for whoever wants to look");
 }
@@ -125,11 +125,11 @@ fn a_healthy_put_ends_the_suspicion() {
     bench.turn(key(1), BOUNDARY, |_| {});
     for _ in 0..5 {
         bench.panic(A, key(1));
-        assert_eq!(bench.replica.get(bench.now, key(1)).expect("held").strikes, 1);
+        assert_eq!(bench.story(key(1)).strikes, 1);
         bench.turn(key(1), BOUNDARY, |_| {});
-        assert_eq!(bench.replica.get(bench.now, key(1)).expect("held").strikes, 0);
+        assert_eq!(bench.story(key(1)).strikes, 0);
     }
-    assert_eq!(bench.replica.stats(bench.now).quarantined, 0);
+    assert_eq!(bench.stats().quarantined, 0);
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn a_call_that_is_condemned_when_its_timer_is_due_is_handed_to_be_ended() {
     bench.input(Input::EngineUp { engine: EngineId(3) });
     // Both strikes count before the timer is due, and nobody has looked at the call since.
     let said = bench.pass(ms(6_000));
-    let causes: Vec<_> = grants(&said).into_iter().map(|grant| grant.3).collect();
+    let causes: Vec<_> = grants(&said).into_iter().map(|grant| grant.cause).collect();
     assert_eq!(causes, [Cause::Quarantined]);
 }
 
@@ -208,7 +208,7 @@ fn a_lock_that_broke_after_a_put_is_no_strike() {
     let (token, _) = bench.lock(A, key(1));
     bench.put_next(key(1), token, None, UNRELEASED, |_| {});
     bench.input(Input::EngineDown { engine: A });
-    assert_eq!(bench.replica.stats(bench.now).counts.strikes, 0);
+    assert_eq!(bench.stats().counts.strikes, 0);
 }
 
 #[test]
@@ -291,7 +291,7 @@ fn a_sleeping_call_that_cannot_be_woken_goes_and_a_better_version_lifts_it() {
         while grants(&said).is_empty() {
             said = bench.pass(ms(500));
         }
-        let (engine, _, token, cause, _, _) = grants(&said).remove(0);
+        let Grant { engine, token, cause, .. } = grants(&said).remove(0);
         assert_eq!(cause, Cause::Activate);
         bench.command(engine, poisoned(key(1), token));
         bench.unlock(engine, key(1), token);
@@ -302,7 +302,7 @@ fn a_sleeping_call_that_cannot_be_woken_goes_and_a_better_version_lifts_it() {
     assert_eq!(bench.store_dormant(from_there(1, 3)), DormantOutcome::Stale);
     assert!(bench.held(key(1)).is_none());
     assert_eq!(bench.store_dormant(from_there(1, 4)), DormantOutcome::Stored);
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.quarantined, stats.counts.quarantine_lifted), (0, 1));
     let said = bench.pass(ms(60_000));
     assert_eq!(batches(&said), [], "its home hears of no removal");
@@ -318,7 +318,7 @@ fn d21_an_entry_that_cannot_be_read_is_kept_with_its_key_until_a_good_one_comes(
     assert_eq!(bench.held(key(1)), Some(stamp(65_536, THERE, 3)), "what was held stays");
     assert_eq!(bench.aside(key(1)).record, None);
     assert_eq!(bench.store_dormant(from_there(1, 4)), DormantOutcome::Stored);
-    assert_eq!(bench.replica.stats(bench.now).counts.quarantine_lifted, 1);
+    assert_eq!(bench.stats().counts.quarantine_lifted, 1);
 }
 
 #[test]
@@ -334,13 +334,13 @@ fn the_quarantine_is_bounded_and_an_operator_empties_it() {
         bench.replica.quarantined(bench.now).iter().map(|aside| aside.key.0[0]).collect()
     };
     assert_eq!(keys(&bench), [3, 4, 5], "the oldest went");
-    assert_eq!(bench.replica.stats(bench.now).counts.quarantine_lost, 2);
+    assert_eq!(bench.stats().counts.quarantine_lost, 2);
     assert_eq!(bench.aside(key(3)).age, ms(30));
     bench.input(Input::Order(Order::DropQuarantined(Some(key(4)))));
     assert_eq!(keys(&bench), [3, 5]);
     bench.input(Input::Order(Order::DropQuarantined(None)));
     assert!(keys(&bench).is_empty());
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.quarantined_bytes, stats.counts.quarantine_dropped), (0, 3));
 }
 
@@ -351,7 +351,7 @@ fn suspects_are_bounded() {
         bench.turn(key(number), BOUNDARY, |_| {});
         bench.panic(A, key(number));
     }
-    let strikes = |number| bench.replica.get(bench.now, key(number)).expect("held").strikes;
+    let strikes = |number| bench.story(key(number)).strikes;
     assert_eq!([1, 2, 3].map(strikes), [0, 1, 1]);
 }
 
@@ -362,7 +362,7 @@ fn a_condemned_call_of_an_application_waits_for_an_engine_that_is_held_up() {
     bench.panic(A, key(1));
     Bench::handed(&bench.panic(A, key(1)));
     let again = grants(&bench.pass(ms(20_000)));
-    assert!(again.len() > 1 && again.iter().all(|grant| grant.3 == Cause::Quarantined));
+    assert!(again.len() > 1 && again.iter().all(|grant| grant.cause == Cause::Quarantined));
     assert!(bench.held(key(1)).is_some());
     bench.pass(ms(7_200_000));
     assert!(bench.held(key(1)).is_none());

@@ -26,7 +26,7 @@ struct World {
     holds: BTreeMap<CallKey, Hold>,
     newest: BTreeMap<CallKey, Stamp>,
     /// Calls that were handed to be ended.
-    sentenced: BTreeSet<CallKey>,
+    condemned: BTreeSet<CallKey>,
     /// What the other site has on disk.
     there: BTreeMap<CallKey, Stamp>,
     flying: Vec<(u64, Vec<(CallKey, Stamp)>)>,
@@ -35,16 +35,14 @@ struct World {
 
 impl World {
     fn new(seed: u64) -> Self {
-        let mut bench = Bench::new();
-        bench.alive(&[THERE]);
         Self {
-            bench,
+            bench: Bench::linked(),
             rng: Rng(seed),
             up: BTreeSet::from([A]),
             next_engine: 2,
             holds: BTreeMap::new(),
             newest: BTreeMap::new(),
-            sentenced: BTreeSet::new(),
+            condemned: BTreeSet::new(),
             there: BTreeMap::new(),
             flying: Vec::new(),
             is_alive: true,
@@ -52,12 +50,12 @@ impl World {
     }
 
     fn hear(&mut self, said: &[Output]) {
-        for (engine, key, token, cause, record, _) in grants(said) {
+        for Grant { engine, key, token, cause, record, .. } in grants(said) {
             assert!(self.up.contains(&engine), "a grant to a dead engine");
             if cause == Cause::Quarantined {
                 // Whatever its engine does, it may go without another message.
                 self.newest.remove(&key);
-                self.sentenced.insert(key);
+                self.condemned.insert(key);
             }
             if let Some(hold) = self.holds.get(&key) {
                 assert!(hold.token < token, "tokens grow");
@@ -70,6 +68,12 @@ impl World {
             let stamps = entries.iter().map(|entry| (entry.key(), entry.stamp())).collect();
             self.flying.push((id, stamps));
         }
+    }
+
+    /// Takes in the outputs of the last input.
+    fn hear_last(&mut self) {
+        let said = self.bench.said.clone();
+        self.hear(&said);
     }
 
     fn engine(&mut self) -> Option<EngineId> {
@@ -112,8 +116,7 @@ impl World {
                     self.bench.alive(&[THERE]);
                 } else {
                     self.flying.clear();
-                    self.bench
-                        .site(SiteInput::LinkDown { view: ViewNumber::default(), site: THERE });
+                    self.bench.link_down(THERE);
                     self.bench.alive(&[]);
                 }
             }
@@ -124,17 +127,14 @@ impl World {
                 return;
             }
         }
-        let said = self.bench.said.clone();
-        self.hear(&said);
+        self.hear_last();
     }
 
     fn put(&mut self, key: CallKey) {
         let Some(hold) = self.holds.get(&key).cloned() else { return };
         let Hold { engine, token, record: old, .. } = hold;
         let base = old.as_ref().map(|record| record.header.stamp);
-        let epoch = base.map_or(Epoch::of_start(HERE, 1), |base| base.epoch);
-        let version = Version(base.map_or(1, |base| base.version.0 + 1));
-        let stamp = Stamp { epoch, token, version };
+        let stamp = next_stamp(base, token);
         let mut next = record(key, stamp, HERE);
         next.header.deadline = (self.rng.below(2) == 0).then(|| ms(500 + self.rng.below(9_000)));
         let boundary = self.rng.below(2) == 0;
@@ -162,8 +162,7 @@ impl World {
         match record {
             Some(record) if self.rng.below(6) == 0 => {
                 let base = record.header.stamp;
-                let stamp = Stamp { token, version: Version(base.version.0 + 1), ..base };
-                let tombstone = Tombstone { key, stamp };
+                let tombstone = Tombstone { key, stamp: next_stamp(Some(base), token) };
                 let command = Command::Delete { view: VIEW, tombstone, base };
                 if matches!(self.bench.command(engine, command)[0], Reply::Stored { .. }) {
                     self.newest.remove(&key);
@@ -190,16 +189,16 @@ impl World {
     }
 
     fn check(&mut self) {
-        let gone = |key: &CallKey| self.sentenced.contains(key) && self.bench.held(*key).is_none();
+        let gone = |key: &CallKey| self.condemned.contains(key) && self.bench.held(*key).is_none();
         let gone: Vec<CallKey> = self.newest.keys().copied().filter(gone).collect();
         for key in gone {
             self.newest.remove(&key);
-            self.sentenced.remove(&key);
+            self.condemned.remove(&key);
         }
         for (key, stamp) in &self.newest {
             assert_eq!(self.bench.held(*key), Some(*stamp), "what was stored is held");
         }
-        let stats = self.bench.replica.stats(self.bench.now);
+        let stats = self.bench.stats();
         assert!(stats.locks <= 6);
         let outbound = &stats.outbound.get(&THERE).cloned().unwrap_or_default();
         assert!(outbound.at_risk <= 6 && outbound.in_flight <= 4);
@@ -210,13 +209,11 @@ impl World {
         if self.up.is_empty() {
             self.up.insert(EngineId(100));
             self.bench.input(Input::EngineUp { engine: EngineId(100) });
-            let said = self.bench.said.clone();
-            self.hear(&said);
+            self.hear_last();
         }
         self.is_alive = true;
         self.bench.alive(&[THERE]);
-        let said = self.bench.said.clone();
-        self.hear(&said);
+        self.hear_last();
         for _ in 0..200 {
             let held: Vec<CallKey> = self.holds.keys().copied().collect();
             for key in held {
@@ -224,10 +221,9 @@ impl World {
                     continue;
                 };
                 if let Some(old) = old {
-                    let version = Version(old.header.stamp.version.0 + 1);
-                    let stamp = Stamp { token, version, ..old.header.stamp };
-                    let next = record(key, stamp, HERE);
                     let base = Some(old.header.stamp);
+                    let stamp = next_stamp(base, token);
+                    let next = record(key, stamp, HERE);
                     let command = Command::Put { view: VIEW, record: next, base, flags: BOUNDARY };
                     let replies = self.bench.command(engine, command);
                     if matches!(replies[0], Reply::Stored { .. }) {
@@ -235,13 +231,11 @@ impl World {
                     }
                 }
                 self.bench.unlock(engine, key, token);
-                let said = self.bench.said.clone();
-                self.hear(&said);
+                self.hear_last();
             }
             while !self.flying.is_empty() {
                 self.acknowledge();
-                let said = self.bench.said.clone();
-                self.hear(&said);
+                self.hear_last();
             }
             let said = self.bench.pass(ms(1_000));
             self.hear(&said);
@@ -249,10 +243,10 @@ impl World {
     }
 
     fn check_quiet(&self) {
-        let stats = self.bench.replica.stats(self.bench.now);
+        let stats = self.bench.stats();
         assert_eq!((stats.locks, stats.waiters, stats.handed), (0, 0, 0));
         for (key, stamp) in &self.newest {
-            let story = self.bench.replica.get(self.bench.now, *key).expect("held");
+            let story = self.bench.story(*key);
             assert!(!story.unreleased, "{key}");
             if story.is_set_aside {
                 continue;

@@ -16,8 +16,8 @@ fn route(bench: &mut Bench, home: SiteId) -> Vec<CallKey> {
 }
 
 fn woken(said: &[Output]) -> Vec<CallKey> {
-    let woken = grants(said).into_iter().filter(|grant| grant.3 == Cause::Activate);
-    woken.map(|grant| grant.1).collect()
+    let woken = grants(said).into_iter().filter(|grant| grant.cause == Cause::Activate);
+    woken.map(|grant| grant.key).collect()
 }
 
 #[test]
@@ -30,7 +30,7 @@ fn only_the_call_of_an_application_wakes_and_at_its_deadline() {
     assert!(bench.pass(ms(999)).is_empty());
     assert_eq!(bench.wake.0, bench.now + ms(1));
     let mut granted = grants(&bench.pass(ms(1)));
-    let (_, woken, token, cause, record, _) = granted.pop().expect("it wakes");
+    let Grant { key: woken, token, cause, record, .. } = granted.pop().expect("it wakes");
     assert_eq!((woken, cause, granted.len()), (key(2), Cause::Activate, 0));
     bench.activate(woken, token, record.expect("it has one"), BOUNDARY);
     bench.unlock(A, woken, token);
@@ -55,14 +55,7 @@ fn nothing_wakes_while_the_home_answers_or_its_batches_wait() {
     sleep(&mut bench, 2, 2, 0);
     assert_eq!(route(&mut bench, THERE), [], "the gate has not said who answers");
     assert_eq!(woken(&bench.alive(&[THERE])), []);
-    let said = bench.site(SiteInput::Status {
-        view: ViewNumber::default(),
-        here: SiteState::Serving,
-        alive: Vec::new(),
-        waiting: vec![THERE],
-        steering: tier_protocol::Steering::default(),
-        schemas: Vec::new(),
-    });
+    let said = bench.site(gate_status(Vec::new(), vec![THERE], Steering::default()));
     assert_eq!(woken(&said), []);
     bench.store_tombstone(key(1), stamp(65_536, THERE, 2));
     assert_eq!(bench.replica.partition.calls().alarms().of(key(1)), None);

@@ -11,8 +11,7 @@ const WAITING: u64 = 7;
 fn site() -> (Seated, SiteMap) {
     let mut map = map_of(5, &[1]);
     map.seats.push(Seat { partition: PartitionId(2), ..map_of(5, &[WAITING]).seats.remove(0) });
-    let mut bench = Seated::new("t1", ReplicaId(1));
-    bench.map(true, 5, &map);
+    let mut bench = Seated::on_map("t1", ReplicaId(1), &map);
     bench.peer(WAITING, PeerNews::Up);
     (bench, map)
 }
@@ -20,8 +19,7 @@ fn site() -> (Seated, SiteMap) {
 /// Lets time pass; what the member asks of the store meanwhile. The other answers if it `lives`.
 fn asked_within(bench: &mut Seated, seconds: u64, lives: bool) -> Option<StoreAsk> {
     for _ in 0..seconds * 10 {
-        bench.now = bench.now + ms(100);
-        bench.input(Input::Wake);
+        bench.wake_after(ms(100));
         if let Some(ask) = bench.asked() {
             return Some(ask.clone());
         }
@@ -49,8 +47,7 @@ fn a_waiting_process_that_is_silent_for_long_gives_its_seat_up() {
 #[test]
 fn a_waiting_process_without_its_seat_takes_it_again() {
     let map = map_of(5, &[1]);
-    let mut bench = Seated::new("t7", ReplicaId(WAITING));
-    bench.map(true, 5, &map);
+    let mut bench = Seated::on_map("t7", ReplicaId(WAITING), &map);
     let next = bench.proposed(5, &map).expect("it sits");
     assert!(next.seat(ReplicaId(WAITING)).is_some());
     bench.input(Input::Store(StoreMessage::Written { revision: 6 }));
@@ -62,22 +59,19 @@ fn a_waiting_process_without_its_seat_takes_it_again() {
 
 #[test]
 fn who_serves_nowhere_is_not_short_of_redundancy() {
-    let mut bench = Seated::new("t7", ReplicaId(WAITING));
-    bench.map(true, 5, &map_of(5, &[1]));
+    let mut bench = Seated::on_map("t7", ReplicaId(WAITING), &map_of(5, &[1]));
     bench.now = bench.now + ms(5_000);
-    assert_eq!(bench.replica.stats(bench.now).view.short_for, None, "it waits");
+    assert_eq!(bench.stats().view.short_for, None, "it waits");
     let (mut member, _) = site();
     member.now = member.now + ms(5_000);
-    assert_eq!(member.replica.stats(member.now).view.short_for, Some(ms(5_000)));
+    assert_eq!(member.stats().view.short_for, Some(ms(5_000)));
 }
 
 /// A process that starts under the name of the one that serves alone, at another address.
 fn namesake() -> (Seated, SiteMap) {
     let mut map = map_of(5, &[1]);
     map.seats[0].name = "t7".into();
-    let mut bench = Seated::new("t7", ReplicaId(WAITING));
-    bench.map(true, 5, &map);
-    (bench, map)
+    (Seated::on_map("t7", ReplicaId(WAITING), &map), map)
 }
 
 #[test]
@@ -104,8 +98,7 @@ fn a_second_process_of_one_name_does_no_harm_to_the_one_that_serves() {
 #[test]
 fn an_earlier_life_at_another_address_is_known_by_its_silence() {
     let (mut bench, map) = namesake();
-    bench.now = bench.now + ms(500);
-    bench.input(Input::Wake);
+    bench.wake_after(ms(500));
     assert_eq!(bench.asked(), None, "it has not been silent for long");
     let next = bench.proposed(5, &map).expect("nobody answers there");
     assert_eq!(next.partitions[0].members, [ReplicaId(WAITING)], "its calls went with it");
@@ -116,8 +109,7 @@ fn numbers_that_differ_are_told_on_both_sides() {
     let mut map = map_of(5, &[1, 2]);
     map.seats[1].partitions = 4;
     map.seats[1].replicas = 3;
-    let mut bench = Seated::new("t1", ReplicaId(1));
-    bench.map(true, 5, &map);
+    let mut bench = Seated::on_map("t1", ReplicaId(1), &map);
     let other = ReplicaId(2);
     let told = [
         Conflict::Partitions { other, here: 1, there: 4 },
@@ -134,8 +126,7 @@ fn numbers_that_differ_are_told_on_both_sides() {
 fn a_map_tells_who_is_heard() {
     let mut map = map_of(5, &[1, 2]);
     map.partitions.push(PartitionView::alone(PartitionId(1), ViewNumber(3), ReplicaId(4)));
-    let mut bench = Seated::new("t1", ReplicaId(1));
-    bench.map(true, 5, &map);
+    let mut bench = Seated::on_map("t1", ReplicaId(1), &map);
     let heard = |bench: &Seated, id: u64| bench.replica.heard(bench.now, ReplicaId(id));
     assert_eq!(
         (heard(&bench, 1), heard(&bench, 2), heard(&bench, 4)),
@@ -160,8 +151,7 @@ fn a_store_that_takes_no_write_is_as_good_as_away() {
         bench.input(Input::Store(StoreMessage::Away { may_have_happened: false }));
         assert!(bench.replica.is_store_unwritable());
         // It answers the next read.
-        bench.now = bench.now + ms(300);
-        bench.input(Input::Wake);
+        bench.wake_after(ms(300));
         assert_eq!(bench.asked(), Some(&StoreAsk::Read));
         assert!(bench.replica.is_store_unwritable());
     }

@@ -25,22 +25,26 @@ fn seated(name: &str, replica: ReplicaId) -> Config {
         join_after: Duration::ZERO,
         sender: crate::Sender::Primary,
     };
-    Config {
-        here: HERE,
-        partition: PartitionId(0),
-        replica,
-        view: crate::outside(PartitionId(0)),
-        shared: Some(shared),
-        backup_to: None,
-        spill: None,
-        limits: Limits::default(),
-        pace: Pace::default(),
-    }
+    let config = config_of(replica, crate::outside(PartitionId(0)));
+    Config { shared: Some(shared), backup_to: None, pace: Pace::default(), ..config }
 }
 
 impl Seated {
     pub(super) fn new(name: &str, replica: ReplicaId) -> Self {
         Self::with(seated(name, replica))
+    }
+
+    /// A replica that has read `map` at revision 5.
+    pub(super) fn on_map(name: &str, replica: ReplicaId, map: &SiteMap) -> Self {
+        let mut bench = Self::new(name, replica);
+        bench.map(true, 5, map);
+        bench
+    }
+
+    /// Sets the clock forward in one jump, and wakes the replica.
+    pub(super) fn wake_after(&mut self, time: Duration) -> &[Output] {
+        self.now = self.now + time;
+        self.input(Input::Wake)
     }
 
     fn with(config: Config) -> Self {
@@ -75,6 +79,10 @@ impl Seated {
         self.input(Input::Peer { replica: ReplicaId(replica), news })
     }
 
+    pub(super) fn stats(&self) -> Stats {
+        self.replica.stats(self.now)
+    }
+
     pub(super) fn asked(&self) -> Option<&StoreAsk> {
         self.said.iter().find_map(|output| match output {
             Output::Store(ask) => Some(ask),
@@ -88,10 +96,7 @@ impl Seated {
             match self.asked() {
                 Some(StoreAsk::CompareAndSet { map, .. }) => return Some(map.clone()),
                 Some(StoreAsk::Read) => self.map(true, revision, map),
-                None => {
-                    self.now = self.now + ms(100);
-                    self.input(Input::Wake)
-                }
+                None => self.wake_after(ms(100)),
             };
         }
         None
@@ -139,8 +144,7 @@ fn a_process_knows_of_its_own_earlier_life_that_it_is_gone() {
 
 #[test]
 fn news_of_a_view_come_from_others_too() {
-    let mut one = Seated::new("t1", ReplicaId(1));
-    one.map(true, 5, &map_of(5, &[1, 2]));
+    let mut one = Seated::on_map("t1", ReplicaId(1), &map_of(5, &[1, 2]));
     one.peer(2, PeerNews::Up);
     // The store told this one of a view of which the other does not hear.
     let map = map_of(6, &[1, 2]);
@@ -151,8 +155,7 @@ fn news_of_a_view_come_from_others_too() {
     });
     let news = news.expect("the other is told");
     assert_eq!(news, PeerMessage::News { revision: 6, store_revision: 6, map: map.clone() });
-    let mut other = Seated::new("t2", ReplicaId(2));
-    other.map(true, 5, &map_of(5, &[1, 2]));
+    let mut other = Seated::on_map("t2", ReplicaId(2), &map_of(5, &[1, 2]));
     other.peer(1, PeerNews::Message(news.clone()));
     assert_eq!(other.replica.view().number, ViewNumber(6));
     assert!(other.said.contains(&Output::Map(map)), "its engines are told");
@@ -164,11 +167,17 @@ fn news_of_a_view_come_from_others_too() {
 fn joiner() -> Seated {
     let mut map = map_of(5, &[1]);
     map.partitions[0].joining = vec![ReplicaId(2)];
-    let mut bench = Seated::new("t2", ReplicaId(2));
-    bench.map(true, 5, &map);
+    let mut bench = Seated::on_map("t2", ReplicaId(2), &map);
     bench.peer(1, PeerNews::Up);
     bench.input(Input::EngineUp { engine: A });
     bench
+}
+
+/// The primary sends the whole copy on one page.
+fn only_page(bench: &mut Seated, run: CopiedRun, floor: LockToken) {
+    let view = ViewNumber(5);
+    let page = PeerMessage::CopyPage { view, after: None, run, next: None, total: 0, floor };
+    bench.peer(1, PeerNews::Message(page));
 }
 
 fn token(counter: u64) -> LockToken {
@@ -195,10 +204,7 @@ fn a_put_of_a_call_that_went_before_the_copy_does_not_bring_it_back() {
     let mut bench = joiner();
     // Said under a lock that ended long ago, of calls that were removed since.
     assert!(matches!(put_under(&mut bench, 1, 3), Reply::Stored { .. }), "nobody can tell yet");
-    let view = ViewNumber(5);
-    let (after, run, next, total, floor) = (None, CopiedRun::default(), None, 0, token(9));
-    let page = PeerMessage::CopyPage { view, after, run, next, total, floor };
-    bench.peer(1, PeerNews::Message(page));
+    only_page(&mut bench, CopiedRun::default(), token(9));
     assert!(bench.replica.calls(None, 9).is_empty(), "the primary has no such call");
     for number in [1, 2] {
         assert!(matches!(
@@ -216,9 +222,7 @@ fn a_put_of_a_call_that_went_before_the_copy_does_not_bring_it_back() {
 fn whoever_does_not_hear_what_became_of_its_change_goes_on_in_the_view_it_knows() {
     let mut bench = joiner();
     let view = ViewNumber(5);
-    let (after, run, next, total, floor) = (None, CopiedRun::default(), None, 0, token(1));
-    let page = PeerMessage::CopyPage { view, after, run, next, total, floor };
-    bench.peer(1, PeerNews::Message(page));
+    only_page(&mut bench, CopiedRun::default(), token(1));
     let mut map = map_of(5, &[1]);
     map.partitions[0].joining = vec![ReplicaId(2)];
     let next = bench.proposed(5, &map).expect("it has the copy");
@@ -279,8 +283,7 @@ fn held(bench: &Seated, number: u8) -> Option<Version> {
 
 /// A member whose primary is replica 1.
 fn member() -> Seated {
-    let mut bench = Seated::new("t2", ReplicaId(2));
-    bench.map(true, 5, &map_of(5, &[1, 2]));
+    let mut bench = Seated::on_map("t2", ReplicaId(2), &map_of(5, &[1, 2]));
     bench.peer(1, PeerNews::Up);
     bench.input(Input::EngineUp { engine: A });
     bench
@@ -328,10 +331,7 @@ fn a_copy_that_came_before_its_page_is_kept_by_a_joiner() {
     let mut record = copy_of(1, 4);
     record.header.stamp.token = token(3);
     bring(&mut bench, record);
-    let view = ViewNumber(5);
-    let (after, run, next, total, floor) = (None, CopiedRun::default(), None, 0, token(9));
-    let page = PeerMessage::CopyPage { view, after, run, next, total, floor };
-    bench.peer(1, PeerNews::Message(page));
+    only_page(&mut bench, CopiedRun::default(), token(9));
     assert_eq!(held(&bench, 1), Some(Version(4)));
 }
 
@@ -340,13 +340,9 @@ fn a_copy_that_came_before_its_page_and_is_over_goes() {
     let mut bench = joiner();
     bring(&mut bench, copy_of(1, 4));
     bring(&mut bench, copy_of(2, 4));
-    let view = ViewNumber(5);
     let removed = |number, version| (key(number), copy_of(number, version).header.stamp);
     // Of the second call the removal is older than what came.
     let removed = vec![removed(1, 5), removed(2, 3)];
-    let run = CopiedRun { removed, ..CopiedRun::default() };
-    let (after, next, total, floor) = (None, None, 0, token(9));
-    let page = PeerMessage::CopyPage { view, after, run, next, total, floor };
-    bench.peer(1, PeerNews::Message(page));
+    only_page(&mut bench, CopiedRun { removed, ..CopiedRun::default() }, token(9));
     assert_eq!((held(&bench, 1), held(&bench, 2)), (None, Some(Version(4))));
 }

@@ -12,26 +12,7 @@ const YOUNGEST: u64 = 3;
 
 fn site(sender: Sender) -> Site {
     let mut site = Site::of_sender(&MEMBERS, Some(sender));
-    let alive = vec![SiteStatus {
-        site: THERE,
-        state: SiteState::Serving,
-        start: 1,
-        dictionary: 1,
-        course: Course::default(),
-    }];
-    for number in MEMBERS {
-        let (here, waiting) = (SiteState::Serving, Vec::new());
-        let steering = crate::Steering::default();
-        let status = SiteInput::Status {
-            view: ViewNumber::default(),
-            here,
-            alive: alive.clone(),
-            waiting,
-            steering,
-            schemas: Vec::new(),
-        };
-        site.input(number, Input::Site(status));
-    }
+    site.hear_of_there();
     site.gates.clear();
     site
 }
@@ -103,7 +84,7 @@ fn a_removal_goes_by_the_youngest_too() {
     pass(&mut site, ms(100), |_| true);
     let (token, record, _) = site.lock(A, key(1));
     let base = record.expect("it is held").header.stamp;
-    let stamp = Stamp { token, version: Version(base.version.0 + 1), ..base };
+    let stamp = next_stamp(Some(base), token);
     let view = site.replicas[&PRIMARY].view().number;
     let tombstone = Tombstone { key: key(1), stamp };
     for command in
@@ -128,7 +109,7 @@ fn what_is_in_doubt_at_the_youngest_is_not_sent() {
     let first = site.turn(A, key(1));
     // A put that has reached the youngest alone when it is to send the one before.
     pass(&mut site, ms(400), |message| !matches!(message, PeerMessage::Ship { .. }));
-    assert!(published(&mut site).is_empty(), "the primary waits for its word");
+    assert!(published(&mut site).is_empty(), "the primary waits for its answer");
     let (token, record, _) = site.lock(A, key(1));
     let newer = next(key(1), token, record.as_ref());
     site.put(YOUNGEST, A, &newer, Some(first));
@@ -150,7 +131,7 @@ fn what_is_in_doubt_at_the_youngest_is_not_sent() {
 }
 
 fn peer(from: u64, message: PeerMessage) -> Input {
-    Input::Peer { replica: ReplicaId(from), news: crate::door::PeerNews::Message(message) }
+    Input::Peer { replica: ReplicaId(from), news: crate::PeerNews::Message(message) }
 }
 
 #[test]

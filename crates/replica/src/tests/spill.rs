@@ -112,7 +112,7 @@ impl Bench {
     }
 
     pub(super) fn spilled(&self) -> u64 {
-        self.replica.stats(self.now).spill.calls
+        self.stats().spill.calls
     }
 
     fn is_spilled(&self, key: CallKey) -> bool {
@@ -136,9 +136,17 @@ impl Bench {
         assert_eq!(self.ask(A, key, false), []);
         let said = self.serve(disk);
         match grants(&said).as_slice() {
-            [(A, of, token, Cause::Asked { .. }, record, false)] if *of == key => {
-                (*token, record.clone())
-            }
+            [
+                Grant {
+                    engine: A,
+                    key: of,
+                    token,
+                    cause: Cause::Asked { .. },
+                    record,
+                    resume: false,
+                    ..
+                },
+            ] if *of == key => (*token, record.clone()),
             other => panic!("{other:?}"),
         }
     }
@@ -165,12 +173,12 @@ fn a_call_that_is_left_alone_leaves_memory_when_its_row_is_durable() {
     assert_eq!(row.deadline, Some(ms(900_000)));
     assert!(!bench.is_spilled(key(1)), "it may not be durable");
     assert_eq!(bench.serve(&mut disk), []);
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.active, stats.bytes, stats.spill.calls), (1, 0, 1));
     assert_eq!((stats.counts.spilled, stats.counts.rows_stored), (1, 1));
     assert_eq!(bench.held(key(1)), Some(stamp));
     assert_eq!(bench.replica.digest(), before, "a comparison finds no difference");
-    let story = bench.replica.get(bench.now, key(1)).expect("known");
+    let story = bench.story(key(1));
     assert_eq!((story.due_in, story.header, story.at_boundary), (Some(ms(840_000)), None, true));
     assert_eq!(bench.replica.calls(None, 9), [story.summary]);
 }
@@ -194,7 +202,7 @@ fn it_comes_back_for_a_message_as_it_was() {
     bench.unlock(A, key(1), token);
     bench.pass_with(&mut disk, ms(60_000));
     assert_eq!(disk.rows[&key(1)].stamp, next);
-    assert_eq!(bench.replica.stats(bench.now).counts.rows_removed, 0, "it was replaced");
+    assert_eq!(bench.stats().counts.rows_removed, 0, "it was replaced");
 }
 
 #[test]
@@ -276,15 +284,13 @@ fn a_lock_that_is_taken_while_the_row_is_written_counts() {
 
 #[test]
 fn the_application_that_waits_longest_decides() {
-    let (mut bench, mut disk) = (
-        Bench::spilling(|config| {
-            let spill = config.spill.as_mut().expect("set");
-            spill.after = steady_for(10);
-            let afters = [(2, steady_for(20)), (3, steady_for(5)), (4, SpillAfter::Never)];
-            spill.after_by_application = BTreeMap::from(afters);
-        }),
-        Disk::default(),
-    );
+    let mut bench = Bench::spilling(|config| {
+        let spill = config.spill.as_mut().expect("set");
+        spill.after = steady_for(10);
+        let afters = [(2, steady_for(20)), (3, steady_for(5)), (4, SpillAfter::Never)];
+        spill.after_by_application = BTreeMap::from(afters);
+    });
+    let mut disk = Disk::default();
     let of = |applications: &'static [u16]| {
         move |record: &mut Record| {
             record.header.hints = applications.iter().map(|a| (*a, Hint::Steady)).collect();
@@ -328,7 +334,9 @@ fn a_deadline_of_a_spilled_call_is_handed_once() {
     assert_eq!(bench.asks.len(), 1);
     let said = bench.serve(&mut disk);
     let granted = grants(&said);
-    let [(A, _, token, Cause::Due, record, false)] = granted.as_slice() else {
+    let [Grant { engine: A, token, cause: Cause::Due, record, resume: false, .. }] =
+        granted.as_slice()
+    else {
         panic!("{said:?}");
     };
     let token = *token;
@@ -344,13 +352,12 @@ fn a_call_is_torn_down_from_its_row_and_the_row_goes() {
     let (mut bench, mut disk) = (Bench::spilling(|_| {}), Disk::default());
     let base = bench.settled(&mut disk, key(1));
     let (token, _) = bench.lock_spilled(&mut disk, key(1));
-    let stamp = Stamp { token, version: Version(base.version.0 + 1), ..base };
-    let tombstone = Tombstone { key: key(1), stamp };
+    let tombstone = Tombstone { key: key(1), stamp: next_stamp(Some(base), token) };
     bench.command(A, Command::Delete { view: VIEW, tombstone, base });
     assert_eq!(bench.held(key(1)), None);
     bench.serve(&mut disk);
     assert!(disk.rows.is_empty());
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.active, stats.spill.calls, stats.counts.rows_removed), (0, 0, 1));
 }
 
@@ -368,8 +375,8 @@ fn a_row_that_is_lost_ends_the_call_and_no_turn_hangs() {
     let not_here = Reply::NotHere { key: key(1), turn };
     assert!(said.iter().any(|o| matches!(o, Output::Reply { reply, .. } if *reply == not_here)));
     let granted = grants(&said);
-    assert_eq!((granted.len(), granted[0].1, granted[0].4.is_none()), (1, key(2), true));
-    let stats = bench.replica.stats(bench.now);
+    assert_eq!((granted.len(), granted[0].key, granted[0].record.is_none()), (1, key(2), true));
+    let stats = bench.stats();
     assert_eq!((stats.counts.rows_lost, stats.spill.lost_last), (2, Some(key(2))), "{refused:?}");
     assert_eq!((stats.active, stats.spill.calls), (0, 0));
 }
@@ -396,7 +403,7 @@ fn a_row_that_is_older_or_broken_is_lost_and_a_newer_one_counts() {
         bench.ask(A, key(number), false);
     }
     bench.serve(&mut disk);
-    assert_eq!(bench.replica.stats(bench.now).counts.rows_lost, 3);
+    assert_eq!(bench.stats().counts.rows_lost, 3);
     let (_, record) = bench.lock_spilled(&mut disk, key(4));
     assert_eq!(record.expect("newer").header.stamp, newer.header.stamp);
 }
@@ -417,9 +424,9 @@ fn an_answer_to_a_fetch_that_was_given_up_counts_no_more() {
     assert_eq!(bench.ask(A, key(1), false), []);
     assert!(grants(&bench.message(late)).is_empty());
     let said = bench.serve(&mut disk);
-    let record = grants(&said)[0].4.clone().expect("it is there");
+    let record = grants(&said)[0].record.clone().expect("it is there");
     assert_eq!(record.header.stamp, second);
-    assert_eq!(bench.replica.stats(bench.now).counts.rows_lost, 0);
+    assert_eq!(bench.stats().counts.rows_lost, 0);
 }
 
 #[test]
@@ -430,13 +437,13 @@ fn turns_that_wait_for_a_row_are_served_in_order() {
     bench.ask(B, key(1), false);
     bench.ask(A, key(1), false);
     assert_eq!(bench.asks.len(), 1, "one fetch serves both");
-    assert_eq!(bench.replica.stats(bench.now).waiters, 2);
+    assert_eq!(bench.stats().waiters, 2);
     let said = bench.serve(&mut disk);
     let granted = grants(&said);
-    let [(B, _, token, ..)] = granted.as_slice() else { panic!("{said:?}") };
-    assert_eq!(bench.replica.stats(bench.now).waiters, 1);
+    let [Grant { engine: B, token, .. }] = granted.as_slice() else { panic!("{said:?}") };
+    assert_eq!(bench.stats().waiters, 1);
     bench.unlock(B, key(1), *token);
-    assert_eq!(grants(&bench.said)[0].0, A);
+    assert_eq!(grants(&bench.said)[0].engine, A);
 }
 
 #[test]
@@ -451,7 +458,7 @@ fn a_reader_hears_of_the_record_and_takes_no_lock() {
         _ => None,
     });
     assert_eq!(got.expect("read").header.stamp, stamp);
-    assert_eq!(bench.replica.stats(bench.now).locks, 0);
+    assert_eq!(bench.stats().locks, 0);
 }
 
 #[test]
@@ -461,7 +468,7 @@ fn an_engine_that_is_gone_waits_no_more() {
     bench.settled(&mut disk, key(1));
     bench.ask(A, key(1), false);
     bench.input(Input::EngineDown { engine: A });
-    assert_eq!(bench.replica.stats(bench.now).waiters, 0);
+    assert_eq!(bench.stats().waiters, 0);
     assert!(grants(&bench.serve(&mut disk)).is_empty());
 }
 
@@ -507,19 +514,17 @@ fn without_a_database_nothing_leaves() {
 
 #[test]
 fn rows_are_written_in_batches_and_paced() {
-    let (mut bench, mut disk) = (
-        Bench::spilling(|config| {
-            let spill = config.spill.as_mut().expect("set");
-            (spill.per_s, spill.batch_max, spill.stores_in_flight_max) = (100, 4, 10);
-        }),
-        Disk::default(),
-    );
+    let mut bench = Bench::spilling(|config| {
+        let spill = config.spill.as_mut().expect("set");
+        (spill.per_s, spill.batch_max, spill.stores_in_flight_max) = (100, 4, 10);
+    });
+    let mut disk = Disk::default();
     bench.serve(&mut disk);
     for number in 0..100 {
         bench.turn(wide_key(number), BOUNDARY, |_| {});
     }
     bench.pass(ms(61_000));
-    let stats = bench.replica.stats(bench.now).spill;
+    let stats = bench.stats().spill;
     assert_eq!((stats.storing, stats.ripe), (10, 90), "not more than may be in flight");
     for ask in &bench.asks {
         assert!(matches!(ask, DatabaseAsk::Store { rows, .. } if rows.len() <= 4), "{ask:?}");

@@ -60,17 +60,7 @@ impl Tier {
     }
 
     fn config(&self, replica: ReplicaId, view: PartitionView) -> Config {
-        Config {
-            here: HERE,
-            partition: PartitionId(0),
-            replica,
-            view,
-            shared: None,
-            backup_to: None,
-            limits: Limits::default(),
-            pace: Pace { lock_lease: ms(10_000), ..Pace::default() },
-            spill: Some(self.spill.clone()),
-        }
+        Config { backup_to: None, spill: Some(self.spill.clone()), ..config_of(replica, view) }
     }
 
     pub(super) fn input(&mut self, to: ReplicaId, input: Input) {
@@ -147,16 +137,41 @@ impl Tier {
     /// Asks the primary for the lock; the grant, if it came.
     pub(super) fn lock(&mut self, key: CallKey) -> Option<(LockToken, Option<Record>)> {
         self.turn += 1;
-        let (view, turn, begins, cached) = (self.view.number, self.turn, true, None);
         self.replies.clear();
-        self.command(
-            self.primary(),
-            Command::LockAndGet { view, key, turn, begins, cached, yields: false },
-        );
+        self.command(self.primary(), lock_and_get(self.view.number, key, self.turn));
         self.granted(key)
     }
 
-    pub(super) fn granted(&self, key: CallKey) -> Option<(LockToken, Option<Record>)> {
+    /// Takes the lock of a spilled call, which is granted only when its row has come.
+    fn lock_spilled(&mut self, key: CallKey) -> (LockToken, Option<Record>) {
+        assert_eq!(self.lock(key), None);
+        self.run();
+        self.granted(key).expect("granted")
+    }
+
+    /// Takes the lock of a call, and waits for its row if it is spilled.
+    fn lock_anyhow(&mut self, key: CallKey) -> (LockToken, Option<Record>) {
+        self.lock(key).unwrap_or_else(|| {
+            self.run();
+            self.granted(key).expect("granted by now")
+        })
+    }
+
+    /// One whole turn that begins a call with a record that `change` has adapted.
+    pub(super) fn begin(&mut self, key: CallKey, change: impl FnOnce(&mut Record)) -> Stamp {
+        let (token, _) = self.lock(key).expect("free");
+        let stamp = next_stamp(None, token);
+        let mut record = record(key, stamp, HERE);
+        change(&mut record);
+        let put = Command::Put { view: self.view.number, record, base: None, flags: BOUNDARY };
+        for member in self.all() {
+            self.command(member, put.clone());
+        }
+        self.unlock(key, token);
+        stamp
+    }
+
+    fn granted(&self, key: CallKey) -> Option<(LockToken, Option<Record>)> {
         self.replies.iter().find_map(|(_, reply)| match reply {
             Reply::Granted { key: of, token, record, .. } if *of == key => {
                 Some((*token, record.clone()))
@@ -174,9 +189,7 @@ impl Tier {
         reaches: impl Fn(ReplicaId) -> bool,
     ) -> (Record, bool) {
         let base = old.as_ref().map(|record| record.header.stamp);
-        let epoch = base.map_or(Epoch::of_start(HERE, 1), |base| base.epoch);
-        let version = Version(base.map_or(1, |base| base.version.0 + 1));
-        let record = record(key, Stamp { epoch, token, version }, HERE);
+        let record = record(key, next_stamp(base, token), HERE);
         let (view, flags) = (self.view.number, BOUNDARY);
         let everybody: BTreeSet<ReplicaId> = self.view.everybody().collect();
         self.replies.clear();
@@ -197,13 +210,7 @@ impl Tier {
     }
 
     fn turn(&mut self, key: CallKey) -> Stamp {
-        let (token, old) = match self.lock(key) {
-            Some(granted) => granted,
-            None => {
-                self.run();
-                self.granted(key).expect("granted by now")
-            }
-        };
+        let (token, old) = self.lock_anyhow(key);
         let (record, is_stored) = self.put(key, token, old, |_| true);
         assert!(is_stored);
         self.unlock(key, token);
@@ -217,7 +224,7 @@ impl Tier {
         base: Stamp,
         reaches: impl Fn(ReplicaId) -> bool,
     ) {
-        let stamp = Stamp { token, version: Version(base.version.0 + 1), ..base };
+        let stamp = next_stamp(Some(base), token);
         let (view, tombstone) = (self.view.number, Tombstone { key, stamp });
         for member in self.all().into_iter().filter(|member| reaches(*member)) {
             self.command(member, Command::Delete { view, tombstone, base });
@@ -336,24 +343,14 @@ fn a_word_of_an_older_record_lets_go_of_nothing() {
 fn a_new_primary_fetches_by_itself() {
     let (mut tier, stamp) = settled();
     tier.lose_primary();
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (_, record) = tier.granted(key(1)).expect("granted");
+    let (_, record) = tier.lock_spilled(key(1));
     assert_eq!(record.expect("read").header.stamp, stamp);
 }
 
 #[test]
 fn a_new_primary_hands_what_is_due_once() {
     let mut tier = Tier::new();
-    let (token, _) = tier.lock(key(1)).expect("free");
-    let (view, flags, base) = (VIEW, BOUNDARY, None);
-    let stamp = Stamp { epoch: Epoch::of_start(HERE, 1), token, version: Version(1) };
-    let mut record = record(key(1), stamp, HERE);
-    record.header.deadline = Some(ms(300_000));
-    for member in [FIRST, SECOND] {
-        tier.command(member, Command::Put { view, record: record.clone(), base, flags });
-    }
-    tier.unlock(key(1), token);
+    let stamp = tier.begin(key(1), |record| record.header.deadline = Some(ms(300_000)));
     tier.pass(ms(120_000), true);
     assert_eq!((tier.spilled(FIRST), tier.spilled(SECOND)), (1, 1));
     tier.lose_primary();
@@ -381,9 +378,7 @@ fn a_put_replaces_what_the_follower_has_spilled_without_a_read() {
 #[test]
 fn a_put_that_a_follower_lacks_leaves_it_its_row() {
     let (mut tier, stamp) = settled();
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (token, old) = tier.granted(key(1)).expect("granted");
+    let (token, old) = tier.lock_spilled(key(1));
     tier.put(key(1), token, old, |member| member == FIRST);
     tier.unlock(key(1), token);
     // Whatever the first primary does about its put, for as long as it is one.
@@ -393,9 +388,7 @@ fn a_put_that_a_follower_lacks_leaves_it_its_row() {
         tier.disk.carry_out(tier.now, ask);
     }
     tier.lose_primary();
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (_, record) = tier.granted(key(1)).expect("granted");
+    let (_, record) = tier.lock_spilled(key(1));
     assert!(record.expect("read").header.stamp >= stamp);
     assert_eq!(tier.lost(), 0);
 }
@@ -403,9 +396,7 @@ fn a_put_that_a_follower_lacks_leaves_it_its_row() {
 #[test]
 fn a_row_goes_when_everybody_has_heard_of_the_end() {
     let (mut tier, stamp) = settled();
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (token, _) = tier.granted(key(1)).expect("granted");
+    let (token, _) = tier.lock_spilled(key(1));
     tier.delete(key(1), token, stamp, |member| member == FIRST);
     tier.pass(ms(2_000), true);
     assert_eq!(tier.disk.rows.len(), 1, "the follower has not heard of it");
@@ -419,15 +410,11 @@ fn a_row_goes_when_everybody_has_heard_of_the_end() {
 #[test]
 fn an_end_that_only_the_lost_primary_heard_of_is_none() {
     let (mut tier, stamp) = settled();
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (token, _) = tier.granted(key(1)).expect("granted");
+    let (token, _) = tier.lock_spilled(key(1));
     tier.delete(key(1), token, stamp, |member| member == FIRST);
     tier.pass(ms(20_000), true);
     tier.lose_primary();
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (_, record) = tier.granted(key(1)).expect("granted");
+    let (_, record) = tier.lock_spilled(key(1));
     assert_eq!(record.expect("still there").header.stamp, stamp);
 }
 
@@ -443,9 +430,7 @@ fn a_joiner_is_told_what_is_spilled_and_can_have_it_back() {
     tier.lose_primary();
     tier.lose_primary();
     assert_eq!(tier.primary(), THIRD_ONE);
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (_, record) = tier.granted(key(1)).expect("granted");
+    let (_, record) = tier.lock_spilled(key(1));
     assert_eq!(record.expect("read").header.stamp, stamp);
     let (_, record) = tier.lock(key(2)).expect("in memory");
     assert_eq!(record.expect("held").header.stamp, other);
@@ -512,9 +497,7 @@ fn slots_that_go_take_their_rows_with_them() {
 #[test]
 fn a_removal_of_a_spilled_call_counts_from_its_unlock_on() {
     let (mut tier, stamp) = settled();
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (token, _) = tier.granted(key(1)).expect("granted");
+    let (token, _) = tier.lock_spilled(key(1));
     tier.delete(key(1), token, stamp, |_| true);
     let held = |tier: &Tier| tier.replicas[&SECOND].partition.calls().stamp(key(1));
     assert_eq!((tier.spilled(SECOND), held(&tier)), (1, Some(stamp)));
@@ -527,9 +510,7 @@ fn a_removal_of_a_spilled_call_counts_from_its_unlock_on() {
 #[test]
 fn a_removal_whose_engine_is_lost_never_was() {
     let (mut tier, stamp) = settled();
-    assert_eq!(tier.lock(key(1)), None);
-    tier.run();
-    let (token, _) = tier.granted(key(1)).expect("granted");
+    let (token, _) = tier.lock_spilled(key(1));
     tier.delete(key(1), token, stamp, |_| true);
     for member in [FIRST, SECOND] {
         tier.input(member, Input::EngineDown { engine: A });
@@ -544,11 +525,7 @@ fn a_removal_whose_engine_is_lost_never_was() {
 fn a_call_that_is_set_aside_is_so_where_it_is_spilled() {
     let (mut tier, stamp) = settled();
     for _ in 0..2 {
-        let granted = tier.lock(key(1)).or_else(|| {
-            tier.run();
-            tier.granted(key(1))
-        });
-        let (token, _) = granted.expect("granted");
+        let (token, _) = tier.lock_anyhow(key(1));
         let (kind, engine, age, message) = (StrikeKind::Panicked, A, Duration::ZERO, Bytes::new());
         let strike = Strike { kind, engine, token, age, what: "a panic".into(), message };
         for member in [FIRST, SECOND] {

@@ -1,7 +1,7 @@
 //! Calls that an operator sends elsewhere, calls that go home or not, and another backup site.
 
 use super::*;
-use crate::{Progress, Steering};
+use crate::Progress;
 use tier_protocol::Return;
 
 const AWAY: Course = Course { evacuates: true, backup_to: None, sweeps: false };
@@ -9,15 +9,7 @@ const AWAY: Course = Course { evacuates: true, backup_to: None, sweeps: false };
 /// What the gate tells with its next status.
 pub(super) fn steer(bench: &mut Bench, steering: Steering) -> Vec<Output> {
     let alive = bench.replica.partition.cx().sites.values().copied().collect();
-    let (here, waiting) = (SiteState::Serving, Vec::new());
-    bench.site(SiteInput::Status {
-        view: ViewNumber::default(),
-        here,
-        alive,
-        waiting,
-        steering,
-        schemas: Vec::new(),
-    })
+    bench.site(gate_status(alive, Vec::new(), steering))
 }
 
 fn evacuate(bench: &mut Bench, to: Option<SiteId>) -> Vec<Output> {
@@ -27,17 +19,14 @@ fn evacuate(bench: &mut Bench, to: Option<SiteId>) -> Vec<Output> {
 
 /// The calls among `said` that are to be given to `site`.
 fn given(said: &[Output], site: SiteId) -> Vec<(CallKey, LockToken, Record)> {
-    let all = grants(said).into_iter().filter(|grant| grant.3 == Cause::HandBack { to: site });
-    all.map(|(_, key, token, _, record, _)| (key, token, record.expect("held"))).collect()
+    let all = grants(said).into_iter().filter(|grant| grant.cause == Cause::HandBack { to: site });
+    all.map(|Grant { key, token, record, .. }| (key, token, record.expect("held"))).collect()
 }
 
 /// Gives a call away, as an engine does.
 fn give(bench: &mut Bench, of: (CallKey, LockToken, Record), to: SiteId) -> Vec<Output> {
     let (key, token, record) = of;
-    bench.put_next(key, token, Some(record), BOUNDARY, |record| {
-        record.header.stamp.epoch = record.header.stamp.epoch.given_to(to);
-    });
-    bench.unlock(A, key, token);
+    bench.give(key, token, Some(record), to);
     bench.said.clone()
 }
 
@@ -74,7 +63,7 @@ fn every_call_goes_at_its_boundary_paced_and_later_ones_follow() {
         assert!(steps < 1_000, "{gone}");
     }
     assert!((190..=220).contains(&steps), "two seconds at 100 a second: {steps}");
-    assert_eq!(bench.replica.stats(bench.now).active, 1, "the busy one");
+    assert_eq!(bench.stats().active, 1, "the busy one");
     assert!(given(&bench.pass(ms(10_000)), THERE).is_empty());
     bench.turn(key(250), BOUNDARY, |_| {});
     bench.turn(key(251), BOUNDARY, |_| {});
@@ -83,7 +72,7 @@ fn every_call_goes_at_its_boundary_paced_and_later_ones_follow() {
     for call in last {
         give(&mut bench, call, THERE);
     }
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.active, stats.counts.evacuated, stats.counts.handed_back), (0, 202, 0));
     assert_eq!(stats.dormant[&THERE], 202, "until they are known to have arrived");
 }
@@ -103,7 +92,7 @@ fn an_ended_evacuation_moves_nothing_more() {
         give(&mut bench, call, THERE);
     }
     assert!(given(&bench.pass(ms(60_000)), THERE).is_empty());
-    assert!(bench.replica.stats(bench.now).active > 80);
+    assert!(bench.stats().active > 80);
 }
 
 #[test]
@@ -148,7 +137,7 @@ fn a_call_of_a_site_that_evacuates_stays_until_that_site_wants_it_again() {
     bench.on_course(&[THERE], SiteState::Serving, 1, AWAY);
     // It was sent here: asleep, with this site as its home.
     bench.store_dormant(record(key(1), stamp(65_537, HERE, 4), THERE));
-    let (_, key, token, cause, old, _) = grants(&bench.said)[0].clone();
+    let Grant { key, token, cause, record: old, .. } = grants(&bench.said)[0].clone();
     assert_eq!(cause, Cause::Activate);
     bench.activate(key, token, old.expect("arrived"), BOUNDARY);
     bench.unlock(A, key, token);
@@ -162,9 +151,7 @@ fn a_call_of_a_site_that_evacuates_stays_until_that_site_wants_it_again() {
 fn a_call_of_another_site_goes_home_before_it_goes_anywhere_else() {
     let mut bench = Bench::new();
     bench.store_dormant(from_there(1, 1));
-    let (token, old) = bench.lock(A, key(1));
-    bench.activate(key(1), token, old.expect("dormant"), BOUNDARY);
-    bench.unlock(A, key(1), token);
+    bench.take_over(key(1), BOUNDARY);
     bench.alive(&[THERE, THIRD]);
     let mut said = evacuate(&mut bench, Some(THIRD));
     said.extend(bench.pass(ms(200)));
@@ -196,9 +183,7 @@ fn the_copy_of_the_backup_site_is_void_once_a_third_site_has_the_call() {
     let of_asleep = Stamp { epoch: Epoch { n: 65_536, site: THERE }.given_to(THIRD), ..held };
     let void = Stamp { epoch: of_asleep.epoch.below(), ..of_asleep };
     backup.store_dormant(record(key(2), stamp(65_536, THERE, 1), THERE));
-    let (token, old) = backup.lock(A, key(2));
-    backup.activate(key(2), token, old.expect("dormant"), BOUNDARY);
-    backup.unlock(A, key(2), token);
+    backup.take_over(key(2), BOUNDARY);
     assert_eq!(backup.store_tombstone(key(1), void), DormantOutcome::Stored);
     assert_eq!(backup.held(key(1)), None);
     let late = record(key(1), stamp(65_536, THERE, 2), THERE);
@@ -206,7 +191,7 @@ fn the_copy_of_the_backup_site_is_void_once_a_third_site_has_the_call() {
     let woken = Epoch { n: 65_538, site: HERE };
     let outcome = backup.store_tombstone(key(2), void);
     assert_eq!(outcome, DormantOutcome::Superseded { held: woken });
-    assert_eq!(backup.replica.stats(backup.now).active, 1, "it is nobody's to end");
+    assert_eq!(backup.stats().active, 1, "it is nobody's to end");
 }
 
 #[test]
@@ -308,7 +293,7 @@ fn calls_of_a_living_site_are_woken_by_force_alone() {
     let mut said = bench.order(order(true));
     said.extend(bench.pass(ms(60_000)));
     assert_eq!(grants(&said), []);
-    assert_eq!(bench.replica.stats(bench.now).active, 2);
+    assert_eq!(bench.stats().active, 2);
 }
 
 #[test]
@@ -316,17 +301,10 @@ fn a_keeper_that_was_replaced_is_not_believed() {
     let mut bench = Bench::new();
     let steering = |to| Steering { evacuate_to: to, ..Steering::default() };
     let tell = |bench: &mut Bench, view, sites: &[SiteId], to| {
-        let status = |site: &SiteId| SiteStatus {
-            site: *site,
-            state: SiteState::Serving,
-            start: 1,
-            dictionary: 1,
-            course: Course::default(),
-        };
         bench.site(SiteInput::Status {
             view: ViewNumber(view),
             here: SiteState::Serving,
-            alive: sites.iter().map(status).collect(),
+            alive: sites.iter().copied().map(serving).collect(),
             waiting: Vec::new(),
             steering: steering(to),
             schemas: Vec::new(),
@@ -344,7 +322,7 @@ fn a_keeper_that_was_replaced_is_not_believed() {
     assert_eq!(knows(&bench), (true, None));
     bench.site(SiteInput::LinkDown { view: ViewNumber(7), site: THERE });
     assert_eq!(knows(&bench), (true, None), "its links broke, those of the gatekeeper did not");
-    assert_eq!(bench.replica.stats(bench.now).counts.old_keeper, 2);
+    assert_eq!(bench.stats().counts.old_keeper, 2);
     tell(&mut bench, 8, &[THERE], Some(THERE));
     assert_eq!(knows(&bench), (true, Some(THERE)), "the gatekeeper of now");
     // Of a release that says no view.

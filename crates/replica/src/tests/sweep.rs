@@ -89,14 +89,7 @@ impl Pair {
 
     fn apply(&mut self, bytes: &Bytes) {
         for entry in batch::decode(bytes, BYTES_MAX).expect("a batch") {
-            match entry {
-                Entry::Record(record) => {
-                    self.backup.store_dormant(record);
-                }
-                Entry::Tombstone(Tombstone { key, stamp }) => {
-                    self.backup.store_tombstone(key, stamp);
-                }
-            }
+            self.backup.apply(entry);
         }
     }
 
@@ -118,12 +111,12 @@ impl Pair {
         self.home.order(SiteOrder::Compare { site: THERE });
         self.carry();
         self.pass(ms(3_000));
-        assert_eq!(self.told().slots_left, 0, "it comes to its end");
+        assert_eq!(self.report().slots_left, 0, "it comes to its end");
     }
 
-    fn told(&self) -> tier_protocol::partition::Sweep {
+    fn report(&self) -> tier_protocol::partition::Sweep {
         let swept = self.home.replica.progress().swept;
-        swept.iter().find(|(site, _)| *site == THERE).map(|(_, told)| *told).unwrap_or_default()
+        swept.iter().find(|(site, _)| *site == THERE).map(|(_, report)| *report).unwrap_or_default()
     }
 
     /// The copy goes, behind the protocol's back.
@@ -137,7 +130,7 @@ impl Pair {
     }
 
     fn at_risk(&self) -> u64 {
-        self.home.replica.stats(self.home.now).outbound[&THERE].at_risk
+        self.home.stats().outbound[&THERE].at_risk
     }
 }
 
@@ -149,7 +142,7 @@ fn copies_that_are_the_same_cost_one_word_a_slot() {
     let asked = |message: &&SweepMessage| matches!(message, SweepMessage::Digest { .. });
     assert_eq!(pair.messages.iter().filter(asked).count(), 2, "slots without calls are not asked");
     assert_eq!(pair.messages.len(), 4);
-    assert_eq!((pair.told().done, pair.told().found), (1, 0));
+    assert_eq!((pair.report().done, pair.report().found), (1, 0));
 }
 
 #[test]
@@ -161,11 +154,11 @@ fn a_copy_that_is_lost_is_there_again() {
     pair.sweep();
     assert!(pair.is_same(key(1)));
     assert_eq!(pair.at_risk(), 0);
-    let told = pair.told();
-    assert_eq!((told.done, told.found, told.repaired, told.unanswered), (1, 1, 1, 0));
-    assert!(told.ended_ms > 0);
+    let report = pair.report();
+    assert_eq!((report.done, report.found, report.repaired, report.unanswered), (1, 1, 1, 0));
+    assert!(report.ended_ms > 0);
     pair.sweep();
-    assert_eq!((pair.told().done, pair.told().found), (2, 1));
+    assert_eq!((pair.report().done, pair.report().found), (2, 1));
 }
 
 #[test]
@@ -181,7 +174,7 @@ fn a_copy_that_is_older_is_renewed() {
     pair.pass(ms(11_000));
     pair.sweep();
     assert!(pair.is_same(key(1)));
-    assert_eq!(pair.told().repaired, 1);
+    assert_eq!(pair.report().repaired, 1);
 }
 
 #[test]
@@ -192,11 +185,11 @@ fn a_put_that_the_other_site_need_not_hear_of_is_nothing_to_a_sweep() {
     assert!(held > crossed);
     pair.pass(ms(11_000));
     pair.sweep();
-    assert_eq!(pair.told().found, 0, "the copy is all that it should be");
+    assert_eq!(pair.report().found, 0, "the copy is all that it should be");
     assert_eq!(pair.backup.held(key(1)), Some(crossed), "it made nothing dirty");
     pair.lose(key(1));
     pair.sweep();
-    assert_eq!((pair.told().found, pair.backup.held(key(1))), (1, Some(held)));
+    assert_eq!((pair.report().found, pair.backup.held(key(1))), (1, Some(held)));
 }
 
 /// Such puts every few seconds, as of OPTIONS within a dialog, kept a lost copy from being found.
@@ -206,7 +199,7 @@ fn a_call_that_is_put_all_the_time_is_swept_by_what_crossed() {
     pair.home.turn(key(1), UNCHANGED, |_| {});
     pair.lose(key(1));
     pair.sweep();
-    assert_eq!(pair.told().found, 1, "its last put is younger than what is spoken of");
+    assert_eq!(pair.report().found, 1, "its last put is younger than what is spoken of");
 }
 
 #[test]
@@ -223,7 +216,7 @@ fn a_put_that_need_not_cross_while_a_batch_is_on_its_way_is_not_taken_for_what_c
     pair.pass(ms(15_000));
     assert_eq!(pair.backup.held(key(1)), Some(sent));
     pair.sweep();
-    assert_eq!(pair.told().found, 0, "the copy is all that it should be");
+    assert_eq!(pair.report().found, 0, "the copy is all that it should be");
 }
 
 #[test]
@@ -250,7 +243,7 @@ fn absence_removes_nothing_and_removals_stay() {
     pair.sweep();
     assert!(pair.backup.held(key(1)).is_some());
     assert_eq!(pair.backup.held(key(2)), None);
-    assert_eq!(pair.told().found, 0);
+    assert_eq!(pair.report().found, 0);
 }
 
 #[test]
@@ -263,7 +256,7 @@ fn what_is_on_its_way_is_left_alone() {
     pair.home.site(SiteInput::BatchStored { site: THERE, id });
     pair.sweep();
     assert_eq!(pair.backup.held(key(2)), None);
-    assert_eq!(pair.told().found, 0, "too young to be missed");
+    assert_eq!(pair.report().found, 0, "too young to be missed");
     pair.pass(ms(10_000));
     pair.sweep();
     assert_eq!(pair.backup.held(key(2)), Some(first));
@@ -284,7 +277,7 @@ fn many_calls_of_a_slot_go_run_by_run() {
     let runs = |message: &&SweepMessage| matches!(message, SweepMessage::Calls { .. });
     assert_eq!(pair.messages.iter().filter(runs).count(), 3);
     assert!([3, 600, 1_199].into_iter().all(|number| pair.is_same(of_slot(number))));
-    assert_eq!(pair.told().repaired, 3);
+    assert_eq!(pair.report().repaired, 3);
 }
 
 #[test]
@@ -294,15 +287,15 @@ fn it_is_paced_and_goes_on_after_a_broken_link() {
     pair.home.order(SiteOrder::Compare { site: THERE });
     pair.carry();
     pair.pass(ms(2_000));
-    let half = pair.told().slots_left;
+    let half = pair.report().slots_left;
     assert!((150..250).contains(&half), "{half} of 400 slots after half of the time");
-    pair.home.site(SiteInput::LinkDown { view: ViewNumber::default(), site: THERE });
+    pair.home.link_down(THERE);
     pair.home.pass(ms(60_000));
-    assert!(pair.told().slots_left > 0);
+    assert!(pair.report().slots_left > 0);
     pair.backup.pass(ms(60_000));
     pair.link();
     pair.pass(ms(3_000));
-    assert_eq!((pair.told().slots_left, pair.told().done), (0, 1));
+    assert_eq!((pair.report().slots_left, pair.report().done), (0, 1));
 }
 
 #[test]
@@ -310,8 +303,8 @@ fn a_site_that_does_not_answer_costs_the_slot_and_no_more() {
     let mut pair = Pair::crossed([key(1)]);
     pair.home.order(SiteOrder::Compare { site: THERE });
     pair.home.pass(ms(16_000));
-    let told = pair.told();
-    assert_eq!((told.done, told.unanswered), (1, 1));
+    let report = pair.report();
+    assert_eq!((report.done, report.unanswered), (1, 1));
 }
 
 #[test]
@@ -335,7 +328,7 @@ fn a_home_that_does_not_know_that_its_call_moved_hears_of_it() {
     pair.backup.put(A, Record { header: Box::new(header), ..moved }, base, BOUNDARY);
     pair.backup.unlock(A, key(1), token);
     pair.sweep();
-    assert_eq!(pair.told().found, 1, "it crosses, and is refused for its epoch");
+    assert_eq!(pair.report().found, 1, "it crosses, and is refused for its epoch");
 }
 
 #[test]

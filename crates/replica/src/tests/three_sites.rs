@@ -5,7 +5,6 @@
 
 use super::steering::steer;
 use super::*;
-use crate::Steering;
 
 const ONE: SiteId = SiteId(1);
 const TWO: SiteId = SiteId(2);
@@ -55,24 +54,12 @@ impl World {
             let mut others = living.clone();
             others.retain(|other| other != site && !self.cut.contains(&(*other, *site)));
             let alive = others.into_iter().map(|site| SiteStatus {
-                site,
-                state: SiteState::Serving,
                 start: self.starts[usize::from(site.0) - 1],
-                dictionary: 1,
                 course: Course { evacuates: self.evacuating == Some(site), ..Course::default() },
+                ..serving(site)
             });
             let alive = alive.collect();
-            let bench = self.at(*site);
-            let (here, waiting, steering) =
-                (SiteState::Serving, Vec::new(), bench.replica.partition.steering().clone());
-            let said = bench.site(SiteInput::Status {
-                view: ViewNumber::default(),
-                here,
-                alive,
-                waiting,
-                steering,
-                schemas: Vec::new(),
-            });
+            let said = self.at(*site).hear_of(alive);
             self.work(*site, said);
         }
     }
@@ -114,10 +101,7 @@ impl World {
 
     fn apply(&mut self, to: SiteId, entry: Entry) {
         let bench = self.at(to);
-        match entry {
-            Entry::Record(record) => bench.store_dormant(record),
-            Entry::Tombstone(Tombstone { key, stamp }) => bench.store_tombstone(key, stamp),
-        };
+        bench.apply(entry);
         let said = bench.said.clone();
         self.work(to, said);
     }
@@ -125,7 +109,7 @@ impl World {
     /// What `site` says is carried out: batches cross, unless they cannot, and its engine wakes the
     /// calls that it was handed for that.
     fn work(&mut self, site: SiteId, outputs: Vec<Output>) {
-        for (_, key, token, cause, record, _) in grants(&outputs) {
+        for Grant { key, token, cause, record, .. } in grants(&outputs) {
             if cause == Cause::Activate {
                 self.put_woken(site, key, token, record);
             }
@@ -170,13 +154,9 @@ impl World {
         let of_giver = std::mem::take(&mut self.said).into_iter();
         let outputs: Vec<Output> =
             of_giver.filter(|(site, _)| *site == from).map(|(_, output)| output).collect();
-        let wanted = grants(&outputs).into_iter().find(|it| it.3 == Cause::HandBack { to });
-        let (_, key, token, _, record, _) = wanted.expect("it is to be given");
-        let bench = self.at(from);
-        bench.put_next(key, token, record, BOUNDARY, |record| {
-            record.header.stamp.epoch = record.header.stamp.epoch.given_to(to);
-        });
-        bench.unlock(A, key, token);
+        let wanted = grants(&outputs).into_iter().find(|it| it.cause == Cause::HandBack { to });
+        let Grant { key, token, record, .. } = wanted.expect("it is to be given");
+        self.at(from).give(key, token, record, to);
     }
 
     /// Where the call is held: whose home it has, and whether it is active.
@@ -203,9 +183,7 @@ impl World {
     }
 
     fn at_risk(&mut self, site: SiteId) -> u64 {
-        let bench = self.at(site);
-        let stats = bench.replica.stats(bench.now);
-        stats.outbound.values().map(|outbound| outbound.at_risk).sum()
+        self.at(site).stats().outbound.values().map(|outbound| outbound.at_risk).sum()
     }
 }
 
@@ -253,10 +231,7 @@ fn several_sites_onto_one_and_that_one_onto_none() {
         record.header.origin = TWO;
     });
     world.carry();
-    let dormant = |world: &mut World| {
-        let bench = world.at(THREE);
-        bench.replica.stats(bench.now).dormant
-    };
+    let dormant = |world: &mut World| world.at(THREE).stats().dormant;
     assert_eq!(dormant(&mut world).into_iter().collect::<Vec<_>>(), [(ONE, 1), (TWO, 1)]);
     world.kill(ONE);
     world.wake(THREE);
@@ -333,15 +308,15 @@ fn who_is_given_a_call_says_nothing_to_those_who_need_not_hear() {
     for (number, backup) in [(1, None), (2, Some(HERE)), (3, Some(THERE)), (4, Some(THIRD))] {
         assert_eq!(bench.store_dormant(from_giver(number, backup)), DormantOutcome::Stored);
     }
-    assert_eq!(bench.replica.stats(bench.now).counts.copies_voided, 0);
+    assert_eq!(bench.stats().counts.copies_voided, 0);
     bench.alive(&[THERE, THIRD]);
     // A refilled call was not given.
     let mut own = from_giver(5, Some(THIRD));
     own.header.stamp.epoch.n = 65_536;
     bench.store_dormant(own);
-    assert_eq!(bench.replica.stats(bench.now).counts.copies_voided, 0);
+    assert_eq!(bench.stats().counts.copies_voided, 0);
     for _ in 0..2 {
         bench.store_dormant(from_giver(6, Some(THIRD)));
     }
-    assert_eq!(bench.replica.stats(bench.now).counts.copies_voided, 1, "once");
+    assert_eq!(bench.stats().counts.copies_voided, 1, "once");
 }

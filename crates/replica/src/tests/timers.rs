@@ -14,13 +14,13 @@ fn a_deadline_hands_the_call_once_and_on_time() {
     bench.turn(key(1), BUSY, due_in(500));
     assert!(bench.pass(ms(499)).is_empty());
     let said = bench.pass(ms(1));
-    let (engine, _, token, cause, record, _) = grants(&said)[0].clone();
+    let Grant { engine, token, cause, record, .. } = grants(&said)[0].clone();
     assert_eq!((engine, cause), (A, Cause::Due));
     assert_eq!(record.as_ref().expect("held").header.age, ms(500));
     let next = bench.put_next(key(1), token, record, BUSY, due_in(1_000));
     bench.unlock(A, key(1), token);
     assert!(bench.pass(ms(999)).is_empty());
-    assert_eq!(grants(&bench.pass(ms(1)))[0].4.as_ref().expect("held").header.stamp, next);
+    assert_eq!(grants(&bench.pass(ms(1)))[0].record.as_ref().expect("held").header.stamp, next);
 }
 
 #[test]
@@ -43,8 +43,8 @@ fn a_deadline_that_passes_under_a_lock_is_handed_after_it_if_still_due() {
     let (token, _) = bench.lock(A, key(1));
     assert!(bench.pass(ms(2_000)).is_empty());
     bench.unlock(A, key(1), token);
-    assert_eq!(grants(&bench.said)[0].3, Cause::Due);
-    let (_, _, token, _, record, _) = grants(&bench.said)[0].clone();
+    assert_eq!(grants(&bench.said)[0].cause, Cause::Due);
+    let Grant { token, record, .. } = grants(&bench.said)[0].clone();
     // The holder settled it: nothing more is due.
     bench.put_next(key(1), token, record, BUSY, |record| record.header.deadline = None);
     bench.unlock(A, key(1), token);
@@ -60,7 +60,7 @@ fn a_due_call_is_handed_between_an_unlock_and_a_lock_that_share_a_drain() {
     let command = Command::Unlock { view: VIEW, key: key(1), token };
     bench.replica.handle_input(bench.now, Input::Command { engine: A, command });
     bench.ask(A, key(1), false);
-    let causes: Vec<_> = grants(&bench.said).iter().map(|grant| grant.3).collect();
+    let causes: Vec<_> = grants(&bench.said).iter().map(|grant| grant.cause).collect();
     assert_eq!(causes, [Cause::Due]);
 }
 
@@ -74,8 +74,8 @@ fn a_due_call_whose_engine_dies_goes_to_another() {
     let holder = holder.expect("handed");
     bench.input(Input::EngineDown { engine: holder });
     let granted = grants(&bench.said);
-    assert_eq!(granted[0].3, Cause::Due);
-    assert_ne!(granted[0].0, holder);
+    assert_eq!(granted[0].cause, Cause::Due);
+    assert_ne!(granted[0].engine, holder);
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_due_call_waits_for_an_engine() {
     bench.input(Input::EngineDown { engine: A });
     assert!(bench.pass(ms(10_000)).is_empty());
     bench.input(Input::EngineUp { engine: B });
-    assert_eq!(grants(&bench.said)[0].3, Cause::Due);
+    assert_eq!(grants(&bench.said)[0].cause, Cause::Due);
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn a_due_call_that_comes_back_as_it_went_is_not_handed_at_once() {
     let mut bench = Bench::new();
     bench.turn(key(1), BUSY, due_in(500));
     let said = bench.pass(ms(500));
-    bench.unlock(A, key(1), grants(&said)[0].2);
+    bench.unlock(A, key(1), grants(&said)[0].token);
     assert!(bench.said.is_empty());
     assert!(bench.pass(ms(999)).is_empty());
     assert_eq!(grants(&bench.pass(ms(1))).len(), 1);
@@ -114,7 +114,7 @@ fn the_age_that_a_record_comes_with_counts() {
     bench.unlock(A, key(1), token);
     // The activation put is a put of its own: its deadline counts from there.
     assert!(bench.pass(ms(39_999)).is_empty());
-    assert_eq!(grants(&bench.pass(ms(1)))[0].3, Cause::Due);
+    assert_eq!(grants(&bench.pass(ms(1)))[0].cause, Cause::Due);
 }
 
 /// Calls of the other site sleep here, each with a deadline in a second.
@@ -139,21 +139,23 @@ fn wake_by_message(bench: &mut Bench, number: u8) {
 
 #[test]
 fn a_dormant_call_fires_no_timer_while_its_home_answers() {
-    let mut bench = Bench::new();
-    bench.alive(&[THERE]);
+    let mut bench = Bench::linked();
     sleeping(&mut bench, 2);
     assert!(bench.pass(ms(600_000)).is_empty());
     bench.alive(&[]);
     wake_by_message(&mut bench, 2);
     let said = bench.pass(ms(60_000));
-    assert_eq!(grants(&said)[0].3, Cause::Activate, "a home that is given up keeps no deadline");
+    assert_eq!(
+        grants(&said)[0].cause,
+        Cause::Activate,
+        "a home that is given up keeps no deadline"
+    );
 }
 
 /// The home is silent: it may be cut off and go on serving. Woken here, the call would live twice.
 #[test]
 fn a_dormant_call_of_a_silent_home_fires_no_timer_however_long() {
-    let mut bench = Bench::new();
-    bench.alive(&[THERE]);
+    let mut bench = Bench::linked();
     sleeping(&mut bench, 1);
     bench.alive(&[]);
     assert!(bench.pass(ms(24 * 3_600_000)).is_empty());
@@ -161,15 +163,14 @@ fn a_dormant_call_of_a_silent_home_fires_no_timer_however_long() {
 
 #[test]
 fn a_silent_home_is_given_up_by_one_call_in_ten_and_not_by_a_stray() {
-    let mut bench = Bench::new();
-    bench.alive(&[THERE]);
+    let mut bench = Bench::linked();
     sleeping(&mut bench, 20);
     bench.alive(&[]);
     wake_by_message(&mut bench, 1);
     assert!(bench.pass(ms(600_000)).is_empty());
     wake_by_message(&mut bench, 2);
     let said = bench.pass(ms(60_000));
-    let woken: BTreeSet<CallKey> = grants(&said).into_iter().map(|grant| grant.1).collect();
+    let woken: BTreeSet<CallKey> = grants(&said).into_iter().map(|grant| grant.key).collect();
     assert_eq!(woken.len(), 18);
 }
 
@@ -203,14 +204,14 @@ fn calls_handed_at_a_time_are_bounded() {
     let mut granted = grants(&bench.pass(ms(500)));
     assert_eq!(granted.len(), 3);
     let mut seen = 0;
-    while let Some((_, key, token, _, record, _)) = granted.pop() {
+    while let Some(Grant { key, token, record, .. }) = granted.pop() {
         seen += 1;
         bench.put_next(key, token, record, BUSY, |record| record.header.deadline = None);
         bench.unlock(A, key, token);
         granted.extend(grants(&bench.said));
     }
     assert_eq!(seen, 10);
-    assert_eq!(bench.replica.stats(bench.now).handed, 0);
+    assert_eq!(bench.stats().handed, 0);
 }
 
 #[test]
@@ -221,7 +222,7 @@ fn engines_take_turns() {
         bench.turn(key(number), BUSY, due_in(500));
     }
     let granted = grants(&bench.pass(ms(500)));
-    let to_a = granted.iter().filter(|grant| grant.0 == A).count();
+    let to_a = granted.iter().filter(|grant| grant.engine == A).count();
     assert_eq!((granted.len(), to_a), (4, 2));
 }
 
@@ -233,8 +234,8 @@ fn a_resume_that_puts_nothing_delays_no_deadline_of_an_application() {
         (record.header.schema, record.header.deadline) = (2, Some(ms(250)));
     });
     bench.input(Input::EngineUp { engine: B });
-    let (_, _, token, cause, ..) = grants(bench.input(Input::EngineDown { engine: A })).remove(0);
+    let Grant { token, cause, .. } = grants(bench.input(Input::EngineDown { engine: A })).remove(0);
     assert_eq!(cause, Cause::Resume);
     bench.unlock(B, key(1), token);
-    assert_eq!(grants(&bench.pass(ms(250)))[0].3, Cause::Due);
+    assert_eq!(grants(&bench.pass(ms(250)))[0].cause, Cause::Due);
 }

@@ -43,10 +43,10 @@ fn announce(of: CallKey, version: u64) -> Input {
 
 /// Plays an engine that answers at once, from the last input on. Who was told which version.
 fn tell(bench: &mut Bench, disk: &mut Disk, time_ms: u64) -> Vec<(CallKey, u64)> {
-    let (mut told, mut open) = (Vec::new(), grants(&bench.said));
+    let (mut notified, mut open) = (Vec::new(), grants(&bench.said));
     for _ in 0..time_ms / 5 {
         open.extend(grants(&bench.pass_with(disk, ms(5))));
-        while let Some((engine, key, token, cause, record, _)) = open.pop() {
+        while let Some(Grant { engine, key, token, cause, record, .. }) = open.pop() {
             let (Cause::News { version }, Some(mut record)) = (cause, record) else { panic!() };
             let (base, before) = (record.header.stamp, record.header.topic().unwrap());
             record.header.stamp = Stamp { token, epoch: base.epoch.woken_at(HERE), ..base };
@@ -55,13 +55,13 @@ fn tell(bench: &mut Bench, disk: &mut Disk, time_ms: u64) -> Vec<(CallKey, u64)>
             for command in [put, Command::Unlock { view: VIEW, key, token }] {
                 open.extend(grants(bench.input(Input::Command { engine, command })));
             }
-            told.push((key, version));
+            notified.push((key, version));
         }
     }
-    told
+    notified
 }
 
-fn told(bench: &mut Bench, time_ms: u64) -> Vec<(CallKey, u64)> {
+fn notified(bench: &mut Bench, time_ms: u64) -> Vec<(CallKey, u64)> {
     tell(bench, &mut Disk::default(), time_ms)
 }
 
@@ -80,16 +80,16 @@ fn a_push_is_paced_skips_old_versions_and_holds_up_no_other() {
     watch(&mut bench, BOXES, 0..2_000);
     watch(&mut bench, LAMP, 5_000..5_001);
     publish(&mut bench, V1);
-    let first = told(&mut bench, 100).len();
+    let first = notified(&mut bench, 100).len();
     assert!((380..=460).contains(&first), "{first}");
     assert_eq!(bench.replica.resource(BOXES).unwrap().told, first as u64);
     bench.input(announce(LAMP, V1));
-    assert!(told(&mut bench, 30).contains(&(wide_key(5_000), V1)));
+    assert!(notified(&mut bench, 30).contains(&(wide_key(5_000), V1)));
     publish(&mut bench, V2);
-    let mut rest = told(&mut bench, 1_000);
+    let mut rest = notified(&mut bench, 1_000);
     rest.sort();
     assert!(rest.into_iter().eq((0..2_000).map(|number| (wide_key(number), V2))));
-    assert_eq!(bench.replica.stats(bench.now).pushes, 0);
+    assert_eq!(bench.stats().pushes, 0);
 }
 
 #[test]
@@ -98,10 +98,10 @@ fn a_busy_engine_gets_few_watchers_and_those_of_a_dead_one_are_handed_again() {
     watch(&mut bench, BOXES, 0..300);
     publish(&mut bench, V1);
     bench.pass(ms(1_000));
-    assert_eq!(bench.replica.stats(bench.now).handed, 128);
+    assert_eq!(bench.stats().handed, 128);
     bench.input(Input::EngineDown { engine: A });
     bench.input(Input::EngineUp { engine: B });
-    assert_eq!(told(&mut bench, 1_000).len(), 300);
+    assert_eq!(notified(&mut bench, 1_000).len(), 300);
 }
 
 #[test]
@@ -126,32 +126,31 @@ fn a_version_is_neither_told_nor_read_before_it_has_crossed() {
     for (version, before) in [(V1, None), (V2, Some(V1))] {
         publish(&mut bench, version);
         let said = bench.pass(ms(60));
-        assert_eq!((bench.replica.stats(bench.now).handed, read(&mut bench)), (0, before));
+        assert_eq!((bench.stats().handed, read(&mut bench)), (0, before));
         let (site, id, _) = batches(&said).pop().expect("it does not wait to settle");
         bench.site(SiteInput::BatchStored { site, id });
-        assert_eq!(told(&mut bench, 5), [(wide_key(0), version)]);
+        assert_eq!(notified(&mut bench, 5), [(wide_key(0), version)]);
         assert_eq!(read(&mut bench), Some(version));
     }
     publish(&mut bench, V2 * 2);
-    assert_eq!(told(&mut bench, 1_900), []);
-    assert_eq!(told(&mut bench, 200).len(), 1, "a site that stores nothing stops no push");
-    assert_eq!(bench.replica.stats(bench.now).counts.versions_uncrossed, 1);
+    assert_eq!(notified(&mut bench, 1_900), []);
+    assert_eq!(notified(&mut bench, 200).len(), 1, "a site that stores nothing stops no push");
+    assert_eq!(bench.stats().counts.versions_uncrossed, 1);
 }
 
 #[test]
 fn a_copy_is_told_here_and_dormant_watchers_wake_for_it_once_their_home_is_routed_here() {
-    let mut bench = Bench::new();
-    bench.alive(&[THERE]);
+    let mut bench = Bench::linked();
     watch(&mut bench, BOXES, 0..1);
     bench.store_dormant(copy(key(1), Role::Watches, V1));
     bench.store_dormant(copy(key(2), Role::Watches, V2));
     bench.store_dormant(copy(BOXES, Role::Holds, V2));
-    assert_eq!(told(&mut bench, 100), [(wide_key(0), V2)]);
+    assert_eq!(notified(&mut bench, 100), [(wide_key(0), V2)]);
     bench.alive(&[]);
-    assert_eq!(told(&mut bench, 100), []);
+    assert_eq!(notified(&mut bench, 100), []);
     bench.input(Input::Routed { homes: vec![THERE] });
-    assert_eq!(told(&mut bench, 100), [(key(1), V2)]);
-    let counts = bench.replica.stats(bench.now).resources.subscriptions;
+    assert_eq!(notified(&mut bench, 100), [(key(1), V2)]);
+    let counts = bench.stats().resources.subscriptions;
     assert_eq!(counts, [(None, 2), (Some(THERE), 1)].into());
 }
 
@@ -159,14 +158,7 @@ fn a_copy_is_told_here_and_dormant_watchers_wake_for_it_once_their_home_is_route
 fn a_copy_is_not_read_while_the_last_batches_of_its_dead_home_wait() {
     let mut bench = Bench::new();
     bench.store_dormant(copy(BOXES, Role::Holds, V1));
-    bench.site(SiteInput::Status {
-        view: ViewNumber::default(),
-        here: SiteState::Serving,
-        alive: Vec::new(),
-        waiting: vec![THERE],
-        steering: tier_protocol::Steering::default(),
-        schemas: Vec::new(),
-    });
+    bench.site(gate_status(Vec::new(), vec![THERE], Steering::default()));
     assert_eq!(read(&mut bench), None);
     bench.alive(&[]);
     assert_eq!(read(&mut bench), Some(V1));
@@ -193,14 +185,7 @@ fn a_version_is_announced_again_and_again_to_sites_that_get_no_copy() {
 #[test]
 fn a_joiner_that_comes_to_lead_goes_on_with_the_push_to_a_spilled_watcher() {
     let (mut tier, joiner) = (Tier::new(), ReplicaId(3));
-    let (token, _) = tier.lock(key(1)).unwrap();
-    let mut record = record(key(1), Stamp { token, ..stamp(65_536, HERE, 1) }, HERE);
-    record.header.set_topic(topic(Role::Watches, BOXES, V1));
-    let command = Command::Put { view: VIEW, record, base: None, flags: BOUNDARY };
-    for member in tier.all() {
-        tier.input(member, Input::Command { engine: A, command: command.clone() });
-    }
-    tier.unlock(key(1), token);
+    tier.begin(key(1), |record| record.header.set_topic(topic(Role::Watches, BOXES, V1)));
     tier.pass(ms(120_000), true);
     tier.join(joiner);
     assert_eq!(tier.spilled(joiner), 1);

@@ -32,18 +32,6 @@ fn is_gatekeeper(bench: &mut Bench, ask: u64, is_confirmed: bool) -> Vec<GateOut
     bench.replica(GateBound::Gatekeeper { ask, is_confirmed })
 }
 
-/// A batch comes, and the queue holds it.
-fn queue(bench: &mut Bench, id: u64) -> Vec<GateOutput> {
-    let bytes = Bytes::from_static(b"0123456789");
-    let batch = SiteMessage::Batch { id, partition: ONLY, view: ViewNumber(3), bytes };
-    let said = bench.message(THERE, batch);
-    let row = said.iter().find_map(|output| match output {
-        GateOutput::QueueAppend { batch } => Some(batch.row),
-        _ => None,
-    });
-    bench.input(GateInput::QueueAppended { row: row.expect("it goes to the queue") })
-}
-
 fn stored(id: u64) -> SiteMessage {
     SiteMessage::BatchStored { id, partition: ONLY }
 }
@@ -51,7 +39,7 @@ fn stored(id: u64) -> SiteMessage {
 #[test]
 fn a_batch_is_acknowledged_when_it_is_certain_who_keeps_the_gate() {
     let mut bench = gatekeeper();
-    let said = queue(&mut bench, 1);
+    let said = bench.take(1).1;
     assert_eq!(to_site(&said, THERE), []);
     let ask = asked(&said)[0];
     let said = is_gatekeeper(&mut bench, ask, true);
@@ -63,9 +51,9 @@ fn a_batch_is_acknowledged_when_it_is_certain_who_keeps_the_gate() {
 #[test]
 fn one_question_covers_all_that_was_held_before_it() {
     let mut bench = gatekeeper();
-    let first = asked(&queue(&mut bench, 1))[0];
+    let first = asked(&bench.take(1).1)[0];
     for id in 2..=50 {
-        assert!(asked(&queue(&mut bench, id)).is_empty(), "one is open");
+        assert!(asked(&bench.take(id).1).is_empty(), "one is open");
     }
     let said = is_gatekeeper(&mut bench, first, true);
     assert_eq!(to_site(&said, THERE), [stored(1)], "the others came later than the question");
@@ -78,7 +66,7 @@ fn one_question_covers_all_that_was_held_before_it() {
 #[test]
 fn a_batch_of_a_keeper_that_may_be_replaced_is_refused_and_stays_marked() {
     let mut bench = gatekeeper();
-    let mut ask = asked(&queue(&mut bench, 1))[0];
+    let mut ask = asked(&bench.take(1).1)[0];
     // A view that is changing may be this gatekeeper's still: it asks again.
     let mut said = Vec::new();
     for _ in 0..8 {
@@ -91,11 +79,9 @@ fn a_batch_of_a_keeper_that_may_be_replaced_is_refused_and_stays_marked() {
     }
     let refused = SiteMessage::BatchRefused { id: 1, partition: ONLY };
     assert_eq!(to_site(&said, THERE), [refused]);
-    assert_eq!(bench.gate.stats(bench.now).unconfirmed, 1);
+    assert_eq!(bench.stats().unconfirmed, 1);
     // Sent again when all is well: the queue has it, and it is not written twice.
-    let bytes = Bytes::from_static(b"0123456789");
-    let batch = SiteMessage::Batch { id: 1, partition: ONLY, view: ViewNumber(3), bytes };
-    let said = bench.message(THERE, batch);
+    let said = bench.message(THERE, batch(1));
     assert!(!said.iter().any(|it| matches!(it, GateOutput::QueueAppend { .. })));
     let ask = asked(&said)[0];
     assert_eq!(to_site(&is_gatekeeper(&mut bench, ask, true), THERE), [stored(1)]);
@@ -104,10 +90,10 @@ fn a_batch_of_a_keeper_that_may_be_replaced_is_refused_and_stays_marked() {
 #[test]
 fn a_gate_that_closes_acknowledges_nothing_any_more() {
     let mut bench = gatekeeper();
-    let ask = asked(&queue(&mut bench, 1))[0];
-    assert_eq!(bench.gate.stats(bench.now).inbox_bytes, 10);
+    let ask = asked(&bench.take(1).1)[0];
+    assert_eq!(bench.stats().inbox_bytes, 10);
     assert_eq!(bench.map(map([OTHER, ME], [0, 0], 0)), [GateOutput::Close]);
-    let stats = bench.gate.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.inbox_offered, stats.inbox_bytes), (0, 0), "it is the next gatekeeper's");
     assert_eq!(is_gatekeeper(&mut bench, ask, true), []);
     bench.keep(map([ME, OTHER], [0, 0], 0));
@@ -118,7 +104,7 @@ fn a_gate_that_closes_acknowledges_nothing_any_more() {
 #[test]
 fn an_answer_of_the_replica_that_is_lost_stops_nothing() {
     let mut bench = gatekeeper();
-    let first = asked(&queue(&mut bench, 1))[0];
+    let first = asked(&bench.take(1).1)[0];
     let said = bench.pass_greeted(ms(2_500), THERE, SiteState::Serving);
     let again = asked(&said)[0];
     assert!(again > first);
@@ -186,7 +172,7 @@ fn an_engine_hears_that_a_call_is_nowhere_from_the_keeper_alone() {
 fn a_site_of_one_process_asks_nobody() {
     let mut bench = Bench::new();
     bench.up(THERE);
-    let said = queue(&mut bench, 1);
+    let said = bench.take(1).1;
     assert_eq!(to_site(&said, THERE), [stored(1)]);
     assert!(asked(&said).is_empty());
 }

@@ -32,6 +32,14 @@ pub(super) fn shared() -> Bench {
     Bench::with(1, |config| config.is_shared = true)
 }
 
+/// An open gate in a site of two processes, without engines. The other site answers.
+fn open_and_linked() -> Bench {
+    let mut bench = shared();
+    bench.keep(map([ME, OTHER], [0, 0], 0));
+    bench.up(THERE);
+    bench
+}
+
 impl Bench {
     pub(super) fn map(&mut self, map: SiteMap) -> Vec<GateOutput> {
         self.input(GateInput::Map { replica: ME, map })
@@ -59,12 +67,12 @@ fn it_is_closed_until_the_map_names_this_process_and_again_when_it_names_another
     assert_eq!(bench.input(GateInput::LinkUp { site: THERE }), []);
     assert_eq!(bench.wake.0, Instant::NEVER);
     assert_eq!(bench.map(map([OTHER, ME], [0, 0], 0)), [], "the second primary is no gatekeeper");
-    assert!(!bench.gate.stats(bench.now).is_open);
+    assert!(!bench.stats().is_open);
 
     let said = bench.keep(map([ME, OTHER], [0, 0], 0));
     assert_eq!(said[0], GateOutput::Open);
     assert_eq!(told(&said), Some((SiteState::Serving, vec![], 0)), "its engines hear at once");
-    assert!(bench.gate.stats(bench.now).is_open);
+    assert!(bench.stats().is_open);
 
     assert_eq!(bench.map(map([OTHER, ME], [0, 0], 0)), [GateOutput::Close]);
     assert_eq!(bench.up(THERE), []);
@@ -74,9 +82,7 @@ fn it_is_closed_until_the_map_names_this_process_and_again_when_it_names_another
 /// Else an operator who wakes the calls of a dead site would never see that they woke.
 #[test]
 fn it_asks_how_far_partitions_are_when_no_other_site_is_left() {
-    let mut bench = shared();
-    bench.keep(map([ME, OTHER], [0, 0], 0));
-    bench.up(THERE);
+    let mut bench = open_and_linked();
     bench.input(GateInput::LinkDown { site: THERE });
     let asks = |said: Vec<GateOutput>| {
         said.iter().filter(|it| format!("{it:?}").contains("ProgressAsk")).count()
@@ -87,9 +93,7 @@ fn it_asks_how_far_partitions_are_when_no_other_site_is_left() {
 
 #[test]
 fn words_about_a_call_go_to_the_partition_that_has_its_slot() {
-    let mut bench = shared();
-    bench.keep(map([ME, OTHER], [0, 0], 0));
-    bench.up(THERE);
+    let mut bench = open_and_linked();
     for partition in [ONLY, UPPER] {
         let key = key_of(partition);
         let said = bench.message(THERE, SiteMessage::Pull { key, ask: 1 });
@@ -135,7 +139,7 @@ fn a_closed_gate_opens_with_what_the_newest_keeper_told() {
     bench.input(told(6, THERE));
     bench.input(told(5, THIRD));
     bench.keep(map([ME, OTHER], [0, 0], 0));
-    assert_eq!(bench.gate.stats(bench.now).steering, steering(THERE));
+    assert_eq!(bench.stats().steering, steering(THERE));
 }
 
 #[test]
@@ -145,14 +149,7 @@ fn a_site_that_was_lost_whole_returns_and_says_when_it_is_settled() {
     // Both partitions began anew, one after the other.
     let said = bench.keep(map([ME, OTHER], [1, 2], 0));
     assert_eq!(told(&said), Some((SiteState::Returning, vec![], 0)));
-    let hello = SiteMessage::Hello {
-        site: HERE,
-        start: 3,
-        state: SiteState::Returning,
-        dictionary: 0,
-        course: SWEEPS,
-        schema: 2,
-    };
+    let hello = hello_of(HERE, 3, SiteState::Returning, 0, SWEEPS);
     let said = bench.input(GateInput::LinkUp { site: THERE });
     assert_eq!(said, [GateOutput::ToSite { site: THERE, message: hello }], "one start a life");
     bench.hello(THERE, 1, SiteState::Serving);
@@ -195,9 +192,7 @@ fn a_partition_that_begins_anew_stops_nobody_but_no_call_is_denied_meanwhile() {
 
 #[test]
 fn a_primary_that_is_new_hears_what_the_one_before_was_told() {
-    let mut bench = shared();
-    bench.keep(map([ME, OTHER], [0, 0], 0));
-    bench.up(THERE);
+    let mut bench = open_and_linked();
     let is_status = |output: &GateOutput| match output {
         GateOutput::ToReplicas(SiteInput::Status { alive, .. }) => alive.len() == 1,
         _ => false,
@@ -211,9 +206,7 @@ fn a_primary_that_is_new_hears_what_the_one_before_was_told() {
 
 #[test]
 fn the_keyset_is_asked_for_when_every_primary_can_be_told() {
-    let mut bench = shared();
-    bench.keep(map([ME, OTHER], [0, 0], 0));
-    bench.up(THERE);
+    let mut bench = open_and_linked();
     // The other partition began anew, in a process that is not linked yet.
     let new = ReplicaId(9);
     assert!(to_site(&bench.map(map([ME, new], [0, 1], 0)), THERE).is_empty());
@@ -233,9 +226,7 @@ fn the_keyset_is_asked_for_when_every_primary_can_be_told() {
 
 #[test]
 fn a_process_that_left_the_map_is_no_longer_linked() {
-    let mut bench = shared();
-    bench.keep(map([ME, OTHER], [0, 0], 0));
-    bench.up(THERE);
+    let mut bench = open_and_linked();
     bench.map(map([ME, ReplicaId(9)], [0, 0], 0));
     // Its id is never linked again without being dialled.
     let said = bench.map(map([ME, OTHER], [0, 1], 0));

@@ -6,19 +6,6 @@ use siphasher::sip::SipHasher13;
 
 use super::*;
 
-fn batch(id: u64) -> SiteMessage {
-    let bytes = Bytes::from_static(b"0123456789");
-    SiteMessage::Batch { id, partition: ONLY, view: ViewNumber(3), bytes }
-}
-
-fn appended(said: &[GateOutput]) -> Vec<u64> {
-    let rows = said.iter().filter_map(|output| match output {
-        GateOutput::QueueAppend { batch } => Some(batch.row),
-        _ => None,
-    });
-    rows.collect()
-}
-
 fn offered(said: &[GateOutput]) -> Vec<(EngineId, u64)> {
     let offers = said.iter().filter_map(|output| match output {
         GateOutput::ToEngine { engine, message: GateMessage::Batch { id, .. } } => {
@@ -29,25 +16,9 @@ fn offered(said: &[GateOutput]) -> Vec<(EngineId, u64)> {
     offers.collect()
 }
 
-impl Bench {
-    /// A batch comes and reaches the disk. Its row, and what was said.
-    fn take(&mut self, id: u64) -> (u64, Vec<GateOutput>) {
-        let said = self.message(THERE, batch(id));
-        let row = appended(&said)[0];
-        (row, self.input(GateInput::QueueAppended { row }))
-    }
-}
-
-fn bench() -> Bench {
-    let mut bench = Bench::new();
-    bench.input(up(A));
-    bench.up(THERE);
-    bench
-}
-
 #[test]
 fn a_batch_is_acknowledged_only_when_it_is_on_disk() {
-    let mut bench = bench();
+    let mut bench = Bench::linked();
     let said = bench.message(THERE, batch(1));
     assert!(to_site(&said, THERE).is_empty());
     assert!(offered(&said).is_empty());
@@ -67,11 +38,11 @@ fn a_batch_is_acknowledged_only_when_it_is_on_disk() {
 
 #[test]
 fn a_disk_that_fails_refuses_the_batch() {
-    let mut bench = bench();
+    let mut bench = Bench::linked();
     let said = bench.message(THERE, batch(1));
     let said = bench.input(GateInput::QueueRefused { row: appended(&said)[0] });
     assert_eq!(to_site(&said, THERE), [SiteMessage::BatchRefused { id: 1, partition: ONLY }]);
-    assert_eq!(bench.gate.stats(bench.now).inbox_bytes, 0);
+    assert_eq!(bench.stats().inbox_bytes, 0);
 }
 
 /// Of a batch that its site takes.
@@ -85,7 +56,7 @@ fn whole(id: u64) -> Bytes {
 
 #[test]
 fn d21_a_batch_that_was_damaged_on_its_way_is_refused_and_the_next_one_taken() {
-    let mut bench = bench();
+    let mut bench = Bench::linked();
     let (partition, view) = (ONLY, ViewNumber(3));
     let good = whole(7);
     // Behind what says that it is a batch, and of which version.
@@ -98,7 +69,7 @@ fn d21_a_batch_that_was_damaged_on_its_way_is_refused_and_the_next_one_taken() {
         assert!(appended(&said).is_empty());
         assert_eq!(to_site(&said, THERE), [SiteMessage::BatchRefused { id, partition }]);
     }
-    let stats = bench.gate.stats(bench.now);
+    let stats = bench.stats();
     let count = good.len() as u64 - 4;
     assert_eq!((stats.batches_damaged, stats.batches_refused), (count, count));
     let said = bench.message(THERE, SiteMessage::Batch { id: 4, partition, view, bytes: good });
@@ -123,7 +94,7 @@ fn the_queue_is_bounded_and_says_so() {
 
 #[test]
 fn a_repeated_batch_is_acknowledged_and_not_written_twice() {
-    let mut bench = bench();
+    let mut bench = Bench::linked();
     bench.take(1);
     let said = bench.message(THERE, batch(1));
     assert!(appended(&said).is_empty());
@@ -132,7 +103,7 @@ fn a_repeated_batch_is_acknowledged_and_not_written_twice() {
 
 #[test]
 fn a_deposed_sender_is_refused() {
-    let mut bench = bench();
+    let mut bench = Bench::linked();
     bench.take(1);
     let old = SiteMessage::Batch {
         id: 2,
@@ -166,7 +137,7 @@ fn each_engine_has_one_batch_at_a_time_and_all_of_them_a_bound() {
 
 #[test]
 fn a_batch_goes_to_another_engine_when_its_engine_dies_defers_or_is_slow() {
-    let mut bench = bench();
+    let mut bench = Bench::linked();
     let (row, _) = bench.take(1);
     bench.input(up(B));
     let said = bench.input(GateInput::EngineDown { engine: A });
@@ -181,12 +152,12 @@ fn a_batch_goes_to_another_engine_when_its_engine_dies_defers_or_is_slow() {
     // The slow one was not idle: its message counts.
     let done = EngineMessage::BatchDone { id: row, superseded: Vec::new() };
     assert!(bench.engine(B, done).contains(&GateOutput::QueueRemove { row }));
-    assert_eq!(bench.gate.stats(bench.now).inbox_offered, 0);
+    assert_eq!(bench.stats().inbox_offered, 0);
 }
 
 #[test]
 fn a_batch_that_nobody_can_read_is_set_aside() {
-    let mut bench = bench();
+    let mut bench = Bench::linked();
     let (row, _) = bench.take(1);
     let said = bench.engine(A, EngineMessage::BatchPoison { id: row, superseded: Vec::new() });
     assert!(said.contains(&GateOutput::QueueSetAside { row }));
@@ -231,7 +202,7 @@ fn what_the_disk_held_is_offered_after_a_start_with_the_time_it_waited() {
 
 #[test]
 fn rows_of_a_later_start_come_after_those_of_an_earlier_one() {
-    let mut one = bench();
+    let mut one = Bench::linked();
     let mut two = Bench::with(2, |config| config.with_keyset = false);
     two.up(THERE);
     assert!(one.take(1).0 < two.take(1).0);
@@ -292,21 +263,15 @@ fn batch_with(id: u64, dictionary: u8) -> SiteMessage {
     SiteMessage::Batch { id, partition, view, bytes }
 }
 
-fn take_with(bench: &mut Bench, id: u64, dictionary: u8) -> (u64, Vec<GateOutput>) {
-    let said = bench.message(THERE, batch_with(id, dictionary));
-    let row = appended(&said)[0];
-    (row, bench.input(GateInput::QueueAppended { row }))
-}
-
 #[test]
 fn a_batch_goes_to_an_engine_that_reads_its_dictionary() {
     let mut bench = Bench::new();
     bench.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
     bench.input(GateInput::EngineUp { engine: B, dictionary: 1, schema: 2 });
     bench.up(THERE);
-    let (first, said) = take_with(&mut bench, 1, 1);
+    let (first, said) = bench.queue(batch_with(1, 1));
     assert_eq!(offered(&said), [(B, first)]);
-    let (second, said) = take_with(&mut bench, 2, 1);
+    let (second, said) = bench.queue(batch_with(2, 1));
     assert!(offered(&said).is_empty(), "it waits for the one that reads it");
     let said = bench.engine(B, EngineMessage::BatchDone { id: first, superseded: Vec::new() });
     assert_eq!(offered(&said), [(B, second)]);

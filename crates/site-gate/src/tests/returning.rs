@@ -13,7 +13,7 @@ fn page(numbers: &[u8], next: Option<u8>) -> SiteMessage {
 }
 
 fn is_serving(bench: &Bench) -> bool {
-    bench.gate.stats(bench.now).is_serving
+    bench.stats().is_serving
 }
 
 #[test]
@@ -39,14 +39,7 @@ fn a_returning_site_fetches_all_pages_before_it_serves() {
     let said = bench.message(THERE, page(&[3], None));
     assert!(is_serving(&bench));
     assert_eq!(told(&said).map(|told| told.0), Some(SiteState::Serving));
-    let hello = SiteMessage::Hello {
-        site: HERE,
-        start: 2,
-        state: SiteState::Serving,
-        dictionary: 1,
-        course: SWEEPS,
-        schema: 2,
-    };
+    let hello = hello_of(HERE, 2, SiteState::Serving, 1, SWEEPS);
     assert!(said.contains(&GateOutput::ToSite { site: THERE, message: hello }));
 }
 

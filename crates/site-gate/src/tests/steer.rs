@@ -39,7 +39,7 @@ fn a_site_that_evacuates_tells_the_others_first_and_its_replicas() {
     assert_eq!(steering.evacuate_to, Some(THERE));
     let hello = said.iter().position(|it| matches!(it, GateOutput::ToSite { .. }));
     let status = said.iter().position(|it| matches!(it, GateOutput::ToReplicas(_)));
-    assert!(hello < status, "a call that comes before the word would be given back");
+    assert!(hello < status, "a call that comes before the greeting would be given back");
     assert_eq!(steered(&bench.input(GateInput::Steer(Steer::Evacuate(Some(THERE))))), None);
     let said = bench.input(GateInput::Steer(Steer::Evacuate(None)));
     assert_eq!(course(&said), Some(SWEEPS));
@@ -50,16 +50,14 @@ fn a_site_that_evacuates_tells_the_others_first_and_its_replicas() {
 fn the_partitions_hear_of_a_site_that_evacuates() {
     let mut bench = Bench::new();
     bench.up(THERE);
-    let (site, start, state, dictionary) = (THERE, 1, SiteState::Serving, 1);
     let course = Course { evacuates: true, backup_to: Some(THIRD), sweeps: true };
-    let said = bench
-        .message(THERE, SiteMessage::Hello { site, start, state, dictionary, course, schema: 2 });
+    let said = bench.message(THERE, hello_of(THERE, 1, SiteState::Serving, 1, course));
     let told = said.iter().find_map(|output| match output {
         GateOutput::ToReplicas(SiteInput::Status { alive, .. }) => alive.first().copied(),
         _ => None,
     });
     assert_eq!(told.map(|status| status.course), Some(course));
-    assert_eq!(bench.gate.stats(bench.now).evacuating, [THERE]);
+    assert_eq!(bench.stats().evacuating, [THERE]);
 }
 
 #[test]
@@ -71,13 +69,13 @@ fn a_paused_return_asks_for_nothing_and_serves_nobody_until_it_goes_on() {
     assert_eq!(to_site(&said, THERE), []);
     let said = bench.pass_greeted(ms(600_000), THERE, SiteState::Serving);
     assert_eq!(to_site(&said, THERE), []);
-    assert!(!bench.gate.stats(bench.now).is_serving);
-    assert_eq!(bench.gate.stats(bench.now).keyset_awaited, [THERE]);
+    assert!(!bench.stats().is_serving);
+    assert_eq!(bench.stats().keyset_awaited, [THERE]);
     let said = bench.input(GateInput::Steer(Steer::Return(Return::Runs)));
     assert_eq!(to_site(&said, THERE), [SiteMessage::KeysetAsk { cursor: Some(key(1)) }]);
-    assert!(!bench.gate.stats(bench.now).is_serving, "the site is waited for anew");
+    assert!(!bench.stats().is_serving, "the site is waited for anew");
     bench.message(THERE, page(2, None));
-    assert!(bench.gate.stats(bench.now).is_serving);
+    assert!(bench.stats().is_serving);
 }
 
 #[test]
@@ -97,10 +95,10 @@ fn a_site_serves_without_the_keyset_on_order_and_fetches_it_beside_that() {
     bench.up(THERE);
     let said = bench.input(GateInput::Steer(Steer::ServeWithoutKeyset));
     assert_eq!(told(&said).map(|told| told.0), Some(SiteState::Serving));
-    assert!(bench.gate.stats(bench.now).is_serving);
-    assert_eq!(bench.gate.stats(bench.now).keyset_awaited, [THERE]);
+    assert!(bench.stats().is_serving);
+    assert_eq!(bench.stats().keyset_awaited, [THERE]);
     assert_eq!(to_replica(&bench.message(THERE, page(1, None))).len(), 1);
-    assert!(bench.gate.stats(bench.now).keyset_awaited.is_empty());
+    assert!(bench.stats().keyset_awaited.is_empty());
 }
 
 #[test]
@@ -163,7 +161,7 @@ fn a_new_keeper_of_the_gate_goes_on_with_what_its_replica_was_told() {
         steering: Steering::default(),
         schemas: Vec::new(),
     });
-    assert_eq!(bench.gate.stats(bench.now).steering, steering);
+    assert_eq!(bench.stats().steering, steering);
 }
 
 fn going(heard: Option<u64>, activating: &[SiteId]) -> GateBound {
@@ -177,7 +175,7 @@ fn an_order_stands_until_every_partition_has_carried_that_very_order_out() {
     let other = |output| GateInput::FromReplica { partition: PartitionId(1), output };
     let order = GateInput::Order(SiteOrder::ActivateAll { site: THERE, force: false });
     let stands = |bench: &Bench| {
-        let stats = bench.gate.stats(bench.now);
+        let stats = bench.stats();
         (stats.steering.standing.activating.contains(&THERE), stats.activated.contains(&THERE))
     };
     let said = bench.input(order.clone());
@@ -202,11 +200,11 @@ fn an_order_stands_until_every_partition_has_carried_that_very_order_out() {
 fn an_activation_ends_when_the_home_answers_and_a_forced_one_when_it_starts_anew() {
     let mut bench = Bench::new();
     let order = |force| GateInput::Order(SiteOrder::ActivateAll { site: THERE, force });
-    let standing = |bench: &Bench| bench.gate.stats(bench.now).steering.standing;
+    let standing = |bench: &Bench| bench.stats().steering.standing;
     bench.input(order(false));
     bench.up(THERE);
     assert!(standing(&bench).activating.is_empty());
-    assert!(bench.gate.stats(bench.now).activated.is_empty(), "it was not carried out");
+    assert!(bench.stats().activated.is_empty(), "it was not carried out");
     bench.input(order(true));
     bench.pass_greeted(ms(2_000), THERE, SiteState::Serving);
     assert_eq!(standing(&bench).forced, [(THERE, 1)].into());

@@ -15,10 +15,7 @@ fn calls() -> SweepMessage {
 impl Bench {
     fn up_sweeping(&mut self) -> Vec<GateOutput> {
         let mut said = self.input(GateInput::LinkUp { site: THERE });
-        let (start, state, dictionary) = (1, SiteState::Serving, 1);
-        let hello =
-            SiteMessage::Hello { site: THERE, start, state, dictionary, course: SWEEPS, schema: 2 };
-        said.extend(self.message(THERE, hello));
+        said.extend(self.message(THERE, hello_of(THERE, 1, SiteState::Serving, 1, SWEEPS)));
         said
     }
 }
@@ -45,7 +42,7 @@ fn a_site_of_before_is_told_none() {
     bench.up(THERE);
     let said = bench.replica(GateBound::Sweep { site: THERE, ask: 1, message: DIGEST });
     assert_eq!(to_site(&said, THERE), []);
-    assert_eq!(bench.gate.stats(bench.now).sweep_words_dropped, 1);
+    assert_eq!(bench.stats().sweep_words_dropped, 1);
 }
 
 #[test]
@@ -73,5 +70,5 @@ fn a_queue_that_may_have_lost_batches_has_the_others_sweep_when_they_answer() {
     bench.up_sweeping();
     let said = bench.input(GateInput::QueueMayHaveLost);
     assert_eq!(to_site(&said, THERE), [wanted]);
-    assert_eq!(bench.gate.stats(bench.now).sweeps_wanted, 2);
+    assert_eq!(bench.stats().sweeps_wanted, 2);
 }

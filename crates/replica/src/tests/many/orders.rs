@@ -27,37 +27,21 @@ fn keeping() -> Site {
 impl Site {
     /// What the gate says to all: whether the other site answers, and what stands.
     fn hear_orders(&mut self, is_alive: bool, standing: &Standing) {
-        let status = SiteStatus {
-            site: THERE,
-            state: SiteState::Serving,
-            start: 1,
-            dictionary: 1,
-            course: Course::default(),
+        self.replies.clear();
+        // Nothing that was woken goes straight home.
+        let steering = Steering {
+            returning: tier_protocol::Return::Paused,
+            standing: standing.clone(),
+            ..Steering::default()
         };
-        self.told.clear();
-        for number in self.everybody() {
-            let input = SiteInput::Status {
-                view: ViewNumber::default(),
-                here: SiteState::Serving,
-                alive: is_alive.then_some(status).into_iter().collect(),
-                waiting: Vec::new(),
-                // Nothing that was woken goes straight home.
-                steering: Steering {
-                    returning: tier_protocol::Return::Paused,
-                    standing: standing.clone(),
-                    ..Steering::default()
-                },
-                schemas: Vec::new(),
-            };
-            self.input(number, Input::Site(input));
-        }
+        self.hear_status(is_alive.then(|| serving(THERE)).into_iter().collect(), steering);
     }
 
     /// Wakes the first `count` of the calls that engines were handed since, as engines do; how
     /// many they were handed.
     fn wake(&mut self, count: usize) -> usize {
-        let told = std::mem::take(&mut self.told);
-        let granted: Vec<_> = told
+        let replies = std::mem::take(&mut self.replies);
+        let granted: Vec<_> = replies
             .into_iter()
             .filter_map(|(_, engine, view, reply)| match reply {
                 Reply::Granted { key, token, cause: Cause::Activate, record, .. } => {
@@ -102,7 +86,7 @@ fn the_next_primary_wakes_what_the_one_before_had_yet_to_wake() {
         assert_eq!(site.wake(2), usize::from(CALLS));
         assert_eq!(site.goes_on(1).0, [THERE], "engines have the rest");
         site.gone(1);
-        site.told.clear();
+        site.replies.clear();
         site.settle();
         assert_eq!((site.members(2), site.asleep(2)), (vec![2, 3], u64::from(CALLS) - 2));
         assert_eq!(site.goes_on(2).0, [THERE]);
@@ -124,7 +108,7 @@ fn an_activation_that_was_ended_is_not_gone_on_with() {
     let ended = Standing { number: 1, ..Standing::default() };
     site.hear_orders(false, &ended);
     site.gone(1);
-    site.told.clear();
+    site.replies.clear();
     site.settle();
     assert_eq!((site.wake(0), site.asleep(2)), (0, u64::from(CALLS) - 2));
 }
@@ -136,7 +120,7 @@ fn a_keeper_that_knows_of_no_orders_ends_none() {
     assert_eq!(site.wake(2), usize::from(CALLS));
     site.hear_orders(false, &Standing::default());
     site.gone(1);
-    site.told.clear();
+    site.replies.clear();
     site.settle();
     assert_eq!(site.wake(usize::MAX), usize::from(CALLS) - 2);
 }

@@ -28,20 +28,7 @@ impl Group {
     fn new() -> Self {
         let now = Instant(1_000_000_000);
         let view = view(7, &IDS);
-        let replica = |id: ReplicaId| {
-            let config = Config {
-                here: HERE,
-                partition: PartitionId(0),
-                replica: id,
-                view: view.clone(),
-                shared: None,
-                backup_to: Some(THERE),
-                spill: None,
-                limits: Limits::default(),
-                pace: Pace { lock_lease: ms(10_000), ..Pace::default() },
-            };
-            (id, Replica::new(now, config))
-        };
+        let replica = |id| (id, Replica::new(now, config_of(id, view.clone())));
         let replicas = IDS.into_iter().map(replica).collect();
         let mut group = Self { now, replicas, replies: Vec::new(), view, turn: 0, is_cut: false };
         for engine in [A, B] {
@@ -88,9 +75,7 @@ impl Group {
     /// Asks the primary for a lock; the grant's cause, token and record.
     fn lock(&mut self, engine: EngineId, key: CallKey) -> (Cause, LockToken, Option<Record>) {
         self.turn += 1;
-        let (view, turn) = (self.view.number, self.turn);
-        let command =
-            Command::LockAndGet { view, key, turn, begins: true, cached: None, yields: false };
+        let command = lock_and_get(self.view.number, key, self.turn);
         self.replies.clear();
         let primary = self.view.primary().expect("a primary");
         self.input(primary, Input::Command { engine, command });
@@ -262,7 +247,7 @@ fn a_put_that_overtakes_the_quarantine_is_what_lingers() {
     group.panic(A, key(1));
     let (_, token, record) = group.granted();
     group.put(key(1), token, record, ENDED);
-    assert_eq!(group.asides(), [1, 0, 0], "the words between replicas are slower");
+    assert_eq!(group.asides(), [1, 0, 0], "the messages between replicas are slower");
     group.is_cut = false;
     let aside = group.replicas[&IDS[0]].quarantined(group.now).remove(0);
     let message = PeerMessage::Quarantined { view: group.view.number, aside };
@@ -282,17 +267,8 @@ fn a_joiner_hears_of_what_is_set_aside_and_of_suspects() {
     group.panic(A, key(1));
     group.panic(A, key(2));
     let joiner = ReplicaId(9);
-    let config = Config {
-        here: HERE,
-        partition: PartitionId(0),
-        replica: joiner,
-        view: crate::outside(PartitionId(0)),
-        shared: None,
-        backup_to: Some(THERE),
-        spill: None,
-        limits: Limits::default(),
-        pace: Pace::default(),
-    };
+    let config =
+        Config { pace: Pace::default(), ..config_of(joiner, crate::outside(PartitionId(0))) };
     group.replicas.insert(joiner, Replica::new(group.now, config));
     group.view = view(8, &IDS);
     group.view.joining = vec![joiner];

@@ -23,7 +23,7 @@ fn calls_in_memory_go_on_and_spilled_ones_are_busy_until_it_is_back() {
         assert_eq!(busy(&bench.pass(ms(1))), 1);
     }
     bench.pass(ms(60_000));
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((bench.asks.len(), stats.counts.fetch_busy, stats.waiters), (0, 60, 0));
     assert_eq!((stats.spill.is_away, stats.spill.ripe, stats.spill.fetches_waiting), (true, 1, 0));
     bench.ask(A, key(1), false);
@@ -43,7 +43,7 @@ fn a_deadline_that_passes_while_it_is_away_is_handed_when_it_is_back() {
     assert_eq!(bench.asks.len(), 0);
     bench.message(DatabaseMessage::Back);
     let said = bench.serve(&mut disk);
-    assert_eq!(grants(&said)[0].3, Cause::Due);
+    assert_eq!(grants(&said)[0].cause, Cause::Due);
     assert_eq!(grants(&bench.pass_with(&mut disk, ms(5_000))).len(), 0);
 }
 
@@ -62,7 +62,7 @@ fn what_is_refused_is_asked_again() {
         bench.pass(ms(1));
     }
     bench.serve(&mut disk);
-    assert_eq!((bench.spilled(), bench.replica.stats(bench.now).counts.rows_refused), (1, 5));
+    assert_eq!((bench.spilled(), bench.stats().counts.rows_refused), (1, 5));
     bench.ask(A, key(1), false);
     let ask = bench.asks.pop_front().expect("a fetch");
     bench.message(refused(&ask));
@@ -96,14 +96,12 @@ fn an_ask_without_an_answer_is_made_again_and_a_late_answer_does_no_harm() {
 
 #[test]
 fn turns_that_wait_for_rows_are_bounded() {
-    let (mut bench, mut disk) = (
-        Bench::spilling(|config| {
-            let spill = config.spill.as_mut().expect("set");
-            (spill.fetches_in_flight_max, spill.fetches_waiting_max) = (2, 3);
-            config.limits.waiters_per_call_max = 2;
-        }),
-        Disk::default(),
-    );
+    let mut bench = Bench::spilling(|config| {
+        let spill = config.spill.as_mut().expect("set");
+        (spill.fetches_in_flight_max, spill.fetches_waiting_max) = (2, 3);
+        config.limits.waiters_per_call_max = 2;
+    });
+    let mut disk = Disk::default();
     for number in 1..=4 {
         bench.turn(key(number), BOUNDARY, |_| {});
     }
@@ -124,15 +122,13 @@ fn turns_that_wait_for_rows_are_bounded() {
 
 #[test]
 fn a_table_that_is_full_leaves_calls_in_memory() {
-    let (mut bench, mut disk) = (
-        Bench::spilling(|config| config.spill.as_mut().expect("set").calls_max = 2),
-        Disk::default(),
-    );
+    let mut bench = Bench::spilling(|config| config.spill.as_mut().expect("set").calls_max = 2);
+    let mut disk = Disk::default();
     for number in 1..=4 {
         bench.turn(key(number), BOUNDARY, |_| {});
     }
     bench.pass_with(&mut disk, ms(600_000));
-    assert_eq!((bench.spilled(), bench.replica.stats(bench.now).active), (2, 4));
+    assert_eq!((bench.spilled(), bench.stats().active), (2, 4));
 }
 
 #[test]
@@ -151,9 +147,9 @@ fn a_row_that_was_asked_for_before_the_call_changed_is_not_taken_for_lost() {
     (newer.stamp, newer.record) = (stamp, encoded(&from_there(1, 4)));
     disk.rows.insert(key(1), newer);
     bench.message(old);
-    assert_eq!(bench.replica.stats(bench.now).counts.rows_lost, 0);
+    assert_eq!(bench.stats().counts.rows_lost, 0);
     let said = bench.serve(&mut disk);
-    let record = grants(&said)[0].4.clone().expect("read");
+    let record = grants(&said)[0].record.clone().expect("read");
     assert_eq!(record.header.stamp, stamp);
 }
 

@@ -12,17 +12,8 @@ fn bench() -> (Bench, Disk) {
     (bench, Disk::default())
 }
 
-/// Every batch among `said` is acknowledged; the entries.
-fn acknowledge(bench: &mut Bench, said: &[Output]) -> Vec<Entry> {
-    let out = batches(said);
-    for (site, id, _) in &out {
-        bench.site(SiteInput::BatchStored { site: *site, id: *id });
-    }
-    out.into_iter().flat_map(|(_, _, entries)| entries).collect()
-}
-
 fn at_risk(bench: &Bench) -> u64 {
-    bench.replica.stats(bench.now).outbound[&THERE].at_risk
+    bench.stats().outbound[&THERE].at_risk
 }
 
 #[test]
@@ -32,7 +23,7 @@ fn a_call_leaves_after_it_has_crossed() {
     let said = bench.pass_with(&mut disk, ms(62_000));
     assert_eq!(bench.spilled(), 0, "its batch is not acknowledged");
     assert!(batches(&said).len() > 1, "it is sent again");
-    acknowledge(&mut bench, &said);
+    bench.acknowledge(&said);
     bench.pass_with(&mut disk, ms(2_000));
     assert_eq!((bench.spilled(), at_risk(&bench)), (1, 0));
 }
@@ -40,7 +31,7 @@ fn a_call_leaves_after_it_has_crossed() {
 #[test]
 fn a_call_that_waits_for_a_site_that_is_away_leaves_and_crosses_when_it_is_back() {
     let (mut bench, mut disk) = bench();
-    bench.site(SiteInput::LinkDown { view: ViewNumber::default(), site: THERE });
+    bench.link_down(THERE);
     bench.alive(&[]);
     for number in 0..8_000 {
         bench.turn(wide_key(number), BOUNDARY, |_| {});
@@ -51,13 +42,13 @@ fn a_call_that_waits_for_a_site_that_is_away_leaves_and_crosses_when_it_is_back(
     let mut crossed = 0;
     for _ in 0..200 {
         said.extend(bench.pass_with(&mut disk, ms(100)));
-        let ahead = bench.replica.stats(bench.now).active - bench.spilled();
+        let ahead = bench.stats().active - bench.spilled();
         assert!(ahead <= 2_500, "{ahead} are back at once");
-        crossed += acknowledge(&mut bench, &std::mem::take(&mut said)).len();
+        crossed += bench.acknowledge(&std::mem::take(&mut said)).len();
     }
     assert_eq!((crossed, at_risk(&bench)), (8_000, 0));
     bench.pass_with(&mut disk, ms(2_000));
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.spill.calls, stats.counts.rows_stored), (8_000, 8_000), "no second row");
 }
 
@@ -68,14 +59,14 @@ fn a_site_that_came_back_empty_marks_spilled_calls_at_once_and_they_are_fetched_
         bench.turn(wide_key(number), BOUNDARY, |_| {});
     }
     let said = bench.pass_with(&mut disk, ms(200));
-    assert_eq!(acknowledge(&mut bench, &said).len(), 20);
+    assert_eq!(bench.acknowledge(&said).len(), 20);
     bench.pass_with(&mut disk, ms(60_000));
     assert_eq!((bench.spilled(), at_risk(&bench)), (20, 0));
     bench.status(&[THERE], SiteState::Serving, 2);
     bench.pass(ms(20));
     assert_eq!(at_risk(&bench), 20);
     let said = bench.pass_with(&mut disk, ms(200));
-    assert_eq!(acknowledge(&mut bench, &said).len(), 20);
+    assert_eq!(bench.acknowledge(&said).len(), 20);
     assert_eq!(at_risk(&bench), 0);
     bench.pass_with(&mut disk, ms(2_000));
     assert_eq!(bench.spilled(), 20);
@@ -86,7 +77,7 @@ fn dormant_records_leave_too_and_newer_ones_replace_them_unread() {
     let (mut bench, mut disk) = bench();
     assert_eq!(bench.store_dormant(from_there(1, 3)), DormantOutcome::Stored);
     bench.pass_with(&mut disk, ms(60_000));
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.spill.calls, stats.dormant[&THERE], stats.active), (1, 1, 0));
     assert_eq!(bench.store_dormant(from_there(1, 3)), DormantOutcome::Stored);
     assert_eq!(bench.store_dormant(from_there(1, 2)), DormantOutcome::Stale);
@@ -100,7 +91,7 @@ fn dormant_records_leave_too_and_newer_ones_replace_them_unread() {
     assert_eq!(bench.held(key(1)), None);
     bench.serve(&mut disk);
     assert!(disk.rows.is_empty());
-    assert_eq!(bench.replica.stats(bench.now).dormant.len(), 0);
+    assert_eq!(bench.stats().dormant.len(), 0);
 }
 
 #[test]
@@ -118,7 +109,7 @@ fn spilled_calls_of_a_dead_site_are_woken_once() {
         said.extend(bench.pass_with(&mut disk, ms(20)));
         woken += wake(&mut bench, std::mem::take(&mut said));
     }
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((woken, stats.active, stats.dormant.len()), (500, 500, 0));
     let done = stats.bulk.iter().find(|bulk| bulk.kind == BulkKind::Activate).expect("ordered");
     assert_eq!((done.is_running, done.done, done.total), (false, 500, 500));
@@ -135,7 +126,7 @@ fn an_activation_waits_for_a_database_that_is_away() {
     bench.pass(ms(60_000));
     assert_eq!(bench.asks.len(), 0);
     bench.message(DatabaseMessage::Back);
-    assert_eq!(grants(&bench.serve(&mut disk))[0].3, Cause::Activate);
+    assert_eq!(grants(&bench.serve(&mut disk))[0].cause, Cause::Activate);
 }
 
 #[test]
@@ -166,7 +157,7 @@ fn a_backup_is_dropped_without_being_read() {
     let asks = &bench.asks;
     assert!(asks.iter().all(|ask| matches!(ask, DatabaseAsk::Remove { .. })), "{asks:?}");
     bench.serve(&mut disk);
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.spill.calls, stats.dormant.len(), disk.rows.len()), (0, 0, 0));
 }
 
@@ -177,9 +168,7 @@ fn a_returning_site_hears_of_spilled_calls_and_gets_them() {
     bench.store_dormant(from_there(3, 1));
     bench.store_dormant(from_there(2, 1));
     bench.alive(&[]);
-    let (token, old) = bench.lock(A, key(2));
-    let moved = bench.activate(key(2), token, old.expect("dormant"), BOUNDARY);
-    bench.unlock(A, key(2), token);
+    let moved = bench.take_over(key(2), BOUNDARY);
     bench.pass_with(&mut disk, ms(75_000));
     assert_eq!(bench.spilled(), 3);
     let said = bench.site(SiteInput::KeysetAsk { site: THERE, cursor: None, ask: 7 });
@@ -226,14 +215,12 @@ fn spilled_calls_of_a_site_that_serves_again_go_home() {
     let (mut bench, mut disk) = bench();
     bench.store_dormant(from_there(2, 1));
     bench.alive(&[]);
-    let (token, old) = bench.lock(A, key(2));
-    bench.activate(key(2), token, old.expect("dormant"), BOUNDARY);
-    bench.unlock(A, key(2), token);
+    bench.take_over(key(2), BOUNDARY);
     bench.pass_with(&mut disk, ms(75_000));
     assert_eq!(bench.spilled(), 1);
     let mut said = bench.alive(&[THERE]);
     said.extend(bench.pass_with(&mut disk, ms(500)));
-    assert_eq!(grants(&said)[0].3, Cause::HandBack { to: THERE });
+    assert_eq!(grants(&said)[0].cause, Cause::HandBack { to: THERE });
 }
 
 #[test]
@@ -245,7 +232,7 @@ fn a_spilled_call_yields_to_a_higher_epoch() {
     assert_eq!(bench.spilled(), 1);
     let epoch = stamp.epoch.woken_at(THERE);
     bench.site(SiteInput::Superseded(vec![tier_protocol::Superseded { key: key(1), epoch }]));
-    let stats = bench.replica.stats(bench.now);
+    let stats = bench.stats();
     assert_eq!((stats.spill.calls, stats.stubs, stats.counts.yielded), (0, 1, 1));
 }
 
@@ -260,12 +247,10 @@ fn a_dormant_call_whose_home_answers_is_not_fetched_for_its_deadline() {
     bench.alive(&[]);
     let said = bench.pass_with(&mut disk, ms(600_000));
     assert_eq!((grants(&said).len(), bench.spilled()), (0, 1), "it may live there");
-    assert_eq!(bench.replica.stats(bench.now).counts.fetched, 0);
+    assert_eq!(bench.stats().counts.fetched, 0);
     // A message wakes another one: the home is given up.
     bench.store_dormant(from_there(2, 1));
-    let (token, held) = bench.lock(A, key(2));
-    bench.activate(key(2), token, held.expect("dormant"), BUSY);
-    bench.unlock(A, key(2), token);
+    bench.take_over(key(2), BUSY);
     let said = bench.pass_with(&mut disk, ms(60_000));
-    assert_eq!(grants(&said)[0].3, Cause::Activate);
+    assert_eq!(grants(&said)[0].cause, Cause::Activate);
 }
