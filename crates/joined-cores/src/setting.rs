@@ -1,5 +1,5 @@
-//! What most of these sites are made of: one replica, and a back-to-back user agent that sends
-//! every call to Bob.
+//! The configuration that most test sites share: one replica, and a back-to-back user agent that
+//! sends every call to Bob.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

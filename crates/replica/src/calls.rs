@@ -48,10 +48,10 @@ pub(crate) struct Calls {
     stubs: BTreeMap<SiteId, BTreeSet<CallKey>>,
     /// Active here; belongs to, or was taken over from, another site.
     moved: BTreeMap<SiteId, BTreeSet<CallKey>>,
-    /// Calls whose records are in the database. They are not among those above.
+    /// The calls whose records are in the database. The maps above do not list them.
     spilled: Table,
     active: usize,
-    /// Of the calls in memory.
+    /// The census of the calls in memory.
     census: Census,
     stubs_len: usize,
     bytes: usize,
@@ -59,7 +59,7 @@ pub(crate) struct Calls {
     alarms: Alarms,
     labels: Labels,
     watchers: Watchers,
-    /// Every lock, once, by when its lease is to be looked at.
+    /// Each lock, by the time at which its lease is checked next.
     leases: BTreeSet<(Instant, CallKey)>,
     engines: BTreeSet<EngineId>,
     /// The engine that was handed a call last.
@@ -182,7 +182,7 @@ impl Calls {
         })
     }
 
-    /// Removes a call and whatever it was to be handed for.
+    /// Removes a call, together with its entries in the agenda.
     fn remove(&mut self, key: CallKey) {
         let Some(call) = self.held.get_mut(&key) else { return };
         self.agenda.clear_all(&mut call.armed, key);
@@ -333,7 +333,7 @@ fn after(keys: &BTreeSet<CallKey>, cursor: Option<CallKey>) -> impl Iterator<Ite
     keys.range((from, Bound::Unbounded)).copied()
 }
 
-/// Two runs of keys, each rising, as one. A key that is in both comes once.
+/// Merges two sorted sequences of keys. A key that is in both appears once.
 pub(crate) fn merged(
     one: impl Iterator<Item = CallKey>,
     other: impl Iterator<Item = CallKey>,

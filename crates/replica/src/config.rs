@@ -26,13 +26,13 @@ pub struct Config {
     pub backup_to: Option<SiteId>,
     /// Bounds.
     pub limits: Limits,
-    /// Paces.
+    /// Durations and rates.
     pub pace: Pace,
     /// How long-lived records leave memory; `None` without a database.
     pub spill: Option<Spill>,
 }
 
-/// What a replica is told that shares its partition, or its site, with others.
+/// The configuration of a replica in a site of several state processes.
 #[derive(Clone, Debug)]
 pub struct Shared {
     /// The process's name, which it keeps when it starts again.
@@ -52,10 +52,10 @@ pub struct Shared {
 /// Which member of a view builds and sends the batches for other sites.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Sender {
-    /// The one that decides what goes.
+    /// The primary, which also decides what is sent.
     #[default]
     Primary,
-    /// The member that joined last, on the primary's message.
+    /// The member that joined last, at the primary's request.
     Youngest,
 }
 
@@ -80,9 +80,9 @@ pub struct Spill {
     pub dormant_after: SpillAfter,
     /// Rows written each second.
     pub per_s: u32,
-    /// Rows of one ask.
+    /// Rows in one request to the database.
     pub batch_max: usize,
-    /// Bytes of the records of one ask. A single larger one goes alone.
+    /// Bytes of records in one request. A single larger record is sent alone.
     pub batch_bytes_max: usize,
     /// Rows that the database has not answered yet.
     pub stores_in_flight_max: usize,
@@ -92,7 +92,7 @@ pub struct Spill {
     pub fetches_waiting_max: usize,
     /// A turn waits at most this long for a row, then it is answered `Busy`.
     pub wait_max: Duration,
-    /// An ask without an answer is given up after this, and made again where that is of use.
+    /// A request without an answer is given up after this time, and repeated if it is still needed.
     pub answer_wait: Duration,
     /// Rows of ended calls that wait to be removed; more are left to `Clear`.
     pub removes_max: usize,
@@ -133,7 +133,7 @@ pub struct Limits {
     pub handed_max: usize,
     /// Of those, calls that are to wake.
     pub waking_max: usize,
-    /// Of those, watchers that are to be told the state of their resource.
+    /// Of those, watchers that are to be notified of their resource's state.
     pub telling_max: usize,
     /// Bytes of a batch before compression. A single larger record goes alone.
     pub batch_bytes_max: usize,
@@ -141,8 +141,8 @@ pub struct Limits {
     pub batches_in_flight_max: usize,
     /// Entries of a keyset page.
     pub keyset_page_max: usize,
-    /// Tombstones kept. The oldest goes first, which an acknowledged one can afford: by then the
-    /// batches that were older than it have been applied.
+    /// Tombstones kept. The oldest is dropped first. That is safe for an acknowledged one, because
+    /// older batches have been applied by then.
     pub tombstones_max: usize,
     /// Refill questions that may be open at a time.
     pub pulls_open_max: usize,
@@ -192,7 +192,7 @@ pub struct Pace {
     pub lock_lease: Duration,
     /// A call crosses when nobody took its lock for this long after a boundary.
     pub settle_for: Duration,
-    /// A ready call waits at most this long for company in its batch.
+    /// A call that is ready to cross waits at most this long for others to fill its batch.
     pub batch_after: Duration,
     /// A call that was at a boundary and keeps being busy crosses at the latest after this.
     pub disregarded_max: Duration,
@@ -202,16 +202,17 @@ pub struct Pace {
     pub retry_after: Duration,
     /// A dormant call of a home that is given up wakes this long after its last deadline.
     pub dead_home_after: Duration,
-    /// What broke two engines before it had a record is given to none for this long.
+    /// A call that crashed two engines before it had a record may not begin again for this long.
     pub begin_refused_for: Duration,
-    /// Dormant calls woken each second by an order, a refill or a hand-back, at most: engines that
-    /// have other work are slower to give them back ([`Limits::waking_max`]).
+    /// Dormant calls woken each second by an order, a refill or a hand-back, at most. Busy engines
+    /// wake fewer, because of [`Limits::waking_max`].
     pub activate_per_s: u32,
-    /// Calls asked for (refill) or marked (sweep) each second.
+    /// Calls that a refill requests each second. The same rate limits the deleting of copies, and
+    /// the sending of calls that the backup site has lost.
     pub refill_per_s: u32,
     /// Calls given back each second.
     pub hand_back_per_s: u32,
-    /// Watchers told each second, at most: see [`Limits::telling_max`].
+    /// Watchers notified each second, at most: see [`Limits::telling_max`].
     pub notify_per_s: u32,
     /// Calls copied to a joiner each second.
     pub copy_per_s: u32,
@@ -227,8 +228,8 @@ pub struct Pace {
     pub ping_every: Duration,
     /// A replica that answered nothing for this long is taken to be dead.
     pub silent_after: Duration,
-    /// Each member that stands behind another in the view leaves it this much time to propose what
-    /// both see.
+    /// When several members see that the view must change, each waits this much longer than the
+    /// member before it, so that only one proposes the change.
     pub propose_after: Duration,
 }
 

@@ -8,7 +8,7 @@ use vocab::{CallKey, EngineId, Instant, LockToken, ReplicaId, SiteId, ViewNumber
 
 use crate::config::Config;
 use crate::database::DatabaseAsk;
-use crate::door::{GateBound, Output, SiteStatus};
+use crate::input_output::{GateBound, Output, SiteStatus};
 use crate::planted::Planted;
 use crate::stats::Counts;
 
@@ -80,8 +80,8 @@ impl Context {
         self.config.view.slots.contains(key.slot())
     }
 
-    /// Whether the lock was granted before the present primary led: a put under it may have missed
-    /// what this primary granted.
+    /// Whether the lock was granted by an earlier primary. A put under it may be unaware of locks
+    /// that the present primary has granted.
     pub(crate) fn is_void(&self, token: LockToken) -> bool {
         token.view < self.config.view.led_since && !self.has(Planted::OldTokenAccepted)
     }
@@ -113,7 +113,8 @@ impl Context {
         }
     }
 
-    /// The simulator's planted bug: whatever the view, the engine hears what it hopes for.
+    /// A bug that the simulator plants: a command of an old view is answered as if that view were
+    /// current.
     pub(crate) fn answer_in_old_view(&mut self, old: ViewNumber) {
         if self.has(Planted::OldViewAccepted) {
             for output in &mut self.out {

@@ -19,7 +19,7 @@ use tier_protocol::{CopiedRun, KeyRange, PeerMessage};
 use vocab::{CallKey, Instant, LockToken};
 
 use crate::context::Context;
-use crate::door::Reason;
+use crate::input_output::Reason;
 use crate::partition::Partition;
 use crate::stats::CopyStats;
 use crate::values::Wake;
@@ -71,8 +71,8 @@ impl Copies {
         self.copying.as_ref().map(|copying| copying.stats)
     }
 
-    pub(crate) fn next_wake(&self, cx: &Context, is_mute: bool) -> Wake {
-        let compare_at = self.compare_at(cx).filter(|_| !is_mute);
+    pub(crate) fn next_wake(&self, cx: &Context, is_suspended: bool) -> Wake {
+        let compare_at = self.compare_at(cx).filter(|_| !is_suspended);
         Wake::NEVER.or(self.page_at(), Reason::Copy).or(compare_at, Reason::Copy)
     }
 
@@ -136,9 +136,9 @@ impl Copies {
         }
         let after = self.compared_to;
         let (count, to) =
-            partition.told().measure(after, partition.cx().config.limits.copy_page_max);
+            partition.inspect().measure(after, partition.cx().config.limits.copy_page_max);
         let range = KeyRange { after, to };
-        let digest = partition.told().digest_of(range);
+        let digest = partition.inspect().digest_of(range);
         let cx = partition.cx_mut();
         let view = cx.view_number();
         for member in cx.view().others().to_vec() {

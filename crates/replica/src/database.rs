@@ -32,7 +32,7 @@ pub struct SpillRow {
     pub stamp: Stamp,
     /// The encoded record.
     pub record: Bytes,
-    /// Time since the put, as of the ask.
+    /// Time since the put, as of the request.
     pub age: Duration,
     /// From the put to the record's earliest deadline, for people and for statistics.
     pub deadline: Option<Duration>,
@@ -95,17 +95,17 @@ pub enum DatabaseMessage {
     Fetched {
         /// The call.
         key: CallKey,
-        /// The stamp that the ask had: an ask that was given up may be answered late.
+        /// The stamp in the request, which may have been given up meanwhile.
         asked: Stamp,
         /// The row, if there is one.
         row: Option<FoundRow>,
     },
     /// Answer to `Clear`.
     Cleared {
-        /// The view that the ask had.
+        /// The view in the request.
         view: ViewNumber,
     },
-    /// An ask was not carried out, as far as is known.
+    /// A request was not carried out, as far as is known.
     Refused(Refused),
     /// The database cannot be used: nothing is asked until it is `Back`.
     Away,

@@ -23,7 +23,8 @@ use crate::outbound::Outbound;
 
 /// A backup site that answers and stores nothing delays a version no longer than this.
 const WITHHELD_MAX: Duration = Duration::from_secs(2);
-/// So many withheld versions are looked at after each input; more of them only now and then.
+/// Up to this many withheld versions are checked after each input. If there are more, they are
+/// checked at intervals.
 const FEW: usize = 4;
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
@@ -32,7 +33,7 @@ const PAGE: usize = 1_000;
 const PAGE_EVERY: Duration = Duration::from_millis(50);
 const ROUND_PAUSE: Duration = Duration::from_secs(5);
 
-/// A version that may not be told yet.
+/// A version that may not be sent to watchers yet.
 #[derive(Debug)]
 struct Withheld {
     key: CallKey,
@@ -85,7 +86,7 @@ impl Editions {
         (version > 0).then_some(Edition { resource, version })
     }
 
-    /// The versions that may be told from now on.
+    /// Returns the versions that may be sent to watchers from now on.
     pub(crate) fn release(
         &mut self,
         cx: &mut Context,

@@ -16,20 +16,20 @@ use tier_protocol::Veto;
 /// What the primary last decided about a call's hint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Decision {
-    /// Nothing yet: it was not looked at here.
+    /// The call has not been judged here yet.
     #[default]
     None,
-    /// Somebody had it.
+    /// An engine held the call's lock.
     CheckedOut,
-    /// Its effects may not have left.
+    /// The effects of the newest put may not have been sent.
     InDoubt,
-    /// What the put named spoke against it.
+    /// The put named a veto.
     Vetoed,
-    /// It was touched too lately.
+    /// The call was locked within the settle time.
     Settling,
-    /// It goes: it was left alone for the settle time.
+    /// The call crosses, because it was left alone for the settle time.
     Followed,
-    /// It goes: the bound was reached.
+    /// The call crosses, because it has waited for the longest time allowed.
     Forced,
 }
 
@@ -48,15 +48,15 @@ pub enum HintReason {
     NotAtBoundary,
     /// It crosses when nobody takes it for the settle time.
     Settling,
-    /// The hint was followed: it waits for company in its batch.
+    /// The hint was followed, and the call waits for others to fill its batch.
     Followed,
-    /// It was disregarded until the bound: it crosses as it is.
+    /// The call has waited for the longest time allowed, and crosses as it is.
     Forced,
-    /// It would go, and the site does not answer.
+    /// The call is ready, but the site does not answer.
     LinkDown,
-    /// It would go, and an operator stopped the sending.
+    /// The call is ready, but an operator has stopped the sending.
     Stopped,
-    /// It would go, and the site refused a batch or has too many on their way.
+    /// The call is ready, but the site refused a batch, or too many are unacknowledged.
     Refused,
     /// It left, and the site has not acknowledged it.
     InFlight,
@@ -64,7 +64,7 @@ pub enum HintReason {
     Crossed,
     /// Its record is in the database, and is fetched when its turn comes.
     InDatabase,
-    /// The site has lost it, with all others, and it waits for its turn.
+    /// The site has lost all its copies, and this call waits for its turn to cross again.
     Refill,
 }
 
@@ -99,7 +99,7 @@ impl HintReason {
             Self::NotPrimary => "not_primary",
             Self::CheckedOut => "checked_out",
             Self::InDoubt => "in_doubt",
-            Self::Vetoed(veto) => veto_word(veto),
+            Self::Vetoed(veto) => veto_name(veto),
             Self::NotAtBoundary => "not_at_boundary",
             Self::Settling => "settling",
             Self::Followed => "followed",
@@ -115,7 +115,7 @@ impl HintReason {
     }
 }
 
-fn veto_word(veto: Veto) -> &'static str {
+fn veto_name(veto: Veto) -> &'static str {
     match veto {
         Veto::Undecided => "vetoed_undecided",
         Veto::SetUp => "vetoed_set_up",
@@ -160,11 +160,11 @@ impl HintCounts {
             ("sent_again", self.sent_again),
             ("crossed", self.crossed),
         ];
-        all.extend(Veto::ALL.map(veto_word).into_iter().zip(self.vetoed));
+        all.extend(Veto::ALL.map(veto_name).into_iter().zip(self.vetoed));
         all
     }
 
-    /// Looks that put a hint off, of whatever reason.
+    /// How often a crossing was put off, for whatever reason.
     #[must_use]
     pub fn delayed(&self) -> u64 {
         let vetoed: u64 = self.vetoed.iter().sum();

@@ -32,8 +32,8 @@ use crate::calls::agenda::Kind;
 use crate::calls::call::Call;
 use crate::config::Config;
 use crate::context::Context;
-use crate::door::Reason;
-use crate::door::SiteStatus;
+use crate::input_output::Reason;
+use crate::input_output::SiteStatus;
 use crate::outbound::Outbound;
 use crate::pace::Pacer;
 use crate::stats::{BulkKind, InboundStats};
@@ -50,18 +50,18 @@ pub(crate) use returning::{keyset, pull};
 #[derive(Debug)]
 pub(crate) struct Homes {
     gatekeeper: GatekeeperView,
-    /// This site's state, as the gatekeeper told it.
+    /// This site's state, as the gatekeeper reported it.
     here: Option<SiteState>,
     /// The newest start of every site ever heard.
     starts: BTreeMap<SiteId, u64>,
     /// Sites whose batches still wait on this site's queue.
     waiting: BTreeSet<SiteId>,
-    /// What operators ordered, as the gate told it.
+    /// The operators' orders, as the gate reported them.
     steering: Steering,
     /// The backup site of the configuration.
     configured_backup: Option<SiteId>,
     woken_since: WokenSince,
-    /// As many as there are sites.
+    /// Counts of what came from each home; at most one entry for each site.
     inbound: BTreeMap<SiteId, InboundStats>,
     refill: Refill,
     bulks: BTreeMap<(BulkKind, SiteId), Bulk>,
@@ -93,7 +93,7 @@ impl Homes {
         }
     }
 
-    /// The next life of this replica's process knows this much of its site already.
+    /// The state for this replica's successor, which keeps what is known about the site.
     pub(crate) fn reborn(&self, config: &Config) -> Self {
         Self { here: self.here, gatekeeper: self.gatekeeper, ..Self::new(config) }
     }
@@ -123,8 +123,8 @@ impl Homes {
         &self.steering
     }
 
-    /// Whether the calls that sleep here for the site are its own to work. An operator may take
-    /// them from a site that answers, until it starts anew.
+    /// Whether the site still serves the calls that are dormant here for it. An operator may take
+    /// them by force from a site that answers; that holds until the site starts again.
     pub(crate) fn owns_its_calls(&self, cx: &Context, site: SiteId) -> bool {
         let forced = self.steering.standing.forced.get(&site);
         cx.sites.get(&site).is_some_and(|status| forced != Some(&status.start))
@@ -155,8 +155,8 @@ impl Homes {
         homes.filter(|site| *site != here).find(|site| Self::wants_calls(cx, *site))
     }
 
-    /// Whether another call may be handed for this reason now, as far as pace decides. It is
-    /// counted.
+    /// Whether the rate limit allows another call to be handed for this reason now. If so, the call
+    /// is counted.
     pub(crate) fn may_pass(&mut self, now: Instant, kind: Kind) -> bool {
         match kind {
             Kind::Quarantine | Kind::Resume | Kind::Due | Kind::Rest => true,
@@ -188,21 +188,21 @@ impl Homes {
             .or(self.refill_at(), Reason::Pace)
     }
 
-    /// Whether other sites may hear of a call with this put. A replica that leads later does not
-    /// hear what the primary of now sends: what is at a boundary may be known elsewhere from then
-    /// on, to all of them alike.
+    /// Whether other sites may learn of a call after this put. A follower that becomes the primary
+    /// does not know what its predecessor sent. So every member assumes that a call may have
+    /// crossed once it was at a boundary.
     pub(crate) fn may_be_known(&self, cx: &Context, flags: PutFlags) -> bool {
         let may_cross = flags.boundary && !flags.ended && cx.config.shared.is_some();
         may_cross && (cx.config.backup_to.is_some() || !self.starts.is_empty())
     }
 
-    /// A call that slept here, put there as `base` says, lives here now.
+    /// Notes that a dormant call has woken here. `base` is the stamp that it had as a dormant call.
     pub(crate) fn note_woken(&mut self, cx: &Context, base: Option<Stamp>) {
         self.woken_since.note(base, cx.config.here);
     }
 
-    /// A call arrives, given to this site. `backup` keeps the copies of its giver: this site, too,
-    /// tells it that they are void, as the giver may die before its own message arrives.
+    /// When another site gives a call to this one, tells the giver's backup site, `backup`, that
+    /// its copy is void. The giver says so too, but it may die before its message arrives.
     pub(crate) fn void_copy_of_giver(
         &self,
         cx: &mut Context,

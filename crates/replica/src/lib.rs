@@ -17,7 +17,7 @@
 //! | `Homes` | which site a call belongs to: orders, waking, giving back |
 //! | `Spilling` (`spill`) | calls that move between memory and the database |
 //! | `Quarantine` | calls that broke their engines |
-//! | `Pushes` | which watchers have yet to be told |
+//! | `Pushes` | which watchers have yet to be notified |
 
 // A new state or input must break every place that has to think about it; tests may look for one.
 #![cfg_attr(not(test), deny(clippy::wildcard_enum_match_arm))]
@@ -28,10 +28,10 @@ mod context;
 mod copies;
 pub mod database;
 mod digest;
-pub mod door;
 mod editions;
 pub mod hint;
 mod homes;
+pub mod input_output;
 pub mod lag;
 mod oldest_out;
 mod outbound;
@@ -50,7 +50,7 @@ use vocab::{CallKey, Instant, ReplicaId};
 
 pub use config::{Config, Limits, Pace, Sender, Shared, Spill, SpillAfter};
 pub use database::{DatabaseAsk, DatabaseMessage, FoundRow, Refused, SpillRow};
-pub use door::{
+pub use input_output::{
     GateBound, Input, Lapse, Order, Output, PeerNews, Reason, SiteInput, SiteOrder, SiteStatus,
     StoreAsk, StoreMessage,
 };
@@ -64,7 +64,7 @@ use copies::Copies;
 use partition::Partition;
 use stats::ViewStats;
 use values::Wake;
-use view::{Learned, Muted, View};
+use view::{Deferred, Learned, View};
 
 /// One replica of one partition.
 #[derive(Debug)]
@@ -75,7 +75,7 @@ pub struct Replica {
     owed: Owed,
 }
 
-/// What commands have left for [`Replica::run`], which is done once for many of them.
+/// Whether commands have left work for [`Replica::run`], which runs once for many commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Owed {
     Nothing,
@@ -106,7 +106,7 @@ impl Replica {
         Self { partition, view: View::new(now), copies: Copies::default(), owed: Owed::Nothing }
     }
 
-    /// The next life of a replica that the others went on without: empty, under another id.
+    /// The successor of a replica that was removed from its view: empty, and with another id.
     #[must_use]
     pub fn reborn(&self, now: Instant, replica: ReplicaId) -> Self {
         let config = self.view.next_life(now, &self.partition.cx().config, replica);
@@ -114,7 +114,7 @@ impl Replica {
         Self { partition, view: View::new(now), copies: Copies::default(), owed: Owed::Nothing }
     }
 
-    /// Takes other bounds on calls, their bytes and their waiters. What is beyond them stays.
+    /// Takes new limits on calls, their bytes and their waiters. Calls beyond the new limits stay.
     pub fn set_limits(&mut self, new: Limits) {
         let limits = &mut self.partition.cx_mut().config.limits;
         (limits.calls_max, limits.bytes_max) = (new.calls_max, new.bytes_max);
@@ -127,7 +127,7 @@ impl Replica {
         self.partition.cx_mut().planted = Some(planted);
     }
 
-    /// A copy is gone, and nobody was told: the simulator's fault that a sweep has to find.
+    /// Drops a copy without a trace. The simulator injects this fault, which a sweep must find.
     #[doc(hidden)]
     pub fn lose_copy(&mut self, key: CallKey) {
         self.partition.forget(key);
@@ -146,7 +146,7 @@ impl Replica {
         match input {
             Input::EngineUp { engine } => self.partition.engine_up(engine),
             Input::EngineDown { engine } => {
-                self.view.forget_muted(engine);
+                self.view.forget_deferred(engine);
                 self.partition.engine_down(engine);
             }
             Input::Routed { homes } => self.partition.cx_mut().note_routed(&homes),
@@ -154,7 +154,7 @@ impl Replica {
                 let view = command.view();
                 self.owed = self.owed.max(Owed::after(&command));
                 if self.partition.knows_engine(engine) {
-                    self.hear(Muted::Command(engine, command));
+                    self.hear(Deferred::Command(engine, command));
                 }
                 self.partition.cx_mut().answer_in_old_view(view);
                 return;
@@ -168,22 +168,22 @@ impl Replica {
                 }
             }
             Input::Store(message) => self.hear_store(message),
-            Input::Database(message) => self.hear(Muted::Database(message)),
+            Input::Database(message) => self.hear(Deferred::Database(message)),
             Input::Wake => {}
         }
         self.run();
     }
 
-    /// What time, or the input, lets happen.
+    /// Does the work that has become due by time or by the last inputs.
     fn run(&mut self) {
         self.owed = Owed::Nothing;
         let is_copied = self.copies.is_copied();
         self.view.run(self.partition.cx_mut(), is_copied);
         self.copies.ask_page(&mut self.partition);
-        let is_mute = self.view.is_mute() || self.view.is_expelled();
+        let is_suspended = self.view.is_suspended() || self.view.is_expelled();
         let youngest = self.view.youngest(self.partition.cx());
-        self.partition.run(is_mute, youngest);
-        if !is_mute {
+        self.partition.run(is_suspended, youngest);
+        if !is_suspended {
             self.copies.run_compare(&mut self.partition);
         }
         self.view.end_unconfirmed(self.partition.cx_mut());
@@ -205,24 +205,26 @@ impl Replica {
 
     fn next_wake(&self) -> Wake {
         let cx = self.partition.cx();
-        let is_mute = self.view.is_mute() || self.view.is_expelled();
+        let is_suspended = self.view.is_suspended() || self.view.is_expelled();
         let view = self.view.next_wake(cx, self.copies.is_copied());
-        view.min(self.copies.next_wake(cx, is_mute)).min(self.partition.next_wake(is_mute))
+        view.min(self.copies.next_wake(cx, is_suspended))
+            .min(self.partition.next_wake(is_suspended))
     }
 
-    /// An engine sends a command, or the database answers. Who is mute answers later.
-    fn hear(&mut self, message: Muted) {
-        if self.view.is_mute() {
+    /// Takes a command of an engine, or an answer of the database. It is deferred while the view is
+    /// being decided.
+    fn hear(&mut self, message: Deferred) {
+        if self.view.is_suspended() {
             return self.view.keep(self.partition.cx_mut(), message);
         }
         match message {
-            Muted::Command(engine, command) => self.partition.command(engine, command),
-            Muted::Database(message) => self.partition.hear_database(message),
+            Deferred::Command(engine, command) => self.partition.command(engine, command),
+            Deferred::Database(message) => self.partition.hear_database(message),
         }
     }
 
-    fn hear_muted(&mut self) {
-        while let Some(message) = self.view.next_muted() {
+    fn hear_deferred(&mut self) {
+        while let Some(message) = self.view.next_deferred() {
             self.hear(message);
         }
     }
@@ -247,7 +249,7 @@ impl Replica {
         }
     }
 
-    /// Whether a message between replicas counts, of the view in which it was sent.
+    /// Whether a message from another replica is valid, given the view in which it was sent.
     fn is_current(&self, from: ReplicaId, message: &PeerMessage) -> bool {
         let view = self.view();
         let is_primary = || view.primary() == Some(from);
@@ -275,13 +277,13 @@ impl Replica {
             | PeerMessage::ViewSame { view: of, .. }
             | PeerMessage::Ship { view: of, .. }
             | PeerMessage::Shipped { view: of, .. } => {
-                *of == view.number && view.names(from) && !self.view.is_mute()
+                *of == view.number && view.names(from) && !self.view.is_suspended()
             }
             PeerMessage::Compare { view: of, .. }
             | PeerMessage::CompareKeys { view: of, .. }
             | PeerMessage::Spilled { view: of, .. }
             | PeerMessage::RowsAsk { view: of, .. } => {
-                *of == view.number && is_primary() && !self.view.is_mute()
+                *of == view.number && is_primary() && !self.view.is_suspended()
             }
         }
     }
@@ -297,7 +299,7 @@ impl Replica {
         if let PeerMessage::News { revision, store_revision, map } = message {
             self.view.note_store_revision(store_revision);
             self.learn(revision, map);
-            self.hear_muted();
+            self.hear_deferred();
         } else if let PeerMessage::CopyPage { view: _, after, run, next, total, floor } = message {
             self.copies.take_page(partition, after, run, next, (total, floor));
         } else if let PeerMessage::ViewSame { view: _, ask } = message {
@@ -330,7 +332,7 @@ impl Replica {
                 self.view.store_away(cx.now, may_have_happened);
             }
         }
-        self.hear_muted();
+        self.hear_deferred();
     }
 
     /// Takes a newer map in.
@@ -385,8 +387,8 @@ impl Replica {
         self.view.hears(self.partition.cx(), now, replica)
     }
 
-    /// Whether another replica answers: `None` where that is not known, as this one does not listen
-    /// to it and there is a link all the same.
+    /// Whether another replica answers. `None` if that is unknown, because this replica has a link
+    /// to it but does not ping it.
     #[must_use]
     pub fn heard(&self, now: Instant, replica: ReplicaId) -> Option<bool> {
         self.view.heard(self.partition.cx(), now, replica)
@@ -398,8 +400,8 @@ impl Replica {
         self.view.conflicts(self.partition.cx())
     }
 
-    /// Whether the coordination store cannot be written to, as far as this replica had to: it may
-    /// answer reads all the same.
+    /// Whether this replica's last write to the coordination store failed. The store may still
+    /// answer reads.
     #[must_use]
     pub fn is_store_unwritable(&self) -> bool {
         self.view.is_store_unwritable()
@@ -408,17 +410,17 @@ impl Replica {
     /// Whether the site takes traffic, as its gatekeeper says.
     #[must_use]
     pub fn is_site_serving(&self) -> bool {
-        self.partition.told().is_site_serving()
+        self.partition.inspect().is_site_serving()
     }
 
     /// The numbers.
     #[must_use]
     pub fn stats(&self, now: Instant) -> Stats {
         let view = self.view.stats(self.partition.cx(), now);
-        self.partition.told().stats(now, ViewStats { copy: self.copies.stats(), ..view })
+        self.partition.inspect().stats(now, ViewStats { copy: self.copies.stats(), ..view })
     }
 
-    /// How much is left of what is steered.
+    /// How much work the operators' orders have left.
     #[must_use]
     pub fn progress(&self) -> Progress {
         self.partition.progress()
@@ -427,20 +429,20 @@ impl Replica {
     /// The records that it holds and their bounds. What its process uses is left at 0.
     #[must_use]
     pub fn load(&self) -> tier_protocol::Load {
-        self.partition.told().load()
+        self.partition.inspect().load()
     }
 
     /// A page of the calls held, by rising key, after `cursor`.
     #[must_use]
     pub fn calls(&self, cursor: Option<CallKey>, limit: usize) -> Vec<CallSummary> {
-        self.partition.told().summaries(cursor, limit)
+        self.partition.inspect().summaries(cursor, limit)
     }
 
     /// A page of the calls whose newest state has yet to cross to some site, by rising key, after
     /// `cursor`: those at risk and those in set-up. Calls that are over are not among them.
     #[must_use]
     pub fn marked(&self, cursor: Option<CallKey>, limit: usize) -> Vec<CallKey> {
-        self.partition.told().marked(cursor, limit)
+        self.partition.inspect().marked(cursor, limit)
     }
 
     /// A page of the resources that are held or watched here, and the cursor of the next one.
@@ -450,44 +452,44 @@ impl Replica {
         cursor: Option<u64>,
         limit: usize,
     ) -> (Vec<ResourceSummary>, Option<u64>) {
-        self.partition.told().watchers().page(cursor, limit)
+        self.partition.inspect().watchers().page(cursor, limit)
     }
 
     /// The resource of this key, if it is held or watched here.
     #[must_use]
     pub fn resource(&self, key: CallKey) -> Option<ResourceSummary> {
-        self.partition.told().watchers().summary(tier_protocol::resource::resource_id(key))
+        self.partition.inspect().watchers().summary(tier_protocol::resource::resource_id(key))
     }
 
     /// All that is known of one call.
     #[must_use]
     pub fn get(&self, now: Instant, key: CallKey) -> Option<CallStory> {
-        self.partition.told().story(now, key)
+        self.partition.inspect().story(now, key)
     }
 
     /// A page of whole records by rising key, after `cursor`, their ages current. Stubs are among
     /// them; locks, waits and records that are in the database are not.
     #[must_use]
     pub fn copy(&self, now: Instant, cursor: Option<CallKey>, limit: usize) -> Vec<Record> {
-        self.partition.told().records(now, cursor, limit)
+        self.partition.inspect().records(now, cursor, limit)
     }
 
     /// A digest of every record held. Locks and waits do not count, nor does time.
     #[must_use]
     pub fn digest(&self) -> u64 {
-        self.partition.told().digest_of(tier_protocol::KeyRange::default())
+        self.partition.inspect().digest_of(tier_protocol::KeyRange::default())
     }
 
     /// Everything that is set aside, by rising key.
     #[must_use]
     pub fn quarantined(&self, now: Instant) -> Vec<SetAside> {
-        self.partition.told().quarantined(now)
+        self.partition.inspect().quarantined(now)
     }
 
     /// What is kept of one call that is set aside.
     #[must_use]
     pub fn quarantined_call(&self, now: Instant, key: CallKey) -> Option<SetAside> {
-        self.partition.told().quarantined_call(now, key)
+        self.partition.inspect().quarantined_call(now, key)
     }
 }
 

@@ -2,8 +2,8 @@
 //! batches on their way, and the sweeps that find lost copies.
 
 mod crossing;
+mod delegation;
 mod hints;
-mod ship;
 mod sweep;
 mod to_site;
 
@@ -14,8 +14,8 @@ use vocab::{CallKey, Instant, SiteId, Stamp};
 
 use crate::calls::Calls;
 use crate::context::Context;
-use crate::door::Reason;
 use crate::hint::Decision;
+use crate::input_output::Reason;
 use crate::pace::Pacer;
 use crate::stats::{MarkStory, OutboundStats};
 use crate::values::{Applied, Wake};
@@ -24,11 +24,12 @@ use crossing::target;
 use sweep::Sweeps;
 use to_site::{Stage, ToSite};
 
-pub(crate) use ship::ship;
+pub(crate) use delegation::send_delegated;
 
 /// What a removal takes in a batch, about.
 const REMOVAL_BYTES: usize = 64;
-/// Removals told again to a backup site that came back empty; those before were long applied.
+/// How many of the newest removals are sent again to a backup site that has restarted empty. Older
+/// ones were applied long ago.
 const REPEATED_REMOVALS: usize = 10_000;
 
 /// Everything that is to cross.
@@ -36,8 +37,8 @@ const REPEATED_REMOVALS: usize = 10_000;
 pub(crate) struct Outbound {
     sites: BTreeMap<SiteId, ToSite>,
     batches: u64,
-    /// Until then this replica builds the batches, whoever is to build them.
-    ships_again_at: Instant,
+    /// Until then the primary builds the batches itself, even if another member is configured to.
+    delegates_again_at: Instant,
     sweeps: Sweeps,
 }
 
@@ -46,7 +47,7 @@ impl Outbound {
         Self {
             sites: BTreeMap::new(),
             batches: 0,
-            ships_again_at: Instant(0),
+            delegates_again_at: Instant(0),
             sweeps: Sweeps::default(),
         }
     }
@@ -219,8 +220,8 @@ impl Outbound {
         })
     }
 
-    /// A spilled call that is to be fetched so that it can cross, while fewer than `ahead` are
-    /// ready to. It is looked at when its record is back.
+    /// The next spilled call to fetch so that it can cross, as long as fewer than `ahead` calls are
+    /// ready. The call is judged when its record is back.
     pub(crate) fn recall(&mut self, now: Instant, ahead: usize) -> Option<CallKey> {
         let mut sites = self.sites.values_mut().filter(|to| to.not_before <= now);
         let (to, key) = sites.find_map(|to| to.first_away(ahead).map(|key| (to, key)))?;
@@ -269,7 +270,7 @@ impl Outbound {
         }
     }
 
-    /// Looks at calls that a site has lost, as fast as the pacer lets it.
+    /// Judges the calls that a site has lost, as fast as the rate limit allows.
     pub(crate) fn run_behind(&mut self, cx: &mut Context, calls: &mut Calls, pacer: &mut Pacer) {
         let sites: Vec<SiteId> = self.sites.keys().copied().collect();
         for site in sites {
@@ -294,8 +295,8 @@ impl Outbound {
         self.sites.values().any(|to| to.first_behind().is_some())
     }
 
-    /// A record may lie on the queue of a site that came back empty, whose removal the site had
-    /// applied before.
+    /// Sends the newest removals again to a site that has restarted empty. Its queue may still hold
+    /// a record whose removal it had applied, and has now forgotten.
     pub(crate) fn repeat_removals(&mut self, cx: &Context, calls: &Calls, site: SiteId) {
         for tombstone in calls.removals().newest(REPEATED_REMOVALS) {
             let is_ours = tombstone.epoch().site == cx.config.here;
@@ -306,11 +307,12 @@ impl Outbound {
         }
     }
 
-    /// The site has the call that was given to it. What the backup site of before keeps of it is
-    /// void from here on: woken there, it would stand beside the call.
+    /// Declares the backup site's copy void when another site has acknowledged a call that was
+    /// given to it. If that copy woke, the call would live twice.
     ///
-    /// The tombstone is of an epoch that no call has, above all that the backup site can have been
-    /// sent and below the one that was given. So it ends no call that was woken there meanwhile.
+    /// The tombstone has an epoch that no call has: above every epoch that the backup site may have
+    /// received, and below the one that was given. So it does not end a call that has woken there
+    /// meanwhile.
     fn void_old_copy(&mut self, cx: &mut Context, calls: &Calls, key: CallKey, site: SiteId) {
         let Some(backup) = cx.config.backup_to.filter(|backup| *backup != site) else {
             return;
@@ -349,7 +351,8 @@ impl Outbound {
         }
     }
 
-    /// Another site keeps the copies from here on. What is on its way home, and removals, stay.
+    /// Drops the marks for a site that is no longer the backup site. The marks of removals, and of
+    /// calls that go home to it, stay.
     pub(crate) fn leave(&mut self, calls: &Calls, site: SiteId) {
         let Some(to) = self.sites.get_mut(&site) else { return };
         for key in to.records().collect::<Vec<_>>() {
@@ -389,7 +392,7 @@ impl Outbound {
     pub(crate) fn mark_stories(&self, now: Instant, key: CallKey) -> Vec<MarkStory> {
         let marks = self.sites.iter().filter_map(|(site, to)| {
             let mark = to.mark(key)?;
-            let (age, stage) = (now.since(mark.since), mark.stage.told());
+            let (age, stage) = (now.since(mark.since), mark.stage.as_reported());
             let (is_at_risk, is_in_set_up) = (mark.is_at_risk(), mark.in_set_up);
             Some(MarkStory { site: *site, age, is_at_risk, is_in_set_up, stage })
         });

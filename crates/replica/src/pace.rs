@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use vocab::Instant;
 
-/// What may be saved up while idle, and by how much a wake-up is put off to do several at once.
+/// The unused allowance that may be saved up. A wake-up is put off by as much, so that several
+/// actions are done together.
 const BURST: Duration = Duration::from_millis(10);
 
 /// Lets through at most `per_s` a second.
@@ -19,7 +20,7 @@ impl Pacer {
         Self { every: Duration::from_secs(1) / per_s.max(1), next_at: Instant(0) }
     }
 
-    /// Whether one may pass; it is counted.
+    /// Whether another action is allowed now. If so, it is counted.
     pub(crate) fn take(&mut self, now: Instant) -> bool {
         let from = self.next_at.max(now - BURST);
         let may = from <= now;

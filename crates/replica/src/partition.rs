@@ -7,6 +7,7 @@
 mod answers;
 mod bulk;
 mod copied;
+mod inspector;
 mod judge;
 mod lock;
 mod news;
@@ -15,7 +16,6 @@ mod peers;
 mod put;
 mod remote;
 mod spilled;
-mod told;
 
 use tier_protocol::{Command, PartitionView, Reply};
 use vocab::{EngineId, Instant, ReplicaId};
@@ -23,16 +23,16 @@ use vocab::{EngineId, Instant, ReplicaId};
 use crate::calls::Calls;
 use crate::config::Config;
 use crate::context::Context;
-use crate::door::Reason;
 use crate::editions::Editions;
 use crate::homes::Homes;
+use crate::input_output::Reason;
 use crate::outbound::Outbound;
 use crate::pushes::Pushes;
 use crate::quarantine::Quarantine;
 use crate::spill::{Spilling, Why};
 use crate::values::{Ending, Waiter, Wake};
 
-pub(crate) use told::Told;
+pub(crate) use inspector::Inspector;
 
 /// The calls of one partition.
 #[derive(Debug)]
@@ -71,8 +71,8 @@ impl Partition {
         &self.calls
     }
 
-    pub(crate) fn told(&self) -> Told<'_> {
-        Told(self)
+    pub(crate) fn inspect(&self) -> Inspector<'_> {
+        Inspector(self)
     }
 
     pub(crate) fn cx(&self) -> &Context {
@@ -153,10 +153,11 @@ impl Partition {
         }
     }
 
-    /// What time, or this input, lets happen. Who is mute answers nobody. `youngest`: the member
-    /// that is to build the batches, if it is another one.
-    pub(crate) fn run(&mut self, is_mute: bool, youngest: Option<ReplicaId>) {
-        if !is_mute {
+    /// Does the work that has become due by time or by the last inputs. A replica that
+    /// `is_suspended` answers nobody. `youngest`: the member that is to build the batches, if it is
+    /// not this one.
+    pub(crate) fn run(&mut self, is_suspended: bool, youngest: Option<ReplicaId>) {
+        if !is_suspended {
             if self.cx.leads() {
                 self.run_primary(youngest);
             }
@@ -186,9 +187,9 @@ impl Partition {
     }
 
     /// When [`Self::run`] has something to do by time alone.
-    pub(crate) fn next_wake(&self, is_mute: bool) -> Wake {
+    pub(crate) fn next_wake(&self, is_suspended: bool) -> Wake {
         let Self { cx, calls, outbound, homes, spilling, .. } = self;
-        if is_mute {
+        if is_suspended {
             return Wake::NEVER;
         }
         let spill = spilling.next_wake(cx, calls, outbound);
@@ -233,8 +234,8 @@ impl Partition {
         }
     }
 
-    /// This replica has become primary. Locks that it knows are real from here on; of those that
-    /// it does not know no put is accepted any more.
+    /// This replica has become the primary. The locks that it has inferred now count as granted,
+    /// and it accepts no put under any other earlier lock.
     fn lead(&mut self) {
         self.cx.counts.promoted += 1;
         for key in self.calls.renew_all(&self.cx) {

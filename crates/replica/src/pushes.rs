@@ -34,8 +34,8 @@ pub(crate) enum Pass {
 #[derive(Debug, Default)]
 struct Push {
     cursor: Option<Seat>,
-    /// A newer version has come. The push goes on to its end first, or the last watchers of a
-    /// resource that keeps changing would never be told.
+    /// A newer version has come, so the push runs again. It first goes on to its end, or the last
+    /// watchers of a resource that keeps changing would never be notified.
     goes_again: bool,
     has_passed_spilled: bool,
 }
@@ -60,16 +60,16 @@ impl Round {
     }
 }
 
-/// Who is about to be told.
+/// The watchers that are about to be notified.
 #[derive(Debug)]
 pub(crate) struct Pushes {
     rounds: [Round; 2],
     /// Each at most once: `lined` has the same keys.
     line: VecDeque<CallKey>,
     lined: BTreeSet<CallKey>,
-    /// Those whose last turn was in vain.
+    /// Watchers whose last turn achieved nothing, by the time of their next try.
     later: BTreeSet<(Instant, CallKey)>,
-    /// The silent homes whose dormant watchers are told here.
+    /// The silent homes whose dormant watchers are notified from here.
     homes: Vec<SiteId>,
     pacer: Pacer,
 }
@@ -135,7 +135,7 @@ impl Pushes {
         self.line.len() < AHEAD && !self.rounds[pass as usize].pushes.is_empty()
     }
 
-    /// Takes the next push one watcher further. That watcher is returned if it is to be told.
+    /// Advances the next push by one watcher, and returns that watcher if it must be notified.
     pub(crate) fn step(&mut self, calls: &Calls, pass: Pass) -> Option<CallKey> {
         let round = &mut self.rounds[pass as usize];
         let (scope, push) = round.next()?;

@@ -49,8 +49,8 @@ impl Quarantine {
         }
     }
 
-    /// An engine says that a turn broke, or that it could not read an entry of a batch. Whether
-    /// that is news about a call.
+    /// Takes an engine's report that a turn failed, or that an entry of a batch was unreadable.
+    /// Returns whether that is a new strike against a call.
     pub(crate) fn poisoned(
         &mut self,
         cx: &mut Context,
@@ -133,7 +133,8 @@ impl Quarantine {
         self.suspects.keys()
     }
 
-    /// The very engine is back: its link broke, and not the engine over a call.
+    /// Withdraws the strikes for an engine's broken link, because the same engine is back: no call
+    /// had crashed it.
     pub(crate) fn acquit(&mut self, engine: EngineId) {
         self.suspects.acquit(engine);
     }
@@ -147,7 +148,7 @@ impl Quarantine {
         self.suspects.remove(key);
     }
 
-    /// Whether a call that begins is refused: beginning it has broken engines, lately.
+    /// Whether a call may not begin, because beginning it has recently crashed engines.
     pub(crate) fn refuses_to_begin(&mut self, cx: &mut Context, key: CallKey) -> bool {
         if self.suspects.count(key) < STRIKES_MAX {
             return false;
@@ -197,7 +198,8 @@ impl Quarantine {
         }
     }
 
-    /// An operator has looked at it; everything when no call is named. The other members hear it.
+    /// Drops a call from quarantine by an operator's order, or all calls if none is named, and
+    /// tells the other members.
     pub(crate) fn drop(&mut self, cx: &mut Context, key: Option<CallKey>) {
         let keys = key.map_or_else(|| self.kept.keys(), |key| vec![key]);
         self.dropped(cx, &keys);

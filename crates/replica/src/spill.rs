@@ -31,7 +31,7 @@ use crate::config::{Config, Spill};
 use crate::context::Context;
 use crate::database::Refused;
 use crate::digest::digest_of;
-use crate::door::Reason;
+use crate::input_output::Reason;
 use crate::outbound::Outbound;
 use crate::pace::Pacer;
 use crate::stats::SpillStats;
@@ -44,7 +44,7 @@ use rows::Rows;
 pub(crate) use fetch::{Fetched, Why};
 
 /// Calls that one message between replicas is about.
-const TOLD_MAX: usize = 1_024;
+const MESSAGE_CALLS_MAX: usize = 1_024;
 /// What one spilled call takes in memory at most, in all structures together: measured by the
 /// test `ram` of this crate.
 const SPILLED_BYTES: usize = 200;
@@ -65,8 +65,8 @@ pub(crate) struct Spilling {
     fetches: Fetches,
     rows: Rows,
     lost_last: Option<CallKey>,
-    /// Of a follower: removals of spilled calls. Like others they count from their `Unlock` on, and
-    /// one whose engine is lost never was.
+    /// At a follower, the removals of spilled calls. Like other removals, they take effect with
+    /// their `Unlock`, and are dropped if their engine is lost before that.
     removals: BTreeMap<CallKey, (EngineId, Tombstone)>,
 }
 
@@ -194,7 +194,7 @@ impl Spilling {
 
     /// The other members may let go of these as well.
     fn tell_spilled(cx: &mut Context, calls: &[(CallKey, Stamp)]) {
-        for run in calls.chunks(TOLD_MAX) {
+        for run in calls.chunks(MESSAGE_CALLS_MAX) {
             cx.tell_others(&PeerMessage::Spilled { view: cx.view_number(), calls: run.to_vec() });
         }
     }
@@ -225,7 +225,7 @@ impl Spilling {
         from: ReplicaId,
         mut asked: Vec<(CallKey, Stamp)>,
     ) {
-        asked.truncate(TOLD_MAX);
+        asked.truncate(MESSAGE_CALLS_MAX);
         asked.retain(|(key, stamp)| calls.spilled(*key).is_some_and(|it| it.stamp() == *stamp));
         if !asked.is_empty() {
             cx.tell_peer(from, PeerMessage::Spilled { view: cx.view_number(), calls: asked });
@@ -235,13 +235,13 @@ impl Spilling {
     pub(crate) fn stats(&self, cx: &Context, calls: &Calls, now: Instant) -> SpillStats {
         let spilled = calls.spilled_len();
         // Calls that should have left memory by now.
-        let ripe = if cx.leads() { calls.agenda().due_len(Kind::Rest, now) } else { 0 };
+        let ready = if cx.leads() { calls.agenda().due_len(Kind::Rest, now) } else { 0 };
         SpillStats {
             is_on: self.is_on,
             is_away: self.is_away,
             calls: spilled as u64,
             ram_bytes: (spilled * SPILLED_BYTES) as u64,
-            ripe: ripe as u64,
+            ripe: ready as u64,
             storing: self.storing.len() as u64,
             fetching: self.fetches.in_flight_len() as u64,
             fetches_waiting: self.fetches.queued() as u64,

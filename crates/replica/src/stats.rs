@@ -9,15 +9,13 @@ use std::time::Duration;
 use tier_protocol::{Cause, Census, Phase, RecordHeader};
 use vocab::{CallKey, EngineId, Epoch, LockToken, SiteId, Stamp, ViewNumber};
 
-use crate::door::Order;
 use crate::hint::{HintCounts, HintReason};
+use crate::input_output::Order;
 use crate::lag::Lags;
 
-/// A replica's numbers. Counters only grow; the others are as of the question.
+/// A replica's statistics. Counters only grow; the other values are those of the moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
-    /// Time since the replica began.
-    pub up_for: Duration,
     /// Calls that live here.
     pub active: u64,
     /// The same calls by phase.
@@ -145,7 +143,7 @@ pub struct ViewStats {
     pub ordered: Option<Order>,
     /// For how long the view has had fewer members than it should.
     pub short_for: Option<Duration>,
-    /// How long it took the last time to have all of them again.
+    /// How long it took, the last time, until the view had all its members again.
     pub healed_after: Option<Duration>,
 }
 
@@ -188,7 +186,8 @@ pub struct OutboundStats {
     pub lags: Lags,
 }
 
-/// Records and removals that came from other sites, of calls of one home. Each is one of these.
+/// Records and removals that came from other sites, for the calls of one home. Each is counted in
+/// exactly one field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct InboundStats {
     /// Stored, or held already.
@@ -287,9 +286,9 @@ pub struct Counts {
     pub resumed: u64,
     /// Dormant calls handed to be woken.
     pub activate_handed: u64,
-    /// Watchers handed to engines to be told.
+    /// Watchers handed to engines to be notified.
     pub watchers_handed: u64,
-    /// Versions that were told before the backup site had them, although it answered.
+    /// Versions that were sent to watchers before the backup site had them, although it answered.
     pub versions_uncrossed: u64,
     /// Dormant calls that became active here.
     pub activated: u64,
@@ -301,7 +300,7 @@ pub struct Counts {
     pub evacuated: u64,
     /// Copies elsewhere that were declared void, as their call moved to a third site.
     pub copies_voided: u64,
-    /// Batches that this member built on the primary's message.
+    /// Batches that this member built at the primary's request.
     pub shipped: u64,
     /// Records from another site that were stored.
     pub in_stored: u64,
@@ -323,7 +322,7 @@ pub struct Counts {
     pub refilled: u64,
     /// Refills given up: nobody had the record.
     pub refill_missed: u64,
-    /// Messages about other sites, of a gatekeeper that had been replaced.
+    /// Messages about other sites that came from a replaced gatekeeper, and were ignored.
     pub old_keeper: u64,
     /// Answers to other sites that were put off, as not every other replica confirmed the view.
     pub unconfirmed: u64,
@@ -385,7 +384,7 @@ pub struct CallSummary {
     pub is_stub: bool,
     /// Whether its record is in the database.
     pub is_spilled: bool,
-    /// What it counts as; `None` unless it lives here.
+    /// The phase in which the census counts the call; `None` unless it is active here.
     pub phase: Option<Phase>,
     /// The engine that holds its lock.
     pub locked_by: Option<EngineId>,
@@ -432,7 +431,7 @@ pub struct CallStory {
 pub struct LockStory {
     /// The holder.
     pub engine: EngineId,
-    /// The proof.
+    /// The lock's token.
     pub token: LockToken,
     /// Why it was granted.
     pub cause: Cause,
@@ -464,7 +463,7 @@ pub struct HintStory {
     pub reason: HintReason,
     /// It is decided again after this, if nothing happens before. `None`: only an input helps.
     pub again_in: Option<Duration>,
-    /// It went, or goes, because the bound was reached.
+    /// The call crossed, or crosses, because it had waited for the longest time allowed.
     pub is_forced: bool,
 }
 

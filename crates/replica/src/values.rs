@@ -4,7 +4,7 @@
 use tier_protocol::{Cause, CopiedState};
 use vocab::{EngineId, Epoch, Instant, LockToken, SiteId, Stamp};
 
-use crate::door::Reason;
+use crate::input_output::Reason;
 
 /// A turn that asks for a lock.
 #[derive(Clone, Copy, Debug)]
@@ -13,7 +13,8 @@ pub(crate) struct Waiter {
     pub(crate) turn: u64,
     /// The turn may begin the call, if there is none.
     pub(crate) begins: bool,
-    /// What it would begin leaves the last room to calls.
+    /// The call that the turn would begin is a subscription, which may not use the room that is
+    /// kept for calls.
     pub(crate) yields: bool,
     /// The stamp of the record that the engine has in its cache.
     pub(crate) cached: Option<Stamp>,
@@ -31,10 +32,11 @@ pub(crate) struct Lock {
     /// costs nothing.
     pub(crate) listed_at: Instant,
     pub(crate) has_put: bool,
-    /// Its holder was told that the effects of the newest record may not have left.
+    /// The holder was granted the lock with the request to send the effects of the newest put
+    /// again.
     pub(crate) resumes: bool,
-    /// It was not granted by this replica: a put came under it.
-    pub(crate) is_shadow: bool,
+    /// This replica did not grant the lock, but inferred it from a put or a copy.
+    pub(crate) is_inferred: bool,
 }
 
 /// How a lock ends.
@@ -98,8 +100,8 @@ pub(crate) struct Awaited {
     pub(crate) is_asked: bool,
 }
 
-/// Alarms that wait in one line. Spilled calls have their own, so that a database that is away
-/// delays no call in memory.
+/// Names one queue of alarms. Spilled calls have queues of their own, so that an unreachable
+/// database delays no call in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Line {
     pub(crate) home: SiteId,

@@ -34,8 +34,8 @@ use vocab::{EngineId, Instant, PartitionId, ReplicaId, ViewNumber};
 use crate::config::{Config, Sender, Shared};
 use crate::context::Context;
 use crate::database::DatabaseMessage;
-use crate::door::Reason;
-use crate::door::{Order, Output, StoreAsk};
+use crate::input_output::Reason;
+use crate::input_output::{Order, Output, StoreAsk};
 use crate::stats::ViewStats;
 use crate::values::Wake;
 
@@ -48,7 +48,8 @@ pub use seats::Conflict;
 
 /// Pause before a change is tried again.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// A life of this length as a member was no failure: the next one joins after the least pause.
+/// A replica that was a member for this long did not fail at its start, so its successor joins
+/// after the shortest pause.
 const GOOD_LIFE: Duration = Duration::from_secs(30);
 const JOIN_AFTER_MIN: Duration = Duration::from_secs(1);
 const JOIN_AFTER_MAX: Duration = Duration::from_secs(60);
@@ -67,9 +68,9 @@ enum Step {
     Unsure { change: Option<Change>, expected: u64, is_asked: bool },
 }
 
-/// What waits until it is certain in which view it is answered.
+/// An input that is deferred until it is certain in which view it is answered.
 #[derive(Debug)]
-pub(crate) enum Muted {
+pub(crate) enum Deferred {
     Command(EngineId, Command),
     Database(DatabaseMessage),
 }
@@ -82,7 +83,7 @@ pub(crate) enum Learned {
     Nothing,
     /// It serves in this view from here on.
     Serves(PartitionView),
-    /// The others went on without it.
+    /// The other replicas have formed a view without this one.
     Expelled,
 }
 
@@ -95,7 +96,7 @@ pub(crate) struct View {
     is_known: bool,
     /// The store did not answer the last ask.
     is_away: bool,
-    /// It did not answer the last write, which is still to be made: it may answer reads.
+    /// The store did not answer the last write, which is still needed. It may answer reads.
     writes_fail: bool,
     step: Step,
     /// What an operator ordered.
@@ -108,12 +109,13 @@ pub(crate) struct View {
     heard_all_since: Option<Instant>,
     member_since: Option<Instant>,
     is_expelled: bool,
-    muted: VecDeque<Muted>,
+    deferred: VecDeque<Deferred>,
     /// Since when the view has fewer members than it should.
     short_since: Option<Instant>,
     /// How long it took the last time to have all of them again.
     healed_after: Option<Duration>,
-    /// The life up to which other sites have told what they hold, as the gate knows it.
+    /// The newest life of this site for which the other sites have reported what they hold, as the
+    /// gate knows it.
     settles: Option<u64>,
     unconfirmed: Unconfirmed,
 }
@@ -136,7 +138,7 @@ impl View {
             heard_all_since: None,
             member_since: None,
             is_expelled: false,
-            muted: VecDeque::new(),
+            deferred: VecDeque::new(),
             short_since: None,
             healed_after: None,
             settles: None,
@@ -171,8 +173,9 @@ impl View {
         self.writes_fail
     }
 
-    /// Whether the replica answers nobody, as the store is deciding about its view.
-    pub(crate) fn is_mute(&self) -> bool {
+    /// Whether the replica defers its answers, because the coordination store is deciding about its
+    /// view.
+    pub(crate) fn is_suspended(&self) -> bool {
         match self.step {
             // Unsure of its change it is as good as one that has not heard of it: whoever has
             // refuses the view that is over, and so nothing is stored or confirmed in it.
@@ -182,27 +185,29 @@ impl View {
         }
     }
 
-    /// Keeps what is to be answered until it is certain in which view. Of the database's answers
-    /// there are as many as were asked for at most.
-    pub(crate) fn keep(&mut self, cx: &mut Context, muted: Muted) {
-        let is_command = matches!(muted, Muted::Command(..));
-        if is_command && self.muted.len() >= cx.config.limits.muted_max {
+    /// Defers an input until the view is certain. Only commands need a limit, because the database
+    /// gives no more answers than it got requests.
+    pub(crate) fn keep(&mut self, cx: &mut Context, deferred: Deferred) {
+        let is_command = matches!(deferred, Deferred::Command(..));
+        if is_command && self.deferred.len() >= cx.config.limits.muted_max {
             cx.counts.muted_lost += 1;
             return;
         }
-        self.muted.push_back(muted);
+        self.deferred.push_back(deferred);
     }
 
-    pub(crate) fn forget_muted(&mut self, engine: EngineId) {
-        self.muted.retain(|muted| !matches!(muted, Muted::Command(of, _) if *of == engine));
+    pub(crate) fn forget_deferred(&mut self, engine: EngineId) {
+        self.deferred
+            .retain(|deferred| !matches!(deferred, Deferred::Command(of, _) if *of == engine));
     }
 
-    /// What waited, and can be answered now.
-    pub(crate) fn next_muted(&mut self) -> Option<Muted> {
-        if self.is_mute() { None } else { self.muted.pop_front() }
+    /// The next deferred input, if it can be answered now.
+    pub(crate) fn next_deferred(&mut self) -> Option<Deferred> {
+        if self.is_suspended() { None } else { self.deferred.pop_front() }
     }
 
-    /// Other sites have told what they hold of this site's calls, of its lives up to this one.
+    /// Notes that the other sites have reported which of this site's calls they hold, for its lives
+    /// up to this one.
     pub(crate) fn settle(&mut self, life: u64) {
         self.settles = Some(life);
     }
@@ -347,20 +352,20 @@ impl View {
         let shared = cx.config.shared.as_ref();
         let partitions = shared.map_or(1, |shared| shared.partitions);
         let acting = self.acting(cx.config.partition);
-        let told = |of: fn(&Shared) -> &String| shared.map(of).cloned().unwrap_or_default();
+        let setting = |of: fn(&Shared) -> &String| shared.map(of).cloned().unwrap_or_default();
         let seat = Seat {
             replica: cx.config.replica,
             partition: cx.config.partition,
-            name: told(|shared| &shared.name),
-            address: told(|shared| &shared.address),
+            name: setting(|shared| &shared.name),
+            address: setting(|shared| &shared.address),
             partitions: shared.map_or(0, |shared| shared.partitions),
             replicas: shared.map_or(0, |shared| shared.replicas),
         };
         change::apply(change, &self.map, self.store_revision, &seat, acting, partitions)
     }
 
-    /// The partition in whose view a replica of `home` acts: that, or the one that it is to be
-    /// divided from.
+    /// The partition in whose view a replica of `home` acts: `home` itself, or the partition that
+    /// it is to be divided from.
     fn acting(&self, home: PartitionId) -> PartitionId {
         if self.map.view(home).is_some() {
             return home;

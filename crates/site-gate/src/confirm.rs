@@ -7,7 +7,7 @@
 //! view: no other process can be the gatekeeper while that view is valid.
 //!
 //! ```text
-//!   said ─► Waiting ──nothing is asked──► Asked ──confirmed──► told
+//!   said ─► Waiting ──nothing is asked──► Asked ──confirmed──► sent
 //!              ▲                             │
 //!              └──── not confirmed: again ───┴── for too long: refused, or to be asked later
 //! ```
@@ -25,9 +25,10 @@ use tier_protocol::SiteInput;
 
 /// Messages that wait at a time.
 const HELD_MAX: usize = 16_384;
-/// How long one waits: a view that loses a member changes sooner.
+/// How long a message waits for the confirmation. A view that loses a member changes sooner than
+/// this.
 const WAIT: Duration = Duration::from_secs(4);
-/// The replica answers sooner, unless its process has begun anew.
+/// The replica answers within this time, unless its process has restarted.
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
 
 /// What is said to another site if this process is still the gatekeeper.
@@ -35,13 +36,13 @@ const ANSWER_WAIT: Duration = Duration::from_secs(2);
 pub(super) enum Held {
     /// A batch is on the queue.
     Stored { id: u64, partition: PartitionId },
-    /// What the inbox had to say about a partition's answer was true.
+    /// A partition's answer to a pull, which relied on this gate's knowledge of the queue.
     Pulled { key: CallKey, ask: u64, answer: Box<PullAnswer> },
-    /// The same of a page of the keyset.
+    /// A page of the keyset, which relied on the same knowledge.
     Page { entries: Vec<KeysetEntry>, next: Option<CallKey> },
 }
 
-/// Who is told.
+/// The receiver of a message that is held back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum To {
     Site(SiteId),
@@ -50,7 +51,7 @@ pub(super) enum To {
 }
 
 #[derive(Debug)]
-struct Word {
+struct Pending {
     to: To,
     until: Instant,
     held: Held,
@@ -59,16 +60,17 @@ struct Word {
 /// The messages that wait.
 #[derive(Debug, Default)]
 pub(super) struct Confirming {
-    waiting: Vec<Word>,
+    waiting: Vec<Pending>,
     /// Those that the open question is about.
-    asked: Vec<Word>,
+    asked: Vec<Pending>,
     /// The open question, and when its answer is lost.
     open: Option<(u64, Instant)>,
     asks: u64,
 }
 
 impl Confirming {
-    /// The link broke: the site asks again, and sends again.
+    /// Drops the messages for a site whose link broke. That site repeats its questions and its
+    /// batches.
     pub(super) fn forget(&mut self, site: SiteId) {
         self.waiting.retain(|message| message.to != To::Site(site));
         self.asked.retain(|message| message.to != To::Site(site));
@@ -80,7 +82,7 @@ impl Confirming {
 }
 
 impl Gate {
-    /// Says it to the site once it is certain that this process keeps the gate.
+    /// Sends a message as soon as it is certain that this process is the gatekeeper.
     pub(super) fn say_as_gatekeeper(&mut self, to: To, held: Held) {
         if !self.config.is_shared {
             return self.say(to, held);
@@ -89,7 +91,7 @@ impl Gate {
             return self.take_back(to, held);
         }
         let until = self.now + WAIT;
-        self.confirming.waiting.push(Word { to, until, held });
+        self.confirming.waiting.push(Pending { to, until, held });
         self.ask_replica();
     }
 
@@ -110,8 +112,8 @@ impl Gate {
         }
     }
 
-    /// Whether the others of the view have confirmed it.
-    pub(super) fn gatekeeper_told(&mut self, now: Instant, ask: u64, is_confirmed: bool) {
+    /// Takes the replica's answer whether the other members have confirmed the view.
+    pub(super) fn hear_confirmation(&mut self, now: Instant, ask: u64, is_confirmed: bool) {
         if self.confirming.open.is_none_or(|(open, _)| open != ask) {
             return;
         }
@@ -136,7 +138,7 @@ impl Gate {
         if let Some((ask, until)) = self.confirming.open
             && until <= now
         {
-            self.gatekeeper_told(now, ask, false);
+            self.hear_confirmation(now, ask, false);
         }
     }
 

@@ -1,7 +1,7 @@
 //! Messages for calls that live at another site: passed on, never kept.
 //!
-//! A message that cannot be passed on is dropped and counted: SIP over UDP repeats it, and to keep
-//! it would be to queue what a stranger sent.
+//! A message that cannot be passed on is dropped and counted. SIP over UDP repeats it, and keeping
+//! it would let a stranger fill a queue.
 
 use tier_protocol::site::ForwardedMessage;
 use tier_protocol::{GateMessage, SiteMessage, Telling};

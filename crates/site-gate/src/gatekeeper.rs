@@ -27,11 +27,11 @@ use crate::inbox::Inbox;
 use crate::keyset::Keyset;
 use crate::peers::Peers;
 use crate::pulls::Pulls;
-use crate::{Gate, GateInput, GateOutput, Told};
+use crate::{Announced, Gate, GateInput, GateOutput};
 use tier_protocol::SiteInput;
 
 impl Gate {
-    /// What a closed gate hears. Whether it is open by now.
+    /// Takes an input while the gate is closed. Returns whether the gate is open afterwards.
     pub(super) fn hear_closed(&mut self, now: Instant, input: &GateInput) -> bool {
         if let GateInput::Map { map, .. } = input {
             self.forget_unseated(map);
@@ -97,7 +97,7 @@ impl Gate {
         self.keyset = Keyset::new(now, &self.config, knows);
         self.progress.clear();
         self.is_backed_up = false;
-        self.told = Told::default();
+        self.announced = Announced::default();
         self.note_engines();
         self.out.push_back(GateOutput::Open);
     }
@@ -119,7 +119,7 @@ impl Gate {
         let views = map.partitions.iter().filter(|view| !view.members.is_empty());
         let partitions: Vec<_> = views.map(|view| (view.partition, view.slots)).collect();
         let before = std::mem::replace(&mut self.partitions, partitions);
-        // What was told of other slots says nothing of those that came.
+        // Reports from before the slots moved say nothing about the new slots.
         let is_same = |one: &(PartitionId, SlotSet)| before.contains(one);
         let same: BTreeSet<PartitionId> =
             self.partitions.iter().filter(|one| is_same(one)).map(|one| one.0).collect();
@@ -137,20 +137,21 @@ impl Gate {
             self.keyset = Keyset::new(now, &self.config, false);
             self.greet_all();
         } else if has_changed && !self.keyset.is_known() {
-            // What the primary before was told of the keyset may have been told to nobody else.
+            // The previous primary may be the only replica that got the keyset.
             self.keyset = Keyset::new(now, &self.config, false);
         }
-        // A partition may have a primary that was told nothing yet.
-        self.told = Told::default();
+        // A partition may have a new primary that has no status yet.
+        self.announced = Announced::default();
     }
 
-    /// A process that has left the map is not dialled any more, and nobody says that its link is
-    /// gone.
+    /// Forgets the links to processes that have left the map. They are no longer dialled, so no
+    /// input would report their links as down.
     fn forget_unseated(&mut self, map: &SiteMap) {
         self.reachable.retain(|replica| map.seat(*replica).is_some());
     }
 
-    /// What was on its way to it is lost: a page of the keyset, perhaps.
+    /// Notes that the link to a replica broke. Messages on their way to it are lost, perhaps a page
+    /// of the keyset.
     pub(super) fn replica_down(&mut self, now: Instant, replica: ReplicaId) {
         self.reachable.remove(&replica);
         if self.primaries.contains(&replica) && !self.keyset.is_known() {
@@ -158,13 +159,14 @@ impl Gate {
         }
     }
 
-    /// Whether every primary can be told something. One that is alone needs no link.
+    /// Whether the gate can reach every primary. The replica of its own process needs no link.
     pub(super) fn hears_primaries(&self) -> bool {
         let is_heard = |one: &ReplicaId| self.me == Some(*one) || self.reachable.contains(one);
         self.primaries.iter().all(is_heard)
     }
 
-    /// Has the map say that nothing of this site's calls is unknown any more.
+    /// Asks for a note on the site map that the other sites have reported all they hold of this
+    /// site's calls.
     pub(super) fn tell_settled(&mut self) {
         let life = self.config.start.saturating_sub(1);
         let is_due = self.config.is_shared && life > self.settled && self.keyset.is_known();

@@ -44,7 +44,8 @@ struct Item {
 #[derive(Debug)]
 pub(super) struct Inbox {
     items: BTreeMap<u64, Item>,
-    /// What is here already: a repetition is acknowledged, not written again.
+    /// The rows of the batches on the queue. A repeated batch is acknowledged, but not written
+    /// again.
     known: BTreeMap<(SiteId, PartitionId, u64), u64>,
     waiting: BTreeSet<(Instant, u64)>,
     with_engines: BTreeMap<EngineId, u64>,
@@ -117,7 +118,8 @@ impl Inbox {
         }
     }
 
-    /// False when the sender was deposed: its partition has spoken in a higher view.
+    /// Notes the view of a batch. Returns false if its partition has already sent one from a higher
+    /// view.
     fn note_view(&mut self, batch: &QueuedBatch) -> bool {
         let highest = self.views.entry((batch.from, batch.partition)).or_default();
         *highest = batch.view.max(*highest);
@@ -175,7 +177,7 @@ impl Inbox {
         }
     }
 
-    /// The engine's link broke: what it had waits again. How many batches that were.
+    /// Takes back the batches of an engine whose link broke, and returns how many there were.
     pub(super) fn take_back(&mut self, engine: EngineId) -> u64 {
         let Some(row) = self.with_engines.get(&engine).copied() else {
             return 0;

@@ -17,7 +17,7 @@ use crate::confirm::{Held, To};
 use crate::{Gate, GateConfig};
 use tier_protocol::SiteInput;
 
-/// A site that puts us off is waited for this many times longer than a silent one.
+/// A site that answers "ask later" is waited for this many times longer than a silent one.
 const PATIENCE: u32 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub(super) struct Keyset {
 }
 
 impl Keyset {
-    /// `knows`: there is nothing elsewhere, or all of it is known.
+    /// `knows`: other sites hold none of this site's calls, or the keyset is known already.
     pub(super) fn new(now: Instant, config: &GateConfig, knows: bool) -> Self {
         let first = if knows { Fetch::Done } else { Fetch::ToAsk { cursor: None, at: now } };
         Self {

@@ -15,10 +15,10 @@
 #![cfg_attr(not(test), deny(clippy::wildcard_enum_match_arm))]
 
 mod confirm;
-mod door;
 mod forward;
 mod gatekeeper;
 mod inbox;
+mod input_output;
 mod keyset;
 mod orders;
 mod peers;
@@ -38,7 +38,7 @@ use tier_protocol::{
 };
 use vocab::{CallKey, EngineId, Instant, PartitionId, ReplicaId, SiteId, Slot, ViewNumber};
 
-pub use door::{
+pub use input_output::{
     ActivationMode, GateConfig, GateInput, GateOutput, GateStats, QueuedBatch, Reason, SenderStats,
     Steer,
 };
@@ -53,9 +53,9 @@ use peers::{Greeting, Peers};
 use pulls::Pulls;
 use roster::Roster;
 
-/// What was last said of the other sites, so that only changes are told.
+/// The state that was last sent to replicas and engines, so that only changes are sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Told {
+struct Announced {
     here: Option<SiteState>,
     alive: Vec<SiteStatus>,
     waiting: Vec<SiteId>,
@@ -71,7 +71,7 @@ pub struct Gate {
     /// The instant of the newest input.
     now: Instant,
     state: SiteState,
-    /// It is this process's to keep.
+    /// This process is the gatekeeper.
     is_open: bool,
     /// The site's partitions, and the slots of each.
     partitions: Vec<(PartitionId, SlotSet)>,
@@ -85,7 +85,7 @@ pub struct Gate {
     me: Option<ReplicaId>,
     primaries: Vec<ReplicaId>,
     reachable: BTreeSet<ReplicaId>,
-    /// The disk was read: before that nothing is said of the inbox.
+    /// The queue was read. Until then the gate must assume that batches wait on it.
     is_loaded: bool,
     engines: Roster,
     peers: Peers,
@@ -98,13 +98,13 @@ pub struct Gate {
     steering: Steering,
     /// Standing orders that were carried out.
     finished: Finished,
-    /// How much is left of what is steered.
+    /// The work that the operators' orders have left, by partition.
     progress: BTreeMap<PartitionId, Progress>,
     /// The backup site that was ordered has every call.
     is_backed_up: bool,
     /// Sites that may have sent what is lost, and have yet to be asked to sweep.
     sweeps_wanted: BTreeSet<SiteId>,
-    told: Told,
+    announced: Announced,
     planted: Option<Planted>,
     out: VecDeque<GateOutput>,
     stats: GateStats,
@@ -143,7 +143,7 @@ impl Gate {
             progress: BTreeMap::new(),
             is_backed_up: false,
             sweeps_wanted: BTreeSet::new(),
-            told: Told::default(),
+            announced: Announced::default(),
             planted: None,
             out: VecDeque::new(),
             stats: GateStats::default(),
@@ -199,7 +199,7 @@ impl Gate {
             GateInput::Map { replica, map } => self.map(now, replica, &map),
             GateInput::ReplicaUp { replica } => {
                 self.reachable.insert(replica);
-                self.told = Told::default();
+                self.announced = Announced::default();
             }
             GateInput::ReplicaDown { replica } => self.replica_down(now, replica),
             GateInput::Order(order) => self.order(now, order),
@@ -212,7 +212,7 @@ impl Gate {
             GateInput::EngineUp { engine, dictionary, schema } => {
                 self.engines.add(engine, dictionary, schema);
                 self.note_engines();
-                self.told_engine(engine);
+                self.announce_to_engine(engine);
             }
             GateInput::EngineDown { engine } => {
                 self.engines.remove(engine);
@@ -257,7 +257,6 @@ impl Gate {
             inbox_waiting: self.inbox.waiting_len() as u64,
             inbox_offered: self.inbox.offered_len() as u64,
             inbox_bytes: self.inbox.bytes() as u64,
-            inbox_oldest: self.inbox.oldest(now),
             is_open: self.is_open,
             is_serving: self.state == SiteState::Serving,
             keyset_awaited: self.keyset.awaited(),
@@ -369,7 +368,7 @@ impl Gate {
             GateBound::Progress(progress) => self.progressed(partition, *progress),
             GateBound::Sweep { site, ask, message } => self.sweep(site, ask, message),
             GateBound::Gatekeeper { ask, is_confirmed } => {
-                self.gatekeeper_told(now, ask, is_confirmed)
+                self.hear_confirmation(now, ask, is_confirmed)
             }
         }
     }
@@ -409,7 +408,7 @@ impl Gate {
     /// Tells partitions and engines what they may have to know, when it changed.
     fn tell_changes(&mut self) {
         let alive = self.peers.alive(self.now, self.config.silent_after);
-        let told = Told {
+        let announced = Announced {
             here: Some(self.state),
             alive,
             waiting: self.inbox.senders(),
@@ -417,23 +416,25 @@ impl Gate {
             steering: self.steering.clone(),
             schemas: self.schemas.iter().map(|(site, schema)| (*site, *schema)).collect(),
         };
-        if told == self.told {
+        if announced == self.announced {
             return;
         }
-        if (Told { has_inbox: self.told.has_inbox, ..told.clone() }) != self.told {
+        if (Announced { has_inbox: self.announced.has_inbox, ..announced.clone() })
+            != self.announced
+        {
             let (here, steering) = (self.state, self.steering.clone());
-            let (alive, waiting) = (told.alive.clone(), told.waiting.clone());
-            let (view, schemas) = (self.view, told.schemas.clone());
+            let (alive, waiting) = (announced.alive.clone(), announced.waiting.clone());
+            let (view, schemas) = (self.view, announced.schemas.clone());
             let status = SiteInput::Status { view, here, alive, waiting, steering, schemas };
             self.out.push_back(GateOutput::ToReplicas(status));
         }
-        self.told = told;
+        self.announced = announced;
         for engine in self.engines.all() {
-            self.told_engine(engine);
+            self.announce_to_engine(engine);
         }
     }
 
-    fn told_engine(&mut self, engine: EngineId) {
+    fn announce_to_engine(&mut self, engine: EngineId) {
         let alive = self.peers.alive(self.now, self.config.silent_after);
         let wakes = self.config.peers.iter().filter(|site| self.wakes_unordered(**site));
         let message = GateMessage::Sites {

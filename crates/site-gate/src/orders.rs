@@ -6,7 +6,7 @@
 //! partition has reported that it has carried the order out.
 //!
 //! ```text
-//!            ordered                   told by every partition, of this very order
+//!            ordered            every partition reports this very order done
 //!   none ──────────────► it stands ───────────────────────────────────────────────► done
 //!                            └──► void: ended by order, or the home answers and was not forced
 //! ```
@@ -17,7 +17,7 @@ use tier_protocol::{Progress, Return, SiteOrder};
 use vocab::{Instant, SiteId};
 
 use crate::Gate;
-use crate::door::Steer;
+use crate::input_output::Steer;
 use tier_protocol::SiteInput;
 
 /// Sites about which an order was carried out, of those that this gate was given.
@@ -45,7 +45,7 @@ impl Gate {
             }
         };
         self.steering.standing.note(order, start.unwrap_or(0));
-        // What was told before was not of this order.
+        // Earlier reports were about an earlier order.
         self.progress.clear();
         self.end_void_orders();
         if let SiteOrder::ActivateAll { force: true, .. } = order {
@@ -85,8 +85,9 @@ impl Gate {
         let number = standing.number;
         let partitions = self.partition_ids();
         let is_through = |site: &SiteId, going: fn(&Progress) -> &[SiteId]| {
-            let told = |of: &_| self.progress.get(of).map(|it| is_told(it, number, *site, going));
-            partitions.iter().all(|partition| told(partition) == Some(true))
+            let is_done =
+                |of: &_| self.progress.get(of).map(|it| has_carried_out(it, number, *site, going));
+            partitions.iter().all(|partition| is_done(partition) == Some(true))
         };
         let activated = standing.activating.iter().filter(|site| is_through(site, activating));
         let deleted = standing.deleting.iter().filter(|site| is_through(site, deleting));
@@ -113,7 +114,7 @@ fn deleting(progress: &Progress) -> &[SiteId] {
 }
 
 /// Whether a partition says that it has carried an order out.
-fn is_told(
+fn has_carried_out(
     progress: &Progress,
     number: u64,
     site: SiteId,

@@ -16,7 +16,7 @@ use tier_protocol::{SiteInput, SiteStatus};
 struct Peer {
     is_linked: bool,
     heard_at: Instant,
-    /// What it said of itself in its greeting on this link.
+    /// The site's greeting on the present link.
     greeting: Option<Greeting>,
     /// The start it last named on any link.
     last_start: Option<u64>,
@@ -161,8 +161,8 @@ impl Gate {
         );
     }
 
-    /// Takes note of which dictionaries and schemas all engines read: any of them may be offered a
-    /// batch, or a call. What they do not read any more is said at once.
+    /// Notes which dictionary and schema all engines read, because any engine may get a batch or a
+    /// call. If either has changed, the other sites are greeted at once.
     pub(super) fn note_engines(&mut self) {
         let before = self.schema_here();
         if let Some(schema) = self.engines.schema() {
@@ -175,7 +175,7 @@ impl Gate {
         }
     }
 
-    /// When there is somebody to be greeted, or asked how far it is.
+    /// When the next greeting, or the next question about progress, is due.
     pub(super) fn greet_at(&self) -> Option<Instant> {
         let wants = self.peers.is_any_linked() || self.asks_progress();
         wants.then_some(self.peers.greet_at)

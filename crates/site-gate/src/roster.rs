@@ -42,8 +42,9 @@ impl Roster {
         self.engines.values().map(|reads| reads.schema).min()
     }
 
-    /// The next engine in turn that `is_free` and reads `dictionary`. What no engine reads goes to
-    /// any, which has it set aside for people to see: it would be in the way of the others.
+    /// The next engine in turn that `is_free` and reads `dictionary`. If no engine reads it, any
+    /// free engine is chosen. That engine sets the batch aside for inspection, so that it does not
+    /// block the queue.
     pub(super) fn next(
         &mut self,
         dictionary: u16,

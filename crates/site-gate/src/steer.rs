@@ -16,7 +16,7 @@ use tier_protocol::{Course, Progress, Return, SiteState, Steering};
 use vocab::{Instant, PartitionId};
 
 use crate::Gate;
-use crate::door::Steer;
+use crate::input_output::Steer;
 use crate::keyset::Keyset;
 use tier_protocol::SiteInput;
 
@@ -66,15 +66,15 @@ impl Gate {
         }
     }
 
-    /// Asks the partitions how far they are: those of other processes always, as operators look at
-    /// this gate.
+    /// Asks the partitions for their progress. In a site of several processes the gate always asks,
+    /// because operators read the progress from it.
     pub(super) fn ask_progress(&mut self) {
         if self.asks_progress() {
             self.tell_primaries(&SiteInput::ProgressAsk);
         }
     }
 
-    /// Whether it does so from time to time, although no other site may be linked.
+    /// Whether the gate asks for the progress at intervals, even if no other site is linked.
     pub(super) fn asks_progress(&self) -> bool {
         let awaits_backup = self.steering.backup_to.is_some() && !self.is_backed_up;
         self.config.is_shared || awaits_backup || self.awaits_orders()

@@ -12,8 +12,8 @@ use vocab::{Instant, SiteId};
 use crate::Gate;
 use tier_protocol::SiteInput;
 
-/// When the oldest batch has waited for longer, what is missing may lie on the queue: a sweep would
-/// have it sent once more, which makes the queue longer.
+/// If the oldest batch has waited for longer than this, a copy that seems to be missing may be on
+/// the queue. A sweep would have it sent again, and make the queue longer.
 const QUEUE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 impl Gate {
@@ -41,7 +41,7 @@ impl Gate {
         }
     }
 
-    /// What other sites sent may be lost.
+    /// Notes that batches of other sites may be lost, so that each site must be asked to sweep.
     pub(super) fn want_sweeps(&mut self) {
         self.sweeps_wanted = self.config.peers.iter().copied().collect();
         self.ask_sweeps();

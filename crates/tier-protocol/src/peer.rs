@@ -35,7 +35,7 @@ pub struct CopiedState {
     pub ends_when_free: bool,
     /// To other sites it is over.
     pub has_ended: bool,
-    /// They were told so.
+    /// The end was reported to the sites that may know the call.
     pub end_told: bool,
     /// It is set aside, and no engine has ended it yet.
     pub is_condemned: bool,

@@ -21,7 +21,7 @@ choice! {
     pub enum Role {
         /// It holds the state of the resource.
         Holds = 1,
-        /// It is a subscription, and is told each newer version.
+        /// It is a subscription, and is sent each newer version.
         Watches = 2,
         /// The same, and it needs the state now, whatever its version: it is new, or was refreshed.
         Wants = 3,
@@ -36,7 +36,7 @@ message! {
         pub role: Role = 1,
         /// See [`resource_id`].
         pub resource: u64 = 2,
-        /// The version that it holds, or was told; 0 for none.
+        /// The version that it holds, or was sent; 0 for none.
         pub version: u64 = 3,
         /// `PACKAGE:NAME`.
         pub name: String = 4,

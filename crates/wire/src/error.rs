@@ -1,4 +1,4 @@
-//! What is wrong with bytes that were to be a message of ours.
+//! The errors of decoding a message.
 //!
 //! Versions and kinds that this build does not know are refused by name, never guessed.
 

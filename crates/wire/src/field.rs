@@ -1,4 +1,4 @@
-//! The usual form of a type in a message.
+//! How each type is encoded in a message when its field names no other form.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The forms that a declaration names: `field: Type = 3 as Form`.
+//! The other encodings that a field can name in its declaration: `field: Type = 3 as Form`.
 
 use bytes::Bytes;
 

@@ -1,10 +1,11 @@
 //! How messages and records become bytes: protocol buffers, each declared once by [`message!`],
 //! which says the number of each field beside its type.
 //!
-//! - To add a field, give it a number that its struct or variant never had. Who does not know it
-//!   passes over it, or keeps it ([`Rest`]); who does not find it takes it for 0, none or empty.
-//! - To add a variant, give it a number that its enum never had. Who does not know it refuses the
-//!   message.
+//! - To add a field, give it a number that its struct or variant never had. A reader that does not
+//!   know the field skips it, or keeps it ([`Rest`]). A reader that does not find it takes it for
+//!   0, none or empty.
+//! - To add a variant, give it a number that its enum never had. A reader that does not know the
+//!   variant refuses the message.
 //! - No number is ever given a second meaning. Golden bytes in the tests of each crate watch it.
 
 mod error;

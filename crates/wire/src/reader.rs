@@ -1,5 +1,5 @@
-//! Reads messages: fields in any order, unknown ones among them. Those that come by rising number,
-//! as everybody writes them, are read in fewer steps.
+//! Reads messages. Fields may come in any order, and may be unknown. Reading is fastest when the
+//! field numbers rise, which is the order in which we write them.
 
 use bytes::Bytes;
 use prost::encoding::{DecodeContext, WireType, decode_varint, skip_field};

@@ -1,5 +1,5 @@
-//! Any value of a message, for the properties of tests: [`message!`](crate::message!) gives it to
-//! each, in tests alone.
+//! Arbitrary values of messages, for property tests. [`message!`](crate::message!) implements this
+//! for each message, in test builds only.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};

@@ -13,18 +13,19 @@ use vocab::{CallKey, Instant};
 /// which they are served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// It is set aside, and is to be ended.
+    /// The call is in quarantine, and an engine is to end it.
     Quarantine,
-    /// Its lock broke with unreleased effects.
+    /// The call's lock broke, and the effects of its last put may not have been sent.
     Resume,
-    /// A deadline passed; of a dormant call: its last, by a bound.
+    /// A deadline of the call has passed. For a dormant call, its last deadline passed
+    /// `dead_home_after` ago.
     Due,
     /// It is to be woken.
     Activate,
     /// It is to go home.
     HandBack,
-    /// It may leave memory for the database. Its time is at or before the end of its rest, so that
-    /// a turn costs nothing here.
+    /// The call may leave memory for the database. The entry may be earlier than that moment, so
+    /// that a turn need not move it.
     Rest,
 }
 
@@ -77,7 +78,7 @@ impl Agenda {
         self.clear(armed, Kind::Rest, key);
     }
 
-    /// The call whose time for this comes first.
+    /// The call that is due first for this reason.
     pub(crate) fn first(&self, kind: Kind) -> Option<(Instant, CallKey)> {
         self.queues[kind as usize].first().copied()
     }

@@ -60,7 +60,8 @@ impl Calls {
         &mut self.alarms
     }
 
-    /// Sets the alarm of a free call by its record. One without its record keeps what it has.
+    /// Sets the alarm of an unlocked call from its record. A hollow call keeps the alarm that it
+    /// has.
     pub(super) fn reset_alarm(&mut self, key: CallKey) {
         let Some(call) = self.get(key).filter(|call| !call.is_hollow()) else { return };
         let header = call.header().filter(|header| {
@@ -78,7 +79,7 @@ impl Calls {
     }
 }
 
-/// From the put to the alarm.
+/// The time from the put to the alarm; `None` if the call has no alarm.
 fn wakes_after(header: &RecordHeader) -> Option<Duration> {
     let has_relay = header.labels.iter().any(|label| label.is(LabelKind::Relay));
     let is_urgent = has_relay || header.has_hint_of(RecordHeader::KEEPS_ALIVE);

@@ -28,20 +28,20 @@ pub(crate) enum Standing {
     Stub,
 }
 
-/// Whether the call has been at a boundary: a moment at which its parties talk and nothing else is
-/// under way.
+/// Whether the call is, or has ever been, at a boundary.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Boundary {
-    /// It is being set up.
+    /// The call is still being set up.
     #[default]
     Never,
-    /// It was, so that its loss is a call lost. Its newest put was not.
+    /// The call was at a boundary, so losing it would lose an answered call. Its newest put was not
+    /// at one.
     Before,
-    /// Its newest put was, and every application was steady.
+    /// The newest put was at a boundary, and every application was steady.
     Now,
 }
 
-/// How far a call is, as other sites are concerned.
+/// Whether the call is over, as far as other sites are concerned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Life {
     /// There is something that another site could resume.
@@ -49,8 +49,9 @@ pub(crate) enum Life {
     Lives,
     /// Only transactions linger, and the effects of its end may not have left.
     Ended,
-    /// The same; every site that may know it is told, or being told.
-    EndTold,
+    /// As `Ended`, and the end is reported, or being reported, to every site that may know the
+    /// call.
+    EndReported,
 }
 
 /// What the database has of a call that is in memory.
@@ -59,22 +60,22 @@ pub(crate) enum Row {
     /// Nothing, as far as is known.
     #[default]
     None,
-    /// An older record, or the one that is held if a store was carried out.
+    /// The row may hold an older record, or the current one if an unanswered store was carried out.
     MayBe,
-    /// The record that is held.
+    /// The row holds the current record.
     Holds,
 }
 
-/// What becomes of a call that breaks its turns.
+/// How far the ending of a call in quarantine has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Sentence {
-    /// Nothing is held against it that would be more than a suspicion.
+pub(crate) enum Teardown {
+    /// The call is not in quarantine, though it may have strikes.
     #[default]
     None,
-    /// It is set aside; an engine is to end it, once.
-    ToEnd,
-    /// An engine has ended it; what lingers is over for other sites.
-    Lingers,
+    /// The call is in quarantine, and an engine is to end it once.
+    Pending,
+    /// An engine has ended the call. Its record lingers, but for other sites the call is over.
+    Done,
 }
 
 /// Where a call is listed, so that calls can be gone through by home.
@@ -85,9 +86,9 @@ pub(crate) enum Place {
     Beginning,
     /// Here. It belongs to `origin` and was taken over from `from`, when those are other sites.
     Active { origin: Option<SiteId>, from: Option<SiteId> },
-    /// Its timers sleep here.
+    /// The call is dormant here.
     Dormant { home: SiteId },
-    /// Elsewhere, and only that is known.
+    /// The call lives at `home`, and this site holds only a stub.
     Stub { home: SiteId },
 }
 
@@ -104,7 +105,8 @@ pub(crate) struct Call {
     /// Empty unless locked.
     pub(super) waiters: VecDeque<Waiter>,
     pub(super) armed: Armed,
-    /// The holder's removal, which counts from its `Unlock` on: until then others may not have it.
+    /// A removal by the lock's holder. It takes effect with the `Unlock`, because until then other
+    /// members may not have it.
     pub(super) removal: Option<Tombstone>,
     /// The epoch under which it slept here before it was woken here.
     pub(super) activated_from: Option<Epoch>,
@@ -115,24 +117,25 @@ pub(crate) struct Call {
     pub(super) standing: Standing,
     pub(super) boundary: Boundary,
     pub(super) life: Life,
-    pub(super) sentence: Sentence,
+    pub(super) teardown: Teardown,
     pub(super) row: Row,
-    /// What spoke against crossing when it was put, if its engine said so.
+    /// The veto that the engine named with the newest put, if any.
     pub(super) veto: Option<Veto>,
     /// What was last decided about the hint on a put.
     pub(super) decided: Decision,
-    /// The newest put's effects may not have left. While unlocked: nobody is at it.
+    /// The effects of the newest put may not have been sent. If the call is unlocked, no engine is
+    /// sending them.
     pub(super) unreleased: bool,
     /// Another site may know of it: its removal has to cross.
     pub(super) known_elsewhere: bool,
-    /// Its old home had ended it: it goes as soon as it is not locked.
+    /// The call had ended at its old home, so it is removed as soon as it is unlocked.
     pub(super) ends_when_free: bool,
     /// Where it is listed.
     pub(super) place: Place,
     pub(super) counted_bytes: usize,
-    /// What its engine said that it is, or what its header shows.
+    /// The phase that the engine named, or that was derived from the header.
     pub(super) phase: Option<Phase>,
-    /// What the census has it as.
+    /// The phase in which the census counts the call now.
     pub(super) counted_as: Option<Phase>,
 }
 
@@ -220,7 +223,7 @@ impl Call {
         self.standing == Standing::Given
     }
 
-    /// It sleeps here for the site that it lives at, and came from there.
+    /// Whether this is a dormant copy that came from the call's home.
     pub(crate) fn is_copy(&self) -> bool {
         self.record.is_some() && self.standing == Standing::Copy
     }
@@ -233,7 +236,7 @@ impl Call {
         self.boundary == Boundary::Now
     }
 
-    /// Its parties talk, or did: its loss is a call lost.
+    /// Whether the call was ever at a boundary, so that losing it would lose an answered call.
     pub(crate) fn was_at_boundary(&self) -> bool {
         self.boundary != Boundary::Never
     }
@@ -250,7 +253,7 @@ impl Call {
         self.unreleased
     }
 
-    /// Nobody has it, and nobody is to send its effects again.
+    /// Whether the call is unlocked and its effects have been sent.
     pub(crate) fn is_released(&self) -> bool {
         self.lock.is_none() && !self.unreleased
     }
@@ -260,18 +263,19 @@ impl Call {
         self.life != Life::Lives
     }
 
-    /// Its old home had ended it, and it goes as soon as it is free.
+    /// Whether the call had ended at its old home, and is removed as soon as it is unlocked.
     pub(crate) fn ends_when_free(&self) -> bool {
         self.ends_when_free
     }
 
-    pub(crate) fn sentence(&self) -> Sentence {
-        self.sentence
+    pub(crate) fn teardown(&self) -> Teardown {
+        self.teardown
     }
 
-    /// It is in quarantine, or what is left of it: it crosses no more, and goes home to nobody.
+    /// Whether the call is in quarantine, or lingers after it. Such a call neither crosses nor goes
+    /// home.
     pub(crate) fn is_set_aside(&self) -> bool {
-        self.sentence != Sentence::None
+        self.teardown != Teardown::None
     }
 
     pub(crate) fn activated_from(&self) -> Option<Epoch> {
@@ -290,7 +294,8 @@ impl Call {
         self.counted_bytes as u64
     }
 
-    /// It is more than a registration, or a call of the B2BUA alone.
+    /// Whether the record's schema is newer than the first, which suffices for registrations and
+    /// for calls of the B2BUA alone.
     pub(super) fn has_application(&self) -> bool {
         self.header().is_some_and(|header| header.schema > SCHEMA_FIRST) && !self.is_hollow()
     }
@@ -312,9 +317,9 @@ impl Call {
             known_elsewhere: self.known_elsewhere,
             ends_when_free: self.ends_when_free,
             has_ended: self.has_ended(),
-            end_told: self.life == Life::EndTold,
-            is_condemned: self.sentence == Sentence::ToEnd,
-            is_torn_down: self.sentence == Sentence::Lingers,
+            end_told: self.life == Life::EndReported,
+            is_condemned: self.teardown == Teardown::Pending,
+            is_torn_down: self.teardown == Teardown::Done,
             veto: self.veto,
             phase: self.phase,
         }
@@ -335,12 +340,12 @@ impl Call {
         self.life = match (state.has_ended, state.end_told) {
             (false, _) => Life::Lives,
             (true, false) => Life::Ended,
-            (true, true) => Life::EndTold,
+            (true, true) => Life::EndReported,
         };
-        self.sentence = match (state.is_condemned, state.is_torn_down) {
-            (true, _) => Sentence::ToEnd,
-            (false, true) => Sentence::Lingers,
-            (false, false) => Sentence::None,
+        self.teardown = match (state.is_condemned, state.is_torn_down) {
+            (true, _) => Teardown::Pending,
+            (false, true) => Teardown::Done,
+            (false, false) => Teardown::None,
         };
         self.unreleased = state.unreleased;
         self.known_elsewhere = state.known_elsewhere;

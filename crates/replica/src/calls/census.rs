@@ -14,7 +14,8 @@ pub(crate) fn of(calls: &Calls) -> Census {
 }
 
 impl Call {
-    /// Takes what a put says of the record. Only the turn that begins a probe knows it for one.
+    /// Takes the phase that a put names. A probe stays a probe while it lingers, because only the
+    /// turn that begins it can recognise it.
     pub(super) fn hear_phase(&mut self, said: Option<Phase>) {
         let is_left_over = matches!(said, None | Some(Phase::Lingering | Phase::Other));
         if self.phase != Some(Phase::Probe) || !is_left_over {
@@ -22,7 +23,8 @@ impl Call {
         }
     }
 
-    /// Fills in what nobody has said, while the header is at hand.
+    /// Derives the phase from the header if no engine has named one. This must happen while the
+    /// record is in memory.
     pub(super) fn settle_phase(&mut self) {
         if self.phase.is_none() && self.is_active() && !self.is_hollow() {
             self.phase = self.header().map(|header| self.phase_by(header));
@@ -43,14 +45,14 @@ impl Call {
         }
     }
 
-    /// What it counts as; `None` unless it lives here.
+    /// The phase in which the census counts the call; `None` unless it is active here.
     pub(crate) fn counts_as(&self) -> Option<Phase> {
         self.is_active().then(|| counts_as(self.phase, self.has_ended()))
     }
 }
 
-/// What a record that lives here counts as. Of one in the database that an older replica has told
-/// of, nothing is known but that it is steady: it is taken for a call.
+/// The phase in which the census counts an active record. A spilled record that was copied from an
+/// older replica has no phase, and counts as talking.
 pub(super) fn counts_as(phase: Option<Phase>, has_ended: bool) -> Phase {
     match phase {
         Some(Phase::Probe) => Phase::Probe,

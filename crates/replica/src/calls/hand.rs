@@ -12,7 +12,7 @@ use vocab::{CallKey, EngineId, Instant};
 
 use crate::calls::Calls;
 use crate::calls::agenda::{Agenda, Kind};
-use crate::calls::call::{Sentence, Standing};
+use crate::calls::call::{Standing, Teardown};
 use crate::calls::lock::Handed;
 use crate::context::Context;
 use crate::planted::Planted;
@@ -43,7 +43,7 @@ impl Calls {
             return;
         };
         let (now, pace) = (cx.now, &cx.config.pace);
-        if call.sentence == Sentence::ToEnd {
+        if call.teardown == Teardown::Pending {
             // A condemned call is handed for one reason only.
             self.agenda.clear_all(&mut call.armed, key);
             self.agenda.set(&mut call.armed, Kind::Quarantine, key, now);
@@ -117,13 +117,13 @@ impl Calls {
         self.spilled.set_due(key, at);
     }
 
-    /// Whether there is an engine for another call, and room.
+    /// Whether an engine is up, and another call may be handed within `handed_max`.
     pub(crate) fn may_hand(&self, cx: &Context) -> bool {
         !self.engines.is_empty() && self.handed.all < cx.config.limits.handed_max
     }
 
-    /// Calls of a dead site wake as fast as engines wake them: a new call never stands behind more
-    /// of them than `waking_max`.
+    /// Whether another call may be handed for this reason. At most `waking_max` calls are being
+    /// woken at a time, so that a new call never waits behind more of them.
     pub(crate) fn has_room(&self, cx: &Context, kind: Kind) -> bool {
         let is_woken = kind == Kind::Activate;
         self.may_hand(cx) && (!is_woken || self.handed.waking < cx.config.limits.waking_max)

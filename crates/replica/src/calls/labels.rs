@@ -15,8 +15,8 @@ use crate::calls::call::Call;
 use crate::pace::Pacer;
 
 const MINUTE: Duration = Duration::from_secs(60);
-/// Beginnings that are remembered, one for each counted label of a call. Beyond it the oldest are
-/// forgotten before their minute is over.
+/// How many beginnings of calls are remembered; a call has one for each counted label. Beyond this
+/// number, the oldest are forgotten before their minute is over.
 const BEGUN_MAX: usize = 1 << 20;
 /// Every engine reports the same death, so a call takes no second nudge of a label for this long.
 const QUIET_FOR: Duration = Duration::from_secs(1);
@@ -127,7 +127,7 @@ impl Labels {
         labels.iter().map(|label| self.counts.get(label).copied().unwrap_or_default()).collect()
     }
 
-    /// The call is owed no nudge any more. Whether it was.
+    /// Cancels the nudge that the call is owed. Returns whether it was owed one.
     pub(crate) fn settle(&mut self, key: CallKey) -> bool {
         let Some(rank) = self.owed.remove(&key) else { return false };
         self.waiting.remove(&(rank, key));

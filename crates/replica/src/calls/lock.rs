@@ -16,10 +16,11 @@ use crate::calls::Calls;
 use crate::calls::agenda::Kind;
 use crate::calls::call::Standing;
 use crate::context::Context;
-use crate::door::Reason;
+use crate::input_output::Reason;
 use crate::values::{Ending, Lock, Waiter, Wake};
 
-/// Breaks in a row after which a call is handed later and later: it may be what breaks engines.
+/// After this many broken locks in a row, a call is handed after ever longer pauses, because it may
+/// be what crashes the engines.
 const BREAKS_AT_ONCE: u32 = 1;
 const BREAK_DOUBLINGS_MAX: u32 = 6;
 
@@ -32,8 +33,8 @@ pub(crate) enum Asked {
     Free,
     /// No such call is in memory.
     Absent,
-    /// The turn's own engine has the lock by a put of a turn that is over and did not end it. The
-    /// turn is the first that waits.
+    /// The lock was inferred from an earlier put of the same engine, whose turn is over but did not
+    /// unlock. The new turn is now the first waiter.
     Abandoned,
 }
 
@@ -43,7 +44,7 @@ pub(crate) struct Handed {
     pub(super) all: usize,
     /// Of those, locks of calls that are to wake.
     pub(super) waking: usize,
-    /// Of those, locks of watchers that are to be told.
+    /// Of those, locks of watchers that are to be notified.
     pub(super) news: usize,
 }
 
@@ -80,7 +81,7 @@ impl Calls {
         let Some(lock) = &mut call.lock else {
             return Asked::Free;
         };
-        if lock.is_shadow && lock.engine == engine {
+        if lock.is_inferred && lock.engine == engine {
             call.waiters.push_front(waiter);
             self.waiters += 1;
             return Asked::Abandoned;
@@ -129,7 +130,7 @@ impl Calls {
             listed_at: expires_at,
             has_put: false,
             resumes,
-            is_shadow: false,
+            is_inferred: false,
         });
         call.touched_at = cx.now;
         for kind in [Kind::Quarantine, Kind::Resume, Kind::Activate, Kind::HandBack] {
@@ -191,7 +192,8 @@ impl Calls {
         }
     }
 
-    /// Takes the lock away. A call with strikes against it is woken again if it was to be.
+    /// Ends the lock, and returns it. A call that was handed to be woken and is still dormant is
+    /// handed again if the lock broke, or if the call has strikes (`is_suspect`).
     pub(crate) fn end_lock(
         &mut self,
         cx: &mut Context,
@@ -253,7 +255,7 @@ impl Calls {
         Some(waiter)
     }
 
-    /// Turns that wait for a row wait for the lock of the call from here on.
+    /// Moves turns that waited for the call's row into the queue of its lock.
     pub(crate) fn let_wait(&mut self, key: CallKey, waiters: impl Iterator<Item = Waiter>) {
         if let Some(call) = self.held.get_mut(&key) {
             let before = call.waiters.len();
@@ -262,7 +264,7 @@ impl Calls {
         }
     }
 
-    /// Removes a free call that has no record. Whether it had none.
+    /// Removes an unlocked call that has no record. Returns whether it had none.
     pub(crate) fn remove_if_empty(&mut self, key: CallKey) -> bool {
         let is_empty = self.get(key).is_none_or(|call| call.record.is_none());
         if is_empty {
@@ -309,7 +311,7 @@ impl Calls {
         self.engines.insert(engine);
     }
 
-    /// Notes that an engine's link broke. Whether it was up.
+    /// Notes that an engine's link broke. Returns whether the link was up.
     pub(crate) fn engine_down(&mut self, engine: EngineId) -> bool {
         self.engines.remove(&engine)
     }
@@ -322,7 +324,8 @@ impl Calls {
         self.engines.len()
     }
 
-    /// Forgets the turns of an engine that wait for the lock of a call. Whether the engine has it.
+    /// Forgets the engine's turns that wait for the call's lock. Returns whether the engine holds
+    /// that lock.
     pub(crate) fn forget_turns(&mut self, key: CallKey, engine: EngineId) -> bool {
         let Some(call) = self.held.get_mut(&key) else {
             return false;
@@ -338,8 +341,8 @@ impl Calls {
         self.waiters
     }
 
-    /// This replica leads from here on: the locks that it knows are real, and last for a lease. The
-    /// call is named whose holder it does not know.
+    /// Gives every known lock a full lease, because this replica has become the primary. Returns
+    /// the calls whose holders are not linked to this replica.
     pub(crate) fn renew_all(&mut self, cx: &Context) -> Vec<CallKey> {
         let expires_at = cx.now + cx.config.pace.lock_lease;
         let mut lost = Vec::new();
@@ -355,7 +358,7 @@ impl Calls {
         lost
     }
 
-    /// Every lock of a call that is not locked has a token below this one.
+    /// The token that the next grant gets. Every lock that has ended had a lower one.
     pub(crate) fn next_token(&self, cx: &Context) -> LockToken {
         LockToken { view: cx.view_number(), counter: self.tokens + 1 }
     }
@@ -366,7 +369,7 @@ impl Calls {
         LockToken { view: cx.view_number(), counter: self.tokens }
     }
 
-    /// Every lock of a call that has no record has this token, or a newer one.
+    /// The lowest token under which a call without a record may be locked, now or later.
     pub(crate) fn beginning_floor(&self, cx: &Context) -> LockToken {
         let calls = self.leases.iter().filter_map(|(_, key)| self.get(*key));
         let begins = calls.filter(|call| call.record.is_none());
@@ -375,9 +378,9 @@ impl Calls {
         oldest.map_or(next, |oldest| oldest.min(next))
     }
 
-    /// Notes at a follower whose put this is, so that it knows, should it come to lead, whose turn
-    /// is not over.
-    pub(crate) fn shadow(
+    /// Infers from a put or a copy which engine holds the call's lock. A follower needs this to
+    /// know the open turns if it becomes the primary.
+    pub(crate) fn infer_lock(
         &mut self,
         cx: &Context,
         key: CallKey,
@@ -397,7 +400,7 @@ impl Calls {
             listed_at: expires_at,
             has_put: true,
             resumes: false,
-            is_shadow: true,
+            is_inferred: true,
         };
         if let Some(old) = call.lock.replace(lock) {
             self.leases.remove(&(old.listed_at, key));

@@ -3,7 +3,7 @@
 use tier_protocol::{CopiedState, PutFlags, Record, RecordHeader, Refusal, Tombstone, Veto};
 use vocab::{CallKey, Epoch, Instant, SiteId, Stamp, Version};
 
-use crate::calls::call::{Boundary, Call, HOLLOW_SCHEMA, Life, Row, Sentence, Standing};
+use crate::calls::call::{Boundary, Call, HOLLOW_SCHEMA, Life, Row, Standing, Teardown};
 use crate::calls::{Calls, Spilled};
 use crate::context::Context;
 use crate::hint::Decision;
@@ -15,7 +15,8 @@ use crate::values::{Applied, Line, Parts};
 const FIRST: Version = Version(1);
 
 impl Calls {
-    /// Why a put or a removal is refused that is made from `base` under the lock of its stamp.
+    /// Why the primary refuses a put or a removal that was made from `base`, if it does. The stamp
+    /// names the lock.
     pub(crate) fn why_refused(
         &self,
         cx: &Context,
@@ -99,8 +100,8 @@ impl Calls {
         // The header is believed, too, of an engine that does not say why.
         let is_busy = flags.boundary && !at_boundary;
         call.veto = flags.veto.or(is_busy.then_some(Veto::Application));
-        let (sentence, ended) = sentence_after(call.sentence, flags.ended);
-        call.sentence = sentence;
+        let (teardown, ended) = teardown_after(call.teardown, flags.ended);
+        call.teardown = teardown;
         let begins_again = call.has_ended() && !ended;
         let was_at_boundary = flags.boundary || (call.was_at_boundary() && !begins_again);
         call.boundary = match (at_boundary, was_at_boundary) {
@@ -125,8 +126,8 @@ impl Calls {
         Some(Applied { is_moved, is_woken, is_same })
     }
 
-    /// Keeps a removal until its lock ends: where others have to have it too, one that a primary
-    /// alone knew of would deny a call that others still hold.
+    /// Keeps a removal until its lock ends. If it took effect at once, the primary would deny a
+    /// call that other members may still hold.
     pub(crate) fn keep_removal(&mut self, tombstone: Tombstone) {
         if let Some(call) = self.get_mut(tombstone.key) {
             call.removal = Some(tombstone);
@@ -142,31 +143,31 @@ impl Calls {
         self.get(key)?.removal.filter(|removal| removal.stamp.token == token)
     }
 
-    /// The effects of a call's end have left: the sites that may know the call are to be told,
-    /// once. `None` if there is nothing to tell.
+    /// Returns the tombstone of an ended call for the sites that may know the call, once, when the
+    /// effects of its end have been sent. `None` if there is nothing to report.
     pub(crate) fn take_end(&mut self, key: CallKey) -> Option<Tombstone> {
         let call = self.get_mut(key)?;
         if call.life != Life::Ended || !call.is_released() {
             return None;
         }
-        call.life = Life::EndTold;
+        call.life = Life::EndReported;
         // A call that was refused or cancelled is nobody's business.
         let stamp = call.stamp().filter(|_| call.known_elsewhere)?;
         Some(Tombstone { key, stamp })
     }
 
-    /// Another site is being told where the call lives, and may remember it. Whether it has to hear
-    /// of the call's end, again if need be.
+    /// Notes that another site learns where the call lives, and may remember that. Returns whether
+    /// the call's end was reported already, and must now be reported again.
     pub(crate) fn note_known(&mut self, key: CallKey) -> bool {
         let Some(call) = self.get_mut(key).filter(|call| call.is_active()) else {
             return false;
         };
         call.known_elsewhere = true;
-        let is_told = call.life == Life::EndTold;
-        if is_told {
+        let is_reported = call.life == Life::EndReported;
+        if is_reported {
             call.life = Life::Ended;
         }
-        is_told
+        is_reported
     }
 
     /// The call is on its way to another site.
@@ -181,9 +182,9 @@ impl Calls {
         self.get(key).is_some_and(|call| call.known_elsewhere)
     }
 
-    /// Whether the sites that may know the call have been told that it is over.
-    pub(crate) fn is_end_told(&self, key: CallKey) -> bool {
-        self.get(key).is_some_and(|call| call.life == Life::EndTold)
+    /// Whether the call's end was reported to the sites that may know the call.
+    pub(crate) fn is_end_reported(&self, key: CallKey) -> bool {
+        self.get(key).is_some_and(|call| call.life == Life::EndReported)
     }
 
     /// The sites that may hold a copy of the call.
@@ -195,8 +196,8 @@ impl Calls {
         [cx.config.backup_to, origin, home, from]
     }
 
-    /// Empties a call: its lock and waiters stay, everything that was known of its record goes. The
-    /// stamp of the record whose row the database may have.
+    /// Forgets a call's record and all that belongs to it; the lock and the waiters stay. Returns
+    /// the stamp of the record if the database may have a row of it.
     pub(crate) fn empty(&mut self, key: CallKey) -> Option<Stamp> {
         let call = self.held.get_mut(&key)?;
         self.agenda.clear(&mut call.armed, crate::calls::agenda::Kind::Rest, key);
@@ -231,8 +232,8 @@ impl Calls {
         self.remove(key);
     }
 
-    /// What the database has of a call that a record of this stamp is about to replace. It stays if
-    /// the next store replaces it.
+    /// Takes the state of the call's row before a record with this stamp replaces the call. The row
+    /// need not be removed then, because the next store overwrites it.
     pub(crate) fn take_row(&mut self, key: CallKey, stamp: Stamp) -> Row {
         let call = self.get_mut(key).filter(|call| call.stamp() < Some(stamp));
         match call.map(|call| std::mem::take(&mut call.row)) {
@@ -241,8 +242,7 @@ impl Calls {
         }
     }
 
-    /// Takes a record that another site sent. Its call sleeps here, and has nothing else known of
-    /// it.
+    /// Stores a record from another site as a dormant call. Nothing else must be held of the call.
     pub(crate) fn take_in(&mut self, now: Instant, record: Record, row: Row, is_stub: bool) {
         let key = record.header.key;
         let call = self.entry(key);
@@ -277,18 +277,19 @@ impl Calls {
         self.reindex(key);
     }
 
-    /// The call had ended at its old home when it was taken over here: it goes as soon as it is
-    /// free.
+    /// Notes that the call had ended at its old home before it woke here. It is removed as soon as
+    /// it is unlocked.
     pub(crate) fn end_when_free(&mut self, key: CallKey) {
         if let Some(call) = self.get_mut(key) {
             call.ends_when_free = true;
         }
     }
 
-    /// Sets a call aside: its effects would be those of a turn that is not to be gone on with.
-    pub(crate) fn condemn(&mut self, key: CallKey, sentence: Sentence) {
+    /// Puts a call into quarantine. Its unsent effects are dropped, because their turn must not be
+    /// continued.
+    pub(crate) fn condemn(&mut self, key: CallKey, teardown: Teardown) {
         if let Some(call) = self.get_mut(key) {
-            call.sentence = sentence;
+            call.teardown = teardown;
             call.unreleased = false;
             call.not_before = Instant(0);
         }
@@ -323,8 +324,8 @@ impl Calls {
         }
     }
 
-    /// Takes a spilled call into memory without its record, for whatever replaces it or needs no
-    /// more than its header.
+    /// Moves a spilled call into memory as a hollow call, for work that replaces its record or
+    /// needs only its header.
     pub(crate) fn unpack(&mut self, cx: &Context, key: CallKey) -> Option<Spilled> {
         let spilled = self.spilled.remove(key)?;
         *self.entry(key) = Call::hollow(key, &spilled, cx.now);
@@ -332,7 +333,7 @@ impl Calls {
         Some(spilled)
     }
 
-    /// Puts what stays in memory of a spilled call in the place of the call.
+    /// Replaces a call in memory by its entry in the table of spilled calls.
     pub(crate) fn pack(&mut self, key: CallKey, parts: &Parts) {
         let alarm = self.alarms.of(key);
         self.spilled.insert(self.here, key, Spilled::new(parts));
@@ -363,7 +364,7 @@ impl Calls {
         }
     }
 
-    /// The row of this stamp is durable. Whether it is of the record that is held.
+    /// Notes that the row with this stamp is durable. Returns whether it holds the current record.
     pub(crate) fn note_stored(&mut self, key: CallKey, stamp: Stamp) -> bool {
         let call = self.get_mut(key).filter(|call| call.stamp() == Some(stamp));
         call.map(|call| call.row = Row::Holds).is_some()
@@ -412,25 +413,26 @@ impl Call {
     }
 }
 
-/// What a put makes of a sentence, and whether the call is over for other sites: what is left of
-/// one that was set aside is, until it says so itself. Then another may begin in its place.
-fn sentence_after(before: Sentence, ended: bool) -> (Sentence, bool) {
+/// The call's teardown after a put, and whether the call is over for other sites. A call from
+/// quarantine is over for them from its first put on. When a later put says that it has ended, a
+/// new call may begin under its key.
+fn teardown_after(before: Teardown, ended: bool) -> (Teardown, bool) {
     match before {
-        Sentence::None => (Sentence::None, ended),
-        Sentence::Lingers if ended => (Sentence::None, true),
-        Sentence::ToEnd | Sentence::Lingers => (Sentence::Lingers, true),
+        Teardown::None => (Teardown::None, ended),
+        Teardown::Done if ended => (Teardown::None, true),
+        Teardown::Pending | Teardown::Done => (Teardown::Done, true),
     }
 }
 
 fn life_after(before: Life, ended: bool, is_moved: bool) -> Life {
     match (ended, before) {
-        (false, Life::Lives | Life::Ended | Life::EndTold) => Life::Lives,
-        (true, Life::EndTold) if !is_moved => Life::EndTold,
-        (true, Life::Lives | Life::Ended | Life::EndTold) => Life::Ended,
+        (false, Life::Lives | Life::Ended | Life::EndReported) => Life::Lives,
+        (true, Life::EndReported) if !is_moved => Life::EndReported,
+        (true, Life::Lives | Life::Ended | Life::EndReported) => Life::Ended,
     }
 }
 
-/// A call was given to another site: its own, or one that takes it over by order.
+/// Counts a call that was given to another site: to its home, or to the target of an evacuation.
 fn note_given(counts: &mut Counts, activated_from: Option<Epoch>, header: &RecordHeader) {
     let to = header.home();
     let goes_home = to == header.origin || Some(to) == activated_from.map(|epoch| epoch.site);

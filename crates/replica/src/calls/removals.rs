@@ -15,8 +15,8 @@ use vocab::{CallKey, LockToken, Stamp};
 use crate::calls::tombs::Tombs;
 use crate::context::Context;
 
-/// Removals remembered of calls that nobody else ever heard of. Messages about such a call come
-/// within the lease of its lock and the silence of a link.
+/// How many removals are remembered of calls that no other site knows. Late messages about such a
+/// call come within the lease of its lock, or before a silent link is dropped.
 const REPEATS_MAX: usize = 65_536;
 
 /// What a joiner has of the primary's calls.
@@ -43,7 +43,8 @@ pub(crate) struct Removals {
     /// The calls of `tombs`, for the pages that a joiner copies.
     buried: BTreeSet<CallKey>,
     repeats: Tombs,
-    /// Locks, with older tokens, of calls that the copy of this replica did not have are over.
+    /// If the copy that this replica joined with lacked a call, every lock of that call with a
+    /// token below this one has ended.
     floor: LockToken,
     joining: Option<Joining>,
 }
@@ -86,8 +87,9 @@ impl Removals {
         self.repeats.insert(tombstone);
     }
 
-    /// A key may name one call after another, as when a challenged INVITE comes again. Whether the
-    /// one that begins is older than the tombstone, so that other sites refuse its copies.
+    /// Notes that a new call begins under a key, as when a challenged INVITE comes again. Returns
+    /// whether the key's tombstone is at least as new as the call, so that other sites will refuse
+    /// the call's copies.
     pub(super) fn begin_again(&mut self, key: CallKey, stamp: Stamp) -> bool {
         match self.tombs.stamp(key) {
             None => false,
@@ -112,8 +114,8 @@ impl Removals {
         kept.chain(joining).max()
     }
 
-    /// Whether a lock of a call that is not held here ended before the copy, which did not have the
-    /// call: it was removed, and its removal is not known here.
+    /// Whether this lock of a call that is not held here had ended before this replica copied its
+    /// calls. If so, the call was removed before the copy, and no tombstone shows it.
     pub(crate) fn ended_before_copy(&self, key: CallKey, token: LockToken) -> bool {
         match &self.joining {
             None => token < self.floor,
@@ -132,8 +134,8 @@ impl Removals {
         self.joining = Some(Joining::default());
     }
 
-    /// A call is removed while its page may have yet to come. Whether more calls ended than can be
-    /// remembered, so that the copy has to begin anew.
+    /// Remembers at a joiner the removal of a call whose page has not come yet. Returns whether
+    /// there are too many such removals, so that the copy must begin again.
     pub(crate) fn note_while_joining(&mut self, cx: &Context, tombstone: Tombstone) -> bool {
         let Tombstone { key, stamp } = tombstone;
         let Some(joining) = self.joining.as_mut().filter(|joining| !joining.has(key)) else {
@@ -143,8 +145,8 @@ impl Removals {
         joining.removed.len() > cx.config.limits.calls_max
     }
 
-    /// Puts under locks older than `floor`, of calls that the page up to `to` did not have, came
-    /// before the page, and the primary refuses them: what they removed was not removed.
+    /// Forgets the removals of keys up to `to` that `is_late` selects. They came before their page,
+    /// under locks that had ended, so the primary has refused them.
     pub(crate) fn forget_late(
         &mut self,
         to: Option<CallKey>,
@@ -157,8 +159,8 @@ impl Removals {
         }
     }
 
-    /// The calls up to `next` are copied, or all of them. No lock of a call that the page did not
-    /// have is older than `floor`.
+    /// Notes that the calls up to `next` are copied; all of them if it is `None`. Of the calls that
+    /// the page lacked, none is locked with a token below `floor`.
     pub(crate) fn note_copied(&mut self, next: Option<CallKey>, floor: LockToken) {
         let Some(joining) = &mut self.joining else { return };
         joining.floor = Some(joining.floor.map_or(floor, |before| before.min(floor)));

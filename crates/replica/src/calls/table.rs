@@ -21,7 +21,8 @@ const NO_SITE: SiteId = SiteId(0);
 /// No call is put so often that its version needs more bits.
 const VERSION_BITS: u32 = 61;
 
-/// One call. The fields of its stamp stand apart, as together they would take more room.
+/// One spilled call. The fields of its stamp are stored separately, because a `Stamp` would add
+/// padding.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Spilled {
     epoch_n: u64,
@@ -89,7 +90,7 @@ impl Spilled {
         CopiedState::of_bits(above << u16::BITS | u32::from(self.facts))
     }
 
-    /// What it counts as; `None` unless it lives here.
+    /// The phase in which the census counts the call; `None` unless it is active here.
     pub(crate) fn counts_as(&self) -> Option<Phase> {
         let state = self.state();
         (!state.is_dormant).then(|| counts_as(state.phase, state.has_ended))
@@ -245,7 +246,7 @@ fn is_moved_from(place: &Place, of: SiteId) -> bool {
     }
 }
 
-/// Runs of keys, each rising, as one; of each its first key is taken out already.
+/// Merges sorted sequences of keys. Each entry holds the next key of a sequence, and its rest.
 struct Merged<'a>(Vec<(CallKey, Run<'a>)>);
 
 type Run<'a> = btree_map::Range<'a, CallKey, Spilled>;

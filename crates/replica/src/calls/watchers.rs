@@ -54,7 +54,7 @@ struct Resource {
     name: Box<str>,
     /// The version of its record; 0 when the partition has none.
     held: u64,
-    /// The newest version that its watchers may be told.
+    /// The newest version that may be sent to the resource's watchers.
     newest: u64,
     /// The home of its record, if that is dormant.
     sleeps_for: Option<SiteId>,
@@ -164,18 +164,20 @@ impl Watchers {
         self.resources.get(&id).map_or(0, |resource| resource.held)
     }
 
-    /// The newest version that watchers may be told.
+    /// The newest version that may be sent to watchers.
     pub(crate) fn newest(&self, id: u64) -> u64 {
         self.resources.get(&id).map_or(0, |resource| resource.newest)
     }
 
-    /// Watchers may be told this version. Whether that is news, and there are any.
+    /// Allows this version to be sent to watchers. Returns whether it is newer than the last one
+    /// and the resource has watchers.
     pub(crate) fn raise(&mut self, Edition { resource: id, version }: Edition) -> bool {
         let older = self.resources.get_mut(&id).filter(|resource| resource.newest < version);
         older.map(|resource| resource.newest = version).is_some() && self.is_watched(id)
     }
 
-    /// No site that answers has this version: what the partition holds counts again.
+    /// Withdraws a version that no answering site has. The version of the partition's own record
+    /// counts again.
     pub(crate) fn retract(&mut self, Edition { resource: id, version }: Edition) {
         let named = self.resources.get_mut(&id);
         if let Some(resource) = named.filter(|it| it.newest == version && it.held != version) {

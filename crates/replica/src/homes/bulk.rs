@@ -79,7 +79,7 @@ impl Homes {
         may_fetch: bool,
     ) -> bool {
         let is_near = match kind {
-            // What the site told last may still lie on the queue.
+            // The site's last batches may still lie on the queue.
             BulkKind::Activate => {
                 !self.waiting.contains(&site) && calls.agenda().len(Kind::Activate) < AHEAD
             }
@@ -130,7 +130,7 @@ impl Homes {
         next
     }
 
-    /// Looks at calls that a site has lost, so many a second.
+    /// Releases the marks of calls that a site has lost, at a limited rate.
     pub(crate) fn run_behind(
         &mut self,
         cx: &mut Context,

@@ -30,7 +30,8 @@ const ONE_IN: u64 = 10;
 pub(super) struct WokenSince(BTreeMap<SiteId, u64>);
 
 impl WokenSince {
-    /// A call that slept here, put there as `base` says, lives here now.
+    /// Counts a dormant call that has woken here. `base` is the stamp that it had as a dormant
+    /// call.
     pub(super) fn note(&mut self, base: Option<Stamp>, here: SiteId) {
         let home = base.map(|base| base.epoch.site);
         if let Some(home) = home.filter(|home| *home != here) {

@@ -54,7 +54,7 @@ impl Homes {
         }
     }
 
-    /// A site begins to want calls.
+    /// Begins to offer calls to a site that now wants them.
     pub(super) fn offer_calls(&mut self, calls: &Calls, site: SiteId) {
         if calls.moved_len(site) > 0 {
             self.begin_bulk(calls, BulkKind::HandBack, site);
@@ -84,8 +84,8 @@ impl Homes {
         }
     }
 
-    /// Orders stand that did not before, or stand no longer. The work is the primary's. An order
-    /// that is given again while it stands begins anew where its work had ended.
+    /// Begins and ends bulk work for the standing orders that differ from `before`. Only the
+    /// primary does that work. An order that is given again restarts its work if that had ended.
     fn hear_standing(
         &mut self,
         cx: &Context,
@@ -113,8 +113,8 @@ impl Homes {
         }
     }
 
-    /// Begins what stands, as a primary that does not know how far the one before came, or that has
-    /// more slots than it had.
+    /// Restarts the work of all standing orders. A new primary does so because it does not know how
+    /// far its predecessor came, and a primary that has gained slots does so for their calls.
     pub(crate) fn take_up_orders(&mut self, cx: &Context, calls: &Calls) {
         let Standing { activating, deleting, .. } = self.steering.standing.clone();
         for (kind, sites) in [(BulkKind::Activate, activating), (BulkKind::Drop, deleting)] {
@@ -163,8 +163,8 @@ impl Homes {
         }
     }
 
-    /// Sites about which an order of this kind is not carried out yet. A call that an engine is
-    /// waking would be forgotten with this replica.
+    /// The sites for which an order of this kind is not carried out yet. A call that an engine is
+    /// still waking counts as not done, because its waking would be forgotten if this replica died.
     fn going(
         &self,
         cx: &Context,

@@ -17,14 +17,14 @@ use vocab::{CallKey, Instant};
 use crate::config::{Limits, Pace};
 use crate::pace::Pacer;
 
-/// Fruitless questions after which a call is given up: the site that listed it fell silent. Its
-/// messages still find it, by a pull.
+/// A call is given up after this many pulls without a result, because the site that listed it has
+/// fallen silent. A SIP message of the call can still pull it later.
 const ATTEMPTS_MAX: u32 = 30;
 
-/// After so many fruitless questions in a row, a call goes behind those that wait.
+/// After this many pulls in a row without a result, a call moves to the end of the queue.
 pub(crate) const IN_A_ROW: u32 = 4;
 
-/// An answer that takes longer is lost: on the way to the process that keeps the gate, or back.
+/// An answer that takes longer counts as lost on the way to or from the gatekeeper.
 const ANSWER_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
@@ -108,7 +108,7 @@ impl Refill {
         Some(key)
     }
 
-    /// The call needs no asking any more. Whether it was on the list.
+    /// Takes the call off the list. Returns whether it was on it.
     pub(super) fn done(&mut self, key: CallKey) -> bool {
         let Some(item) = self.items.remove(&key) else {
             return false;

@@ -7,8 +7,8 @@ use vocab::{CallKey, Epoch, Instant, SiteId};
 use crate::calls::Calls;
 use crate::calls::call::Call;
 use crate::context::Context;
-use crate::door::{GateBound, SiteStatus};
 use crate::homes::Homes;
+use crate::input_output::{GateBound, SiteStatus};
 
 /// One page of the calls that a returning site may miss: those that sleep here for it, and those
 /// that live here and are its own, or were taken over from it. And where the next page begins.
@@ -62,8 +62,8 @@ pub(crate) fn pull(now: Instant, site: SiteId, call: &Call) -> PullAnswer {
 }
 
 impl Homes {
-    /// A site that came back empty may have lost the calls that are known here by their place
-    /// alone: it is asked for each, and a stub that it denies goes.
+    /// Asks a site that has restarted empty for each call of which this site holds only a stub,
+    /// because it may have lost them. A stub whose call it denies is removed.
     pub(super) fn doubt_stubs(&mut self, cx: &Context, calls: &Calls, status: SiteStatus) {
         let first = Epoch::of_start(status.site, status.start);
         let older = |key: &CallKey| calls.stamp(*key).is_some_and(|stamp| stamp.epoch < first);
@@ -96,7 +96,7 @@ impl Homes {
         }
     }
 
-    /// The call need not be asked for any more. Whether it was to be.
+    /// Takes the call off the refill's list. Returns whether it was on it.
     pub(crate) fn refill_done(&mut self, key: CallKey) -> bool {
         self.refill.done(key)
     }

@@ -50,8 +50,8 @@ impl Homes {
         ready.min().filter(|_| calls.agenda().len(Kind::Activate) < AHEAD)
     }
 
-    /// Has the calls woken whose alarms are due. A spilled one is returned: it is to be fetched,
-    /// and this is to be asked again.
+    /// Wakes the calls whose alarms are due. If one is spilled, it is returned: the caller fetches
+    /// it, and calls this again.
     pub(crate) fn ring_alarms(
         &self,
         cx: &Context,

@@ -14,33 +14,33 @@ use vocab::{CallKey, Instant, ReplicaId, SiteId};
 use crate::calls::Calls;
 use crate::calls::call::Call;
 use crate::context::Context;
-use crate::door::GateBound;
 use crate::hint::Decision;
+use crate::input_output::GateBound;
 use crate::outbound::Outbound;
-use crate::outbound::ship::SHIPPER_PAUSE;
+use crate::outbound::delegation::SILENT_PAUSE;
 use crate::outbound::to_site::{Flight, Mark, Stage, ToSite, What};
 
 /// What an entry takes in a batch beside its body, about.
 const ENTRY_BYTES: usize = 128;
 
-/// A call whose requests come close upon each other is left alone for so many settle times, and
-/// crosses at the latest after twice as many.
+/// A call whose requests follow each other closely must be left alone for this many settle times.
+/// It crosses at the latest after twice as many.
 const CLOSE_SETTLES: u32 = 8;
 
 /// What becomes of a mark whose call is looked at.
 enum Verdict {
-    /// Somebody has it checked out.
+    /// An engine holds the call's lock.
     CheckedOut,
     /// An engine is to send its effects again.
     InDoubt,
-    /// It goes.
+    /// The call has settled, and crosses.
     Settled,
-    /// It goes, busy or not.
+    /// The call has waited for the longest time allowed, and crosses even if it is busy.
     Forced,
-    /// Somebody had it within the settle time.
+    /// The call was locked within the settle time.
     Settling(Instant),
-    /// Something speaks against it; it is looked at again at the bound, if it has one: a call that
-    /// never was at a boundary has none.
+    /// The call may not cross yet. It is judged again at its time limit; a call that never was at a
+    /// boundary has none.
     Vetoed(Option<Instant>),
 }
 
@@ -120,8 +120,8 @@ fn judge(cx: &mut Context, calls: &mut Calls, to: &mut ToSite, key: CallKey) {
     calls.decide(cx, key, verdict.decision());
 }
 
-/// A record as it crosses. Its engine named the configured site as the backup site; who gets the
-/// call, as it is given away, voids the copies of the site that really keeps them.
+/// A record in the form in which it crosses. Its header names the actual backup site in place of
+/// the configured one, so that a site that is given the call voids the right copy.
 pub(super) fn outgoing(cx: &Context, call: &Call, record: &Record) -> Record {
     let mut outgoing = record.trimmed();
     outgoing.header.age = call.age(cx.now);
@@ -129,7 +129,7 @@ pub(super) fn outgoing(cx: &Context, call: &Call, record: &Record) -> Record {
     outgoing
 }
 
-/// Encodes a batch and gives it to the gate. Its bytes, and before compression.
+/// Encodes a batch and gives it to the gate. Returns its size after and before compression.
 pub(super) fn publish(cx: &mut Context, site: SiteId, id: u64, entries: &[Entry]) -> (u64, u64) {
     // A site that has not greeted is not sent anything; one that says nothing reads none.
     let reads = cx.sites.get(&site).map_or(0, |status| status.dictionary);
@@ -228,21 +228,21 @@ impl Outbound {
         calls: &mut Calls,
         youngest: Option<ReplicaId>,
     ) {
-        let Self { sites, batches, ships_again_at, sweeps: _ } = self;
+        let Self { sites, batches, delegates_again_at, sweeps: _ } = self;
         let (now, limits, pace) = (cx.now, cx.config.limits, cx.config.pace);
         for (site, to) in sites {
-            while let Some((id, is_shipping)) = to.first_overdue(now) {
+            while let Some((id, is_delegated)) = to.first_overdue(now) {
                 cx.counts.hints.sent_again += to.fail_flight(now, id);
                 to.not_before = now + pace.retry_after;
-                if is_shipping {
-                    *ships_again_at = now + SHIPPER_PAUSE;
+                if is_delegated {
+                    *delegates_again_at = now + SILENT_PAUSE;
                 }
             }
             let (bytes, flights) = (limits.batch_bytes_max, limits.batches_in_flight_max);
             while to.batch_at(pace.batch_after, bytes, flights).is_some_and(|at| at <= now) {
-                let shipper = youngest.filter(|_| *ships_again_at <= now);
+                let delegate = youngest.filter(|_| *delegates_again_at <= now);
                 let id = cx.view_number().0 << 32 | (*batches + 1);
-                *batches += u64::from(send_batch(cx, calls, (*site, to), id, shipper));
+                *batches += u64::from(send_batch(cx, calls, (*site, to), id, delegate));
             }
         }
     }
@@ -263,8 +263,8 @@ impl Outbound {
             return;
         };
         // What is in the batch is known when its sender has said so: that message may come later.
-        if let Some(shipping) = &mut flight.shipping {
-            shipping.is_stored = true;
+        if let Some(delegation) = &mut flight.delegation {
+            delegation.is_stored = true;
             return;
         }
         let Some(flight) = to.flights.remove(&id) else {
@@ -317,13 +317,14 @@ impl Outbound {
     }
 }
 
-/// Sends one batch, or finds that nothing of what was ready may go after all. Whether it did.
+/// Sends one batch, unless none of the ready calls may cross after all. Returns whether it sent
+/// one.
 fn send_batch(
     cx: &mut Context,
     calls: &mut Calls,
     (site, to): (SiteId, &mut ToSite),
     id: u64,
-    shipper: Option<ReplicaId>,
+    delegate: Option<ReplicaId>,
 ) -> bool {
     let (mut entries, mut sent, mut boundaries) = (Vec::new(), Vec::new(), Vec::new());
     let mut raw = 0;
@@ -351,9 +352,10 @@ fn send_batch(
     to.stats.batches += 1;
     to.stats.entries += entries.len() as u64;
     let due_at = cx.now + cx.config.pace.batch_ack_wait;
-    let mut flight = Flight { due_at, sent_at: cx.now, entries: sent, boundaries, shipping: None };
-    if let Some(shipper) = shipper {
-        flight.let_ship(cx, shipper, (site, id), &entries);
+    let mut flight =
+        Flight { due_at, sent_at: cx.now, entries: sent, boundaries, delegation: None };
+    if let Some(delegate) = delegate {
+        flight.delegate_to(cx, delegate, (site, id), &entries);
     } else {
         let (bytes, raw_bytes) = publish(cx, site, id, &entries);
         to.note_bytes(bytes, raw_bytes);

@@ -25,7 +25,7 @@ use vocab::{CallKey, Instant, SLOTS, SiteId, Slot, Stamp};
 use crate::calls::Calls;
 use crate::calls::call::Call;
 use crate::context::Context;
-use crate::door::GateBound;
+use crate::input_output::GateBound;
 use crate::outbound::Outbound;
 use crate::outbound::to_site::ToSite;
 use crate::planted::Planted;
@@ -35,12 +35,13 @@ use crate::quarantine::Quarantine;
 const OPEN_MAX: usize = 16;
 /// Calls of one message.
 const RUN_MAX: usize = 512;
-/// An answer that takes longer is asked for again, so often in all.
+/// A question is repeated after this time without an answer, up to a fixed number of tries.
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
 const TRIES_MAX: u32 = 3;
-/// Of fewer calls it is looked at first which slots have any.
+/// With fewer calls than this, a sweep first finds the slots that have any, and skips the others.
 const COUNTED_MAX: usize = 32_768;
-/// A call that was put since may still be on the queue there: it is not told one by one.
+/// A call that was put within this time may still be on the other site's queue, so it is left out
+/// of the lists of calls.
 const YOUNG: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
@@ -56,8 +57,8 @@ struct Open {
     sent_at: Instant,
     tries: u32,
     stage: Stage,
-    /// The last call that the site was told of.
-    told_to: Option<CallKey>,
+    /// The last call in the list that was sent to the site.
+    listed_to: Option<CallKey>,
 }
 
 /// The sweeps of what one site keeps.
@@ -74,9 +75,9 @@ struct Sweeper {
     /// The next sweep begins.
     due_at: Instant,
     ended_at: Option<Instant>,
-    /// Calls found that have yet to cross.
+    /// Calls that the site was found to lack, and that have yet to cross.
     mending: BTreeSet<CallKey>,
-    told: Sweep,
+    totals: Sweep,
 }
 
 /// The sweeps of each site that keeps, or kept, copies of calls that live here.
@@ -96,7 +97,7 @@ impl Sweeper {
             due_at,
             ended_at: None,
             mending: BTreeSet::new(),
-            told: Sweep::default(),
+            totals: Sweep::default(),
         }
     }
 
@@ -110,7 +111,7 @@ impl Sweeper {
         self.next = None;
         self.ended_at = Some(now);
         self.due_at = now + every;
-        self.told.done += 1;
+        self.totals.done += 1;
     }
 
     /// The next slot of this partition that may be compared.
@@ -130,16 +131,16 @@ impl Sweeper {
         (next..SLOTS).map(Slot).filter(move |slot| owned.contains(*slot) && slots.contains(*slot))
     }
 
-    fn told(&self, cx: &Context, to: Option<&ToSite>) -> Sweep {
+    fn report(&self, cx: &Context, to: Option<&ToSite>) -> Sweep {
         let is_marked = |key: &&CallKey| to.is_some_and(|to| to.mark(**key).is_some());
         let mending = self.mending.iter().filter(is_marked).count() as u64;
         let left = self.next.map_or(0, |next| self.left(cx, next).count() + self.open.len());
         let ended = self.ended_at.map_or(Duration::ZERO, |at| cx.now.since(at));
         Sweep {
             slots_left: u32::try_from(left).unwrap_or(u32::MAX),
-            repaired: self.told.found - mending,
+            repaired: self.totals.found - mending,
             ended_ms: u64::try_from(ended.as_millis()).unwrap_or(u64::MAX),
-            ..self.told
+            ..self.totals
         }
     }
 }
@@ -164,10 +165,10 @@ impl<'a> Swept<'a> {
         keys.filter_map(move |key| Some((key, self.stamp(key)?)))
     }
 
-    /// The stamp that the site should have: the one that crossed, which is older than the one held
-    /// after puts that another site need not hear of. Where it is not known (of a record in the
-    /// database, or by a replica that was not told yet) it is the one held, and the call may cross
-    /// once more.
+    /// The stamp that the site should have of the call: the one that crossed last. It is older than
+    /// the current stamp after puts that need not cross. If it is unknown, as for a spilled call or
+    /// at a replica that missed the acknowledgement, the current stamp is used, and the call may
+    /// cross once more.
     fn stamp(self, key: CallKey) -> Option<Stamp> {
         let brief = self.calls.brief(key)?;
         let call = self.calls.get(key);
@@ -181,8 +182,8 @@ impl<'a> Swept<'a> {
         Some(crossed.unwrap_or(brief.stamp))
     }
 
-    /// What crossed of it is applied there by now, as far as can be told. What was put after it, of
-    /// which the site need not hear, may go on for ever, and says nothing of that.
+    /// Whether the other site has probably applied what crossed of the call. If a put that need not
+    /// cross has followed, the answer is yes, because such puts may go on for ever.
     fn is_settled(self, key: CallKey) -> bool {
         self.calls.get(key).is_none_or(|call| {
             let crossed = call.header().and_then(|header| header.crossed_to(self.site));
@@ -250,7 +251,7 @@ impl Outbound {
             open.tries += 1;
             if open.tries >= TRIES_MAX {
                 sweeper.open.remove(&ask);
-                sweeper.told.unanswered += 1;
+                sweeper.totals.unanswered += 1;
             } else {
                 self.ask(cx, calls, site, ask);
             }
@@ -266,8 +267,8 @@ impl Outbound {
         if count > 0 {
             self.sweeps.asks += 1;
             let ask = self.sweeps.asks;
-            let (sent_at, tries, stage, told_to) = (cx.now, 0, Stage::Digest, None);
-            let open = Open { slot, sent_at, tries, stage, told_to };
+            let (sent_at, tries, stage, listed_to) = (cx.now, 0, Stage::Digest, None);
+            let open = Open { slot, sent_at, tries, stage, listed_to };
             self.sweeper(cx, site).open.insert(ask, open);
             self.ask(cx, calls, site, ask);
         }
@@ -288,7 +289,7 @@ impl Outbound {
                 let settled = swept.calls_of(slot, after).filter(|(key, _)| swept.is_settled(*key));
                 let calls: Vec<_> = settled.take(RUN_MAX).collect();
                 if let Some(open) = self.sweeper(cx, site).open.get_mut(&ask) {
-                    open.told_to = calls.last().map(|(key, _)| *key);
+                    open.listed_to = calls.last().map(|(key, _)| *key);
                 }
                 SweepMessage::Calls { slot, calls }
             }
@@ -340,8 +341,9 @@ impl Outbound {
             SweepMessage::Lacks { slot, keys } => {
                 if self.is_asked(site, ask, slot) {
                     self.mend(cx, calls, site, slot, &keys);
-                    let told_to = self.sweeper(cx, site).open.get(&ask).and_then(|it| it.told_to);
-                    self.go_on(cx, calls, (site, ask), told_to);
+                    let listed_to =
+                        self.sweeper(cx, site).open.get(&ask).and_then(|it| it.listed_to);
+                    self.go_on(cx, calls, (site, ask), listed_to);
                 }
             }
             SweepMessage::Wanted => self.begin_sweep(cx, calls, site),
@@ -353,7 +355,7 @@ impl Outbound {
         open.is_some_and(|open| open.slot == slot)
     }
 
-    /// Tells the next run of the slot's calls, if there is one.
+    /// Sends the next part of the list of the slot's calls, if there is one.
     fn go_on(
         &mut self,
         cx: &mut Context,
@@ -395,7 +397,7 @@ impl Outbound {
             }
             self.mark_lacked(cx, calls, site, *key);
             let sweeper = self.sweeper(cx, site);
-            sweeper.told.found += 1;
+            sweeper.totals.found += 1;
             sweeper.mending.insert(*key);
         }
     }
@@ -443,11 +445,11 @@ impl Outbound {
     /// How the sweeps are going, by site.
     pub(crate) fn sweeps(&self, cx: &Context) -> BTreeMap<SiteId, Sweep> {
         let all = self.sweeps.sweepers.iter();
-        all.map(|(site, sweeper)| (*site, sweeper.told(cx, self.sites.get(site)))).collect()
+        all.map(|(site, sweeper)| (*site, sweeper.report(cx, self.sites.get(site)))).collect()
     }
 }
 
-/// The slots of this partition that may have calls. Of many calls they all do, about.
+/// The slots of this partition that may have calls. With many calls, all slots are assumed to.
 fn occupied_slots(cx: &Context, calls: &Calls) -> SlotSet {
     if calls.len_with_spilled() > COUNTED_MAX {
         return cx.view().slots;
@@ -466,8 +468,8 @@ fn copies_in(calls: &Calls, site: SiteId, slot: Slot) -> impl Iterator<Item = (C
     })
 }
 
-/// Whether the home's version is missing here. A call that lives elsewhere by now is wanted, too:
-/// when it comes its home is told.
+/// Whether this site lacks the home's version of a call. A call that has moved elsewhere counts as
+/// lacking too, so that it crosses and its old home learns of the move from the refusal.
 fn lacks_version(
     cx: &Context,
     calls: &Calls,
@@ -485,7 +487,7 @@ fn lacks_version(
     }
 }
 
-/// How many calls, and the sum of their digests: of whatever order.
+/// The number of calls, and the sum of their digests, which does not depend on their order.
 fn total(calls: impl Iterator<Item = (CallKey, Stamp)>) -> (u64, u64) {
     calls.fold((0, 0), |(count, sum): (u64, u64), (key, stamp)| {
         (count + 1, sum.wrapping_add(digest_of(key, stamp)))

@@ -50,7 +50,7 @@ pub(super) enum Stage {
     },
     /// The record is in the database.
     Away,
-    /// The site has lost it, with many others: it waits for its turn.
+    /// The site has lost all its copies, and this call waits for its turn to cross again.
     Behind,
 }
 
@@ -74,7 +74,7 @@ pub(super) struct Flight {
     /// When it is given up.
     pub(super) due_at: Instant,
     /// Another member builds the batch, and has yet to say what is in it.
-    pub(super) shipping: Option<Shipping>,
+    pub(super) delegation: Option<Delegation>,
     pub(super) entries: Vec<(CallKey, Stamp)>,
     /// Since when each state in it could have crossed.
     pub(super) boundaries: Vec<Instant>,
@@ -82,9 +82,9 @@ pub(super) struct Flight {
 
 /// A batch that another member was asked to send.
 #[derive(Debug)]
-pub(super) struct Shipping {
-    pub(super) shipper: ReplicaId,
-    /// The site has it already.
+pub(super) struct Delegation {
+    pub(super) delegate: ReplicaId,
+    /// The site's acknowledgement came before the member's report.
     pub(super) is_stored: bool,
 }
 
@@ -240,7 +240,7 @@ impl ToSite {
         }
     }
 
-    /// Removes the mark of a removal of that very stamp: of a copy that is void.
+    /// Removes the mark of a removal with exactly this stamp, which declares a copy void.
     pub(super) fn remove_void(&mut self, key: CallKey, stamp: Stamp) {
         let what = self.mark(key).map(|mark| mark.what);
         if matches!(what, Some(What::Removal(tombstone)) if tombstone.stamp == stamp) {
@@ -286,7 +286,7 @@ impl ToSite {
         self.away.first().copied().filter(|_| may_go && has_room)
     }
 
-    /// A call whose turn is next to be looked at, of those that the site has lost.
+    /// The next of the calls that the site has lost and that wait for their turn.
     pub(super) fn first_behind(&self) -> Option<CallKey> {
         let may_go = self.is_alive && !self.is_stopped;
         self.behind.first().copied().filter(|_| may_go)
@@ -322,7 +322,7 @@ impl ToSite {
     /// A batch whose time is over, and whether its sender never said what is in it.
     pub(super) fn first_overdue(&self, now: Instant) -> Option<(u64, bool)> {
         let overdue = self.flights.iter().find(|(_, flight)| flight.due_at <= now);
-        overdue.map(|(id, flight)| (*id, flight.shipping.is_some()))
+        overdue.map(|(id, flight)| (*id, flight.delegation.is_some()))
     }
 
     /// When the first batch is given up.
@@ -335,8 +335,8 @@ impl ToSite {
         self.stats.raw_bytes += raw_bytes;
     }
 
-    /// The entries of a batch are to be sent again, unless something newer came meanwhile. How many
-    /// states of calls are.
+    /// Marks the entries of a failed batch to be sent again, unless a newer put has come. Returns
+    /// how many of them are records.
     pub(super) fn fail_flight(&mut self, now: Instant, batch: u64) -> u64 {
         let Some(flight) = self.flights.remove(&batch) else {
             return 0;
@@ -406,7 +406,7 @@ impl Mark {
 }
 
 impl Stage {
-    pub(super) fn told(self) -> MarkStage {
+    pub(super) fn as_reported(self) -> MarkStage {
         match self {
             Self::Busy => MarkStage::Busy,
             Self::Settling { .. } => MarkStage::Settling,

@@ -6,8 +6,8 @@ use tier_protocol::{
 use vocab::{CallKey, SiteId};
 
 use crate::calls::call::Call;
-use crate::door::GateBound;
 use crate::homes::{Homes, keyset, pull};
+use crate::input_output::GateBound;
 use crate::partition::Partition;
 use crate::spill::Why;
 
@@ -18,8 +18,8 @@ fn is_beginning(call: &Call) -> bool {
 }
 
 impl Partition {
-    /// The gate sends something. An answer is returned that counts only when the other replicas of
-    /// the view have confirmed it.
+    /// Takes a message from the gate. If an answer is returned, it may be sent only after the other
+    /// replicas have confirmed the view.
     pub(crate) fn hear_gate(&mut self, input: SiteInput) -> Option<GateBound> {
         let Self { cx, calls, outbound, homes, quarantine, .. } = self;
         match input {
@@ -196,7 +196,7 @@ impl Partition {
         self.quarantine.drop(&mut self.cx, key);
     }
 
-    /// How much is left of what is steered.
+    /// How much work the operators' orders have left.
     pub(crate) fn progress(&self) -> Progress {
         let is_fetching = self.spilling.is_any_to_wake();
         self.homes.progress(&self.cx, &self.calls, &self.outbound, is_fetching)

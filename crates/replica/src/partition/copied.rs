@@ -12,17 +12,18 @@ use vocab::{CallKey, LockToken, ReplicaId, SiteId, Stamp};
 use crate::calls::call::Call;
 use crate::calls::{Removals, Spilled, merged};
 use crate::digest::digest_of;
-use crate::partition::{Partition, Told};
+use crate::partition::{Inspector, Partition};
 use crate::values::{Line, Parts};
 
 /// Calls that a member asks to have mended at a time.
 pub(crate) const REPAIR_MAX: usize = 256;
 /// Removals that take the room of one call on a page.
 const REMOVALS_A_CALL: usize = 8;
-/// A copy that an engine is bringing is at every member by then, or comes again with its batch.
+/// Within this time, a copy from another site has reached every member, or its batch is applied
+/// again.
 const COPY_ARRIVES: Duration = Duration::from_secs(10);
 
-impl Told<'_> {
+impl Inspector<'_> {
     /// A call as another replica needs it; `None` while it has no record.
     pub(crate) fn copied(&self, key: CallKey) -> Option<CopiedCall> {
         let call = self.0.calls.get(key)?;
@@ -108,7 +109,7 @@ impl Told<'_> {
         }
     }
 
-    /// The sum over a run of keys: of whatever order, and of calls that come and go.
+    /// The sum of the digests of the calls in a range of keys. It does not depend on their order.
     pub(crate) fn digest_of(&self, range: KeyRange) -> u64 {
         self.digests_in(range).fold(0, |sum: u64, (_, digest)| sum.wrapping_add(digest))
     }
@@ -125,7 +126,7 @@ impl Partition {
         if after.is_none() {
             self.quarantine.tell_joiner(&mut self.cx, to);
         }
-        let (run, next) = self.told().run_after(after, calls_max);
+        let (run, next) = self.inspect().run_after(after, calls_max);
         self.cx.counts.copied_out += (run.calls.len() + run.spilled.len()) as u64;
         let total = self.calls.len_with_spilled() as u64;
         let (view, floor) = (self.cx.view_number(), self.calls.beginning_floor(&self.cx));
@@ -162,8 +163,8 @@ impl Partition {
         self.calls.removals_mut().note_copied(next, floor);
     }
 
-    /// Calls that were over before the copy: what comes late of them is refused here, too, and the
-    /// sites that have yet to hear of it hear it from whoever leads next.
+    /// Takes the removals that came with a page. Late records of these calls are then refused here
+    /// too, and this replica can report the removals to other sites if it becomes the primary.
     fn install_removed(&mut self, removed: Vec<(CallKey, Stamp)>, untold: Vec<(CallKey, SiteId)>) {
         for (key, stamp) in removed {
             let held = self.calls.stamp(key);
@@ -184,15 +185,15 @@ impl Partition {
         }
     }
 
-    /// What came before its page, under locks that had ended before, of calls that had gone before:
-    /// the primary refuses it, and never held it.
+    /// Drops the puts that came before their page if their locks had ended and the page lacks their
+    /// calls. The primary has refused such puts.
     fn drop_late_puts(&mut self, range: KeyRange, page: &BTreeSet<CallKey>, floor: LockToken) {
         // A copy's token is of another site's locks. It came from an engine that tells the primary,
         // too.
         let is_late = |key: CallKey, stamp: Stamp| stamp.token < floor && !page.contains(&key);
         let is_copy = |key: CallKey| self.calls.get(key).is_some_and(Call::is_copy);
         let late: Vec<CallKey> = self
-            .told()
+            .inspect()
             .keys_in(range)
             .filter(|key| self.calls.stamp(*key).is_some_and(|stamp| is_late(*key, stamp)))
             .filter(|key| !is_copy(*key))
@@ -235,7 +236,7 @@ impl Partition {
             }
         }
         match lock {
-            Some((engine, token)) => self.calls.shadow(&self.cx, key, engine, token),
+            Some((engine, token)) => self.calls.infer_lock(&self.cx, key, engine, token),
             None => self.rearm(key),
         }
     }
@@ -274,9 +275,9 @@ impl Partition {
     pub(crate) fn repair(&mut self, to: ReplicaId, keys: &[CallKey]) {
         let (mut calls, mut spilled, mut gone) = (Vec::new(), Vec::new(), Vec::new());
         for key in keys.iter().take(REPAIR_MAX) {
-            if let Some(call) = self.told().copied_spilled(*key) {
+            if let Some(call) = self.inspect().copied_spilled(*key) {
                 spilled.push(call);
-            } else if let Some(copied) = self.told().copied(*key) {
+            } else if let Some(copied) = self.inspect().copied(*key) {
                 calls.push(copied);
             } else if self.calls.get(*key).is_none() {
                 gone.push(*key);
@@ -287,8 +288,8 @@ impl Partition {
         self.cx.tell_peer(to, PeerMessage::Repaired { view, calls, spilled, gone, floor });
     }
 
-    /// What this replica took over by itself, and not by an engine's command to everybody, goes to
-    /// the others at once; else they would learn it from a comparison.
+    /// Sends the other members the calls that this replica changed without a command of an engine.
+    /// They would otherwise learn of the change only from a comparison.
     pub(super) fn share(&mut self, keys: &[CallKey]) {
         if !self.cx.leads() {
             return;
@@ -330,15 +331,15 @@ impl Partition {
     }
 
     fn is_to_mend(&mut self, key: CallKey, stamp: Stamp, digest: u64, floor: LockToken) -> bool {
-        let is_same = self.told().digest_at(key) == Some(digest);
+        let is_same = self.inspect().digest_at(key) == Some(digest);
         let is_to_mend = !is_same && !self.is_removed(key, stamp) && !self.may_be_ahead(key, floor);
         self.cx.counts.repaired += u64::from(is_to_mend);
         is_to_mend
     }
 
-    /// Whether the primary may have yet to hear of what is held: a put under a lock that it has not
-    /// ended, or a copy that came a moment ago. A copy's token is of its home's locks, and means
-    /// nothing beside tokens of this site.
+    /// Whether this member's state of the call may be newer than the primary's: a put under a lock
+    /// that the primary has not ended, or a copy that came a moment ago. A copy is judged by time,
+    /// because its token is from another site and cannot be compared with those of this site.
     fn may_be_ahead(&self, key: CallKey, floor: LockToken) -> bool {
         if let Some(call) = self.calls.get(key).filter(|call| call.is_copy()) {
             return self.cx.now < call.put_at() + COPY_ARRIVES;

@@ -7,7 +7,7 @@
 use tier_protocol::{Cause, PeerMessage, SetAside, Tombstone};
 use vocab::{CallKey, Stamp, Version};
 
-use crate::calls::call::Sentence;
+use crate::calls::call::Teardown;
 use crate::partition::Partition;
 use crate::values::Waiter;
 
@@ -25,27 +25,28 @@ impl Partition {
             return;
         }
         let call = self.calls.get(key).filter(|it| it.record().is_some() && !it.is_stub());
-        match call.map(|call| (call.sentence(), call.is_dormant())) {
-            Some((Sentence::None, dormant)) => {
+        match call.map(|call| (call.teardown(), call.is_dormant())) {
+            Some((Teardown::None, dormant)) => {
                 self.quarantine.set_aside(&mut self.cx, &self.calls, key);
-                self.condemn(key, dormant, Sentence::ToEnd);
+                self.condemn(key, dormant, Teardown::Pending);
             }
-            Some((Sentence::Lingers, _)) => self.remove_condemned(key),
-            Some((Sentence::ToEnd, _)) | None => {}
+            Some((Teardown::Done, _)) => self.remove_condemned(key),
+            Some((Teardown::Pending, _)) | None => {}
         }
     }
 
-    /// A call is set aside; one that sleeps here goes at once.
-    fn condemn(&mut self, key: CallKey, dormant: bool, sentence: Sentence) {
+    /// Puts a call into quarantine. A dormant call is removed at once.
+    fn condemn(&mut self, key: CallKey, dormant: bool, teardown: Teardown) {
         self.quarantine.forget_strikes(key);
         if dormant {
             return self.drop_record(key);
         }
-        self.calls.condemn(key, sentence);
+        self.calls.condemn(key, teardown);
         self.outbound.forget_record(key);
     }
 
-    /// Removes a call that no engine could end: nobody hears of it but the sites that may know it.
+    /// Removes a call that no engine could end. No SIP message is sent; only the sites that may
+    /// know the call get its tombstone.
     pub(super) fn remove_condemned(&mut self, key: CallKey) {
         let Some(held) = self.calls.get(key).and_then(|call| call.stamp()) else { return };
         let token = self.calls.take_token(&self.cx);
@@ -61,7 +62,7 @@ impl Partition {
     pub(super) fn ask_for_condemned(&mut self, key: CallKey, waiter: Waiter) -> bool {
         self.judge_if_free(key);
         let is_condemned = self.calls.get(key).is_some_and(|call| {
-            !call.is_locked() && call.sentence() == Sentence::ToEnd && call.record().is_some()
+            !call.is_locked() && call.teardown() == Teardown::Pending && call.record().is_some()
         });
         if is_condemned {
             self.calls.grant(&mut self.cx, key, waiter.engine, Cause::Quarantined, None);
@@ -82,8 +83,8 @@ impl Partition {
                 return;
             }
             // What it was ended with may have come before this message.
-            let sentence = if held == stamp { Sentence::ToEnd } else { Sentence::Lingers };
-            partition.condemn(key, dormant, sentence);
+            let teardown = if held == stamp { Teardown::Pending } else { Teardown::Done };
+            partition.condemn(key, dormant, teardown);
             partition.free_if_unlocked(key);
         });
     }

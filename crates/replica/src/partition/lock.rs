@@ -5,14 +5,14 @@ use vocab::{CallKey, EngineId, Instant, LockToken};
 
 use crate::calls::Asked;
 use crate::calls::agenda::Kind;
-use crate::calls::call::{Call, Sentence};
+use crate::calls::call::{Call, Teardown};
 use crate::partition::Partition;
 use crate::planted::Planted;
 use crate::values::{Ending, Waiter};
 
-/// Leases that may run out over a condemned call before it is removed without a BYE.
+/// After this many expired leases, a call in quarantine is removed without a BYE.
 const ENDINGS_MAX: u32 = 64;
-/// No subscription begins in the last of so many parts of a partition's room.
+/// One part in this many of a partition's room is kept for calls: no subscription may begin in it.
 const KEPT_FOR_CALLS: usize = 10;
 
 impl Partition {
@@ -39,7 +39,8 @@ impl Partition {
         self.calls.grant(&mut self.cx, key, engine, Cause::Asked { turn }, cached);
     }
 
-    /// There is no such call: its lock alone is granted to an input that may begin one.
+    /// Answers a turn that asks for a call that does not exist. A turn that may begin the call gets
+    /// a lock without a record.
     fn lock_nothing(&mut self, key: CallKey, waiter: Waiter) {
         let Waiter { engine, turn, begins, yields, cached: _ } = waiter;
         let limits = &self.cx.config.limits;
@@ -93,7 +94,7 @@ impl Partition {
                 && call.broken_locks() < ENDINGS_MAX
                 && call.record().is_some_and(|record| record.header.schema > 1)
         };
-        let is_condemned = |call: &Call| call.sentence() == Sentence::ToEnd && !is_retried(call);
+        let is_condemned = |call: &Call| call.teardown() == Teardown::Pending && !is_retried(call);
         if ending != Ending::Deleted && was_to_end && self.calls.get(key).is_some_and(is_condemned)
         {
             self.remove_condemned(key);
@@ -186,13 +187,15 @@ impl Partition {
         let Some(call) = calls.get(key).filter(|call| !call.is_locked()) else {
             return;
         };
-        if call.sentence() == Sentence::ToEnd && kind != Kind::Quarantine {
+        if call.teardown() == Teardown::Pending && kind != Kind::Quarantine {
             // It has just been condemned, and waits to be handed for that reason alone.
             return;
         }
         let has_timers = !call.is_dormant() || cx.has(Planted::DormantTimersArmed);
         let cause = match kind {
-            Kind::Quarantine => (call.sentence() == Sentence::ToEnd).then_some(Cause::Quarantined),
+            Kind::Quarantine => {
+                (call.teardown() == Teardown::Pending).then_some(Cause::Quarantined)
+            }
             Kind::Resume => call.is_unreleased().then_some(Cause::Resume),
             Kind::Due if has_timers => Some(Cause::Due),
             Kind::Due => {

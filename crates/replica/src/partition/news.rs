@@ -12,7 +12,7 @@ use crate::spill::Why;
 /// Watchers that one input looks at.
 const STEP: usize = 256;
 
-/// These versions may be told.
+/// Notes that these versions may be sent to watchers.
 pub(super) fn hear(partition: &mut Partition, editions: &[Edition]) {
     for edition in editions {
         if partition.calls.watchers_mut().raise(*edition) && partition.cx.leads() {
@@ -27,7 +27,7 @@ pub(super) fn read(partition: &mut Partition, engine: EngineId, key: CallKey, tu
     let call = calls.get(key);
     let record = call.and_then(|call| editions.shown(cx.now, key, call));
     let dormant = call.is_some_and(Call::is_dormant);
-    // What a dead home has told its watchers may still lie on the queue.
+    // The version that a dead home sent to its watchers may still lie on the queue.
     let is_stale =
         || call.and_then(Call::home).is_some_and(|home| homes.has_left_batches(cx, home));
     match calls.watchers().is_resource(key) && (record.is_none() || is_stale()) {
@@ -36,7 +36,7 @@ pub(super) fn read(partition: &mut Partition, engine: EngineId, key: CallKey, tu
     }
 }
 
-/// What time, or an input, lets happen at any member.
+/// Does the work for watchers that has become due, at any member.
 pub(super) fn run(partition: &mut Partition) {
     let Partition { cx, calls, outbound, editions, .. } = partition;
     let released = editions.release(cx, calls, outbound);
@@ -80,14 +80,15 @@ fn step(partition: &mut Partition, pass: Pass) -> bool {
     true
 }
 
-/// Watchers are told as fast as engines tell them, so a call never stands behind many.
+/// Whether another watcher may be handed. Only `telling_max` are with engines at a time, so that a
+/// call never waits behind many of them.
 fn may_hand(Partition { cx, calls, homes, .. }: &Partition) -> bool {
     calls.may_hand(cx)
         && calls.handed().news() < cx.config.limits.telling_max
         && !homes.is_site_returning()
 }
 
-/// One that is locked is looked at again when it is free.
+/// Hands a watcher to an engine. A locked watcher is looked at again when its lock ends.
 fn hand(partition: &mut Partition, key: CallKey) {
     let Partition { cx, calls, pushes, .. } = partition;
     let due = calls.watchers().watcher(key).filter(|it| pushes.is_due(calls, *it));

@@ -3,7 +3,7 @@
 use tier_protocol::{KeyRange, PeerMessage};
 use vocab::{CallKey, ReplicaId};
 
-use crate::outbound::ship;
+use crate::outbound::send_delegated;
 use crate::partition::Partition;
 use crate::partition::copied::REPAIR_MAX;
 use crate::spill::Spilling;
@@ -37,10 +37,10 @@ impl Partition {
             }
             PeerMessage::RowsFree { view: _, calls: free } => spilling.rows_free(cx, from, &free),
             PeerMessage::Ship { view: _, site, id, calls: wanted, removals } => {
-                ship(cx, calls, from, (site, id), &wanted, &removals);
+                send_delegated(cx, calls, from, (site, id), &wanted, &removals);
             }
             PeerMessage::Shipped { view: _, site, id, missing, bytes, raw_bytes } => {
-                outbound.shipped(cx, calls, from, (site, id), &missing, (bytes, raw_bytes));
+                outbound.delegate_sent(cx, calls, from, (site, id), &missing, (bytes, raw_bytes));
             }
             PeerMessage::Struck { view: _, strikes } => {
                 for (key, strike) in strikes {
@@ -68,7 +68,7 @@ impl Partition {
 
     /// A member compares a run of calls with the digest of its primary.
     fn compare(&mut self, from: ReplicaId, range: KeyRange, digest: u64) {
-        if self.told().digest_of(range) != digest {
+        if self.inspect().digest_of(range) != digest {
             self.cx.counts.runs_differing += 1;
             let view = self.cx.view_number();
             self.cx.tell_peer(from, PeerMessage::CompareAsk { view, range });
@@ -78,7 +78,7 @@ impl Partition {
     /// The primary tells a member that differs the digest of each call of the run.
     fn tell_run(&mut self, to: ReplicaId, range: KeyRange) {
         let page_max = self.cx.config.limits.copy_page_max;
-        let calls: Vec<_> = self.told().digests_in(range).take(page_max + 1).collect();
+        let calls: Vec<_> = self.inspect().digests_in(range).take(page_max + 1).collect();
         // Calls have come since the run was measured: what is beyond waits for the next round.
         let end = calls.get(page_max).map_or(range.to, |(key, _)| Some(*key));
         let (view, range) = (self.cx.view_number(), KeyRange { to: end, ..range });
@@ -87,7 +87,7 @@ impl Partition {
 
     /// A member finds the calls that differ, and asks its primary for them.
     fn compare_run(&mut self, from: ReplicaId, range: KeyRange, theirs: &[(CallKey, u64)]) {
-        let ours: Vec<_> = self.told().digests_in(range).collect();
+        let ours: Vec<_> = self.inspect().digests_in(range).collect();
         let digest = |of: &[(CallKey, u64)], key: &CallKey| {
             of.binary_search_by_key(key, |(key, _)| *key).ok().map(|index| of[index].1)
         };

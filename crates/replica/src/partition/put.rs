@@ -3,9 +3,8 @@
 //! The primary checks the lock, and the base: the record that the put was made from. Followers
 //! check no base, because the primary grants locks in order, so a higher lock token is a newer put.
 //! A record that only a follower stored is replaced by the next put, or by a comparison. A follower
-//! remembers the lock of each put (a *shadow*), so that it knows which turns are open if it becomes
-//! the primary. It does not know locks under which nothing was put; a new primary's view makes them
-//! void.
+//! infers the lock from each put, so that it knows which turns are open if it becomes the primary.
+//! It does not know locks under which nothing was put; a new primary's view makes them void.
 
 use tier_protocol::{PutFlags, Record, Refusal, Reply, Tombstone};
 use vocab::{CallKey, EngineId, Stamp};
@@ -40,7 +39,7 @@ impl Partition {
         if !self.cx.leads() {
             self.unpack(key);
             self.calls.begin(key);
-            self.calls.shadow(&self.cx, key, engine, stamp.token);
+            self.calls.infer_lock(&self.cx, key, engine, stamp.token);
         }
         self.cx.counts.puts += 1;
         self.apply_put(record, base, flags);
@@ -108,7 +107,7 @@ impl Partition {
     fn follow_delete(&mut self, engine: EngineId, tombstone: Tombstone) {
         let key = tombstone.key;
         if self.calls.get(key).is_some_and(|call| call.record().is_some()) {
-            self.calls.shadow(&self.cx, key, engine, tombstone.stamp.token);
+            self.calls.infer_lock(&self.cx, key, engine, tombstone.stamp.token);
             self.calls.keep_removal(tombstone);
         } else if self.calls.is_spilled(key) {
             self.spilling.keep_removal(engine, tombstone);
@@ -130,7 +129,8 @@ impl Partition {
         }
     }
 
-    /// Everybody has the removal, and what it let out has left.
+    /// Carries out a removal at its `Unlock`, when every member has it and its effects have been
+    /// sent.
     pub(super) fn remove_at_last(&mut self, tombstone: Tombstone) {
         self.cx.counts.deletes += 1;
         self.remove_everywhere(tombstone);
@@ -149,7 +149,8 @@ impl Partition {
         if self.calls.get(key).is_none() {
             return;
         }
-        let (is_known, is_told) = (self.calls.is_known_elsewhere(key), self.calls.is_end_told(key));
+        let (is_known, is_reported) =
+            (self.calls.is_known_elsewhere(key), self.calls.is_end_reported(key));
         let knowers = self.calls.knowers(&self.cx, key);
         self.drop_record(key);
         if !is_known {
@@ -158,7 +159,7 @@ impl Partition {
         self.bury(tombstone);
         // The tombstone of its end is marked until it is acknowledged, and none came to know the
         // call since.
-        if !is_told {
+        if !is_reported {
             self.outbound.tell_removal(&self.cx, tombstone, knowers);
         }
     }
@@ -180,7 +181,7 @@ impl Partition {
         }
     }
 
-    /// Another site is being told where the call lives, and may remember it.
+    /// Notes that another site learns where the call lives, and may remember that.
     pub(super) fn note_known(&mut self, key: CallKey) {
         if self.calls.note_known(key) {
             self.tell_end(key);

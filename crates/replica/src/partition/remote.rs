@@ -129,7 +129,8 @@ impl Partition {
         DormantOutcome::Superseded { held: held.epoch }
     }
 
-    /// The removal of a call that its old home had ended. It crosses as a removal of ours.
+    /// Removes a call that had ended at its old home. The removal crosses like one that was made
+    /// here.
     pub(super) fn end_as_old_home_did(&mut self, key: CallKey) {
         let Some(held) = self.calls.get(key).and_then(|call| call.stamp()) else {
             return;
@@ -163,8 +164,9 @@ impl Partition {
         self.replace(stub(key, epoch, here), true);
     }
 
-    /// Takes over a record that was not put here: it sleeps, and whatever was to happen to the
-    /// copy before it is forgotten. A holder keeps the lock, but its base is no longer the newest.
+    /// Replaces a call by a record from another site. The call becomes dormant, and all pending
+    /// work for it is dropped. An engine that holds the lock keeps it, but its base is no longer
+    /// the newest record.
     fn replace(&mut self, record: Record, is_stub: bool) {
         let key = record.header.key;
         let row = self.calls.take_row(key, record.header.stamp);

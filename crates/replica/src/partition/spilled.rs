@@ -41,7 +41,7 @@ impl Partition {
         crate::spill::Spilling::spill(cx, calls, outbound, key);
     }
 
-    /// What time, or this input, lets happen between memory and database.
+    /// Does the work between memory and database that has become due.
     pub(crate) fn run_spill(&mut self) {
         self.spilling.end_waits(&mut self.cx);
         self.spilling.run_rows(&mut self.cx, &self.calls);
@@ -128,8 +128,8 @@ impl Partition {
         }
     }
 
-    /// Does something that may replace or remove the call. If it is spilled and still the same
-    /// after that, it stays where it is.
+    /// Runs `change`, which may replace or remove the call. A spilled call that `change` leaves as
+    /// it is stays spilled.
     pub(super) fn on_spilled<R>(&mut self, key: CallKey, change: impl FnOnce(&mut Self) -> R) -> R {
         let removal = self.spilling.removal(key);
         let spilled = self.unpack(key);

@@ -100,7 +100,8 @@ impl Kept {
         record.is_some_and(|record| record.header.stamp >= stamp)
     }
 
-    /// Whether a better version lifts what is kept: it slept here, or could not even be read.
+    /// Whether a better version of the call ends its quarantine. That is so if the call was dormant
+    /// here, or its record was unreadable.
     pub(super) fn is_liftable(&self, key: CallKey) -> bool {
         let aside = self.kept.get(&key).map(|kept| &kept.aside);
         aside.is_some_and(|aside| aside.dormant || aside.record.is_none())

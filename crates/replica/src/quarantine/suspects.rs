@@ -12,8 +12,9 @@ use crate::oldest_out::OldestOut;
 
 /// Strikes kept of one call.
 const STRIKES_KEPT: usize = 4;
-/// Links break by themselves, and all at once when this replica stood still. Less than the pause
-/// after which a call that broke two locks is handed to a third engine.
+/// A strike for a broken link counts only after this time, because links also break for other
+/// reasons, and all at once if this replica was paused. It is shorter than the pause before a call
+/// that broke two locks is handed to a third engine.
 pub(super) const BROKEN_HOLD: Duration = Duration::from_millis(900);
 
 /// Each with the instant at which it was heard of; its age was counted until then.
@@ -59,7 +60,8 @@ impl Suspects {
         self.of(key).iter().filter(counts).count()
     }
 
-    /// The very engine is back: its link broke, and not the engine over a call.
+    /// Withdraws the strikes for an engine's broken link, because the same engine is back: no call
+    /// had crashed it.
     pub(super) fn acquit(&mut self, engine: EngineId) {
         let mut acquitted = Vec::new();
         for key in self.keys() {

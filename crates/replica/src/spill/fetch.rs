@@ -2,7 +2,7 @@
 //!
 //! Turns wait for the fetch in order, each for a bounded time. After that time a turn is answered
 //! `Busy`, but a row that was requested is still awaited. Fetches that no engine asked for begin
-//! only while no turn waits for room, so that a sweep does not delay a SIP message.
+//! only while no turn waits for room, so that bulk work does not delay a SIP message.
 //!
 //! A row that is newer than the stamp known here is valid: a primary wrote it after its put was
 //! complete and its lock had ended. If the row is older, unreadable or missing, the call is lost.
@@ -32,7 +32,7 @@ pub(crate) enum Why {
     Needed,
     /// It is to be woken.
     Activate,
-    /// It has yet to cross, and goes again when it has.
+    /// The call has yet to cross, and leaves memory again afterwards.
     Cross,
     /// Another site has asked for it, and is about to ask again.
     Asked,
@@ -58,7 +58,7 @@ struct Wanted {
 /// What an answer of the database means for its call.
 #[derive(Debug)]
 pub(crate) enum Fetched {
-    /// Nothing: the ask was given up before.
+    /// Nothing: the request had been given up.
     Late,
     /// The call is not spilled any more.
     Elsewhere,
@@ -205,7 +205,7 @@ impl Spilling {
         self.fetches.want(key).readers.push((engine, turn));
     }
 
-    /// Fetches a spilled call that no engine asks for. Callers look at [`Self::may_want`] first.
+    /// Fetches a spilled call that no engine asks for. Callers check [`Self::may_want`] first.
     pub(crate) fn want(&mut self, key: CallKey, why: Why) {
         let wanted = self.fetches.want(key);
         match why {
@@ -241,8 +241,8 @@ impl Spilling {
         self.fetches.waiters
     }
 
-    /// Asks for what is wanted, as far as there is room. A call is returned that is not spilled any
-    /// more: whoever waits for it is to be served, and this is to be asked again.
+    /// Requests the wanted rows, as far as the limit allows. If a wanted call is no longer spilled,
+    /// it is returned: the caller serves its waiters, and calls this again.
     pub(crate) fn ask_rows(&mut self, cx: &mut Context, calls: &Calls) -> Option<CallKey> {
         while self.may_fetch(cx.now) {
             let (_, key) = self.fetches.queue.pop_first()?;
@@ -292,7 +292,7 @@ impl Spilling {
         }
     }
 
-    /// The call is fetched, or not spilled any more. Who waited for it?
+    /// Removes and returns the waiters of a call that was fetched, or is no longer spilled.
     pub(crate) fn take_awaited(&mut self, key: CallKey) -> Option<Awaited> {
         let wanted = self.fetches.take(key)?;
         let is_awaited = !wanted.waiters.is_empty() || !wanted.readers.is_empty();
@@ -340,7 +340,7 @@ impl Spilling {
         }
     }
 
-    /// Slots have gone: whoever waited for one of their calls asks there.
+    /// Forgets the fetches of calls whose slots have moved. Their engines ask the new partition.
     pub(crate) fn shed(&mut self, cx: &Context) {
         let gone = self.fetches.wanted.keys().filter(|key| !cx.owns(**key));
         for key in gone.copied().collect::<Vec<_>>() {
@@ -372,7 +372,7 @@ impl Spilling {
     }
 }
 
-/// The record of a row, if it is one and not older than what is known.
+/// Decodes a row. `None` if it is unreadable, or older than the stamp known here.
 fn found(now: Instant, key: CallKey, spilled: &Spilled, row: FoundRow) -> Option<Record> {
     let FoundRow { stamp, record, age } = row;
     let mut record = Record::decode(record).ok()?;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!          freed at a boundary       left alone       row asked for       stored, unchanged
-//!   busy ─────────────────────► resting ─────► ripe ─────────────► storing ─────────► spilled
+//!   busy ─────────────────────► resting ─────► ready ────────────► storing ─────────► spilled
 //!    ▲                             │ touched     │ fetched, and not put since            ▲
 //!    └─────────────────────────────┘             └───────────────────────────────────────┘
 //! ```
@@ -26,15 +26,16 @@ use crate::context::Context;
 use crate::database::{DatabaseAsk, SpillRow};
 use crate::outbound::Outbound;
 use crate::planted::Planted;
-use crate::spill::{Spilling, TOLD_MAX};
+use crate::spill::{MESSAGE_CALLS_MAX, Spilling};
 
-/// A call whose deadline is nearer than this is not worth the way.
+/// A call whose deadline is nearer than this stays in memory, because it would be fetched again at
+/// once.
 const DUE_SOON: Duration = Duration::from_secs(10);
 /// Pause before a call is looked at again that is to be handed, or given back.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);
 /// Pause before a call is looked at again that is crossing.
 const CROSSED_AFTER: Duration = Duration::from_millis(200);
-/// So much later than the primary a follower thinks that a call should have been spilled.
+/// A follower expects a call to be spilled this much later than the primary does.
 const FOLLOWS_AFTER: Duration = Duration::from_secs(30);
 /// Calls that one input looks at.
 const STEP: usize = 512;
@@ -48,7 +49,7 @@ enum Look {
 }
 
 impl Spilling {
-    /// For how long the call, as it is, has to be left alone; `None` when it may not leave.
+    /// How long the call must be left alone before it leaves memory; `None` if it may not leave.
     fn rest_of(&self, cx: &Context, call: &Call) -> Option<Duration> {
         let header = call.header().filter(|_| self.is_on)?;
         let is_free = call.is_released() && call.waiters().is_empty() && !call.ends_when_free();
@@ -247,13 +248,13 @@ fn row_of(cx: &Context, calls: &mut Calls, key: CallKey) -> Option<SpillRow> {
 /// A follower asks the primary whether it has let go of these.
 fn ask_spilled(cx: &mut Context, calls: &[(CallKey, Stamp)]) {
     let Some(primary) = cx.view().primary() else { return };
-    for run in calls.chunks(TOLD_MAX) {
+    for run in calls.chunks(MESSAGE_CALLS_MAX) {
         let view = cx.view_number();
         cx.tell_peer(primary, PeerMessage::SpilledAsk { view, calls: run.to_vec() });
     }
 }
 
-/// What the application of a call says that waits longest.
+/// The longest of the waiting times that are configured for a call's applications.
 fn longest(settings: &Spill, applications: impl Iterator<Item = u16>) -> SpillAfter {
     let afters = applications
         .map(|application| settings.after_by_application.get(&application).copied())

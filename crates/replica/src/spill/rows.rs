@@ -24,7 +24,7 @@ use crate::spill::Spilling;
 
 /// Rows that the replicas are asked about at a time.
 const ROUND_MAX: usize = 256;
-/// A round in which somebody says nothing for this long begins anew.
+/// A round begins again if a replica has not answered for this long.
 const ROUND_WAIT: Duration = Duration::from_secs(2);
 
 /// Whether rows of an earlier life may be there.
@@ -100,7 +100,8 @@ impl Rows {
 }
 
 impl Spilling {
-    /// The partition begins in this view, without a call: whatever the database has is of before.
+    /// Notes that the partition begins in this view without calls, so that all its existing rows
+    /// are obsolete.
     pub(crate) fn found(&mut self, cx: &Context) {
         self.rows.clear = Clear::Wanted(cx.view_number());
     }

@@ -43,7 +43,7 @@ fn a_copy_of_what_lingers_is_marked_as_over() {
     source.turn(key(1), BOUNDARY, |_| {});
     source.crossed(ms(150));
     let end = source.turn(key(1), ENDED, |record| record.header.deadline = Some(ms(32_000)));
-    let copied = source.replica.partition.told().copied(key(1)).expect("it lingers");
+    let copied = source.replica.partition.inspect().copied(key(1)).expect("it lingers");
     let mut joiner = Bench::linked();
     joiner.replica.partition.install(copied);
     assert_eq!(marks(&joiner), (0, 0, 1));

@@ -293,7 +293,7 @@ fn member() -> Seated {
 fn answer_of_primary() -> PeerNews {
     let mut primary = Bench::new();
     primary.store_dormant(copy_of(1, 2));
-    let older = primary.replica.partition.told().copied(key(1)).expect("it sleeps there");
+    let older = primary.replica.partition.inspect().copied(key(1)).expect("it sleeps there");
     PeerNews::Message(PeerMessage::Repaired {
         view: ViewNumber(5),
         calls: vec![older],

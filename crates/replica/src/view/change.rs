@@ -11,16 +11,16 @@ use vocab::{PartitionId, ReplicaId, ViewNumber};
 /// A change that a replica wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
-    /// The replica is listed as one that waits for a partition to be given to it.
+    /// The replica gets a seat, and waits for a partition.
     Sit,
     /// The partition has no member yet: the replica is its first, and has nothing to copy.
     Found,
     /// Every member of the partition is known to have started anew: its calls are lost, and the
     /// replica begins with none.
     Refound,
-    /// The replica is copied to.
+    /// The replica becomes a joiner.
     Join,
-    /// It has the copy.
+    /// The joiner has copied all calls, and becomes a member.
     Complete,
     /// Another replica is silent or gone.
     Remove(ReplicaId),

@@ -13,12 +13,12 @@ use tier_protocol::{PeerMessage, PullAnswer};
 use vocab::{Instant, ReplicaId, ViewNumber};
 
 use crate::context::Context;
-use crate::door::GateBound;
+use crate::input_output::GateBound;
 use crate::view::View;
 
 /// Answers that wait at a time.
 const HELD_MAX: usize = 4_096;
-/// How long one waits. Less than other sites wait for it.
+/// How long an answer waits for the confirmation. Other sites wait longer for the answer.
 const WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -81,7 +81,7 @@ impl View {
         }
     }
 
-    /// The gate of this process asks whether it is its to keep.
+    /// The gate asks whether this process is still the gatekeeper.
     pub(crate) fn gatekeeper_asked(&mut self, cx: &mut Context, asked: ReplicaId, ask: u64) {
         let me = cx.config.replica;
         // A question of the gatekeeper before, which came to this one.

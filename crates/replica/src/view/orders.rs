@@ -7,7 +7,7 @@
 use vocab::{ReplicaId, ViewNumber};
 
 use crate::context::Context;
-use crate::door::{Lapse, Order, Output};
+use crate::input_output::{Lapse, Order, Output};
 use crate::view::View;
 use crate::view::change::Change;
 

@@ -7,11 +7,11 @@ use vocab::{Instant, ReplicaId};
 
 use crate::config::Pace;
 use crate::context::Context;
-use crate::door::PeerNews;
+use crate::input_output::PeerNews;
 use crate::view::View;
 
-/// Signs of life that must have stayed out, however much time has passed: a process that stood
-/// still itself has not been listening.
+/// Pings that must be unanswered before a replica counts as dead, however much time has passed.
+/// This process may have been paused itself, and then has not been listening.
 const UNANSWERED_MIN: u32 = 4;
 /// Pauses in the own clock beyond so many pings mean that this process stood still.
 const PINGS_MISSED_MAX: u32 = 3;
@@ -42,7 +42,7 @@ impl Other {
         }
     }
 
-    /// Whether it told who it is, on a link that still stands.
+    /// Whether the replica has identified itself on a link that is still up.
     pub(super) fn is_up(&self) -> bool {
         self.is_up
     }
@@ -63,7 +63,7 @@ impl Other {
 }
 
 impl View {
-    /// Something is heard of another replica. What it sends, if it does, is for the caller.
+    /// Notes news of another replica. The caller handles the message in it, if there is one.
     pub(crate) fn hear_peer(&mut self, cx: &mut Context, replica: ReplicaId, news: &PeerNews) {
         let other = self.others.entry(replica).or_insert_with(|| Other::new(cx.now));
         match news {

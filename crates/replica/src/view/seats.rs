@@ -18,21 +18,23 @@ use crate::config::Shared;
 use crate::context::Context;
 use crate::view::View;
 
-/// A waiting process keeps its seat for so long after it is taken to be dead. One that others reach
-/// and the listeners do not takes its seat again each time: not more often than this.
+/// A waiting process keeps its seat for this long after it is taken to be dead. A living process
+/// that only the pinging members cannot reach takes its seat again each time, so this also limits
+/// how often the map changes.
 const SEAT_KEPT: Duration = Duration::from_secs(30);
 
 /// Two processes of a site whose configurations do not fit together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Conflict {
-    /// The other lives, and has the name of this process. This one waits if it serves nowhere.
+    /// Another living process has the name of this one. This process waits, unless it serves
+    /// already.
     Name {
-        /// The other.
+        /// The other process.
         other: ReplicaId,
     },
     /// They would deal the slots of a new site to different numbers of partitions.
     Partitions {
-        /// The other.
+        /// The other process.
         other: ReplicaId,
         /// The number here.
         here: u16,
@@ -41,7 +43,7 @@ pub enum Conflict {
     },
     /// They take different numbers of replicas for enough.
     Replicas {
-        /// The other.
+        /// The other process.
         other: ReplicaId,
         /// The number here.
         here: u16,
@@ -92,14 +94,14 @@ impl View {
         self.others.get(&replica).is_some_and(|other| other.is_up())
     }
 
-    /// Whether another replica answers: `None` where that is not known, as this one does not listen
-    /// to it and there is a link all the same.
+    /// Whether another replica answers. `None` if that is unknown, because this replica has a link
+    /// to it but does not ping it.
     pub(crate) fn heard(&self, cx: &Context, now: Instant, replica: ReplicaId) -> Option<bool> {
         if replica == cx.config.replica {
             return Some(true);
         }
-        let is_told = !self.is_linked(replica) || self.listened_to(cx).contains(&replica);
-        is_told.then(|| self.hears(cx, now, replica))
+        let is_reported = !self.is_linked(replica) || self.listened_to(cx).contains(&replica);
+        is_reported.then(|| self.hears(cx, now, replica))
     }
 
     /// What does not fit together in how the site's processes are configured.

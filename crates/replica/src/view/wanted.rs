@@ -12,7 +12,7 @@ use crate::view::change::{self, Change};
 const HEARD_WITHIN: u32 = 3;
 
 impl View {
-    /// The change that the map, as known, should see next.
+    /// The next change that this replica wants to make to the map that it knows.
     pub(super) fn wanted(&self, cx: &Context, now: Instant, is_copied: bool) -> Option<Change> {
         if let Some(ordered) = &self.ordered {
             return Some(ordered.change());

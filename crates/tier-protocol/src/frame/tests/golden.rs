@@ -490,11 +490,11 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
     to.chain(
         from.into_iter().map(|(name, message)| (name, TierFrame::ToGate { partition, message })),
     )
-    .chain(of_keepers_and_sweeps())
+    .chain(of_gatekeepers_and_sweeps())
     .collect()
 }
 
-fn of_keepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
+fn of_gatekeepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
     let (ask, site, partition, view) = (11, SiteId(2), PARTITION, VIEW);
     let swept = Sweep { slots_left: 9, done: 8, found: 7, repaired: 6, unanswered: 5, ended_ms: 4 };
     let progress = Progress { swept: vec![(site, swept)], ..Progress::default() };
@@ -655,7 +655,7 @@ fn unhex(text: &str) -> Bytes {
         .collect()
 }
 
-/// The lines of a golden file, with lines for `words` added when asked to.
+/// The lines of a golden file, with lines for `messages` added when asked to.
 fn golden(file: &str, messages: &[(&str, Bytes)]) -> BTreeMap<String, Bytes> {
     let path: PathBuf = [env!("CARGO_MANIFEST_DIR"), "golden", "v1", file].iter().collect();
     let text = std::fs::read_to_string(&path).unwrap_or_default();
@@ -689,7 +689,7 @@ fn check<F: Frame + PartialEq + std::fmt::Debug>(
     };
     let messages: Vec<_> = frames.iter().map(|(name, frame)| (*name, encoded(frame))).collect();
     let golden = golden(file, &messages);
-    assert_eq!(golden.len(), frames.len(), "{file}: one line for each word");
+    assert_eq!(golden.len(), frames.len(), "{file}: one line for each message");
     for ((name, frame), (_, bytes)) in frames.into_iter().zip(messages) {
         let kept = golden.get(name).unwrap_or_else(|| panic!("{file} lacks {name}"));
         assert_eq!(hex(kept), hex(&bytes), "{file}: {name} is written in another way");

@@ -23,7 +23,7 @@ pub(crate) struct Member {
     pub(crate) waiters: [Option<(u8, u8)>; ENGINES],
 }
 
-/// The primary's lock, or the shadow that a put leaves at every other.
+/// The primary's lock, or the lock that each other replica infers from a put.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Lock {
     Free,
@@ -270,7 +270,7 @@ impl State {
     }
 
     /// The store's compare-and-set, and the proposer's adoption of what it proposed. In between
-    /// it would be mute, which is no different from messages that come late.
+    /// it would defer its answers, which is no different from messages that come late.
     pub(crate) fn propose(&mut self, by: Place, view: View, protocol: &Protocol) {
         self.views.push(view);
         if protocol.keeps(Rule::ProposersAreMute) || self.members[by].view == 0 {

@@ -125,7 +125,7 @@ fn agree(protocol: &Protocol, state: &State) -> bool {
     }
     let newest = state.view(state.newest());
     let held = |place: usize| state.members[place].held.live();
-    let ghost = |place: usize| {
+    let holds_unacknowledged = |place: usize| {
         let member = &state.members[place];
         state.may.repairs == 0
             && member.unreleased
@@ -134,5 +134,5 @@ fn agree(protocol: &Protocol, state: &State) -> bool {
     let primary = held(newest.primary());
     (0..REPLICAS)
         .filter(|&place| newest.has_member(place))
-        .all(|place| held(place) == primary || ghost(place))
+        .all(|place| held(place) == primary || holds_unacknowledged(place))
 }

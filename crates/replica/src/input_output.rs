@@ -29,20 +29,20 @@ pub enum Input {
         /// Other sites, whose calls may wake here without an order.
         homes: Vec<SiteId>,
     },
-    /// An engine's messages.
+    /// A command from an engine.
     Command {
-        /// The speaker.
+        /// The sender.
         engine: EngineId,
-        /// What it wants.
+        /// The command.
         command: Command,
     },
     /// The site's gate says something of other sites.
     Site(SiteInput),
-    /// Something of another replica of the site.
+    /// News of another replica of the site.
     Peer {
-        /// The other.
+        /// The other replica.
         replica: ReplicaId,
-        /// What.
+        /// The news.
         news: PeerNews,
     },
     /// The coordination store's message.
@@ -90,9 +90,9 @@ pub enum StoreMessage {
         /// The revision.
         revision: u64,
     },
-    /// It was not written, as another one was before. A `Map` follows.
+    /// The map was not written, because another one was written first. A `Map` follows.
     Lost,
-    /// The store did not answer the last ask.
+    /// The store did not answer the last request.
     Away {
         /// A compare-and-set may have been carried out all the same.
         may_have_happened: bool,
@@ -138,36 +138,36 @@ pub enum Order {
 pub enum Lapse {
     /// This member of the view answers: it has the calls that were taken to be lost.
     Heard(ReplicaId),
-    /// The map is another one by now, on which the order makes no sense.
+    /// The map has changed, and the order makes no sense on the new one.
     Overtaken,
 }
 
 /// What a replica wants done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Messages to an engine.
+    /// A reply to an engine.
     Reply {
         /// The engine.
         engine: EngineId,
-        /// The view in which it is said.
+        /// The view in which the reply was made.
         view: ViewNumber,
-        /// The messages.
+        /// The reply.
         reply: Reply,
     },
-    /// Messages to the site's gate.
+    /// A message to the site's gate.
     Gate(GateBound),
-    /// Messages to another replica.
+    /// A message to another replica.
     Peer {
-        /// The other.
+        /// The other replica.
         replica: ReplicaId,
-        /// The messages.
+        /// The message.
         message: PeerMessage,
     },
-    /// An ask of the coordination store.
+    /// A request to the coordination store.
     Store(StoreAsk),
-    /// An ask of the database.
+    /// A request to the database.
     Database(DatabaseAsk),
-    /// The site's map changed: engines are told it before anything else that follows.
+    /// The site map has changed. Engines must get it before any later output.
     Map(SiteMap),
     /// An order about the map that waited is not going to be carried out.
     Dropped {
@@ -176,8 +176,8 @@ pub enum Output {
         /// Why not.
         why: Lapse,
     },
-    /// The others went on without this replica: it ends here, and [`crate::Replica::reborn`] gives
-    /// its next life. Nothing else comes out.
+    /// The other replicas have formed a view without this one. No further output follows, and
+    /// [`crate::Replica::reborn`] makes its successor.
     Expelled,
     /// Nothing more to say before this instant; [`Instant::NEVER`] when only an input can help.
     WakeAt(Instant, Reason),
@@ -196,7 +196,7 @@ pub enum Reason {
     Settle,
     /// A batch is old enough, or may be tried again.
     Batch,
-    /// Paced work goes on: an activation, a sweep, a refill.
+    /// Paced work goes on: waking calls, marking them again, a sweep or a refill.
     Pace,
     /// An answer that other replicas are to confirm takes too long.
     Wait,

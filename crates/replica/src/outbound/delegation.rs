@@ -28,21 +28,22 @@ use crate::calls::Calls;
 use crate::context::Context;
 use crate::outbound::Outbound;
 use crate::outbound::crossing::{outgoing, publish};
-use crate::outbound::to_site::{Flight, Shipping, Stage};
+use crate::outbound::to_site::{Delegation, Flight, Stage};
 
-/// The youngest answers so soon what it has sent.
-const SHIPPED_WITHIN: Duration = Duration::from_secs(1);
-/// One that was silent is not asked for so long.
-pub(super) const SHIPPER_PAUSE: Duration = Duration::from_secs(30);
-/// The same of one that lacked something: a comparison mends it, or the next put does.
+/// The youngest member must report within this time what it has sent.
+const ANSWER_WAIT: Duration = Duration::from_secs(1);
+/// After the youngest member failed to report, the primary builds the batches for this long.
+pub(super) const SILENT_PAUSE: Duration = Duration::from_secs(30);
+/// The same pause after the youngest member lacked a record, which a comparison or the next put
+/// brings.
 const LACKING_PAUSE: Duration = Duration::from_secs(1);
 
 impl Flight {
     /// Has another member build and send the batch.
-    pub(super) fn let_ship(
+    pub(super) fn delegate_to(
         &mut self,
         cx: &mut Context,
-        shipper: ReplicaId,
+        delegate: ReplicaId,
         (site, id): (SiteId, u64),
         entries: &[Entry],
     ) {
@@ -53,15 +54,15 @@ impl Flight {
                 Entry::Tombstone(Tombstone { key, stamp }) => removals.push((*key, *stamp)),
             }
         }
-        self.due_at = cx.now + SHIPPED_WITHIN;
-        self.shipping = Some(Shipping { shipper, is_stored: false });
+        self.due_at = cx.now + ANSWER_WAIT;
+        self.delegation = Some(Delegation { delegate, is_stored: false });
         let view = cx.view_number();
-        cx.tell_peer(shipper, PeerMessage::Ship { view, site, id, calls, removals });
+        cx.tell_peer(delegate, PeerMessage::Ship { view, site, id, calls, removals });
     }
 }
 
-/// The primary has this member send a batch.
-pub(crate) fn ship(
+/// Builds and sends a batch at the primary's request, and reports which records were missing.
+pub(crate) fn send_delegated(
     cx: &mut Context,
     calls: &Calls,
     primary: ReplicaId,
@@ -91,8 +92,9 @@ pub(crate) fn ship(
 }
 
 impl Outbound {
-    /// The youngest has sent what it had of a batch.
-    pub(crate) fn shipped(
+    /// Takes the youngest member's report of what it has sent. The missing calls become ready
+    /// again.
+    pub(crate) fn delegate_sent(
         &mut self,
         cx: &mut Context,
         calls: &mut Calls,
@@ -103,7 +105,7 @@ impl Outbound {
     ) {
         let to = self.to(cx, site);
         let Some(flight) = to.flights.get_mut(&id) else { return };
-        let Some(shipping) = flight.shipping.take_if(|it| it.shipper == from) else { return };
+        let Some(delegation) = flight.delegation.take_if(|it| it.delegate == from) else { return };
         flight.due_at = flight.sent_at + cx.config.pace.batch_ack_wait;
         if !missing.is_empty() {
             flight.entries.retain(|(key, _)| !missing.contains(key));
@@ -120,9 +122,9 @@ impl Outbound {
             to.flights.remove(&id);
         }
         if !missing.is_empty() {
-            self.ships_again_at = self.ships_again_at.max(cx.now + LACKING_PAUSE);
+            self.delegates_again_at = self.delegates_again_at.max(cx.now + LACKING_PAUSE);
         }
-        if bytes > 0 && shipping.is_stored {
+        if bytes > 0 && delegation.is_stored {
             self.batch_stored(cx, calls, site, id);
         }
     }

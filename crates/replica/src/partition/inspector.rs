@@ -10,11 +10,11 @@ use crate::calls::watchers::Watchers;
 use crate::partition::Partition;
 use crate::stats::{CallStory, CallSummary, LockStory, Stats, ViewStats};
 
-/// Reads a partition, and changes nothing.
+/// Read-only access to a partition, for reports and for copies to other replicas.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Told<'a>(pub(super) &'a Partition);
+pub(crate) struct Inspector<'a>(pub(super) &'a Partition);
 
-impl<'a> Told<'a> {
+impl<'a> Inspector<'a> {
     pub(crate) fn watchers(&self) -> &'a Watchers {
         self.0.calls.watchers()
     }
@@ -27,7 +27,6 @@ impl<'a> Told<'a> {
     pub(crate) fn stats(&self, now: Instant, view: ViewStats) -> Stats {
         let Partition { cx, calls, outbound, homes, spilling, quarantine, pushes, .. } = self.0;
         Stats {
-            up_for: now.since(cx.began_at),
             active: calls.active_len() as u64,
             census: census::of(calls),
             dormant: calls.dormant_by_home(),

@@ -24,7 +24,7 @@ pub enum ActivationMode {
     Refuse,
 }
 
-/// What the gate is told at its start.
+/// The configuration of a gate.
 #[derive(Clone, Debug)]
 pub struct GateConfig {
     /// The site it serves.
@@ -63,8 +63,8 @@ pub struct GateConfig {
     pub keyset_page_max: usize,
     /// Whether a start after the first begins by fetching the keyset.
     pub with_keyset: bool,
-    /// Several processes share the site: this gate is closed until the site's map says that it is
-    /// this process's to keep. `start` and `partitions` are the map's, too.
+    /// The site has several processes. The gate is then closed until the site map names this
+    /// process as the gatekeeper, and `start` and `partitions` come from the map too.
     pub is_shared: bool,
 }
 
@@ -103,8 +103,7 @@ pub enum Steer {
     Evacuate(Option<SiteId>),
     /// Whether calls go home.
     Return(Return),
-    /// A returning site serves from here on, whatever it knows; what it does not know it fetches
-    /// beside that.
+    /// A returning site serves from now on, and fetches the rest of its keyset meanwhile.
     ServeWithoutKeyset,
     /// This site keeps the copies of the calls that live here, in place of the configured one.
     BackUpTo(SiteId),
@@ -143,11 +142,11 @@ pub enum GateInput {
         /// The other end.
         site: SiteId,
     },
-    /// A site's messages.
+    /// A message from another site.
     FromSite {
-        /// The speaker.
+        /// The sender.
         site: SiteId,
-        /// The messages.
+        /// The message.
         message: SiteMessage,
     },
     /// An engine's link is up.
@@ -164,18 +163,18 @@ pub enum GateInput {
         /// The engine.
         engine: EngineId,
     },
-    /// An engine's messages.
+    /// A message from an engine.
     FromEngine {
-        /// The speaker.
+        /// The sender.
         engine: EngineId,
-        /// The messages.
+        /// The message.
         message: EngineMessage,
     },
-    /// A partition's messages.
+    /// A message from a partition.
     FromReplica {
         /// The partition.
         partition: PartitionId,
-        /// The messages.
+        /// The message.
         output: GateBound,
     },
     /// The site's map, as this process's replica knows it.
@@ -185,7 +184,7 @@ pub enum GateInput {
         /// The map.
         map: SiteMap,
     },
-    /// The link to another process of the site is up: its replica may have missed what was told.
+    /// The link to another process of the site is up. Its replica may have missed earlier messages.
     ReplicaUp {
         /// The replica.
         replica: ReplicaId,
@@ -199,8 +198,8 @@ pub enum GateInput {
     Order(SiteOrder),
     /// An operator steers the site's calls.
     Steer(Steer),
-    /// What the gatekeeper told this process's replica of it: what a closed gate
-    /// opens with.
+    /// The steering that this process's replica got from the gatekeeper. A closed gate keeps it,
+    /// and opens with it.
     Steered {
         /// The newest view that the gatekeeper knew of.
         view: ViewNumber,
@@ -209,12 +208,12 @@ pub enum GateInput {
         /// The newest schema of records that each site was last known to read.
         schemas: Vec<(SiteId, u32)>,
     },
-    /// What the queue held, even when that is nothing. Until it comes, batches are refused and
-    /// nobody is told that a call does not exist. Also the answer to [`GateOutput::Open`]; and
-    /// later what a gate that was replaced put there still, in rows that no other batch has.
+    /// The batches on the queue, even if there are none. Until this input comes, the gate refuses
+    /// batches and denies no call. It also answers [`GateOutput::Open`]. Later it brings the
+    /// batches that a replaced gatekeeper still wrote, in rows that no other batch has.
     QueueLoaded(Vec<QueuedBatch>),
-    /// The queue began anew in a way that may have cost what it had acknowledged: the other sites
-    /// are asked to sweep.
+    /// The queue was restarted, and may have lost batches that it had acknowledged. The gate asks
+    /// the other sites to sweep.
     QueueMayHaveLost,
     /// The batch of this row is on disk, synced.
     QueueAppended {
@@ -233,32 +232,32 @@ pub enum GateInput {
 /// What a gate wants done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GateOutput {
-    /// Messages to another site.
+    /// A message to another site.
     ToSite {
         /// The site.
         site: SiteId,
-        /// The messages.
+        /// The message.
         message: SiteMessage,
     },
-    /// Messages to an engine of this site.
+    /// A message to an engine of this site.
     ToEngine {
         /// The engine.
         engine: EngineId,
-        /// The messages.
+        /// The message.
         message: GateMessage,
     },
-    /// Messages to the primary of a partition of this site.
+    /// A message to the primary of a partition of this site.
     ToReplica {
         /// The partition.
         partition: PartitionId,
-        /// The messages.
+        /// The message.
         input: SiteInput,
     },
-    /// Messages to every replica of this site.
+    /// A message to every replica of this site.
     ToReplicas(SiteInput),
     /// This process keeps the site's gate from here on: read the queue, and dial the other sites.
     Open,
-    /// It does not any more: leave the queue and the other sites alone.
+    /// This process is no longer the gatekeeper: stop using the queue and the links to other sites.
     Close,
     /// Write the batch to disk and sync; `QueueAppended` or `QueueRefused` follows.
     QueueAppend {
@@ -299,13 +298,11 @@ pub struct GateStats {
     pub inbox_offered: u64,
     /// Bytes of both.
     pub inbox_bytes: u64,
-    /// Time since the oldest batch came.
-    pub inbox_oldest: Duration,
     /// Batches taken from other sites.
     pub batches_stored: u64,
     /// Batches refused: no room, an old view, damaged, or a disk that failed.
     pub batches_refused: u64,
-    /// Of those, what came was not what was written.
+    /// Of those, batches whose checksum was wrong.
     pub batches_damaged: u64,
     /// Batches applied.
     pub batches_done: u64,
@@ -354,18 +351,19 @@ pub struct GateStats {
     pub evacuating: Vec<SiteId>,
     /// What operators ordered.
     pub steering: Steering,
-    /// Sites whose calls this gate was told to have woken, and all are.
+    /// Sites whose calls were ordered to wake through this gate, and have all woken.
     pub activated: BTreeSet<SiteId>,
-    /// Sites whose copies this gate was told to have forgotten, and all are.
+    /// Sites whose copies were ordered to be deleted through this gate, and are all gone.
     pub deleted: BTreeSet<SiteId>,
-    /// How much is left of it, by partition, as of the newest answer. Of a site of one process it
-    /// is asked only when the gate needs it; the replica's own is always current.
+    /// The work that the orders have left, by partition, as last reported. In a site of one process
+    /// the gate asks only when it needs to know, so the replica's own figure is more recent.
     pub progress: BTreeMap<PartitionId, Progress>,
     /// Of a site of several processes: the replicas that lead its partitions.
     pub primaries: Vec<ReplicaId>,
     /// Partitions of the site.
     pub partitions: u64,
-    /// The backup site that was ordered has every call that lived here then.
+    /// The backup site that an operator ordered has every call that was active at the time of the
+    /// order.
     pub is_backed_up: bool,
 }
 
