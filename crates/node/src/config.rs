@@ -234,4 +234,4 @@ fn parse_part(
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -539,4 +539,4 @@ fn nonce() -> [u8; NONCE] {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -29,6 +29,13 @@ impl Scratch {
     pub(crate) fn path(&self) -> &Path {
         &self.0
     }
+
+    /// Writes the file `name` into the directory, and returns its path.
+    pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
+        let path = self.0.join(name);
+        std::fs::write(&path, content).expect("the scratch directory can be written");
+        path
+    }
 }
 
 impl Drop for Scratch {

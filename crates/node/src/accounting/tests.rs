@@ -75,8 +75,7 @@ fn a_line_says_who_when_and_why() {
 fn the_next_file_gets_the_mode_that_an_operator_gave_the_last_one() {
     use std::os::unix::fs::PermissionsExt as _;
     let scratch = Scratch::new("accounting_mode");
-    let path = scratch.path().join("calls.jsonl");
-    std::fs::write(&path, "{}\n").expect("the folder is ours");
+    let path = scratch.write("calls.jsonl", "{}\n");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).expect("it is ours");
     let ledger = Ledger::open(&path, 1).expect("it opens");
     ledger.write(&account(1), EPOCH, NOW);

@@ -23,6 +23,36 @@ use crate::tls::tests::{Valid, issue};
 
 const SECRET: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
+/// The text for a node that has only its site and its SIP address. `more` follows.
+pub(crate) fn node_text(more: &str) -> String {
+    format!(
+        "site = {{ id = 1, data_dir = 'data', secret = '{SECRET}' }}\n\
+         sip = {{ listen = '127.0.0.1:5060', advertise = '127.0.0.1:5060' }}\n{more}"
+    )
+}
+
+pub(crate) fn node_config(more: &str) -> Config {
+    parse("site.toml", &node_text(more), None).unwrap().0
+}
+
+/// The configuration of a state process. `more` begins among the keys of `[tier]`.
+pub(crate) fn state_config(site: u16, data_dir: impl AsRef<Path>, more: &str) -> Config {
+    let text = format!(
+        "role = 'state'\n[site]\nid = {site}\ndata_dir = {:?}\nsecret = '{SECRET}'\n\
+         [tier]\nlisten = '127.0.0.1:9000'\n{more}",
+        data_dir.as_ref()
+    );
+    parse("site.toml", &text, None).unwrap().0
+}
+
+/// Asserts that `text` has a mistake in `line` whose description contains `words`.
+#[track_caller]
+pub(crate) fn assert_mistake(text: &str, line: usize, words: &str) {
+    let mistakes = parse("site.toml", text, None).unwrap_err();
+    let is_told = mistakes.iter().any(|one| one.line == line && one.what.contains(words));
+    assert!(is_told, "{text}: {mistakes:#?}");
+}
+
 /// A configuration of role `all` that can start.
 fn whole() -> String {
     format!(
@@ -234,8 +264,7 @@ fn sharing_a_site_is_for_state_processes() {
 #[test]
 fn a_password_is_read_and_never_printed() {
     let scratch = crate::scratch::Scratch::new("password");
-    let path = scratch.path().join("password");
-    std::fs::write(&path, "open sesame\n").unwrap();
+    let path = scratch.write("password", "open sesame\n");
     let section = format!(
         "[coordination]\nendpoints = [\"http://127.0.0.1:2379\"]\nuser = \"rehome\"\n\
          password_file = \"{}\"\n",

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use super::*;
+use crate::config::tests::state_config;
 use crate::scratch::Scratch;
 use crate::servers::etcd::Etcd;
 
@@ -18,14 +19,8 @@ async fn etcd_conforms() {
 
 #[test]
 fn the_configuration_says_where_the_store_is() {
-    let of = |section: &str| {
-        let text = format!(
-            "role = \"state\"\n[site]\nid = 3\ndata_dir = \"data\"\nsecret = \"{}\"\n\
-             [tier]\nlisten = \"127.0.0.1:9000\"\nname = \"s1\"\n{section}",
-            "00".repeat(32)
-        );
-        EtcdSetting::of(&crate::config::parse("site.toml", &text, None).unwrap().0)
-    };
+    let config = |section: &str| state_config(3, "data", &format!("name = 's1'\n{section}"));
+    let of = |section: &str| EtcdSetting::of(&config(section));
     assert!(of("").is_none());
     let section = "[coordination]\nendpoints = [\"http://10.0.0.1:2379\"]\nttl_ms = 3000\n";
     let etcd = of(section).expect("it has endpoints");

@@ -16,6 +16,7 @@ use self::conformance::Ground;
 use self::desk::{SOON, timeout};
 use self::server::PostgresServer;
 use super::*;
+use crate::config::tests::state_config;
 use crate::scratch::Scratch;
 
 struct SqliteGround(Scratch);
@@ -91,14 +92,7 @@ fn figures_of_both() {
 
 #[test]
 fn the_settings_are_those_of_the_configuration() {
-    let file = |database: &str| {
-        let text = format!(
-            "role = \"state\"\n[site]\nid = 3\ndata_dir = \"/data\"\nsecret = \"{}\"\n\
-             [tier]\nlisten = \"127.0.0.1:1\"\n{database}",
-            "0".repeat(64)
-        );
-        crate::config::parse("site.toml", &text, None).unwrap().0
-    };
+    let file = |database: &str| state_config(3, "/data", database);
     assert!(Settings::of(&file("")).is_none());
     let settings = Settings::of(&file("[database]\n")).unwrap();
     assert_eq!((settings.site, settings.pool), (SiteId(3), 4));
@@ -107,8 +101,7 @@ fn the_settings_are_those_of_the_configuration() {
     assert_eq!(path, PathBuf::from("/data/calls.sqlite"));
 
     let scratch = Scratch::new("database_settings");
-    let password = scratch.path().join("password");
-    std::fs::write(&password, "p w\n").unwrap();
+    let password = scratch.write("password", "p w\n");
     let section = format!(
         "[database]\nurl = \"postgres://rehome@db.example.com:5433/calls\"\n\
          password_file = \"{}\"\npool = 9\ntimeout_ms = 700\n",

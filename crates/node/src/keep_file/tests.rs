@@ -92,8 +92,7 @@ fn damage_at_any_byte_costs_only_its_lines_and_time_goes_by_the_wall_clock() {
 #[test]
 fn another_file_is_left_alone() {
     let scratch = Scratch::new("keep-file-other");
-    let path = scratch.path().join("users.toml");
-    fs::write(&path, "[[user]]\n").unwrap();
+    let path = scratch.write("users.toml", "[[user]]\n");
     let error = KeepFile::open(&path, secret()).err().unwrap();
     assert!(error.to_string().contains("no file of registrations"), "{error}");
     assert_eq!(fs::read_to_string(&path).unwrap(), "[[user]]\n");

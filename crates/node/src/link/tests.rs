@@ -8,25 +8,36 @@ use tier_protocol::frame::SiteFrame;
 use tier_protocol::{Course, SiteMessage, SiteState};
 use tokio::sync::mpsc::Receiver;
 
-fn links(secret: u8) -> (Links, Receiver<Event>) {
+pub(crate) fn links(secret: u8) -> (Links, Receiver<Event>) {
     let (events, inbox) = crate::event::channel();
     let secret = TokenSecret::new([secret; 32]);
     let failures = Arc::default();
     (Links { events, secret, bytes_max: LINK_BYTES_MAX, tls: None, failures }, inbox)
 }
 
-async fn listen(links: &Links) -> SocketAddr {
+pub(crate) async fn listen(links: &Links) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     links.listen::<SiteFrame>(listener, 4, LinkId::FromSite);
     address
 }
 
-async fn next(inbox: &mut Receiver<Event>) -> (LinkId, LinkMessage<SiteFrame>) {
+pub(crate) async fn next(inbox: &mut Receiver<Event>) -> (LinkId, LinkMessage<SiteFrame>) {
     match inbox.recv().await {
         Some(Event::Site(link, message)) => (link, message),
         _ => panic!("another event, or none"),
     }
+}
+
+/// The next event must be that a link has come up.
+pub(crate) async fn next_up(inbox: &mut Receiver<Event>) -> Outbox {
+    let (_, LinkMessage::Up(outbox)) = next(inbox).await else { panic!("not up") };
+    outbox
+}
+
+async fn next_frame(inbox: &mut Receiver<Event>) -> SiteFrame {
+    let (_, LinkMessage::Frame(frame)) = next(inbox).await else { panic!("no frame") };
+    frame
 }
 
 fn hello(start: u64) -> SiteFrame {
@@ -66,10 +77,7 @@ async fn words_arrive_in_order_and_a_break_is_told() {
     let (link, LinkMessage::Up(there_outbox)) = next(&mut inbox_there).await else { panic!() };
     assert_eq!(link, LinkId::FromSite(1));
     for start in 0..1_000 {
-        let (_, LinkMessage::Frame(frame)) = next(&mut inbox_there).await else {
-            panic!("no frame")
-        };
-        assert_eq!(frame, hello(start));
+        assert_eq!(next_frame(&mut inbox_there).await, hello(start));
     }
 
     // The owner over there gives the link up: both hear of it, and it is dialled again.
@@ -98,7 +106,7 @@ async fn a_link_that_was_full_goes_on_when_the_peer_reads() {
     let (here, mut inbox_here) = links(7);
     let address = listen(&there).await;
     let _dialling = here.dial::<SiteFrame>(address, LinkId::ToSite(SiteId(2), 0));
-    let (_, LinkMessage::Up(mut outbox)) = next(&mut inbox_here).await else { panic!("not up") };
+    let mut outbox = next_up(&mut inbox_here).await;
     // 16 MiB are more than the kernel's buffers take at once.
     const BATCHES: u64 = 64;
     for id in 0..BATCHES {
@@ -106,7 +114,7 @@ async fn a_link_that_was_full_goes_on_when_the_peer_reads() {
     }
     outbox.flush().unwrap();
     assert!(matches!(outbox.to, To::Plain { is_stuck: true, .. }));
-    let (_, LinkMessage::Up(_open)) = next(&mut inbox_there).await else { panic!("not up") };
+    let _open = next_up(&mut inbox_there).await;
     let (mut came, mut times_writable) = (0, 0);
     while came < BATCHES {
         tokio::select! {
@@ -132,7 +140,7 @@ async fn a_peer_that_reads_nothing_is_given_up_at_the_bound() {
     here.bytes_max = 1 << 20;
     let address = listen(&there).await;
     let _dialling = here.dial::<SiteFrame>(address, LinkId::ToSite(SiteId(2), 0));
-    let (_, LinkMessage::Up(mut outbox)) = next(&mut inbox_here).await else { panic!("not up") };
+    let mut outbox = next_up(&mut inbox_here).await;
     // Nobody takes events over there beyond the channel's bound, so the kernel's buffers fill.
     let mut turns = 0;
     loop {

@@ -12,6 +12,7 @@ use call::QuestionId;
 use call::media::order::{Done, Party, Profile};
 
 use super::*;
+use crate::config::tests::node_config;
 use crate::rtp::Endpoint;
 use crate::scratch::Scratch;
 use crate::servers::rtpengine::Rtpengine;
@@ -30,12 +31,7 @@ struct Desk {
 
 impl Desk {
     fn new(section: &str) -> Self {
-        let text = format!(
-            "[site]\nid = 1\ndata_dir = 'data'\nsecret = '{}'\n[sip]\nlisten = '127.0.0.1:5060'\n\
-             advertise = '127.0.0.1:5060'\n[media]\n{section}",
-            "5a".repeat(32)
-        );
-        let (config, _) = crate::config::parse("site.toml", &text, None).unwrap();
+        let config = node_config(&format!("[media]\n{section}"));
         let (sender, events) = crate::event::channel();
         let media = Media::open(&config, &sender).unwrap().unwrap();
         Self { media, events, nudged: BTreeSet::new() }

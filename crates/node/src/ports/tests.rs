@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::config::tests::node_config;
 use crate::scratch::Scratch;
 
 /// Patience with what takes a moment.
@@ -24,12 +25,7 @@ struct Desk {
 
 impl Desk {
     fn new(section: &str) -> Self {
-        let text = format!(
-            "[site]\nid = 1\ndata_dir = 'data'\nsecret = '{}'\n[sip]\nlisten = '127.0.0.1:5060'\n\
-             advertise = '127.0.0.1:5060'\n[b2bua]\nnext_hop = '127.0.0.1:5080'\n{section}",
-            "5a".repeat(32)
-        );
-        let (config, _) = crate::config::parse("site.toml", &text, None).unwrap();
+        let config = node_config(&format!("[b2bua]\nnext_hop = '127.0.0.1:5080'\n{section}"));
         let (sender, events) = crate::event::channel();
         Self { ports: Ports::open(&config, sender).unwrap(), events }
     }

@@ -17,6 +17,7 @@ use vocab::{PartitionId, ViewNumber};
 use self::conformance::Ground;
 use super::nats::{Login, Server};
 use super::*;
+use crate::config::tests::state_config;
 use crate::scratch::{Scratch, of_parent};
 use crate::servers::nats::Nats;
 
@@ -119,7 +120,7 @@ fn nats_passes_the_suite() {
     conformance::run(&NatsGround::start("queue_nats", 1));
     let scratch = Scratch::new("queue_killed_nats");
     let nats = Nats::start(scratch.path());
-    std::fs::write(scratch.path().join("url"), format!("nats://{}", nats.address())).unwrap();
+    scratch.write("url", format!("nats://{}", nats.address()));
     conformance::killed(scratch);
 }
 
@@ -131,17 +132,9 @@ fn a_cluster_of_three_passes_the_suite() {
 #[test]
 fn the_settings_are_those_of_the_configuration() {
     let scratch = Scratch::new("queue_settings");
-    let password = scratch.path().join("password");
-    std::fs::write(&password, "p w\n").unwrap();
-    let file = |section: &str| {
-        let text = format!(
-            "role = \"state\"\n[site]\nid = 3\ndata_dir = \"/data\"\nsecret = \"{}\"\n\
-             [tier]\nlisten = \"127.0.0.1:1\"\n[crossing]\nqueue_bytes_max = 77\n\
-             queue_batches_max = 7\n{section}",
-            "0".repeat(64)
-        );
-        crate::config::parse("site.toml", &text, None).unwrap().0
-    };
+    let password = scratch.write("password", "p w\n");
+    let crossing = "[crossing]\nqueue_bytes_max = 77\nqueue_batches_max = 7\n";
+    let file = |section: &str| state_config(3, "/data", &format!("{crossing}{section}"));
     let settings = Settings::of(&file("")).unwrap();
     assert_eq!((settings.site, settings.bytes_max, settings.batches_max), (SiteId(3), 77, 7));
     let Place::Sqlite(path) = settings.place else { panic!("{:?}", settings.place) };

@@ -6,7 +6,7 @@ use crate::scratch::Scratch;
 #[test]
 fn the_last_word_outlives_a_restart_and_a_damaged_file_stops_no_start() {
     let scratch = Scratch::new("schemas");
-    fs::write(scratch.path().join(NAME), "{\"1\":").expect("a file");
+    scratch.write(NAME, "{\"1\":");
     let mut file = SchemaFile::open(scratch.path());
     assert_eq!(file.known(), Schemas::new());
     let last = Schemas::from([(SiteId(1), 2), (SiteId(2), 1)]);

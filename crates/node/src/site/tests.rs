@@ -9,6 +9,7 @@ use vocab::{CallKey, EngineId, SiteId, ViewNumber};
 
 use super::*;
 use crate::admin::{Ask, Refusal};
+use crate::config::tests::state_config;
 use crate::queue::{self, Queue};
 use crate::scratch::Scratch;
 use crate::setting;
@@ -21,14 +22,11 @@ fn site(scratch: &Scratch, peer_settings: &str) -> Site {
 }
 
 fn site_with(scratch: &Scratch, peer_settings: &str, own_engine: Option<EngineId>) -> Site {
-    let text = format!(
-        "role = \"state\"\n[site]\nid = 1\ndata_dir = \"{}\"\nsecret = \"{}\"\n\
-         [tier]\nlisten = \"127.0.0.1:9000\"\n[sites]\nlisten = \"127.0.0.1:9100\"\n\
-         backup_to = 2\n[[sites.peer]]\nid = 2\naddress = \"127.0.0.1:9200\"\n{peer_settings}\n",
-        scratch.path().display(),
-        "01".repeat(32),
+    let sites = format!(
+        "[sites]\nlisten = '127.0.0.1:9100'\nbackup_to = 2\n\
+         [[sites.peer]]\nid = 2\naddress = '127.0.0.1:9200'\n{peer_settings}\n"
     );
-    let (config, _) = crate::config::parse("site.toml", &text, None).unwrap();
+    let config = state_config(1, scratch.path(), &sites);
     let clock = Clock::start();
     let settings = queue::Settings::of(&config).unwrap();
     let open_queue = move |opening| Queue::open(&settings, opening, crate::event::channel().0);
@@ -42,6 +40,11 @@ fn site_with(scratch: &Scratch, peer_settings: &str, own_engine: Option<EngineId
         sites,
     );
     tier.open_gate().unwrap();
+    started(config, clock, tier)
+}
+
+/// A process that has begun, and has found its queue empty.
+fn started(config: Config, clock: Clock, tier: TierShell) -> Site {
     let mut site = Site::new(config, clock, 1, None, Some(tier), None);
     site.begin();
     site.take(site.clock.now(), of_queue(queue::Answer::Loaded(Vec::new())));

@@ -27,11 +27,11 @@ fn one_process_at_a_time() {
 #[test]
 fn a_spoilt_count_is_not_taken_for_a_first_start() {
     let scratch = Scratch::new("start_count_spoilt");
-    fs::write(scratch.path().join("start"), "seven\n").unwrap();
+    scratch.write("start", "seven\n");
     let told = count(scratch.path()).unwrap_err().to_string();
     assert!(told.contains("write a number into") && told.contains("/start"), "{told}");
     // What the words say helps.
-    fs::write(scratch.path().join("start"), "40\n").unwrap();
+    scratch.write("start", "40\n");
     assert_eq!(count(scratch.path()).unwrap(), 41);
     assert_eq!(count(scratch.path()).unwrap(), 42);
 }
@@ -39,8 +39,7 @@ fn a_spoilt_count_is_not_taken_for_a_first_start() {
 #[test]
 fn the_count_of_an_older_version_is_taken_when_it_is_whole() {
     let scratch = Scratch::new("start_count_old");
-    let file = scratch.path().join("start");
-    fs::write(&file, "1").unwrap();
+    let file = scratch.write("start", "1");
     assert!(count(scratch.path()).is_err(), "it may have been 17");
     fs::write(&file, "17\n").unwrap();
     assert_eq!(count(scratch.path()).unwrap(), 18);
@@ -53,7 +52,7 @@ fn the_count_of_an_older_version_is_taken_when_it_is_whole() {
 fn a_folder_that_has_seen_a_start_and_lost_its_count_is_none_to_begin_in() {
     let scratch = Scratch::new("start_count_gone");
     assert_eq!(count(scratch.path()).unwrap(), 1);
-    fs::write(scratch.path().join(SIGN_OF_A_START), "").unwrap();
+    scratch.write(SIGN_OF_A_START, "");
     FILES.iter().for_each(|name| fs::remove_file(scratch.path().join(name)).unwrap());
     let told = count(scratch.path()).unwrap_err().to_string();
     assert!(told.contains("is gone"), "{told}");
@@ -67,7 +66,7 @@ fn after(change: impl Fn(&mut Vec<u8>), names: &[&str]) -> io::Result<u64> {
         if names.contains(&name) {
             change(&mut bytes);
         }
-        fs::write(scratch.path().join(name), bytes).unwrap();
+        scratch.write(name, bytes);
     }
     count(scratch.path())
 }

@@ -14,6 +14,7 @@ use super::passport::{self, Claims, Number, Passport};
 use super::verifier::{Asked, CACHED_MAX, Fault};
 use super::*;
 use crate::certificates::Authority;
+use crate::config::tests::{node_config, node_text};
 use crate::stir_certificate::{self as certificate, TnAuthList, now_s};
 
 fn numbers(rules: &[(&str, &str)]) -> Numbers {
@@ -150,17 +151,12 @@ fn signatures_follow_a_peer_whose_address_is_changed() {
     let folder = crate::scratch::Scratch::new("stir_change");
     let own = Authority::new("sti").issue(folder.path(), "own");
     let config = |address: &str| {
-        let text = format!(
-            "site = {{ id = 1, data_dir = 'data', secret = '{}' }}\n\
-             sip = {{ listen = '127.0.0.1:5060', advertise = '127.0.0.1:5060' }}\n\
-             peer = [{{ name = 'carrier', address = '{address}' }}]\n\
+        node_config(&format!(
+            "peer = [{{ name = 'carrier', address = '{address}' }}]\n\
              [stir_shaken.sign]\nto = ['carrier']\ncert_file = {:?}\nkey_file = {:?}\n\
              url = 'https://a.invalid/1.pem'\n",
-            "5a".repeat(32),
-            own.cert_file,
-            own.key_file
-        );
-        crate::config::parse("site.toml", &text, None).unwrap().0
+            own.cert_file, own.key_file
+        ))
     };
     let signed = |signer: &mut Signer| {
         ["127.0.0.2:5060", "127.0.0.3:5060"].map(|to| {
@@ -180,14 +176,11 @@ fn check_names_each_mistake_of_the_section() {
     let authority = Authority::new("sti");
     let [one, other] = ["one", "other"].map(|name| authority.issue(folder.path(), name));
     let file = |key: &std::path::Path, more: &str| {
-        let text = format!(
-            "site = {{ id = 1, data_dir = 'data', secret = '{}' }}\n\
-             sip = {{ listen = '127.0.0.1:5060', advertise = '127.0.0.1:5060' }}\n\
-             peer = [{{ name = 'carrier', address = '127.0.0.2' }}]\n\
+        let text = node_text(&format!(
+            "peer = [{{ name = 'carrier', address = '127.0.0.2' }}]\n\
              [stir_shaken.sign]\nto = ['carrier']\ncert_file = {:?}\nkey_file = {key:?}\n{more}",
-            "5a".repeat(32),
             one.cert_file
-        );
+        ));
         match crate::config::parse("site.toml", &text, None) {
             Ok((_, warnings)) => format!("{warnings:?}"),
             Err(mistakes) => format!("{mistakes:?}"),

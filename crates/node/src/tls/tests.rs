@@ -93,8 +93,7 @@ fn files_that_are_missing_or_something_else_are_named() {
     let scratch = Scratch::new("tls_files");
     let good = Authority::new("files").issue(scratch.path(), "one");
     let none = scratch.path().join("none.pem");
-    let empty = scratch.path().join("empty.pem");
-    std::fs::write(&empty, "nothing\n").unwrap();
+    let empty = scratch.write("empty.pem", "nothing\n");
     for file in [&none, &empty] {
         let unusable = |files: CertificateFiles| {
             let read = Material::read(&self::files(&files));

@@ -93,8 +93,7 @@ fn promtool(arguments: &[&str], input: impl Into<Stdio>) -> (bool, String) {
 fn promtool_objects_to_nothing_but_the_older_names() {
     let scratch = Scratch::new("metrics-promtool");
     let check = |has_old_names| {
-        let file = scratch.path().join("page");
-        fs::write(&file, forms::reform(&whole_page(), true, has_old_names)).unwrap();
+        let file = scratch.write("page", forms::reform(&whole_page(), true, has_old_names));
         promtool(&["check", "metrics"], File::open(file).unwrap())
     };
     assert_eq!(check(false), (true, String::new()));

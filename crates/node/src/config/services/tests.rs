@@ -1,6 +1,7 @@
 //! Statements and URLs are read as their servers read them, and mistakes name their lines.
 
 use super::*;
+use crate::config::tests::assert_mistake;
 
 #[test]
 fn fields_become_parameters_outside_quotes_comments_and_casts() {
@@ -38,10 +39,7 @@ fn a_mistake_names_its_line() {
         ("url = 'sqlite:a'", 1, "no statements"),
         ("url = 'sqlite:a'\nstatements.q = [\n'SELECT 1',\n'COMMIT']", 5, "transaction"),
     ] {
-        let text = format!("[service.billing]\n{section}\n[site]\n");
-        let mistakes = crate::config::parse("site.toml", &text, None).unwrap_err();
-        let is_told = mistakes.iter().any(|one| one.line == line && one.what.contains(words));
-        assert!(is_told, "{section}: {mistakes:#?}");
+        assert_mistake(&format!("[service.billing]\n{section}\n[site]\n"), line, words);
     }
 }
 
@@ -79,10 +77,7 @@ fn a_mistake_of_ldap_or_xml_names_its_line() {
         (users("filter = '(a'\nattributes.name = 'a'"), 5, "no filter"),
         (users("every_s = 0\nattributes.name = 'a'"), 5, "out of range"),
     ] {
-        let text = format!("{section}\n[site]\n");
-        let mistakes = crate::config::parse("site.toml", &text, None).unwrap_err();
-        let is_told = mistakes.iter().any(|one| one.line == line && one.what.contains(words));
-        assert!(is_told, "{section}: {mistakes:#?}");
+        assert_mistake(&format!("{section}\n[site]\n"), line, words);
     }
     let urls = ["ldap://h/", "ldaps://[::1]", "ldaps://h:1"].map(String::from);
     let urls = ldap::LdapUrl::list(&urls).unwrap();

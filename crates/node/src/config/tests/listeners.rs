@@ -11,11 +11,11 @@ fn check_with_files(name: &str, more: &str) {
     let [chain, key] = ["sip.test.pem", "sip.test.key"]
         .map(|it| std::fs::read_to_string(scratch.path().join(it)).unwrap());
     let pasted = format!("\u{feff}{key}{chain}").replace('\n', " \r\n  ");
-    std::fs::write(scratch.path().join("pasted.pem"), pasted).unwrap();
-    std::fs::write(scratch.path().join("cut.pem"), &chain[..chain.len() / 2]).unwrap();
+    scratch.write("pasted.pem", pasted);
+    scratch.write("cut.pem", &chain[..chain.len() / 2]);
     let lines: Vec<_> = key.lines().collect();
     let odd = [lines[0], "AAAA", lines[lines.len() - 1], ""].join("\n");
-    std::fs::write(scratch.path().join("odd.key"), odd).unwrap();
+    scratch.write("odd.key", odd);
     let folder = scratch.path().to_str().unwrap();
     let mut checked = parse("site.toml", &(whole() + &more.replace("DIR", folder)), None);
     for mistake in checked.as_mut().err().into_iter().flatten() {

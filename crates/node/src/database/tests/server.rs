@@ -37,8 +37,7 @@ impl PostgresServer {
     pub(super) fn start(name: &str) -> Self {
         let (programs, user) = (programs(), user());
         let scratch = folder(name, user);
-        let password = scratch.path().join("password");
-        std::fs::write(&password, PASSWORD).unwrap();
+        scratch.write("password", PASSWORD);
         let made = command(&programs, "initdb", user, scratch.path())
             .args(["--username=rehome", "--auth=scram-sha-256", "--locale=C", "--encoding=UTF8"])
             .args(["--no-sync", "--pgdata=data", "--pwfile=password"])

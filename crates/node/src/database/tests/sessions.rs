@@ -59,8 +59,7 @@ fn tables_that_are_gone_are_made_anew(server: &PostgresServer) {
 fn a_password_that_was_changed_is_read_again(server: &PostgresServer) {
     server.say(4, "CREATE ROLE second LOGIN SUPERUSER PASSWORD 'one'");
     let scratch = Scratch::new("database_password");
-    let file = scratch.path().join("password");
-    fs::write(&file, "one\n").unwrap();
+    let file = scratch.write("password", "one\n");
     let mut url = server.config();
     url.user("second").password("one");
     let place = Place::Postgres { url: Box::new(url), password_file: Some(file.clone()) };

@@ -28,8 +28,8 @@ async fn link() -> ((Dialling, Outbox, Receiver<Event>), (Outbox, Receiver<Event
     let ((there, mut inbox_there), (here, mut inbox_here)) = (links(7), links(7));
     let address = listen(&there).await;
     let dialling = here.dial::<SiteFrame>(address, LinkId::ToSite(SiteId(2), 0));
-    let (_, LinkMessage::Up(outbox)) = next(&mut inbox_here).await else { panic!("not up") };
-    let (_, LinkMessage::Up(open)) = next(&mut inbox_there).await else { panic!("not up") };
+    let outbox = next_up(&mut inbox_here).await;
+    let open = next_up(&mut inbox_there).await;
     ((dialling, outbox, inbox_here), (open, inbox_there))
 }
 

@@ -7,6 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::certificates::{Authority, CertificateFiles};
+use crate::config::tests::state_config;
 use crate::config::tls::TlsFiles;
 use crate::scratch::Scratch;
 use crate::tls::tests::{Valid, issue};
@@ -39,6 +40,11 @@ async fn listening(scratch: &Scratch, ca: &Authority) -> (Links, Receiver<Event>
     (links, inbox, address)
 }
 
+/// Site 1, with a good certificate. It knows site 2.
+fn site_one(scratch: &Scratch, ca: &Authority) -> (Links, Receiver<Event>) {
+    end(tls(&ca.issue(&folder(scratch, "site1"), "site1.rehome"), &[2]))
+}
+
 /// Dials once.
 async fn dial(links: &Links, address: SocketAddr) -> io::Result<Closed> {
     links.dial_once::<SiteFrame>(address, LinkId::ToSite(SiteId(2), 0)).await
@@ -66,15 +72,13 @@ async fn lets_in(
     scratch: &Scratch,
     ca: &Authority,
 ) {
-    let files = ca.issue(&folder(scratch, "site1"), "site1.rehome");
-    let (here, mut inbox_here) = end(tls(&files, &[2]));
+    let (here, mut inbox_here) = site_one(scratch, ca);
     let dialling = here.dial::<SiteFrame>(address, LinkId::ToSite(SiteId(2), 0));
-    let (_, LinkMessage::Up(mut outbox)) = next(&mut inbox_here).await else { panic!("not up") };
+    let mut outbox = next_up(&mut inbox_here).await;
     hello(5).encode_into(outbox.buffer());
     outbox.flush().unwrap();
-    let (_, LinkMessage::Up(from)) = next(inbox).await else { panic!("not up") };
-    let (_, LinkMessage::Frame(frame)) = next(inbox).await else { panic!("no frame") };
-    assert_eq!(frame, hello(5));
+    let from = next_up(inbox).await;
+    assert_eq!(next_frame(inbox).await, hello(5));
     assert!(outbox.is_encrypted() && from.is_encrypted());
     drop((dialling, from, outbox));
     assert!(matches!(next(inbox).await.1, LinkMessage::Down));
@@ -85,12 +89,11 @@ async fn a_good_pair_speaks_and_each_knows_who_the_other_is() {
     let scratch = Scratch::new("link_tls_good");
     let ca = Authority::new("good");
     let (_there, mut inbox_there, address) = listening(&scratch, &ca).await;
-    let files = ca.issue(&folder(&scratch, "site1"), "site1.rehome");
-    let (here, mut inbox_here) = end(tls(&files, &[2]));
+    let (here, mut inbox_here) = site_one(&scratch, &ca);
     let _dialling = here.dial::<SiteFrame>(address, LinkId::ToSite(SiteId(2), 0));
 
-    let (_, LinkMessage::Up(mut outbox)) = next(&mut inbox_here).await else { panic!("not up") };
-    let (_, LinkMessage::Up(mut back)) = next(&mut inbox_there).await else { panic!("not up") };
+    let mut outbox = next_up(&mut inbox_here).await;
+    let mut back = next_up(&mut inbox_there).await;
     assert!(outbox.is_encrypted() && back.is_encrypted());
     assert!(back.may_be(SiteId(1)));
     assert!(!back.may_be(SiteId(3)), "its certificate names site 1 alone");
@@ -103,13 +106,9 @@ async fn a_good_pair_speaks_and_each_knows_who_the_other_is() {
     hello(9).encode_into(back.buffer());
     back.flush().unwrap();
     for id in 0..BATCHES {
-        let (_, LinkMessage::Frame(frame)) = next(&mut inbox_there).await else {
-            panic!("no frame")
-        };
-        assert_eq!(frame, batch(id, 256 << 10));
+        assert_eq!(next_frame(&mut inbox_there).await, batch(id, 256 << 10));
     }
-    let (_, LinkMessage::Frame(frame)) = next(&mut inbox_here).await else { panic!("no frame") };
-    assert_eq!(frame, hello(9));
+    assert_eq!(next_frame(&mut inbox_here).await, hello(9));
     // The owner over there gives the link up: both hear of it, and it is dialled again.
     drop(back);
     assert!(matches!(next(&mut inbox_there).await.1, LinkMessage::Down));
@@ -145,10 +144,9 @@ async fn nobody_reads_what_crosses() {
             }
         }
     });
-    let files = ca.issue(&folder(&scratch, "site1"), "site1.rehome");
-    let (here, mut inbox_here) = end(tls(&files, &[2]));
+    let (here, mut inbox_here) = site_one(&scratch, &ca);
     let dialling = here.dial::<SiteFrame>(between, LinkId::ToSite(SiteId(2), 0));
-    let (_, LinkMessage::Up(mut outbox)) = next(&mut inbox_here).await else { panic!("not up") };
+    let mut outbox = next_up(&mut inbox_here).await;
     let secret = b"sip:a-callee-that-nobody-shall-see@example.com".repeat(4);
     let message = SiteMessage::Batch {
         id: 1,
@@ -158,9 +156,8 @@ async fn nobody_reads_what_crosses() {
     };
     SiteFrame(message.clone()).encode_into(outbox.buffer());
     outbox.flush().unwrap();
-    let (_, LinkMessage::Up(_from)) = next(&mut inbox_there).await else { panic!("not up") };
-    let (_, LinkMessage::Frame(frame)) = next(&mut inbox_there).await else { panic!("no frame") };
-    assert_eq!(frame, SiteFrame(message));
+    let _from = next_up(&mut inbox_there).await;
+    assert_eq!(next_frame(&mut inbox_there).await, SiteFrame(message));
     drop((dialling, outbox));
     let seen = passing.await.unwrap();
     assert!(seen.len() > secret.len(), "it went through the middle");
@@ -227,8 +224,7 @@ async fn certificates_that_are_not_valid_at_the_moment_are_refused() {
     let files = issue(&ca, &folder(&scratch, "ended2"), "site2.rehome", Valid::Ended);
     let (old, _inbox) = end(tls(&files, &[1]));
     let address = listen(&old).await;
-    let files = ca.issue(&folder(&scratch, "site1"), "site1.rehome");
-    let (here, _inbox) = end(tls(&files, &[2]));
+    let (here, _inbox) = site_one(&scratch, &ca);
     assert!(dial(&here, address).await.is_err());
     counted(&here, Way::Dialled, Why::Certificate).await;
 }
@@ -259,8 +255,7 @@ async fn plain_and_tls_do_not_meet() {
     counted(&there, Way::Taken, Why::Plain).await;
     assert!(inbox_there.try_recv().is_err());
     // The other way round both know at once.
-    let files = ca.issue(&folder(&scratch, "site1"), "site1.rehome");
-    let (here, _inbox) = end(tls(&files, &[2]));
+    let (here, _inbox) = site_one(&scratch, &ca);
     let address = listen(&plain).await;
     assert!(dial(&here, address).await.is_err());
     counted(&here, Way::Dialled, Why::Plain).await;
@@ -367,10 +362,9 @@ async fn hostile_bytes_are_closed_and_nothing_is_told() {
     lets_in(&mut inbox_there, address, &scratch, &ca).await;
 
     // A peer that has proven itself, and then says a frame of 2^63 bytes.
-    let files = ca.issue(&folder(&scratch, "site1"), "site1.rehome");
-    let (here, mut inbox_here) = end(tls(&files, &[2]));
+    let (here, mut inbox_here) = site_one(&scratch, &ca);
     let _dialling = here.dial::<SiteFrame>(address, LinkId::ToSite(SiteId(2), 0));
-    let (_, LinkMessage::Up(mut outbox)) = next(&mut inbox_here).await else { panic!("not up") };
+    let mut outbox = next_up(&mut inbox_here).await;
     outbox.buffer().extend_from_slice(&frame);
     outbox.flush().unwrap();
     assert!(matches!(next(&mut inbox_there).await.1, LinkMessage::Up(_)));
@@ -405,7 +399,7 @@ async fn a_renewed_certificate_is_taken_without_a_restart() {
     }
     assert!(inbox_here.try_recv().is_err());
     replace(&elsewhere.key_file, &ended.key_file);
-    let (_, LinkMessage::Up(outbox)) = next(&mut inbox_here).await else { panic!("not up") };
+    let outbox = next_up(&mut inbox_here).await;
     assert!(outbox.is_encrypted());
     assert!(matches!(next(&mut inbox_there).await.1, LinkMessage::Up(_)));
 }
@@ -424,15 +418,10 @@ async fn a_site_that_says_it_is_another_is_not_believed() {
     let scratch = Scratch::new("link_tls_misnamed");
     let ca = Authority::new("misnamed");
     let (there, mut inbox_there, address) = listening(&scratch, &ca).await;
-    let text = format!(
-        "role = \"state\"\n[site]\nid = 2\ndata_dir = {:?}\nsecret = \"{}\"\n\
-         [tier]\nlisten = \"127.0.0.1:9000\"\n[sites]\nlisten = \"127.0.0.1:9100\"\n\
-         [[sites.peer]]\nid = 1\naddress = \"127.0.0.1:1\"\n\
-         [[sites.peer]]\nid = 3\naddress = \"127.0.0.1:2\"\n",
-        scratch.path(),
-        "01".repeat(32),
-    );
-    let (config, _) = crate::config::parse("site.toml", &text, None).unwrap();
+    let sites = "[sites]\nlisten = '127.0.0.1:9100'\n\
+        [[sites.peer]]\nid = 1\naddress = '127.0.0.1:1'\n\
+        [[sites.peer]]\nid = 3\naddress = '127.0.0.1:2'\n";
+    let config = state_config(2, scratch.path(), sites);
     let mut sites = SiteLinks::new(&config, None);
     sites.open();
     for (certificate, is_believed) in [("site3.rehome", false), ("site1.rehome", true)] {

@@ -167,7 +167,7 @@ async fn files_are_played_as_recorders_and_pipes_leave_them() {
         (1_500, 7, 1, None),
     ] {
         let file = written_by_hand(hertz, encoding, width, length);
-        std::fs::write(scratch.path().join("a"), file).unwrap();
+        scratch.write("a", file);
         assert_eq!(desk.play("r/s", "a").await.unwrap().ms, 500, "{hertz} Hz");
         phone.wait(hertz, 5);
     }

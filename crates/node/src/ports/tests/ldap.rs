@@ -28,8 +28,7 @@ fn start(scratch: &Scratch) -> (Slapd, String) {
         + &person("uid=large", &format!("cn: -\ndescription: {}", "x".repeat(40_000)));
     let files = Authority::new("directory").issue(scratch.path(), "127.0.0.1");
     let slapd = Slapd::start(scratch.path(), &entries, [&files.cert_file, &files.key_file]);
-    let password = scratch.path().join("password");
-    std::fs::write(&password, PASSWORD).unwrap();
+    let password = scratch.write("password", PASSWORD);
     let ca_file = files.ca_file;
     (slapd, format!("bind_dn = '{READER}'\npassword_file = {password:?}\nca_file = {ca_file:?}\n"))
 }

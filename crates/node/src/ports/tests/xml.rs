@@ -5,8 +5,7 @@ use super::*;
 use crate::xml::{SOAP_11, SOAP_12};
 
 fn desk(web: &Web, scratch: &Scratch) -> Desk {
-    let file = scratch.path().join("password");
-    std::fs::write(&file, "a<b\n").unwrap();
+    let file = scratch.write("password", "a<b\n");
     Desk::new(&format!(
         r#"[service.billing]
         url = '{}'

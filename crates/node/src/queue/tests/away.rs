@@ -2,7 +2,7 @@
 
 use async_nats::jetstream;
 
-use super::desk::{self, Desk, are, batch};
+use super::desk::{self, Desk, are, assert_holds, batch};
 use super::*;
 use crate::config::file::Secret;
 
@@ -60,8 +60,7 @@ fn a_full_queue_refuses_and_takes_again_after_a_removal() {
         }
     }
     assert_eq!(desk.close(), []);
-    let (_, found) = Desk::load(&settings);
-    are(&found, [1, 3, 4, 5, row]);
+    assert_holds(&settings, [1, 3, 4, 5, row]);
 }
 
 #[test]
@@ -101,8 +100,7 @@ fn what_a_killed_server_acknowledged_is_there_when_it_is_back() {
     let wanted: Vec<u64> = held[2..].iter().copied().chain([ROWS + 2, ROWS + 3]).collect();
     is_left(&settings, &wanted);
     assert_eq!(desk.close(), []);
-    let (_, found) = Desk::load(&settings);
-    are(&found, wanted);
+    assert_holds(&settings, wanted);
     let Place::Nats(server) = &settings.place else { unreachable!("it is a server") };
     assert_eq!(messages(server, "REHOME_ASIDE_1"), [batch(held[1]).bytes]);
 }
@@ -150,8 +148,7 @@ fn a_server_that_hangs_refuses_in_time_and_what_it_stores_late_leaves() {
     desk.append(10..=10);
     is_left(&settings, &[2, 3, 10]);
     assert_eq!(desk.close(), []);
-    let (_, found) = Desk::load(&settings);
-    are(&found, [2, 3, 10]);
+    assert_holds(&settings, [2, 3, 10]);
 }
 
 #[test]
@@ -207,8 +204,7 @@ fn a_server_that_lost_what_it_acknowledged_mixes_nothing_up() {
     desk.append(7..=9);
     [4, 5, 6, 2].into_iter().for_each(|row| desk.order(Order::Remove(row)));
     assert_eq!(desk.close(), []);
-    let (_, found) = Desk::load(&settings);
-    are(&found, [1, 3, 7, 8, 9]);
+    assert_holds(&settings, [1, 3, 7, 8, 9]);
 }
 
 #[test]
@@ -254,8 +250,7 @@ fn what_is_no_batch_is_set_aside() {
     are(&found, [1]);
     desk.append(2..=2);
     assert_eq!(desk.close(), []);
-    let (_, found) = Desk::load(&of(&server));
-    are(&found, [1, 2]);
+    assert_holds(&of(&server), [1, 2]);
     assert_eq!(messages(&server, "REHOME_ASIDE_1"), [Bytes::from_static(b"hello")]);
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use super::desk::{Desk, are, batch};
+use super::desk::{Desk, are, assert_holds, batch};
 use super::*;
 use crate::scratch::killed_at;
 
@@ -61,8 +61,7 @@ fn removed(ground: &dyn Ground, site: u16) {
     desk.order(Order::Remove(77));
     desk.append(7..=7);
     assert_eq!(desk.close(), []);
-    let (_, found) = Desk::load(&settings);
-    are(&found, [1, 3, 4, 5, 7]);
+    assert_holds(&settings, [1, 3, 4, 5, 7]);
 }
 
 fn set_aside(ground: &dyn Ground, site: u16) {

@@ -52,7 +52,7 @@ impl Original {
         let scratch = scratch(&format!("queue_damaged_{}", self.name));
         for (file, bytes) in &self.files {
             let bytes = if *file == name { damaged } else { bytes };
-            fs::write(scratch.path().join(file), bytes).unwrap();
+            scratch.write(file, bytes);
         }
         let settings = settings(scratch.path());
         let (mut desk, found) = Desk::load(&settings);

@@ -46,6 +46,12 @@ pub(super) fn are(held: &[QueuedBatch], rows: impl IntoIterator<Item = u64>) {
     assert!(held.is_sorted_by(|a, b| a.row < b.row), "each has a row of its own");
 }
 
+/// Opens the queue again, and asserts that it holds the batches of these rows.
+pub(super) fn assert_holds(settings: &Settings, rows: impl IntoIterator<Item = u64>) {
+    let (_, found) = Desk::load(settings);
+    are(&found, rows);
+}
+
 impl Desk {
     /// Opens a queue of which nothing is known yet.
     pub(super) fn open(settings: &Settings) -> Self {

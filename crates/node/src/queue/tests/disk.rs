@@ -4,7 +4,7 @@
 
 use std::io::Write as _;
 
-use super::desk::{Desk, are, batch};
+use super::desk::{Desk, are, assert_holds, batch};
 use super::*;
 use crate::disk::Disk;
 use crate::scratch::{killed_on, runs_on};
@@ -118,8 +118,7 @@ fn child_of_a_full_disk() {
     }
     assert!(refused > 8, "{refused}");
     assert_eq!(desk.close(), []);
-    let (_, found) = Desk::load(&settings);
-    are(&found, held);
+    assert_holds(&settings, held);
 }
 
 #[test]
@@ -176,8 +175,7 @@ fn child_that_starts_on_a_full_disk() {
     assert_eq!(desk.next(), Answer::Back);
     desk.append(7..=7);
     assert_eq!(desk.close(), []);
-    let (_, found) = Desk::load(&settings);
-    are(&found, [1, 2, 4, 5, 7]);
+    assert_holds(&settings, [1, 2, 4, 5, 7]);
 }
 
 #[test]

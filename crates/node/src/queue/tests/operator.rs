@@ -56,8 +56,7 @@ fn a_password_that_was_changed_is_read_again() {
         format!("authorization {{ users: [ {{ user: rehome, password: \"{password}\" }} ] }}\n")
     };
     let mut nats = Nats::start_with(scratch.path(), &users("one"));
-    let file = scratch.path().join("password");
-    fs::write(&file, "one\n").unwrap();
+    let file = scratch.write("password", "one\n");
     let login = Login::User("rehome".into(), Secret("one".into()));
     let server = Server { login, secret_file: Some(file.clone()), ..server(&[&nats]) };
     let (mut desk, _) = Desk::load(&of(&server));

@@ -1,13 +1,12 @@
 //! Which links count, over the loopback: this site's, to two processes of site 2 and to site 3.
 
 use bytes::BytesMut;
-use tokio::net::TcpListener;
 use tokio::sync::mpsc::Receiver;
-use vocab::TokenSecret;
 
 use super::*;
+use crate::config::tests::state_config;
 use crate::event::Event;
-use crate::link::LINK_BYTES_MAX;
+use crate::link::tests::{links, listen, next, next_up};
 
 const TWO: SiteId = SiteId(2);
 const THREE: SiteId = SiteId(3);
@@ -16,34 +15,10 @@ const STRANGER: SiteId = SiteId(9);
 
 type Inbox = Receiver<Event>;
 
-fn links(secret: u8) -> (Links, Inbox) {
-    let (events, inbox) = crate::event::channel();
-    let secret = TokenSecret::new([secret; 32]);
-    let failures = std::sync::Arc::default();
-    (Links { events, secret, bytes_max: LINK_BYTES_MAX, tls: None, failures }, inbox)
-}
-
 /// Another process's end: it takes links at an address.
 async fn end() -> (Inbox, SocketAddr) {
     let (links, inbox) = links(7);
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    links.listen::<SiteFrame>(listener, 4, LinkId::FromSite);
-    (inbox, address)
-}
-
-async fn next(inbox: &mut Inbox) -> (LinkId, LinkMessage<SiteFrame>) {
-    match inbox.recv().await {
-        Some(Event::Site(link, message)) => (link, message),
-        _ => panic!("another event, or none"),
-    }
-}
-
-async fn taken(inbox: &mut Inbox) -> Outbox {
-    match next(inbox).await.1 {
-        LinkMessage::Up(outbox) => outbox,
-        _ => panic!("a link comes up first"),
-    }
+    (inbox, listen(&links).await)
 }
 
 fn hello(site: SiteId) -> SiteFrame {
@@ -74,16 +49,12 @@ impl Here {
     fn new(two: &[SocketAddr]) -> Self {
         let two: Vec<String> = two.iter().map(|one| format!("\"{one}\"")).collect();
         let scratch = crate::scratch::Scratch::new("site_links");
-        let text = format!(
-            "role = \"state\"\n[site]\nid = 1\ndata_dir = {:?}\nsecret = \"{}\"\n\
-             [tier]\nlisten = \"127.0.0.1:9000\"\n[sites]\nlisten = \"127.0.0.1:9100\"\n\
-             [[sites.peer]]\nid = 2\naddress = [{}]\n\
-             [[sites.peer]]\nid = 3\naddress = \"127.0.0.1:1\"\n",
-            scratch.path(),
-            "01".repeat(32),
+        let sites = format!(
+            "[sites]\nlisten = '127.0.0.1:9100'\n[[sites.peer]]\nid = 2\naddress = [{}]\n\
+             [[sites.peer]]\nid = 3\naddress = '127.0.0.1:1'\n",
             two.join(", "),
         );
-        let (config, _) = crate::config::parse("site.toml", &text, None).unwrap();
+        let config = state_config(1, scratch.path(), &sites);
         let (links, inbox) = links(7);
         let mut sites = SiteLinks::new(&config, Some(links));
         sites.open();
@@ -128,7 +99,7 @@ async fn dialled() -> (Outbox, Inbox, crate::link::Dialling) {
     let (mut inbox, address) = end().await;
     let (links, inbox_there) = links(7);
     let dialling = links.dial::<SiteFrame>(address, LinkId::ToSite(SiteId(1), 0));
-    (taken(&mut inbox).await, inbox_there, dialling)
+    (next_up(&mut inbox).await, inbox_there, dialling)
 }
 
 const fn is_up(message: &LinkMessage<SiteFrame>) -> bool {
@@ -149,7 +120,7 @@ async fn a_link_that_is_no_peer_s_is_closed_and_nothing_it_says_is_heard() {
     // One that is not of a peer, one of this site itself, and one that does not greet.
     for first in [hello(STRANGER), hello(SiteId(1)), message()] {
         let (outbox, mut there, _dialling) = dialled().await;
-        let mut up = taken(&mut there).await;
+        let mut up = next_up(&mut there).await;
         here.take(LinkId::FromSite(1), LinkMessage::Up(outbox));
         here.take(LinkId::FromSite(1), LinkMessage::Frame(first.clone()));
         assert!(is_down(&next(&mut there).await.1), "{first:?} is no reason to stay");
@@ -183,7 +154,7 @@ async fn a_link_that_breaks_is_told_once_and_counts_again_when_it_is_dialled_aga
     let mut here = Here::new(&[address]);
     assert_eq!(here.take_until(is_up).await, LinkId::ToSite(TWO, 0));
     assert_eq!(here.told(), ["up 2"], "the only address needs no greeting");
-    let outbox = taken(&mut two).await;
+    let outbox = next_up(&mut two).await;
     here.send();
     assert!(matches!(next(&mut two).await.1, LinkMessage::Frame(frame) if frame == message()));
     drop(outbox);
@@ -205,7 +176,7 @@ async fn of_a_site_of_two_processes_the_link_counts_that_is_greeted() {
     let mut here = Here::new(&[one, two]);
     here.take_until(is_up).await;
     here.take_until(is_up).await;
-    let [idle, mut gatekeeper] = [taken(&mut first).await, taken(&mut second).await];
+    let [idle, mut gatekeeper] = [next_up(&mut first).await, next_up(&mut second).await];
     here.send();
     assert!(here.told().is_empty() && here.sites.is_encrypted(TWO).is_none());
 
@@ -224,7 +195,7 @@ async fn of_a_site_of_two_processes_the_link_counts_that_is_greeted() {
     // The gate moves: the one that greets next takes its place, and the old one's end is no loss.
     here.take_until(is_up).await;
     while !is_down(&next(&mut first).await.1) {}
-    let mut next_gatekeeper = taken(&mut first).await;
+    let mut next_gatekeeper = next_up(&mut first).await;
     hello(TWO).encode_into(next_gatekeeper.buffer());
     next_gatekeeper.flush().unwrap();
     assert_eq!(here.take_until(is_frame).await, LinkId::ToSite(TWO, 0));
@@ -248,7 +219,7 @@ async fn links_that_come_after_the_end_do_not_count() {
         }
     };
     let (incoming, mut there, _dialling) = dialled().await;
-    let _up = taken(&mut there).await;
+    let _up = next_up(&mut there).await;
     here.sites.close();
     here.take(link, LinkMessage::Up(outbox));
     here.take(LinkId::FromSite(1), LinkMessage::Up(incoming));
@@ -263,7 +234,7 @@ async fn a_frame_of_another_version_ends_the_link_and_what_follows_is_not_heard(
     let (mut two, address) = end().await;
     let mut here = Here::new(&[address]);
     here.take_until(is_up).await;
-    let _outbox = taken(&mut two).await;
+    let _outbox = next_up(&mut two).await;
     let mut newer = BytesMut::new();
     message().encode_into(&mut newer);
     newer[0] += 1;

@@ -14,15 +14,11 @@ const OWN: ReplicaId = ReplicaId(8);
 
 /// A process for `partition`; it has to be in a runtime, for its links and its store.
 fn waiting(scratch: &Scratch, partition: u16) -> Site {
-    let text = format!(
-        "role = \"state\"\n[site]\nid = 1\ndata_dir = \"{}\"\nsecret = \"{}\"\n\
-         [tier]\nlisten = \"127.0.0.1:9000\"\nname = \"s2\"\npartition = {partition}\n\
-         replicas = 2\n\
-         [coordination]\nendpoints = [\"http://127.0.0.1:2379\"]\n",
-        scratch.path().display(),
-        "01".repeat(32),
+    let more = format!(
+        "name = 's2'\npartition = {partition}\nreplicas = 2\n\
+         [coordination]\nendpoints = ['http://127.0.0.1:2379']\n"
     );
-    let (config, _) = crate::config::parse("site.toml", &text, None).unwrap();
+    let config = state_config(1, scratch.path(), &more);
     let clock = Clock::start();
     let (events, _) = crate::event::channel();
     let (events_to, secret) = (events.clone(), setting::secret(&config));
@@ -46,11 +42,7 @@ fn waiting(scratch: &Scratch, partition: u16) -> Site {
         None,
         sites,
     );
-    let mut site = Site::new(config, clock, 1, None, Some(tier), None);
-    site.begin();
-    site.take(site.clock.now(), of_queue(queue::Answer::Loaded(Vec::new())));
-    site.turn(site.clock.now());
-    site
+    started(config, clock, tier)
 }
 
 fn told(site: &mut Site, told: Told) -> Instant {
@@ -60,25 +52,27 @@ fn told(site: &mut Site, told: Told) -> Instant {
     now
 }
 
+fn seat(replica: ReplicaId, name: &str, partition: u16) -> Seat {
+    let (partition, address) = (PartitionId(partition), "127.0.0.1:9".into());
+    Seat { replica, partition, name: name.into(), address, partitions: 0, replicas: 0 }
+}
+
+/// What the coordination store reports when it holds `map`.
+fn document(revision: u64, map: &SiteMap) -> Told {
+    let stored = Some(Stored { revision, bytes: map.encode() });
+    Told::Document(Current { store_revision: revision, stored })
+}
+
 /// Partition 0 is served by [`OTHER`].
 fn map() -> Told {
-    let seat = |replica: ReplicaId, name: &str| Seat {
-        replica,
-        partition: PartitionId(0),
-        name: name.into(),
-        address: "127.0.0.1:9".into(),
-        partitions: 0,
-        replicas: 0,
-    };
     let map = SiteMap {
         last: ViewNumber(3),
         partitions: vec![PartitionView::alone(PartitionId(0), ViewNumber(3), OTHER)],
-        seats: vec![seat(OTHER, "s1"), seat(OWN, "s2")],
+        seats: vec![seat(OTHER, "s1", 0), seat(OWN, "s2", 0)],
         moves: Vec::new(),
         settled: 0,
     };
-    let stored = Some(Stored { revision: 5, bytes: map.encode() });
-    Told::Document(Current { store_revision: 5, stored })
+    document(5, &map)
 }
 
 fn hear(site: &mut Site, news: PeerNews) {
@@ -127,14 +121,6 @@ async fn a_partition_that_is_not_made_is_not_begun_anew() {
 
 /// A map on which this process, too, serves partition 0, with a move for the process `s5`.
 fn moving(number: u64, members: &[ReplicaId]) -> Told {
-    let seat = |replica: ReplicaId, name: &str, partition: u16| Seat {
-        replica,
-        partition: PartitionId(partition),
-        name: name.into(),
-        address: "127.0.0.1:9".into(),
-        partitions: 0,
-        replicas: 0,
-    };
     let view = PartitionView {
         members: members.to_vec(),
         ..PartitionView::alone(PartitionId(0), ViewNumber(number), OTHER)
@@ -148,8 +134,7 @@ fn moving(number: u64, members: &[ReplicaId]) -> Told {
         moves: vec![tier_protocol::SlotMove { from, to, slots, replicas: 1 }],
         settled: 0,
     };
-    let stored = Some(Stored { revision: number, bytes: map.encode() });
-    Told::Document(Current { store_revision: number, stored })
+    document(number, &map)
 }
 
 #[tokio::test(flavor = "current_thread")]
@@ -172,23 +157,14 @@ async fn a_move_is_taken_back_only_while_another_member_has_the_calls() {
 async fn a_second_process_of_one_name_is_told_and_waits() {
     let scratch = Scratch::new("namesake");
     let mut site = waiting(&scratch, 0);
-    let mut map = SiteMap {
+    let map = SiteMap {
         last: ViewNumber(3),
         partitions: vec![PartitionView::alone(PartitionId(0), ViewNumber(3), OTHER)],
-        seats: Vec::new(),
+        seats: vec![Seat { partitions: 1, replicas: 3, ..seat(OTHER, "s2", 0) }],
         moves: Vec::new(),
         settled: 0,
     };
-    map.seats.push(Seat {
-        replica: OTHER,
-        partition: PartitionId(0),
-        name: "s2".into(),
-        address: "127.0.0.1:9".into(),
-        partitions: 1,
-        replicas: 3,
-    });
-    let stored = Some(Stored { revision: 5, bytes: map.encode() });
-    let now = told(&mut site, Told::Document(Current { store_revision: 5, stored }));
+    let now = told(&mut site, document(5, &map));
     hear(&mut site, PeerNews::Up);
     let status = crate::status::of_site(&site, now);
     let view = status.view.clone().expect("it has a tier");

@@ -2,15 +2,14 @@
 
 use tokio::net::TcpListener;
 use tokio::sync::mpsc::Receiver;
-use vocab::{PartitionId, TokenSecret};
+use vocab::PartitionId;
 
 use super::*;
 use crate::event::Event;
 
 fn links() -> (Links, Receiver<Event>) {
-    let (events, inbox) = crate::event::channel();
-    let (secret, failures) = (TokenSecret::new([7; 32]), std::sync::Arc::default());
-    (Links { events, secret, bytes_max: 1 << 20, tls: None, failures }, inbox)
+    let (links, inbox) = crate::link::tests::links(7);
+    (Links { bytes_max: 1 << 20, ..links }, inbox)
 }
 
 fn uplinks(links: Links, addresses: &[SocketAddr]) -> Uplinks {

@@ -43,8 +43,7 @@ struct Office(Scratch, Source);
 impl Office {
     fn new(name: &str, text: &str) -> Self {
         let scratch = Scratch::new(name);
-        let path = scratch.path().join("office.toml");
-        fs::write(&path, text).unwrap();
+        let path = scratch.write("office.toml", text);
         Self(scratch, Source::read(&path).unwrap())
     }
 

@@ -1,6 +1,7 @@
 //! URLs get their default ports, and mistakes name their lines.
 
 use super::*;
+use crate::config::tests::assert_mistake;
 
 #[test]
 fn a_url_has_the_port_of_its_scheme() {
@@ -39,8 +40,6 @@ fn a_mistake_names_its_line() {
             "[service.ocs]\nurl = {url}\n[service.ocs.diameter]\norigin_host = '*.example.net'\n\
              origin_realm = 'example.net'\n{more}\n[site]\n"
         );
-        let mistakes = crate::config::parse("site.toml", &text, None).unwrap_err();
-        let is_told = mistakes.iter().any(|one| one.line == line && one.what.contains(words));
-        assert!(is_told, "{url} {more}: {mistakes:#?}");
+        assert_mistake(&text, line, words);
     }
 }
