@@ -70,7 +70,7 @@ fn site(engines: u64) -> Site {
     let mut site = Site::new(now, replica, None, std::collections::BTreeMap::new());
     for id in (0..engines).map(EngineId) {
         let config = engine_config(id, view.clone(), setting(here, vec![b2bua()]));
-        site.add_engine(id, Engine::new(now, config));
+        site.add_engine(id, Engine::new(config));
     }
     carry(&mut site, |_| ());
     site

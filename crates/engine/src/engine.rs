@@ -83,7 +83,7 @@ pub struct Engine {
 impl Engine {
     /// An engine that has taken nothing in yet.
     #[must_use]
-    pub fn new(_now: Instant, config: Config) -> Self {
+    pub fn new(config: Config) -> Self {
         Self {
             entrance: config.admission.clone().map(|it| Entrance::new(it, &config.setting.secret)),
             tier: Tier::new(&config.views, config.limits.tier_patience),

@@ -25,8 +25,8 @@ pub struct Standby(Engine);
 impl Standby {
     /// A standby that has heard nothing yet.
     #[must_use]
-    pub fn new(now: Instant, config: Config) -> Self {
-        Self(Engine::new(now, config))
+    pub fn new(config: Config) -> Self {
+        Self(Engine::new(config))
     }
 
     /// Sees each input of the engine, and keeps what outlasts a turn.
@@ -60,7 +60,6 @@ impl Standby {
     /// that one for its own.
     pub fn engine(
         &mut self,
-        now: Instant,
         watch: Arc<dyn Watch>,
         on_step: OnStep,
         (stats, refusals): (Stats, Refusals),
@@ -75,7 +74,7 @@ impl Standby {
             stats,
             refusals,
             on_step: Some(on_step),
-            ..Engine::new(now, config)
+            ..Engine::new(config)
         }
     }
 

@@ -1,10 +1,9 @@
 //! The admin server: HTTP in front of the events of the owner (see [`crate`]).
 //!
 //! A handler checks the token, reads the request and asks the owner, whose answer is the body. No
-//! state is kept here. `door` begins TLS, and `roles` says which token a route needs.
+//! state is kept here. `stream` begins TLS, and `roles` says which token a route needs.
 
 mod bounded;
-mod door;
 pub(crate) mod metrics;
 mod origin;
 mod overview;
@@ -13,6 +12,7 @@ mod remote;
 pub(crate) mod resources;
 mod roles;
 mod search;
+mod stream;
 mod tell;
 mod tokens;
 mod users;
@@ -165,7 +165,7 @@ pub(crate) fn console(config: &Config, address: SocketAddr, owner: &Owner) -> Ro
 /// Adds what the admin API has refused, and when the certificate of the process ends.
 pub(crate) fn report(status: &mut admin_api::StatusReply) {
     for (name, count) in [
-        ("admin_refused_tls", &door::REFUSED),
+        ("admin_refused_tls", &stream::REFUSED),
         ("admin_refused_token", &tokens::REFUSED_TOKEN),
         ("admin_refused_role", &tokens::REFUSED_ROLE),
     ] {

@@ -44,7 +44,7 @@ impl EngineCore {
             return Ok(Self::Apart(Box::new(Apart::start(clock, config, callbacks, limit)?)));
         }
         config.setting.watch = Some(callbacks.stopwatch());
-        Ok(Self::Inline(Box::new(Clocked::new(Engine::new(clock.now(), config)))))
+        Ok(Self::Inline(Box::new(Clocked::new(Engine::new(config)))))
     }
 
     pub(crate) fn handle_input(&mut self, now: Instant, input: Input) {

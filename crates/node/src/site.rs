@@ -22,7 +22,7 @@ mod sending;
 mod shared;
 mod site_links;
 pub(crate) mod steer;
-mod tier_seat;
+mod tier_shell;
 mod uplinks;
 mod way_in;
 
@@ -55,7 +55,7 @@ pub(crate) use census::Census;
 pub(crate) use peers::{Myself, Peers};
 pub(crate) use shared::{Shared, new_replica_id};
 pub(crate) use site_links::SiteLinks;
-pub(crate) use tier_seat::TierShell;
+pub(crate) use tier_shell::TierShell;
 use uplinks::News;
 pub(crate) use uplinks::Uplinks;
 

@@ -11,12 +11,12 @@
 
 mod channel;
 mod folder;
-mod keeper;
 mod object;
 mod remote;
 mod s3;
 mod server;
 pub(crate) mod service;
+mod volume;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -28,10 +28,10 @@ use bytes::Bytes;
 use crate::config::Config;
 use crate::config::storage::Section;
 use crate::failure::Failure;
-use keeper::Volume;
 pub(crate) use object::{OBJECT_BYTES_MAX, Object, Page};
 use remote::Remote;
 use s3::S3;
+use volume::Volume;
 
 /// The folders that this process has open. All parts of it must share the one index of each.
 static VOLUMES: Mutex<BTreeMap<PathBuf, Weak<Volume>>> = Mutex::new(BTreeMap::new());

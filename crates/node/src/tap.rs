@@ -8,7 +8,7 @@
 //! relay ──── log of keys ──────► server ─► keys
 //! relay ──── a party's sound ──► ear ─┬──► recording ─► storage
 //!   ▲                                 ├──► copy ─────► RTP or a WebSocket
-//!   └─────── the others' sound ────── └──► seat ◄────► a mixer (janus)
+//!   └─────── the others' sound ────── └──► participant ◄──► a mixer (janus)
 //! ```
 //!
 //! Nothing is on a disk. Engines notice a restart (`tap_link`), and their calls repeat the orders.
@@ -21,10 +21,10 @@ mod janus;
 mod keys;
 mod mixers;
 mod orders;
+mod participant;
 mod recording;
 mod relay;
 mod rtp;
-mod seat;
 mod server;
 mod task;
 mod websocket;

@@ -14,8 +14,8 @@
 //! Deliberately absent: revocation lists. To shut somebody out, remove the CA from `ca_file`, or
 //! the peer from the configuration.
 
-mod doors;
 mod examine;
+mod failures;
 mod named;
 pub(crate) mod own;
 pub(crate) mod sip;
@@ -37,8 +37,8 @@ use vocab::SiteId;
 use crate::config::Config;
 use crate::config::tls::TlsFiles;
 
-pub(crate) use doors::{LinkFailures, Way, Why};
 pub(crate) use examine::{Examined, Fault, examine, names};
+pub(crate) use failures::{LinkFailures, Way, Why};
 use named::Named;
 
 /// Bytes of a file of certificates or of a key; a larger one is not read.

@@ -230,7 +230,7 @@ impl Inbound {
     fn start_engine(&mut self) {
         self.id = EngineId(self.id.0 + 1);
         let config = engine_config(self.id, view(), setting(HERE, vec![b2bua()]));
-        self.site.add_engine(self.id, Engine::new(self.site.now, config));
+        self.site.add_engine(self.id, Engine::new(config));
         self.site.settle();
     }
 

@@ -112,7 +112,7 @@ impl World {
         }
         self.lives += 1;
         let id = EngineId(self.lives);
-        let clock = (self.now, self.new_clock(Node::Engine(place)));
+        let clock = self.new_clock(Node::Engine(place));
         let site = self.sizes.site_of_engine(place);
         self.engines[place] = Some(EngineProcess::new(clock, site, id, &self.sizes, self.planted));
         self.trace.note(self.now, format_args!("engine {place} starts as e{id}"));

@@ -187,7 +187,7 @@ pub(crate) fn plant(mut replica: Replica, planted: Option<Planted>) -> Replica {
 
 impl EngineProcess {
     pub(crate) fn new(
-        (now, clock): (Instant, Clock),
+        clock: Clock,
         here: SiteId,
         id: EngineId,
         sizes: &Sizes,
@@ -208,7 +208,7 @@ impl EngineProcess {
             redirects: BTreeMap::new(),
             limits: engine::Limits::default(),
         };
-        let mut engine = Engine::new(clock.shows(now), config);
+        let mut engine = Engine::new(config);
         if let Some(bug) = planted.and_then(Planted::in_engine) {
             engine.plant(bug);
         }

@@ -135,10 +135,7 @@ impl<'a> Sites<'a> {
         let (id, setting) = (EngineId(self.engines_started), (self.setting)(here));
         let site = self.site(here);
         let config = engine_config(id, site.replica.view().clone(), setting);
-        site.add_engine(
-            id,
-            Engine::new(site.now, engine::Config { backup: Some(other), ..config }),
-        );
+        site.add_engine(id, Engine::new(engine::Config { backup: Some(other), ..config }));
     }
 
     /// Gives an input to the engine of the site that serves.

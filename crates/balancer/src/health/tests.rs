@@ -405,7 +405,7 @@ fn an_order_that_is_refused_is_given_again_while_the_site_is_dead() {
 }
 
 #[test]
-fn a_word_that_is_not_said_again_counts_no_more() {
+fn a_report_that_is_not_repeated_counts_no_more() {
     let mut world = World::new(false);
     world.set(S1, Says { witness: None, peer: None, ..ALL_MISS });
     world.pass(10 * SECOND);

@@ -37,7 +37,7 @@ fn a_call_whose_home_is_silent_wakes_if_it_may() {
 }
 
 #[test]
-fn the_word_to_activate_is_obeyed_whoever_answers() {
+fn the_order_to_activate_is_obeyed_whoever_answers() {
     check(record(OTHER, true), true, Cause::Activate, &sites(&[OTHER], &[]), Homing::Wake);
 }
 

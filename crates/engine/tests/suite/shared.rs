@@ -25,7 +25,7 @@ impl Pair {
         let view =
             PartitionView { members: vec![ONE, TWO], ..PartitionView::alone(PARTITION, VIEW, ONE) };
         let config = engine_config(EngineId(1), view, setting(SiteId(1), vec![b2bua()]));
-        Self { engine: Engine::new(now, config), now }
+        Self { engine: Engine::new(config), now }
     }
 
     /// The commands that come of an input, and to whom; datagrams are counted.

@@ -154,7 +154,7 @@ impl World {
     pub(crate) fn add_engine(&mut self, number: u64) {
         let engine = EngineId(number);
         let config = Config { engine, ..self.config.clone() };
-        self.site.add_engine(engine, Engine::new(self.site.now, config));
+        self.site.add_engine(engine, Engine::new(config));
         self.settle();
     }
 
@@ -335,7 +335,7 @@ impl World {
     /// An engine that no replica hears.
     pub(crate) fn lone_engine(&self, number: u64) -> Engine {
         let engine = EngineId(number);
-        let mut lone = Engine::new(self.site.now, Config { engine, ..self.config.clone() });
+        let mut lone = Engine::new(Config { engine, ..self.config.clone() });
         assert!(drain(&mut lone).0.is_empty());
         lone
     }

@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
 
-use super::door::AdminStream;
+use super::stream::AdminStream;
 use crate::seldom::Seldom;
 
 /// Connections open at a time.

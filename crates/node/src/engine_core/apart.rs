@@ -57,7 +57,7 @@ impl Apart {
         let mut apart = Self {
             clock,
             lease: config.limits.lock_lease,
-            standby: Standby::new(clock.now(), config),
+            standby: Standby::new(config),
             mailbox: Arc::default(),
             callbacks: callbacks.clone(),
             callback_max,
@@ -139,8 +139,7 @@ impl Apart {
         let (stopwatch, stepping) = (self.callbacks.stopwatch(), Arc::new(Mutex::new(None)));
         let noted = Arc::clone(&stepping);
         let on_step = Box::new(move |step| *lock(&noted) = step);
-        let engine =
-            self.standby.engine(clock.now(), stopwatch.clone(), on_step, mailbox.counters());
+        let engine = self.standby.engine(stopwatch.clone(), on_step, mailbox.counters());
         let thread = std::thread::Builder::new()
             .name("engine".into())
             .stack_size(STACK_BYTES)

@@ -61,7 +61,7 @@ fn batch(id: u64, length: usize) -> SiteFrame {
 }
 
 #[tokio::test(flavor = "current_thread")]
-async fn words_arrive_in_order_and_a_break_is_told() {
+async fn messages_arrive_in_order_and_a_break_is_told() {
     let (there, mut inbox_there) = links(7);
     let (here, mut inbox_here) = links(7);
     let address = listen(&there).await;

@@ -4,7 +4,7 @@ use super::*;
 use crate::scratch::Scratch;
 
 #[test]
-fn the_last_word_outlives_a_restart_and_a_damaged_file_stops_no_start() {
+fn the_last_schema_outlives_a_restart_and_a_damaged_file_stops_no_start() {
     let scratch = Scratch::new("schemas");
     scratch.write(NAME, "{\"1\":");
     let mut file = SchemaFile::open(scratch.path());

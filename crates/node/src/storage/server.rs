@@ -10,7 +10,7 @@ use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::channel::{Answer, Channel, Request};
-use super::keeper::Volume;
+use super::volume::Volume;
 use crate::failure::Failure;
 
 /// Connections that have yet to prove the secret. The oldest one gives way to a new one.

@@ -13,7 +13,7 @@ use super::mixers::Mixers;
 use super::recording::Recordings;
 use super::relay::AtRelay;
 use super::task::{Outcome, Running, lock};
-use super::{copy, counters, seat};
+use super::{copy, counters, participant};
 use crate::config::Config;
 use crate::config::tap::Tap;
 use crate::failure::Failure;
@@ -97,7 +97,8 @@ impl Orders {
             )),
             Task::Join { room, who } => {
                 let begin = |Heard { ear, conference, .. }: &mut Heard| {
-                    let join = || seat::join(self.mixers.clone(), room.clone(), who.clone(), ear);
+                    let join =
+                        || participant::join(self.mixers.clone(), room.clone(), who.clone(), ear);
                     Ok(conference.fill(room, join).outcome())
                 };
                 self.hear(&order, begin).await

@@ -58,7 +58,7 @@ fn every_call_of_a_dead_site_is_woken_once_and_paced() {
 }
 
 #[test]
-fn an_activation_waits_until_the_site_s_last_words_are_applied() {
+fn an_activation_waits_until_the_site_s_last_batches_are_applied() {
     let mut bench = Bench::new();
     asleep(&mut bench, 1);
     let mut steering = Steering::default();

@@ -210,7 +210,7 @@ fn a_tombstone_that_leaves_for_lack_of_room_takes_its_mark_along() {
 }
 
 #[test]
-fn what_was_given_back_yields_to_any_word_of_its_home() {
+fn what_was_given_back_yields_to_any_message_of_its_home() {
     for ends in [false, true] {
         let mut bench = Bench::new();
         bench.turn(key(1), BOUNDARY, |record| record.header.origin = THERE);

@@ -311,7 +311,7 @@ fn both_let_go_when_the_primary_s_row_is_durable() {
 }
 
 #[test]
-fn a_follower_that_missed_the_word_asks_for_it() {
+fn a_follower_that_missed_the_message_asks_for_it() {
     let mut tier = Tier::new();
     tier.run();
     tier.turn(key(1));
@@ -328,7 +328,7 @@ fn a_follower_that_missed_the_word_asks_for_it() {
 }
 
 #[test]
-fn a_word_of_an_older_record_lets_go_of_nothing() {
+fn a_message_about_an_older_record_lets_go_of_nothing() {
     let mut tier = Tier::new();
     tier.run();
     let old = tier.turn(key(1));

@@ -297,7 +297,7 @@ fn calls_of_a_living_site_are_woken_by_force_alone() {
 }
 
 #[test]
-fn a_keeper_that_was_replaced_is_not_believed() {
+fn a_gatekeeper_that_was_replaced_is_not_believed() {
     let mut bench = Bench::new();
     let steering = |to| Steering { evacuate_to: to, ..Steering::default() };
     let tell = |bench: &mut Bench, view, sites: &[SiteId], to| {

@@ -135,7 +135,7 @@ impl Pair {
 }
 
 #[test]
-fn copies_that_are_the_same_cost_one_word_a_slot() {
+fn copies_that_are_the_same_cost_one_digest_a_slot() {
     let mut pair = Pair::crossed([key(1), key(2)]);
     assert!(pair.is_same(key(1)) && pair.is_same(key(2)));
     pair.sweep();
@@ -220,7 +220,7 @@ fn a_put_that_need_not_cross_while_a_batch_is_on_its_way_is_not_taken_for_what_c
 }
 
 #[test]
-fn it_begins_by_itself_and_by_the_other_site_s_word() {
+fn it_begins_by_itself_and_by_the_other_site_s_message() {
     let mut pair = Pair::crossed([key(1)]);
     pair.lose(key(1));
     pair.pass(ms(590_000));

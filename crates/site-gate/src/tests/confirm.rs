@@ -64,7 +64,7 @@ fn one_question_covers_all_that_was_held_before_it() {
 }
 
 #[test]
-fn a_batch_of_a_keeper_that_may_be_replaced_is_refused_and_stays_marked() {
+fn a_batch_of_a_gatekeeper_that_may_be_replaced_is_refused_and_stays_marked() {
     let mut bench = gatekeeper();
     let mut ask = asked(&bench.take(1).1)[0];
     // A view that is changing may be this gatekeeper's still: it asks again.
@@ -112,7 +112,7 @@ fn an_answer_of_the_replica_that_is_lost_stops_nothing() {
 }
 
 #[test]
-fn that_a_call_is_nowhere_is_said_by_the_keeper_alone() {
+fn that_a_call_is_nowhere_is_said_by_the_gatekeeper_alone() {
     let mut bench = gatekeeper();
     let answer =
         GateBound::PullAnswer { site: THERE, ask: 9, key: key(1), answer: PullAnswer::NoSuch };
@@ -135,7 +135,7 @@ fn that_a_call_is_nowhere_is_said_by_the_keeper_alone() {
 }
 
 #[test]
-fn a_page_of_the_keyset_is_given_by_the_keeper_alone() {
+fn a_page_of_the_keyset_is_given_by_the_gatekeeper_alone() {
     let mut bench = gatekeeper();
     let said = bench.message(THERE, SiteMessage::KeysetAsk { cursor: None });
     let ask = said.iter().find_map(|output| match output {
@@ -156,7 +156,7 @@ fn a_page_of_the_keyset_is_given_by_the_keeper_alone() {
 }
 
 #[test]
-fn an_engine_hears_that_a_call_is_nowhere_from_the_keeper_alone() {
+fn an_engine_hears_that_a_call_is_nowhere_from_the_gatekeeper_alone() {
     let mut bench = gatekeeper();
     let said = bench.engine(A, EngineMessage::Pull { key: key(1), turn: 4 });
     let ask = asks(&said, THERE)[0];

@@ -204,7 +204,7 @@ fn a_partition_that_stays_silent_puts_the_page_off() {
 }
 
 #[test]
-fn a_site_whose_last_words_lie_on_the_queue_is_put_off() {
+fn a_site_whose_last_batches_lie_on_the_queue_is_put_off() {
     let mut bench = Bench::new();
     bench.up(THERE);
     let bytes = Bytes::from_static(b"last words");

@@ -124,7 +124,7 @@ fn other_sites_hear_of_a_new_backup_site_when_that_has_every_call() {
 }
 
 #[test]
-fn a_new_keeper_of_the_gate_goes_on_with_what_its_replica_was_told() {
+fn a_new_gatekeeper_goes_on_with_what_its_replica_was_told() {
     let (me, other) = (ReplicaId(7), ReplicaId(8));
     let map = |primary| {
         let seat = |replica| Seat {

@@ -21,7 +21,7 @@ impl Bench {
 }
 
 #[test]
-fn a_word_goes_to_the_partition_that_has_the_slot_and_back() {
+fn a_message_goes_to_the_partition_that_has_the_slot_and_back() {
     let mut bench = shared();
     bench.keep(map([ME, OTHER], [0, 0], 0));
     bench.up_sweeping();

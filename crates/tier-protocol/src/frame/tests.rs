@@ -146,7 +146,7 @@ fn other_protocols_and_versions_are_refused_at_their_first_byte() {
 }
 
 #[test]
-fn a_link_to_the_wrong_port_is_refused_at_its_first_word() {
+fn a_link_to_the_wrong_port_is_refused_at_its_first_bytes() {
     let mut site = BytesMut::new();
     SiteFrame(SiteMessage::KeysetAsk { cursor: None }).encode_into(&mut site);
     let unknown = |kind| Some(FrameError::UnknownKind { kind });

@@ -386,7 +386,7 @@ fn found(desk: &mut Desk) -> (Vec<QueuedBatch>, Vec<Answer>) {
 }
 
 #[test]
-fn what_a_replaced_keeper_appends_is_found_by_the_next_one() {
+fn what_a_replaced_gatekeeper_appends_is_found_by_the_next_one() {
     let scratch = Scratch::new("queue_replaced");
     let nats = Nats::start(scratch.path());
     let settings = of(&server(&[&nats]));

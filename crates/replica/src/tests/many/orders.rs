@@ -114,7 +114,7 @@ fn an_activation_that_was_ended_is_not_gone_on_with() {
 }
 
 #[test]
-fn a_keeper_that_knows_of_no_orders_ends_none() {
+fn a_gatekeeper_that_knows_of_no_orders_ends_none() {
     let mut site = keeping();
     site.hear_orders(false, &activation(false));
     assert_eq!(site.wake(2), usize::from(CALLS));

@@ -710,12 +710,12 @@ fn replies_keep_their_bytes() {
 }
 
 #[test]
-fn words_between_replicas_keep_their_bytes() {
+fn messages_between_replicas_keep_their_bytes() {
     check("peer.txt", peers(), TierFrame::encode_into);
 }
 
 #[test]
-fn words_of_the_gate_to_partitions_keep_their_bytes() {
+fn messages_of_the_gate_to_partitions_keep_their_bytes() {
     check("partition.txt", partitions(), TierFrame::encode_into);
 }
 
@@ -727,12 +727,12 @@ fn a_kept_map_is_read_as_ever() {
 }
 
 #[test]
-fn other_tier_words_keep_their_bytes() {
+fn other_tier_messages_keep_their_bytes() {
     check("tier.txt", links(), TierFrame::encode_into);
 }
 
 #[test]
-fn site_words_keep_their_bytes() {
+fn site_messages_keep_their_bytes() {
     check("site.txt", sites(), SiteFrame::encode_into);
 }
 
