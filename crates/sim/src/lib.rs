@@ -9,7 +9,7 @@
 //! Deliberately absent: `node`. The world does its work, as simply as possible.
 
 mod agenda;
-pub mod agent;
+mod agent;
 mod clock;
 mod coordination;
 mod database;

@@ -309,6 +309,7 @@ impl Operators<'_> {
         for (place, key) in lost {
             if let Some(process) = world.places[place].process.as_mut() {
                 process.replica.lose_copy(key);
+                world.watch.copy_lost(process.replica.id(), key);
             }
             world.homes.copies_lost.insert(key, world.now);
             world.replica(place, replica::Input::Wake);

@@ -90,9 +90,9 @@ impl Outside {
     /// Adds both agents of each call. A callee is reached through the exchange.
     pub(crate) fn add_calls(&mut self, calls: &[(Manner, Manner)]) {
         for (call, (caller, callee)) in calls.iter().enumerate() {
-            let agent = Agent::caller(call, caller_addr(call), EDGE, *caller);
+            let agent = Agent::new(format!("caller{call}"), caller_addr(call), EDGE, *caller);
             self.agents.insert(agent.addr, agent);
-            let agent = Agent::callee(call, callee_addr(call), EDGE, *callee);
+            let agent = Agent::new(format!("callee{call}"), callee_addr(call), EDGE, *callee);
             self.callees.insert(format!("c{call}"), agent.addr);
             self.agents.insert(agent.addr, agent);
         }
@@ -172,8 +172,8 @@ impl Outside {
         act(agent);
         let sent = agent.drain();
         let wake_at = agent.wake_at();
-        for one in sent {
-            self.send(now, agenda, (addr, one.to), &one.bytes);
+        for (to, bytes) in sent {
+            self.send(now, agenda, (addr, to), &bytes);
         }
         agenda.wake_at(Sleeper::Outside(Outsider::Agent(addr)), wake_at);
     }
@@ -191,7 +191,7 @@ impl Outside {
         agent.ask_in_dialog(now, method);
         let sent = agent.drain();
         agenda.wake_at(Sleeper::Outside(Outsider::Agent(addr)), agent.wake_at());
-        sent.into_iter().map(|one| one.bytes).collect()
+        sent.into_iter().map(|(_, bytes)| bytes).collect()
     }
 
     pub(crate) fn drain_balancer(&mut self, now: Instant, agenda: &mut Agenda) {
@@ -248,7 +248,7 @@ impl Outside {
     /// The key of a call, as the token in our tag says.
     pub(crate) fn key_of_call(&self, addr: SocketAddr) -> Option<CallKey> {
         let tag = self.agents.get(&addr)?.remote_tag()?;
-        secret().read(tag.as_bytes()).map(|token| token.key)
+        secret().read(tag).map(|token| token.key)
     }
 
     /// What both parties of a call saw, by time.
@@ -284,9 +284,7 @@ impl Outside {
     /// Both users have had enough: whoever can ends the call.
     pub(crate) fn hang_up(&mut self, now: Instant, agenda: &mut Agenda, call: usize) {
         let (caller, callee) = (caller_addr(call), callee_addr(call));
-        let bye = |agent: &mut Agent| {
-            agent.ask_in_dialog(now, Method::Bye);
-        };
+        let bye = |agent: &mut Agent| agent.ask_in_dialog(now, Method::Bye);
         match self.standing(caller) {
             Some(Standing::Up) => self.with_agent(now, agenda, caller, bye),
             Some(Standing::Early) => {
@@ -303,9 +301,7 @@ impl Outside {
 
     /// Whether no agent has a call, or anything to repeat or to wait for.
     pub(crate) fn is_quiet(&self) -> bool {
-        self.agents.values().all(|agent| {
-            agent.is_quiet() && matches!(agent.standing(), Standing::Idle | Standing::Over)
-        })
+        self.agents.values().all(Agent::is_quiet)
     }
 
     /// Routes the calls of `home` to `to`.

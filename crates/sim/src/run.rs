@@ -217,7 +217,9 @@ fn act(world: &mut World, action: &Action) {
     let now = world.now;
     let primary = |world: &World, partition| world.seen().primary_place(partition).map(Node::State);
     match action {
-        Action::Call(call) => world.with_agent(caller_addr(*call), |agent, now| agent.invite(now)),
+        Action::Call(call) => {
+            world.with_agent(caller_addr(*call), |agent, now| agent.invite(now, *call));
+        }
         Action::Cancel(call) => {
             world.with_agent(caller_addr(*call), |agent, now| agent.cancel(now));
         }

@@ -401,6 +401,11 @@ impl Watch {
         self.serving.remove(&engine);
     }
 
+    /// A replica was made to lose a call, so it cannot know which stamps the call has had.
+    pub(crate) fn copy_lost(&mut self, replica: ReplicaId, key: CallKey) {
+        self.stored.remove(&(replica, key));
+    }
+
     /// A replica is no more, and nothing that it holds.
     pub(crate) fn replica_died(&mut self, replica: ReplicaId) {
         self.holders.replica_gone(replica);

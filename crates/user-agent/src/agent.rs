@@ -223,6 +223,12 @@ impl UserAgent {
         self.outputs.push((to, bytes));
     }
 
+    /// Sends an answer that is neither remembered nor repeated.
+    pub(crate) fn respond_once(&mut self, request: &Request, response: &Response) {
+        let to = self.way_back(request);
+        self.outputs.push((to, response.print()));
+    }
+
     /// Answers go where the topmost Via says (§18.2.2), or to an edge if that is a name.
     fn way_back(&mut self, request: &Request) -> SocketAddr {
         let via = request.headers.via_top().ok().flatten();

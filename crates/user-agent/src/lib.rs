@@ -1,5 +1,5 @@
 //! A SIP user agent without a socket: what a telephone sends, and how long it repeats it
-//! (RFC 3261). Tests and the demo speak SIP with it.
+//! (RFC 3261). Tests, the simulator and the demo speak SIP with it.
 //!
 //! Datagrams come in and go out as values, and the time is an argument: a duration since any moment
 //! that the user of this crate chose. The same inputs always give the same outputs. There are three
@@ -44,4 +44,4 @@ mod phone;
 
 pub use agent::{Received, UserAgent};
 pub use dialog::{Dialog, ack_of_refusal, cancel_of};
-pub use phone::{Fact, Phone, Standing};
+pub use phone::{Answer, Fact, Phone, Standing};

@@ -13,6 +13,23 @@ use crate::{Dialog, Received, UserAgent};
 
 /// Marks what a phone asks, so that the other phone tells it from what a site between them asks.
 const RELAYED: &[u8] = b"X-Relayed";
+/// A phone that nobody answers or cancels stops ringing by itself.
+const RINGS_MAX: Duration = Duration::from_secs(200);
+
+/// What a phone does with an INVITE.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// Rings at once, and answers after the given time.
+    After(Duration),
+    /// Refuses with 486.
+    Busy,
+    /// Rings and never answers.
+    Never,
+    /// Rings, and answers after the given time even if the call was cancelled.
+    DespiteCancel(Duration),
+    /// Rings, and after the given time two forks answer, each with a tag of its own.
+    Twice(Duration),
+}
 
 /// Where a phone's call stands, as its user would see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +49,8 @@ pub enum Standing {
 /// One thing that a phone saw.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fact {
+    /// It answered the call.
+    Accepted,
     /// The call was answered and acknowledged.
     Up,
     /// A final response to our INVITE other than 2xx.
@@ -60,6 +79,10 @@ pub enum Fact {
     },
     /// The call ended by a BYE of the peer.
     Bye,
+    /// That BYE came while the peer had yet to acknowledge a 2xx.
+    ByeBeforeAck,
+    /// It sent a BYE because its user hung up.
+    HungUp,
     /// The peer cancelled.
     Cancelled,
     /// A 2xx of ours was never acknowledged.
@@ -74,7 +97,8 @@ pub struct Phone {
     /// Whether a request whose CSeq number is not above the one before is refused, as §12.2.2 asks.
     /// Where datagrams overtake each other this refuses requests that nobody got wrong.
     pub wants_order: bool,
-    rings_for: Duration,
+    /// What it does with an INVITE.
+    pub answer: Answer,
     standing: Standing,
     dialog: Option<Dialog>,
     /// Whether it placed the call.
@@ -95,7 +119,7 @@ impl Phone {
         Self {
             agent,
             wants_order: false,
-            rings_for,
+            answer: Answer::After(rings_for),
             standing: Standing::Idle,
             dialog: None,
             is_caller: false,
@@ -128,6 +152,17 @@ impl Phone {
         self.send(now, Method::Invite);
     }
 
+    /// Gives up the call that it has placed, if that still waits for its answer.
+    pub fn cancel(&mut self, now: Duration) {
+        let waiting = |method| self.agent.waiting().find(|message| is_request(message, &method));
+        if self.standing == Standing::Early
+            && waiting(Method::Cancel).is_none()
+            && let Some(Message::Request(invite)) = waiting(Method::Invite).cloned()
+        {
+            self.agent.cancel(now, &invite);
+        }
+    }
+
     /// Sends a request in its call. `false`: it cannot now, as the call is not up or another
     /// request waits for its end; a BYE does not wait.
     pub fn ask(&mut self, now: Duration, method: Method) -> bool {
@@ -137,6 +172,7 @@ impl Phone {
         }
         if method == Method::Bye {
             self.standing = Standing::Over;
+            self.facts.push(Fact::HungUp);
             // A re-INVITE whose server died after its 100 is never answered: the user hangs up.
             self.agent.give_up(|message| is_request(message, &Method::Invite));
         }
@@ -149,6 +185,11 @@ impl Phone {
         let mut request = dialog.request(&mut self.agent, method);
         request.headers.push(HeaderName::parse(RELAYED), "yes");
         self.agent.ask(now, &request);
+    }
+
+    /// When [`Self::wake`] has something to do; `None`: not before something else happens.
+    pub fn wake_at(&self) -> Option<Duration> {
+        self.ringing.iter().map(|(_, until)| *until).chain(self.agent.wake_at()).min()
     }
 
     /// Does what is due.
@@ -174,8 +215,24 @@ impl Phone {
             }
         }
         if let Some((invite, _)) = self.ringing.take_if(|(_, until)| *until <= now) {
-            self.standing = Standing::AwaitAck;
-            self.respond(now, &invite, StatusCode::OK);
+            self.stop_ringing(now, &invite);
+        }
+    }
+
+    fn stop_ringing(&mut self, now: Duration, invite: &Request) {
+        if self.answer == Answer::Never {
+            self.respond(now, invite, StatusCode::TEMPORARILY_UNAVAILABLE);
+            return self.end();
+        }
+        self.standing = Standing::AwaitAck;
+        self.facts.push(Fact::Accepted);
+        self.respond(now, invite, StatusCode::OK);
+        if let (Answer::Twice(_), Ok(to)) = (self.answer, invite.headers.to()) {
+            // The other fork answers once and then knows nothing of the call; the caller ends it.
+            let mut other = self.agent.answer(invite, StatusCode::OK);
+            let tag = format!("{}-fork", self.agent.tag());
+            other.headers.set(HeaderName::To, to.with_tag(&tag).print());
+            self.agent.respond_once(invite, &other);
         }
     }
 
@@ -272,6 +329,9 @@ impl Phone {
         self.facts.push(Fact::Asked { method: request.method.clone(), cseq: cseq.number, relayed });
         if request.method == Method::Bye {
             self.facts.push(Fact::Bye);
+            if self.agent.waiting().any(|message| !message.is_request()) {
+                self.facts.push(Fact::ByeBeforeAck);
+            }
             self.end();
         }
         if let (Some(dialog), Ok(Some(contact))) = (&mut self.dialog, request.headers.contact()) {
@@ -284,13 +344,22 @@ impl Phone {
         self.standing = Standing::Early;
         self.dialog = Some(Dialog::incoming(&invite, &self.agent.tag()));
         self.remote_cseq = invite.headers.cseq().ok().map(|cseq| (cseq.number, now));
+        let rings_for = match self.answer {
+            Answer::After(time) | Answer::DespiteCancel(time) | Answer::Twice(time) => time,
+            Answer::Never => RINGS_MAX,
+            Answer::Busy => {
+                self.respond(now, &invite, StatusCode::BUSY_HERE);
+                return self.end();
+            }
+        };
         self.respond(now, &invite, StatusCode::RINGING);
-        self.ringing = Some((invite, now + self.rings_for));
+        self.ringing = Some((invite, now + rings_for));
     }
 
     fn on_cancel(&mut self, now: Duration, cancel: &Request) {
         self.respond(now, cancel, StatusCode::OK);
-        if let Some((invite, _)) = self.ringing.take() {
+        let obeys = !matches!(self.answer, Answer::DespiteCancel(_));
+        if let Some((invite, _)) = self.ringing.take_if(|_| obeys) {
             self.respond(now, &invite, StatusCode::REQUEST_TERMINATED);
             self.facts.push(Fact::Cancelled);
             self.end();

@@ -268,7 +268,7 @@ impl Call {
             }
             Fact::Cancelled => facts.over = Some(Over::PeerHungUp),
             Fact::NoAck => facts.no_ack += 1,
-            Fact::Asked { .. } => {}
+            Fact::Asked { .. } | Fact::Accepted | Fact::ByeBeforeAck | Fact::HungUp => {}
         }
     }
 

@@ -16,7 +16,7 @@ use crate::world::World;
 pub(super) fn check(world: &World) -> Result<(), Violation> {
     let agents = &world.outside.agents;
     for call in 0..world.outside.calls() {
-        let gave_up = agents.get(&caller_addr(call)).is_none_or(|agent| agent.gave_up());
+        let gave_up = agents.get(&caller_addr(call)).is_none_or(|agent| agent.gave_up);
         let is_plain = agents.get(&callee_addr(call)).is_some_and(|agent| agent.answers_plainly());
         if gave_up
             || !is_plain

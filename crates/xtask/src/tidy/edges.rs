@@ -60,6 +60,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "balancer",
             "applications",
             "joined-cores",
+            "user-agent",
         ],
     ),
     (
@@ -105,7 +106,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("xtask", &["vocab", "tier-protocol"]),
 ];
 
-/// Rooms without sockets, clocks, threads or randomness.
+/// Crates without sockets, clocks, threads or randomness.
 pub(crate) const CORES: &[&str] = &[
     "admission",
     "vocab",
@@ -166,7 +167,7 @@ pub(crate) fn check(root: &Path) -> Result<Vec<String>, String> {
     for id in &graph.members {
         let name = graph.names[id].as_str();
         let Some((_, allowed)) = MAY_DEPEND_ON.iter().find(|(member, _)| *member == name) else {
-            findings.push(format!("crates/{name}: not in the list of rooms (MAY_DEPEND_ON)"));
+            findings.push(format!("crates/{name}: not in the list of crates (MAY_DEPEND_ON)"));
             continue;
         };
         for dependency in &graph.edges[id] {
