@@ -268,6 +268,7 @@ fn unit(root: &Path, full: bool) -> Result<(), String> {
     let (mut all, mut failed) = (Vec::new(), Vec::new());
     for test in programs::build(root)?.iter().filter(|test| !test.is_end_to_end()) {
         let mut command = test.command();
+        command.env("REHOME_TEST_SIZE", size(full));
         if !full {
             command.env("PROPTEST_RNG_SEED", PROPERTY_SEED);
             command.args(left_out(full).into_iter().flat_map(|name| ["--skip", name]));
@@ -284,6 +285,11 @@ fn unit(root: &Path, full: bool) -> Result<(), String> {
     }
     let documented = ["test", "--profile", PROFILE, "--quiet", "--workspace", "--doc", "--locked"];
     run::cargo(root, &documented, &[])
+}
+
+/// The size that tests run at, as `REHOME_TEST_SIZE` names it.
+fn size(full: bool) -> &'static str {
+    if full { "full" } else { "short" }
 }
 
 /// The tests that would have nothing to run against.
@@ -318,7 +324,7 @@ fn sim(root: &Path, full: bool) -> Result<(), String> {
 fn e2e(root: &Path, full: bool) -> Result<(), String> {
     let mut tests = if full { programs::build_released(root)? } else { programs::build(root)? };
     tests.retain(programs::Test::is_end_to_end);
-    let mut environment = vec![("REHOME_TEST_SIZE", if full { "full" } else { "short" }.into())];
+    let mut environment = vec![("REHOME_TEST_SIZE", size(full).into())];
     if full {
         environment.push(("REHOME_TEST_REPORT", root.join(REPORT).into()));
     } else {
