@@ -37,7 +37,7 @@ const READ_BYTES: usize = 64 * 1024;
 pub(crate) type Answer = (ReplicaId, Reply);
 
 /// An address and the link to it, while it stands.
-struct Door {
+struct Peer {
     link: Option<Link>,
     tried_at: Option<Instant>,
     /// Why the last try came to nothing.
@@ -48,7 +48,7 @@ struct Door {
 pub(crate) struct Client {
     secret: TokenSecret,
     hello: TierFrame,
-    doors: BTreeMap<SocketAddr, Door>,
+    peers: BTreeMap<SocketAddr, Peer>,
     by_replica: BTreeMap<ReplicaId, SocketAddr>,
     views: Vec<PartitionView>,
     /// Since the last poll.
@@ -73,7 +73,7 @@ impl Client {
         let mut client = Self {
             secret,
             hello,
-            doors: BTreeMap::new(),
+            peers: BTreeMap::new(),
             by_replica: BTreeMap::new(),
             views: Vec::new(),
             is_changed: false,
@@ -86,8 +86,8 @@ impl Client {
     }
 
     fn note_address(&mut self, address: SocketAddr) {
-        let door = || Door { link: None, tried_at: None, problem: String::new() };
-        self.doors.entry(address).or_insert_with(door);
+        let peer = || Peer { link: None, tried_at: None, problem: String::new() };
+        self.peers.entry(address).or_insert_with(peer);
     }
 
     /// The view of the partition that keeps a call.
@@ -126,16 +126,16 @@ impl Client {
 
     /// What is known, for people.
     pub(crate) fn story(&self) -> String {
-        let door = |(address, door): (&SocketAddr, &Door)| match &door.link {
+        let peer = |(address, peer): (&SocketAddr, &Peer)| match &peer.link {
             Some(_) => format!("{address} is linked"),
-            None => format!("{address}: {}", door.problem),
+            None => format!("{address}: {}", peer.problem),
         };
         let view = |view: &PartitionView| {
             let (members, joining) = (view.members.len(), view.joining.len());
             format!("partition {} has {members} replicas, {joining} joining", view.partition)
         };
-        let doors = self.doors.iter().map(door);
-        doors.chain(self.views.iter().map(view)).collect::<Vec<_>>().join("; ")
+        let peers = self.peers.iter().map(peer);
+        peers.chain(self.views.iter().map(view)).collect::<Vec<_>>().join("; ")
     }
 
     /// Says a command to one replica; nothing while it cannot be reached.
@@ -144,8 +144,8 @@ impl Client {
     }
 
     fn tell(&mut self, to: ReplicaId, frame: &TierFrame) {
-        let door = self.by_replica.get(&to).and_then(|address| self.doors.get_mut(address));
-        if let Some(link) = door.and_then(|door| door.link.as_mut()) {
+        let peer = self.by_replica.get(&to).and_then(|address| self.peers.get_mut(address));
+        if let Some(link) = peer.and_then(|peer| peer.link.as_mut()) {
             link.tell(frame);
         }
     }
@@ -160,8 +160,8 @@ impl Client {
         self.dial();
         self.ping();
         let (mut lost, mut ready) = (Vec::new(), Vec::new());
-        for (address, door) in &mut self.doors {
-            if let Some(Err(error)) = door.link.as_mut().map(Link::flush) {
+        for (address, peer) in &mut self.peers {
+            if let Some(Err(error)) = peer.link.as_mut().map(Link::flush) {
                 lost.push((*address, error.to_string()));
             }
         }
@@ -169,7 +169,7 @@ impl Client {
         let mut area = std::mem::take(&mut self.area);
         let mut frames = Vec::new();
         for address in ready {
-            let link = self.doors.get_mut(&address).and_then(|door| door.link.as_mut());
+            let link = self.peers.get_mut(&address).and_then(|peer| peer.link.as_mut());
             if let Some(Err(error)) = link.map(|link| link.read(&mut area, &mut frames)) {
                 lost.push((address, error.to_string()));
             }
@@ -191,7 +191,7 @@ impl Client {
         let deadline = Instant::now() + patience;
         loop {
             let mut has_messages = false;
-            for link in self.doors.values_mut().filter_map(|door| door.link.as_mut()) {
+            for link in self.peers.values_mut().filter_map(|peer| peer.link.as_mut()) {
                 link.flush().map_err(|error| format!("a state process: {error}"))?;
                 has_messages |= link.has_messages();
             }
@@ -207,8 +207,8 @@ impl Client {
 
     fn wait(&self, patience: Duration, ready: &mut Vec<SocketAddr>) -> Result<(), String> {
         let (mut addresses, mut fds) = (Vec::new(), Vec::new());
-        for (address, door) in &self.doors {
-            let Some(link) = &door.link else { continue };
+        for (address, peer) in &self.peers {
+            let Some(link) = &peer.link else { continue };
             let write = if link.has_messages() { PollFlags::POLLOUT } else { PollFlags::empty() };
             addresses.push(*address);
             fds.push(PollFd::new(link.as_fd(), PollFlags::POLLIN | write));
@@ -228,15 +228,15 @@ impl Client {
 
     fn dial(&mut self) {
         let now = Instant::now();
-        for (address, door) in &mut self.doors {
-            let is_due = door.tried_at.is_none_or(|at| now.duration_since(at) >= DIAL_EVERY);
-            if door.link.is_some() || !is_due {
+        for (address, peer) in &mut self.peers {
+            let is_due = peer.tried_at.is_none_or(|at| now.duration_since(at) >= DIAL_EVERY);
+            if peer.link.is_some() || !is_due {
                 continue;
             }
-            door.tried_at = Some(now);
+            peer.tried_at = Some(now);
             match Link::dial(*address, &self.secret, &self.hello) {
-                Ok(link) => door.link = Some(link),
-                Err(error) => door.problem = error.to_string(),
+                Ok(link) => peer.link = Some(link),
+                Err(error) => peer.problem = error.to_string(),
             }
         }
     }
@@ -249,8 +249,8 @@ impl Client {
         }
         self.pinged_at = now;
         let mut silent = Vec::new();
-        for (address, door) in &mut self.doors {
-            let Some(link) = &mut door.link else { continue };
+        for (address, peer) in &mut self.peers {
+            let Some(link) = &mut peer.link else { continue };
             if passed > 3 * PING_EVERY {
                 // This process was busy itself: what it should have heard may lie in its sockets.
                 link.heard_at = now;
@@ -267,11 +267,11 @@ impl Client {
     }
 
     fn lose(&mut self, address: SocketAddr, problem: String) {
-        let Some(door) = self.doors.get_mut(&address) else { return };
+        let Some(peer) = self.peers.get_mut(&address) else { return };
         self.is_changed = true;
-        door.problem = problem;
-        door.tried_at = Some(Instant::now());
-        if let Some(replica) = door.link.take().and_then(|link| link.replica)
+        peer.problem = problem;
+        peer.tried_at = Some(Instant::now());
+        if let Some(replica) = peer.link.take().and_then(|link| link.replica)
             && self.by_replica.get(&replica) == Some(&address)
         {
             self.by_replica.remove(&replica);
@@ -284,7 +284,7 @@ impl Client {
         frame: TierFrame,
         heard: &mut Vec<Answer>,
     ) -> Result<(), String> {
-        let link = self.doors.get_mut(&address).and_then(|door| door.link.as_mut());
+        let link = self.peers.get_mut(&address).and_then(|peer| peer.link.as_mut());
         let Some(link) = link else { return Ok(()) };
         match (link.replica, frame) {
             (None, TierFrame::Replica { replica, version: PROTOCOL_VERSION, .. }) => {

@@ -14,16 +14,21 @@ static LOOKED_AT: AtomicU32 = AtomicU32::new(0);
 
 /// A port that is free for TCP and UDP. It is not given again before all others were.
 pub(crate) fn port() -> Result<u16, String> {
-    let span = u32::from(PORTS.end - PORTS.start);
+    port_of(PORTS)
+}
+
+fn port_of(ports: Range<u16>) -> Result<u16, String> {
+    let span = u32::from(ports.end - ports.start);
     // Benches that run side by side begin at different places.
     let start = std::process::id() % span * 379;
     let next =
-        |_| PORTS.start + ((start + LOOKED_AT.fetch_add(1, Ordering::Relaxed)) % span) as u16;
+        |_| ports.start + ((start + LOOKED_AT.fetch_add(1, Ordering::Relaxed)) % span) as u16;
     let is_free = |port: &u16| {
         let address = (Ipv4Addr::LOCALHOST, *port);
         TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok()
     };
-    PORTS.map(next).find(is_free).ok_or_else(|| format!("no port of {PORTS:?} is free on loopback"))
+    let free = ports.clone().map(next).find(is_free);
+    free.ok_or_else(|| format!("no port of {ports:?} is free on loopback"))
 }
 
 pub(crate) fn address() -> Result<SocketAddr, String> {
@@ -43,5 +48,12 @@ mod tests {
         let ports: BTreeSet<u16> = (0..200).map(|_| port().unwrap()).collect();
         assert_eq!(ports.len(), 200);
         assert!(ports.iter().all(|port| *port < first), "{ports:?}");
+    }
+
+    #[test]
+    fn a_port_that_is_taken_is_not_given() {
+        let holder = TcpListener::bind(address().unwrap()).unwrap();
+        let taken = holder.local_addr().unwrap().port();
+        assert!(port_of(taken..taken + 1).unwrap_err().starts_with("no port of"));
     }
 }

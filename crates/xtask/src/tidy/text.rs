@@ -19,7 +19,7 @@ const BANNED: &[(&str, &str)] = &[
     (concat!("/ro", "ot/"), "a path of one machine"),
 ];
 
-/// What a core never names: time and effects come and go through its doors.
+/// What a core never names: the time is its argument, and effects are its results.
 const NEVER_IN_CORES: &[&str] = &[
     "Instant::now",
     "SystemTime::now",
@@ -34,7 +34,7 @@ const NEVER_IN_CORES: &[&str] = &[
     "async fn",
 ];
 
-/// Rooms in which a new state or input must break every match that thinks about it.
+/// Crates in which a new state or input must break every match that thinks about it.
 const EXHAUSTIVE: &[&str] = &["call", "replica", "engine"];
 
 /// Findings in one file, each with its line.

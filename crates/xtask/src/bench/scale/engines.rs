@@ -118,23 +118,23 @@ fn attempt(rig: &Rig, engines: u16, rate: u32) -> Result<Option<[f64; 3]>, Strin
 fn start(rig: &Rig, count: u16, sip: u16, callee: u16) -> Result<[Vec<Process>; 3], String> {
     let (states, tiers) = rig.states(1, None)?;
     let inner = format!("127.0.0.1:{}", ports::port()?);
-    let (mut engines, mut doors) = (Vec::new(), Vec::new());
+    let (mut engines, mut edges) = (Vec::new(), Vec::new());
     for number in 0..count {
-        let door = format!("127.0.0.1:{}", ports::port()?);
+        let edge = format!("127.0.0.1:{}", ports::port()?);
         let sections = format!(
             "[sip]\nadvertise = \"127.0.0.1:{sip}\"\n\
-             edge = {{ listen = \"{door}\", balancers = [\"{inner}\"] }}\n{}\
+             edge = {{ listen = \"{edge}\", balancers = [\"{inner}\"] }}\n{}\
              [tier]\nname = \"e{number}\"\nconnect = \"{}\"\n",
             rig::calling(callee, 500),
             tiers[0]
         );
         engines.push(rig.start("engine", &sections)?);
-        doors.push(door);
+        edges.push(edge);
     }
     engines.iter().try_for_each(Process::wait_serving)?;
     let sections = format!(
         "[balancer]\nlisten = \"127.0.0.1:{sip}\"\ninner = \"{inner}\"\n\
-         [[balancer.site]]\nid = 1\nengines = {doors:?}\n"
+         [[balancer.site]]\nid = 1\nengines = {edges:?}\n"
     );
     let balancer = rig.start("balancer", &sections)?;
     let hears_all = || {
