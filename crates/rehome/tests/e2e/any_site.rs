@@ -8,7 +8,7 @@ use admin_api::ToldReply;
 use sip_message::{HeaderName, Method};
 use user_agent::Dialog;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::stage::Stage;
@@ -57,7 +57,7 @@ fn events_and_registrations_are_the_same_at_both_sites() {
     let mut sites = [(1, 0), (2, 1)].map(|(id, at): (u16, usize)| {
         let (admin, data) = (stage.address(), stage.subfolder(&format!("data{id}")));
         let text = config::head("all", id, Some(&data), admin)
-            + &config::sip(sips[at], &Door::Listen(sips[at]), phones[1], 500)
+            + &config::sip(sips[at], &Intake::Listen(sips[at]), phones[1], 500)
             + &config::sites(links[at], 3 - id, links[1 - at])
             + SECTIONS;
         // Sites that miss each other on a busy machine would both begin a record.

@@ -10,7 +10,7 @@ use admin_api::{Application, ApplicationState, ApplicationsReply, OrderReply, To
 use serde_json::{Value, json};
 use sip_message::Method;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::direct_site::wait_linked;
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::process::{Node, has_nothing_at_risk};
@@ -118,7 +118,7 @@ fn an_event_needs_a_token_and_is_taken_once_and_at_a_bounded_rate() {
     let [callee, sip, admin] = stage.addresses();
     let text = config::head("all", 1, Some(&stage.path("data")), admin)
         + "token = \"operator\"\n"
-        + &config::sip(sip, &Door::Listen(sip), callee, 500)
+        + &config::sip(sip, &Intake::Listen(sip), callee, 500)
         + "[applications]\norder = [\"consent\", \"click\"]\n"
         + "[application.consent]\ntoken = \"for-consent\"\ntold_per_s = 1\n"
         + &format!("[application.click]\ntoken_file = {:?}", stage.write("t", "for-click\r\n"));

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
@@ -75,7 +75,7 @@ fn three_applications_work_one_call_and_accounting_has_the_second_of_the_answer(
     let more = chain(&[desk_at, mobile_at], 8_000, false)
         + &documented("toml").replace("billing.db", &file.to_string_lossy())
         + &format!("[accounting]\nfile = {accounts:?}\n");
-    let sip = config::sip(edge, &Door::Listen(edge), stage.address(), 500);
+    let sip = config::sip(edge, &Intake::Listen(edge), stage.address(), 500);
     let mut site = whole_site(&stage, 1, admin, &sip, &more).serving();
     // Nobody answers at the desk, and the mobile rings for two seconds.
     let desk = UdpSocket::bind(desk_at).expect("a free port");

@@ -18,7 +18,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 
 use crate::harness::certificates::Authority;
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
@@ -141,7 +141,7 @@ fn strangers_are_refused_and_counted(stage: &Stage, site: &Site, ca: &Authority)
         [("certificate", table(&foreign)), ("plain", String::new())].map(|(reason, tls)| {
             let [edge, admin] = stage.addresses();
             let text = config::head("engine", 1, None, admin)
-                + &config::sip(edge, &Door::Listen(edge), stage.address(), 500)
+                + &config::sip(edge, &Intake::Listen(edge), stage.address(), 500)
                 + &config::tier_connect(site.tiers[0], reason)
                 + &tls;
             (reason, Node::start(stage, reason, &text, admin))

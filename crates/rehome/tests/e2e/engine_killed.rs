@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::direct_site::wait_linked;
 use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp, clock};
@@ -77,9 +77,9 @@ pub(crate) fn start(
     let state = Node::start(stage, "state", &text, state_admin).serving();
     let engine = |name: &str, listen| {
         let admin = stage.address();
-        let door = Door::Edge { listen, balancer: inner };
+        let intake = Intake::Edge { listen, balancer: inner };
         let text = config::head("engine", 1, None, admin)
-            + &config::sip(edge, &door, callee, 500)
+            + &config::sip(edge, &intake, callee, 500)
             + &config::tier_connect(tier, name);
         Node::start(stage, name, &text, admin)
     };

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use sip_message::{HeaderName, Limits, Message, Method, Request, StatusCode, parse_datagram};
 use user_agent::{Dialog, UserAgent};
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
 use crate::harness::wait_for;
@@ -24,9 +24,9 @@ const INSIDE: &str = "127.192.168.5:5060";
 fn start(stage: &Stage, callee: SocketAddr) -> ([SocketAddr; 2], Vec<Node>) {
     let (engine, admin) = (stage.address(), stage.address());
     let (edges, inner) = ([(); 2].map(|()| stage.address()), [(); 2].map(|()| stage.address()));
-    let door = Door::Edge { listen: engine, balancer: inner[0] };
+    let intake = Intake::Edge { listen: engine, balancer: inner[0] };
     let both = format!("balancers = [\"{}\", \"{}\"]", inner[0], inner[1]);
-    let sip = config::sip(edges[0], &door, callee, T1_MS);
+    let sip = config::sip(edges[0], &intake, callee, T1_MS);
     let sip = sip.replace(&format!("balancers = [\"{}\"]", inner[0]), &both);
     let text = config::head("all", 1, Some(&stage.path("data")), admin) + &sip;
     let site = Node::start(stage, "site", &text, admin).serving();

@@ -10,7 +10,7 @@ use admin_api::{HopState, StatusReply};
 use bytes::Bytes;
 use sip_message::{Method, Request};
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::process::{Node, PROGRAM};
 use crate::harness::servers::dns::DnsServer;
@@ -104,7 +104,7 @@ fn start(stage: &Stage, listen: SocketAddr, next_hop: &str, more: &str) -> Node 
     let (admin, data) = (stage.address(), stage.subfolder("data"));
     let nobody = SocketAddr::from(([127, 0, 0, 1], 9));
     let t1 = u64::try_from(T1.as_millis()).expect("T1 is short");
-    let sip = config::sip(listen, &Door::Listen(listen), nobody, t1);
+    let sip = config::sip(listen, &Intake::Listen(listen), nobody, t1);
     let sip = sip.replace(&format!("next_hop = \"{nobody}\""), &format!("next_hop = {next_hop}"));
     let text = config::head("all", 1, Some(&data), admin) + &sip + more;
     Node::start(stage, "site", &text, admin).serving()
@@ -201,8 +201,8 @@ fn every_engine_behind_a_balancer_hears_the_next_hops_that_it_asks() {
     let group = format!("[[next_hops]]\nname = \"carrier\"\nto = [\"{callee}\"]\nwatch_s = 1\n");
     let engine = |name: &str, listen| {
         let admin = stage.address();
-        let door = Door::Edge { listen, balancer: inner };
-        let sip = config::sip(edge, &door, callee, 500);
+        let intake = Intake::Edge { listen, balancer: inner };
+        let sip = config::sip(edge, &intake, callee, 500);
         let sip = sip.replace(&format!("next_hop = \"{callee}\""), "next_hop = \"carrier\"");
         let text = config::head("engine", 1, None, admin)
             + &sip

@@ -12,7 +12,7 @@ use sip_message::{Method, Request};
 use user_agent::Dialog;
 
 use crate::harness::admin::Admin;
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::judged::Judged;
 use crate::harness::kamailio::Kamailio;
 use crate::harness::pair::{End, Pair, T1};
@@ -198,7 +198,7 @@ fn kamailio_reads_what_is_captured_and_calls_go_on_without_it() {
         stage.path("calls.jsonl"),
         registrar::section("keep_file = \"kept\""),
     );
-    let sip = config::sip(edge, &Door::Listen(edge), callee_at, 500);
+    let sip = config::sip(edge, &Intake::Listen(edge), callee_at, 500);
     let mut site = whole_site(&stage, 1, admin, &sip, &more).serving();
     let mut pair = Pair::new(&stage, callee_at, edge, T1);
     let mut talk = pair.call().expect("it is answered");

@@ -22,7 +22,7 @@ use crate::harness::stage::Stage;
 
 /// Calls at once: the engines are busy all the time, and their balancer hears them in time.
 const AT_ONCE: usize = 32;
-/// Nothing ends a run that stands still but this.
+/// A run fails when no call has ended for so long.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// What came out of order.
@@ -118,9 +118,12 @@ impl Bursts {
         let (calls_now, digits) = (BTreeMap::new(), BTreeMap::new());
         let mut bursts =
             Self { pair, calls: calls_now, digits, faults: Faults::default(), ended: 0 };
-        let (began, mut placed) = (Instant::now(), 0);
+        let (mut placed, mut ended, mut since) = (0, 0, Instant::now());
         while bursts.ended < calls {
-            assert!(began.elapsed() < PATIENCE, "{} of {calls} calls ended", bursts.ended);
+            if ended < bursts.ended {
+                (ended, since) = (bursts.ended, Instant::now());
+            }
+            assert!(since.elapsed() < PATIENCE, "{ended} of {calls} calls ended");
             while placed < calls && bursts.calls.len() < AT_ONCE {
                 let (dialog, _) = bursts.pair.caller.invite();
                 let call = Call { dialog, has_rung: false, digits_left: 2 };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use sip_message::{Method, Request, Response};
 use user_agent::Dialog;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::pair::{End, Pair, T1, Talk};
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
@@ -78,7 +78,7 @@ fn start(stage: &Stage, sip: &str, more: &str) -> Node {
 fn a_standing_backlog_refuses_new_calls_alone() {
     let stage = Stage::new("overload");
     let [callee, sip] = stage.addresses();
-    let node = start(&stage, &config::sip(sip, &Door::Listen(sip), callee, 500), "");
+    let node = start(&stage, &config::sip(sip, &Intake::Listen(sip), callee, 500), "");
     overload(&stage, node, sip, callee);
 }
 
@@ -86,7 +86,7 @@ fn a_standing_backlog_refuses_new_calls_alone() {
 fn so_does_one_of_an_engine_on_its_own_thread_behind_a_balancer() {
     let stage = Stage::new("overload_apart");
     let [callee, outer, inner, edge, admin] = stage.addresses();
-    let sip = config::sip(outer, &Door::Edge { listen: edge, balancer: inner }, callee, 500);
+    let sip = config::sip(outer, &Intake::Edge { listen: edge, balancer: inner }, callee, 500);
     // This application is never asked to block. With it, the engine gets a thread.
     let node = start(&stage, &sip, "[test]\nallow_faults = true\nblock_on = \"X-Block\"\n");
     let text = config::balancer(admin, outer, inner, &[(1, &[edge], 1)]);

@@ -12,7 +12,7 @@ use sip_message::{HeaderName, Method};
 use tier_protocol::{Entry, Hint, Record, RecordHeader, batch};
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version, ViewNumber};
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::direct_site::DirectSite;
 use crate::harness::pair::{End, Pair, Talk};
 use crate::harness::process::Node;
@@ -171,7 +171,7 @@ fn d54_a_poison_record_costs_no_other_and_the_queue_goes_on() {
     let poison = batch::encode_raw(&[bytes[0].clone(), without_stamp(&bytes[1]), bytes[2].clone()]);
     queue(&data, &[poison, batch::encode(&[record(4)])]);
     let text = config::head("all", 2, Some(&data), admin_at)
-        + &config::sip(listen, &Door::Listen(listen), callee, 200)
+        + &config::sip(listen, &Intake::Listen(listen), callee, 200)
         + &config::sites(links, 1, other);
     let mut node = Node::start(&stage, "site2", &text, admin_at);
 

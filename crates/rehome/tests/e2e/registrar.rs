@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use admin_api::{Health, RegisteredPhone, RegistrationsReply, StatisticsReply};
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::process::Node;
 use crate::harness::program::rehome_at;
 use crate::harness::stage::Stage;
@@ -26,7 +26,7 @@ pub(crate) fn section(keys: &str) -> String {
 
 fn alone(stage: &Stage, keys: &str) -> (Node, SocketAddr) {
     let [edge, admin, trunk] = stage.addresses();
-    let sip = config::sip(edge, &Door::Listen(edge), trunk, 500);
+    let sip = config::sip(edge, &Intake::Listen(edge), trunk, 500);
     let node = whole_site(stage, 1, admin, &sip, &section(keys)).serving();
     (node, edge)
 }
@@ -184,7 +184,7 @@ fn phones_behind_a_nat_and_an_sbc_ring_through_their_own_balancer_also_after_a_r
     let [mut hidden, mut sbc, mut thief] = [(); 3].map(|()| Phone::new(&stage, "al", far));
     let mut trunk = Phone::new(&stage, "caller", near);
     let sip =
-        config::sip(near, &Door::Edge { listen: engine, balancer: near_inner }, trunk.at, 500);
+        config::sip(near, &Intake::Edge { listen: engine, balancer: near_inner }, trunk.at, 500);
     let sip = sip.replace("balancers = [", &format!("balancers = [\"{far_inner}\", "));
     let keys = format!(
         "[[user]]\nname = \"al\"\npassword = \"{PASSWORD}\"\n\

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use sip_message::{HeaderName, Method};
 use user_agent::Dialog;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::direct_site::DirectSite;
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::process::Node;
@@ -50,10 +50,10 @@ fn work_until(pair: &mut Pair, what: &str, mut holds: impl FnMut() -> bool) {
 fn start(stage: &Stage, limit_ms: u64) -> ([Node; 3], Pair) {
     let [callee, outer, inner, edge, sip, admin] = stage.addresses();
     let links = [stage.address(), stage.address()];
-    let site = |id: u16, door: Door| {
+    let site = |id: u16, intake: Intake| {
         let (admin, data) = (stage.address(), stage.subfolder(&format!("data{id}")));
         let text = config::head("all", id, Some(&data), admin)
-            + &config::sip(outer, &door, callee, 500)
+            + &config::sip(outer, &intake, callee, 500)
             + &config::sites(links[usize::from(id - 1)], 3 - id, links[usize::from(2 - id)])
             + &blocking(limit_ms);
         // The harness writes a `[test]` of its own.
@@ -64,8 +64,8 @@ fn start(stage: &Stage, limit_ms: u64) -> ([Node; 3], Pair) {
     // On a busy machine an answer to a ping may be late.
     let text = config::with_balancer_keys(&text, "down_after_ms = 3000\n");
     let nodes = [
-        site(1, Door::Edge { listen: edge, balancer: inner }),
-        site(2, Door::Listen(sip)),
+        site(1, Intake::Edge { listen: edge, balancer: inner }),
+        site(2, Intake::Listen(sip)),
         Node::start(stage, "balancer", &text, admin),
     ];
     (nodes, Pair::new(stage, callee, outer, T1))

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use admin_api::HealthState;
 use serde_json::Value;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::pair::{Pair, T1};
 use crate::harness::process::Node;
 use crate::harness::program::rehome;
@@ -133,7 +133,7 @@ fn a_name_is_given_once_and_an_engine_has_its_own_alarms(stage: &Stage, snmp: &N
     let [admin, listen, nobody] = stage.addresses();
     let text = |name: &str| {
         config::head("engine", 3, None, admin)
-            + &config::sip(listen, &Door::Listen(listen), nobody, 500)
+            + &config::sip(listen, &Intake::Listen(listen), nobody, 500)
             + &config::tier_connect(nobody, "e1")
             + &format!("[snmp]\nagentx = {:?}\nname = '{name}'\n", snmp.socket())
     };

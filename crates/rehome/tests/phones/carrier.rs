@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::kamailio::Kamailio;
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
@@ -99,7 +99,7 @@ pub(crate) fn calls_through(stage: &Stage) -> Vec<Played> {
 
 /// Rehome between the PBX and the carrier.
 fn site(stage: &Stage) -> Node {
-    let sip = config::sip(TRUNK, &Door::Listen(TRUNK), CARRIER, 500);
+    let sip = config::sip(TRUNK, &Intake::Listen(TRUNK), CARRIER, 500);
     let text = sip + &config::session_timer(SESSION_S);
     whole_site(stage, 8, stage.address(), &text, "").serving()
 }

@@ -6,7 +6,7 @@ use std::thread;
 use serde_json::{Value, json};
 
 use crate::ear::Heard;
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::TwoSites;
 use crate::network::{self, CARRIER, EDGE, Line};
@@ -44,7 +44,7 @@ impl Office {
         users: &[(&str, &str)],
         more: impl Fn(u16) -> String,
     ) -> Self {
-        let sites = sites::two_with(stage, |site, door| sections(door, users, &more(site)));
+        let sites = sites::two_with(stage, |site, intake| sections(intake, users, &more(site)));
         Self { sites }
     }
 
@@ -55,7 +55,7 @@ impl Office {
 }
 
 /// The sections of a site from `[sip]` on.
-pub(crate) fn sections(door: &Door, users: &[(&str, &str)], more: &str) -> String {
+pub(crate) fn sections(intake: &Intake, users: &[(&str, &str)], more: &str) -> String {
     let user = |(name, keys): &(&str, &str)| {
         format!("[[user]]\nname = {name:?}\npassword = {:?}\n{keys}\n\n", password(name))
     };
@@ -68,7 +68,7 @@ pub(crate) fn sections(door: &Door, users: &[(&str, &str)], more: &str) -> Strin
         "{}[registrar]\ndomains = [{DOMAIN:?}]\n\n\
          [[peer]]\nname = \"trunk\"\naddress = \"{}\"\n\n{users}\
          [users]\nhome_prefixes = [\"0\"]\ncalls_max = 20\ncalls_per_minute = 600\n{more}\n\n",
-        config::sip(EDGE, door, CARRIER, 500).replace(&hop, &routes),
+        config::sip(EDGE, intake, CARRIER, 500).replace(&hop, &routes),
         CARRIER.ip(),
     )
 }

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::process::{Node, has_nothing_at_risk};
 use crate::harness::stage::Stage;
 use crate::harness::two_sites::{Addresses, TwoSites, whole_site};
@@ -18,11 +18,11 @@ const T1_MS: u64 = 500;
 const RINGS_S: u64 = 3;
 
 /// `[sip]` and what applications need, with a way to each phone.
-fn sip(door: &Door) -> String {
+fn sip(intake: &Intake) -> String {
     let route =
         |(user, host)| format!("{{ user_prefix = \"{user}\", next_hop = \"{}\" }}", sip_at(host));
     let routes: Vec<String> = trio::users().map(route).collect();
-    let sip = config::sip(EDGE, door, NOBODY, T1_MS);
+    let sip = config::sip(EDGE, intake, NOBODY, T1_MS);
     let sip = sip.replace("[timers]\n", &format!("[timers]\nring_max_s = {RINGS_S}\n"));
     format!("{}\nroutes = [{}]\n\n", sip.trim_end(), routes.join(", "))
 }
@@ -30,20 +30,20 @@ fn sip(door: &Door) -> String {
 /// One process that the phones reach directly.
 pub(crate) fn one(stage: &Stage) -> Node {
     let admin = stage.address();
-    whole_site(stage, 9, admin, &sip(&Door::Listen(EDGE)), "").serving()
+    whole_site(stage, 9, admin, &sip(&Intake::Listen(EDGE)), "").serving()
 }
 
 /// Two sites that back each other up. New calls go to site 1.
 pub(crate) fn two(stage: &Stage) -> TwoSites {
-    two_with(stage, |_, door| sip(door))
+    two_with(stage, |_, intake| sip(intake))
 }
 
 /// The same, where `sip` gives the sections of a site from `[sip]` on.
-pub(crate) fn two_with(stage: &Stage, sip: impl Fn(u16, &Door) -> String) -> TwoSites {
+pub(crate) fn two_with(stage: &Stage, sip: impl Fn(u16, &Intake) -> String) -> TwoSites {
     let at = Addresses { edge: EDGE, ..Addresses::new(stage, NOBODY) };
     let balancer = Node::start(stage, "balancer", &at.balancer(0), at.balancer_admin);
     let [one, two] = [(1, at.engines[0]), (2, at.engines[1])].map(|(id, listen)| {
-        let sip = sip(id, &Door::Edge { listen, balancer: at.inner });
+        let sip = sip(id, &Intake::Edge { listen, balancer: at.inner });
         whole_site(stage, id, at.admin(id), &sip, &at.sites(id, "on_message"))
     });
     let mut sites = TwoSites { edge: EDGE, balancer, one, two };

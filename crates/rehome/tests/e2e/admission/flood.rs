@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::line::{Line, PASSWORD};
 use super::{talk, users};
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::figures::half_and_most;
 use crate::harness::process::Node;
 use crate::harness::stage::Stage;
@@ -21,8 +21,11 @@ fn h43_h47_h48_a_flood_of_wrong_passwords_costs_one_answer_each_and_harms_no_cal
     let stage = Stage::new("wrong_passwords");
     let (seconds, per_s, hosts) = sized((3, 1_000, 10), (60, 2_000, 100));
     let [edge, admin, trunk_at, alice_at, guessing] = stage.addresses();
-    let sip = config::sip(edge, &Door::Listen(edge), trunk_at, 500);
-    let mut site = whole_site(&stage, 1, admin, &sip, &users("")).serving();
+    let sip = config::sip(edge, &Intake::Listen(edge), trunk_at, 500);
+    // A busy engine lets datagrams gather. That pause would hold back guessers that wait for their
+    // answers, and would hide what the flood itself adds to the time of a call.
+    let sections = users("") + "[limits]\ngather_ms = 0\n";
+    let mut site = whole_site(&stage, 1, admin, &sip, &sections).serving();
     // The first of them shares its address with Alice, and all of them guess her password, too.
     let at = |thread, host| SocketAddr::from(([127, 0, thread, host], guessing.port()));
     let lines = |thread| (1..=hosts).map(|host| Line::new(at(thread, host), edge)).collect();

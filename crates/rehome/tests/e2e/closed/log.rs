@@ -7,7 +7,7 @@ use sip_message::Method;
 use socket2::{Domain, Socket, Type};
 
 use super::SOON;
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::stage::{Stage, tail};
 use crate::harness::two_sites::whole_site;
@@ -24,7 +24,7 @@ fn calls_registrations_and_failures_leave_no_number_and_no_phone_in_the_log() {
     let stage = Stage::new("closed_log");
     let [edge, admin, no_dns] = stage.addresses();
     let mut pair = Pair::new(&stage, stage.address(), edge, T1);
-    let sip = config::sip(edge, &Door::Listen(edge), pair.callee.local, 500)
+    let sip = config::sip(edge, &Intake::Listen(edge), pair.callee.local, 500)
         .replace("[sip]\n", &format!("[sip]\nnat = 'never'\ndns_servers = ['{no_dns}']\n"));
     let keys = format!(
         "contacts_max = 1\nevict = true\n\

@@ -11,7 +11,7 @@ use rcgen::SanType;
 
 use super::SOON;
 use crate::harness::certificates::{Authority, CertificateFiles};
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::process::Node;
 use crate::harness::servers::etcd::Etcd;
 use crate::harness::servers::postgres::Postgres;
@@ -119,7 +119,7 @@ impl Site {
             let text = text.replace("[admin]\n", &tokens) + &table(&files) + keys;
             Node::start(stage, name, &text, admin)
         };
-        let [tiers, doors, edges, inner, of_states, of_engines, of_balancers] =
+        let [tiers, intakes, edges, inner, of_states, of_engines, of_balancers] =
             [(); 7].map(|()| [stage.address(), stage.address()]);
         let states = [(0, "s1"), (1, "s2")].map(|(at, name)| {
             let text = config::head("state", 1, Some(&stage.path(name)), of_states[at])
@@ -130,14 +130,15 @@ impl Site {
             start(name, text, of_states[at], "")
         });
         let engines = [(0, "e1", ""), (1, "e2", MUTUAL)].map(|(at, name, keys)| {
-            let door = Door::Edge { listen: doors[at], balancer: inner[0] };
+            let intake = Intake::Edge { listen: intakes[at], balancer: inner[0] };
             let text = config::head("engine", 1, None, of_engines[at])
-                + &config::sip(edges[0], &door, callee, 500)
+                + &config::sip(edges[0], &intake, callee, 500)
                 + &config::tier_connect_all(&tiers, name);
             start(name, text, of_engines[at], keys)
         });
-        let balancer =
-            |at: usize| config::balancer(of_balancers[at], edges[at], inner[at], &[(1, &doors, 1)]);
+        let balancer = |at: usize| {
+            config::balancer(of_balancers[at], edges[at], inner[at], &[(1, &intakes, 1)])
+        };
         let admins = [of_states, of_engines].concat();
         let keys = format!(
             "[balancer]\ndown_after_ms = 10000\npeers = '{}'\npeer_token_file = {look:?}\n",

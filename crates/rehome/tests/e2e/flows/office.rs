@@ -7,7 +7,7 @@ use sip_message::{HeaderName, Method};
 use user_agent::Dialog;
 
 use crate::harness::agent::Agent;
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::direct_site::wait_linked;
 use crate::harness::pair::{End, Pair};
 use crate::harness::process::Node;
@@ -47,7 +47,7 @@ impl Office {
     /// Returns when the user has registered at the first edge.
     pub(super) fn start(stage: &Stage) -> Self {
         let [tier, admin, tapped, trunk] = stage.addresses();
-        let [udp, inner, doors, listeners] = [(); 4].map(|()| [stage.address(), stage.address()]);
+        let [udp, inner, intakes, listeners] = [(); 4].map(|()| [stage.address(), stage.address()]);
         let text = config::head("state", 1, Some(&stage.path("data")), admin);
         let state = Node::start(stage, "state", &(text + &config::tier_listen(tier)), admin);
         let tap = Tap::start(tapped, tier);
@@ -57,17 +57,17 @@ impl Office {
              [[peer]]\nname = \"trunk\"\naddress = \"{trunk}\"\n"
         );
         let mut engines = [0, 1].map(|at| {
-            let door = Door::Edge { listen: doors[at], balancer: inner[0] };
+            let intake = Intake::Edge { listen: intakes[at], balancer: inner[0] };
             let both = format!("{}\", \"{}", inner[0], inner[1]);
             let admin = stage.address();
             let text = config::head("engine", 1, None, admin)
-                + &config::sip(udp[0], &door, trunk, 500).replace(&inner[0].to_string(), &both)
+                + &config::sip(udp[0], &intake, trunk, 500).replace(&inner[0].to_string(), &both)
                 + &config::tier_connect(tapped, ENGINES[at]);
             Node::start(stage, ENGINES[at], &(text + &users), admin)
         });
         let mut edges = [0, 1].map(|at| {
             let admin = stage.address();
-            let text = config::balancer(admin, udp[at], inner[at], &[(1, &doors, 1)]);
+            let text = config::balancer(admin, udp[at], inner[at], &[(1, &intakes, 1)]);
             Node::start(stage, &format!("edge{at}"), &(text + &listener(listeners[at])), admin)
         });
         wait_ready(&mut engines, &mut edges);

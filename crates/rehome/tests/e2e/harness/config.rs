@@ -11,7 +11,7 @@ use super::certificates::CertificateFiles;
 pub(crate) const SECRET: &str = "5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a";
 
 /// How SIP reaches an engine.
-pub(crate) enum Door {
+pub(crate) enum Intake {
     /// Plain SIP.
     Listen(SocketAddr),
     /// Frames from a balancer's inner address.
@@ -21,18 +21,18 @@ pub(crate) enum Door {
 /// `[sip]` and what applications need. `t1_ms` below 500 makes waiting shorter.
 pub(crate) fn sip(
     advertise: impl Display,
-    door: &Door,
+    intake: &Intake,
     next_hop: SocketAddr,
     t1_ms: u64,
 ) -> String {
-    let door = match door {
-        Door::Listen(listen) => format!("listen = \"{listen}\""),
-        Door::Edge { listen, balancer } => {
+    let intake = match intake {
+        Intake::Listen(listen) => format!("listen = \"{listen}\""),
+        Intake::Edge { listen, balancer } => {
             format!("edge = {{ listen = \"{listen}\", balancers = [\"{balancer}\"] }}")
         }
     };
     format!(
-        "[sip]\nadvertise = \"{advertise}\"\n{door}\n\n\
+        "[sip]\nadvertise = \"{advertise}\"\n{intake}\n\n\
          [timers]\nt1_ms = {t1_ms}\nt2_ms = {}\nt4_ms = {}\n\n\
          [b2bua]\nnext_hop = \"{next_hop}\"\n\n",
         t1_ms * 8,
@@ -42,7 +42,7 @@ pub(crate) fn sip(
 
 /// The beginning of the file of a lone server: site 1 as one process, with plain SIP at `listen`.
 pub(crate) fn lone(data: &Path, admin: SocketAddr, listen: SocketAddr, hop: SocketAddr) -> String {
-    head("all", 1, Some(data), admin) + &sip(listen, &Door::Listen(listen), hop, 500)
+    head("all", 1, Some(data), admin) + &sip(listen, &Intake::Listen(listen), hop, 500)
 }
 
 /// The same, where calls cross while they ring. It ends with `[b2bua]`.

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::config::{self, Door};
+use super::config::{self, Intake};
 use super::process::Node;
 use super::round_robin::RoundRobin;
 use super::stage::Stage;
@@ -36,7 +36,7 @@ impl DirectSite {
         let engine = |name: &str, listen: SocketAddr, connect: SocketAddr| {
             let admin = stage.address();
             let text = config::head("engine", 1, None, admin)
-                + &config::sip(outside, &Door::Listen(listen), callee, t1_ms)
+                + &config::sip(outside, &Intake::Listen(listen), callee, t1_ms)
                 + &config::tier_connect(connect, name)
                 + more;
             Node::start(stage, &format!("{name}-{}", tier.port()), &text, admin)

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use admin_api::{CallLine, CallStory, CallsReply, Partition, PartitionsReply, ViewStatus};
 
-use super::config::{self, Door};
+use super::config::{self, Intake};
 use super::direct_site::wait_linked;
 use super::netns::{self, Host};
 use super::process::Node;
@@ -111,9 +111,9 @@ impl Many {
         for (index, (name, listen)) in [("e1", edge_1), ("e2", edge_2)].into_iter().enumerate() {
             let host = places.engines.get(index);
             let admin = stage.address();
-            let door = Door::Edge { listen, balancer: inner };
+            let intake = Intake::Edge { listen, balancer: inner };
             let text = config::head("engine", 1, None, admin)
-                + &config::sip(edge, &door, callee, 500)
+                + &config::sip(edge, &intake, callee, 500)
                 + &config::tier_connect_all(&many.tiers, name)
                 + &many.shape.engines;
             many.engines.push(Node::start_on(host, stage, name, &text, admin));

@@ -12,7 +12,7 @@ use admin_api::{CallLine, CallsReply, CrossingLag, StatusReply};
 
 use super::admin::Admin;
 use super::certificates::CertificateFiles;
-use super::config::{self, Door};
+use super::config::{self, Intake};
 use super::direct_site::wait_linked;
 use super::judged::{DEAD_AFTER, HEALTHY_AFTER};
 use super::netns::{self, Host};
@@ -64,10 +64,10 @@ pub(crate) struct Layout {
 
 impl Layout {
     /// `[sip]` and what applications need, of an engine of this site.
-    fn sip(&self, id: u16, front: &Front, door: &Door) -> String {
+    fn sip(&self, id: u16, front: &Front, intake: &Intake) -> String {
         let of_two = self.callee_of_two.filter(|_| id == 2);
         let callee = of_two.unwrap_or(front.callee);
-        let sip = config::sip(&front.advertise, door, callee, self.t1_ms.unwrap_or(500));
+        let sip = config::sip(&front.advertise, intake, callee, self.t1_ms.unwrap_or(500));
         if self.is_early { config::early(&sip) } else { sip }
     }
 
@@ -145,20 +145,20 @@ impl ManySites {
     pub(crate) fn start_on(stage: &Stage, callee: SocketAddr, layout: &Layout) -> Self {
         let in_front = layout.edge.as_ref();
         let [edge, inner] = [(); 2].map(|()| netns::at(in_front, stage.address()));
-        let doors = layout.sites.each_ref().map(|host| Doors::of(stage, host.as_ref()));
-        let [of_1, of_2] = doors.each_ref().map(|doors| &doors.engines[..]);
+        let intakes = layout.sites.each_ref().map(|host| Doors::of(stage, host.as_ref()));
+        let [of_1, of_2] = intakes.each_ref().map(|intakes| &intakes.engines[..]);
         let admin = stage.address();
         let behind = [(1, of_1, 1), (2, of_2, u32::from(layout.is_shared))];
         let text = config::balancer(admin, edge, inner, &behind);
         let mut text = config::with_balancer_keys(&text, layout.balancer);
         if layout.auto_failover {
-            let admins = [(1, &doors[0].admins[..]), (2, &doors[1].admins)];
+            let admins = [(1, &intakes[0].admins[..]), (2, &intakes[1].admins)];
             text = config::judging(&text, true, [DEAD_AFTER, HEALTHY_AFTER], &admins);
         }
         let balancer = Node::start_on(in_front, stage, "balancer", &text, admin);
         let front = Front { advertise: edge.to_string(), inner, callee, redirect: None };
-        let one = ManySite::start(stage, 1, &front, &doors, layout);
-        let two = ManySite::start(stage, 2, &front, &doors, layout);
+        let one = ManySite::start(stage, 1, &front, &intakes, layout);
+        let two = ManySite::start(stage, 2, &front, &intakes, layout);
         let callee_of_two = layout.callee_of_two.unwrap_or(callee);
         let mut sites = Self { edge, callee_of_two, balancer, one, two };
         sites.one.wait_ready(2);
@@ -192,16 +192,16 @@ impl ManySites {
 }
 
 impl ManySite {
-    /// Starts the processes of site `id`. `doors` has the addresses of both sites.
+    /// Starts the processes of site `id`. `intakes` has the addresses of both sites.
     pub(crate) fn start(
         stage: &Stage,
         id: u16,
         front: &Front,
-        doors: &[Doors; 2],
+        intakes: &[Doors; 2],
         layout: &Layout,
     ) -> Self {
         let index = usize::from(id) - 1;
-        let (ours, peers) = (&doors[index], &doors[1 - index].states);
+        let (ours, peers) = (&intakes[index], &intakes[1 - index].states);
         let host = layout.sites[index].clone();
         let mut site = Self::with_servers(stage, id, host, layout);
         let more = site.more(layout);
@@ -223,9 +223,9 @@ impl ManySite {
         for (index, listen) in ours.engines.iter().enumerate() {
             let admin = stage.address();
             let name = format!("site{id}-e{index}");
-            let door = Door::Edge { listen: *listen, balancer: front.inner };
+            let intake = Intake::Edge { listen: *listen, balancer: front.inner };
             let text = config::head("engine", id, None, admin)
-                + &layout.sip(id, front, &door)
+                + &layout.sip(id, front, &intake)
                 + &config::tier_connect_all(&site.tiers, &name)
                 + &layout.sites(admin, id, front, peers);
             site.engines.push(Node::start_on(site.host.as_ref(), stage, &name, &text, admin));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use admin_api::{ActivateOrder, OrderReply};
 
 use super::certificates::Authority;
-use super::config::{self, Door};
+use super::config::{self, Intake};
 use super::process::{Node, has_nothing_at_risk};
 use super::stage::Stage;
 
@@ -41,7 +41,7 @@ impl Mesh {
         let numbers = 1..=u16::try_from(backups.len()).expect("a few sites");
         let addresses = |_| (stage.address(), stage.address(), stage.address());
         let all: Vec<_> = numbers.clone().map(addresses).collect();
-        let engines: Vec<[SocketAddr; 1]> = all.iter().map(|(door, ..)| [*door]).collect();
+        let engines: Vec<[SocketAddr; 1]> = all.iter().map(|(intake, ..)| [*intake]).collect();
         let behind = numbers.clone().zip(&engines).zip(backups);
         let behind: Vec<(u16, &[SocketAddr], u32)> =
             behind.map(|((id, engines), (_, weight))| (id, &engines[..], *weight)).collect();
@@ -50,15 +50,15 @@ impl Mesh {
         let authority = Authority::new("sites");
         let peers: Vec<_> = numbers.clone().zip(&all).map(|(id, (.., link))| (id, *link)).collect();
         let mut sites = Vec::new();
-        for ((id, (door, admin, link)), (backup, _)) in numbers.zip(&all).zip(backups) {
+        for ((id, (intake, admin, link)), (backup, _)) in numbers.zip(&all).zip(backups) {
             let data = stage.subfolder(&format!("data{id}"));
-            let door = Door::Edge { listen: *door, balancer: inner };
+            let intake = Intake::Edge { listen: *intake, balancer: inner };
             let mut others = peers.clone();
             others.retain(|(other, _)| *other != id);
             let certificates = (links == Links::Tls)
                 .then(|| authority.issue(stage.folder(), &format!("site{id}.rehome")));
             let text = config::head("all", id, Some(&data), *admin)
-                + &config::sip(edge, &door, callee, 500)
+                + &config::sip(edge, &intake, callee, 500)
                 + &config::sites_among(*link, *backup, &others, certificates.as_ref());
             sites.push(Node::start(stage, &format!("site{id}"), &text, *admin));
         }

@@ -28,10 +28,10 @@ impl TwoEdges {
         let hosts = layout.sites.each_ref().map(Option::as_ref);
         let edges = hosts.map(|host| netns::at(host, stage.address()));
         let inner = hosts.map(|host| netns::at(host, stage.address()));
-        let doors = hosts.map(|host| Doors::of(stage, host));
+        let intakes = hosts.map(|host| Doors::of(stage, host));
         let balancers = [0_u16, 1].map(|site| {
             let index = usize::from(site);
-            let (admin, engines) = (stage.address(), &doors[index].engines);
+            let (admin, engines) = (stage.address(), &intakes[index].engines);
             let text = config::own_balancer(admin, edges[index], inner[index], site + 1, engines);
             Node::start_on(hosts[index], stage, &format!("balancer{}", site + 1), &text, admin)
         });
@@ -41,8 +41,8 @@ impl TwoEdges {
             callee,
             redirect: layout.is_redirecting.then_some(edges[1 - site]),
         });
-        let one = ManySite::start(stage, 1, &front[0], &doors, layout);
-        let two = ManySite::start(stage, 2, &front[1], &doors, layout);
+        let one = ManySite::start(stage, 1, &front[0], &intakes, layout);
+        let two = ManySite::start(stage, 2, &front[1], &intakes, layout);
         let mut sites = Self { edges, balancers, one, two };
         sites.one.wait_ready(2);
         sites.two.wait_ready(1);

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::config::{self, Door};
+use super::config::{self, Intake};
 use super::process::{Node, has_nothing_at_risk};
 use super::stage::Stage;
 
@@ -59,8 +59,9 @@ impl Addresses {
 
     /// `[sip]` of an engine of site `id`.
     pub(crate) fn sip(&self, id: u16) -> String {
-        let door = Door::Edge { listen: self.engines[usize::from(id) - 1], balancer: self.inner };
-        config::sip(self.edge, &door, self.callee, 500)
+        let intake =
+            Intake::Edge { listen: self.engines[usize::from(id) - 1], balancer: self.inner };
+        config::sip(self.edge, &intake, self.callee, 500)
     }
 
     /// `[sites]` of site `id`. `activation` says what wakes the calls of the other site there.

@@ -7,7 +7,7 @@ use sip_message::{HeaderName, Method, Request};
 use user_agent::Dialog;
 
 use super::script::PATIENCE;
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::pair::{End, Pair};
 use crate::harness::process::{Node, has_nothing_at_risk};
 use crate::harness::stage::Stage;
@@ -21,7 +21,7 @@ pub(super) const PATIENT: &str = "within_ms = 30000\n";
 /// Site `id` with these sections, whose route leads to the callee at `callee`.
 pub(super) fn start(stage: &Stage, id: u16, callee: SocketAddr, sections: &str) -> (Node, Pair) {
     let edge = stage.address();
-    let sip = config::sip(edge, &Door::Listen(edge), callee, 500);
+    let sip = config::sip(edge, &Intake::Listen(edge), callee, 500);
     let node = whole_site(stage, id, stage.address(), &sip, sections).serving();
     (node, Pair::new(stage, callee, edge, T1))
 }

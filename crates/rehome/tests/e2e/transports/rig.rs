@@ -94,13 +94,13 @@ impl Plan {
             nodes.push(Node::start(stage, &format!("edge{number}"), &text, admin));
             inners.push(inner.to_string());
         }
-        let (name, door) = match self.balancers {
+        let (name, intake) = match self.balancers {
             0 => ("edge1", format!("listen = '{sip}'\n{}", self.edge_sections(self.ip))),
             _ => ("site", format!("edge = {{ listen = '{engine}', balancers = {inners:?} }}\n")),
         };
         let text = config::head("all", 1, Some(stage.folder()), admin)
             + &format!("[b2bua]\nnext_hop = '{callee}'\nroutes = [{}]\n", self.routes)
-            + &format!("[sip]\nadvertise = '{sip}'\n{door}");
+            + &format!("[sip]\nadvertise = '{sip}'\n{intake}");
         nodes.push(Node::start(stage, name, &text, admin));
         for node in nodes.iter_mut().rev() {
             node.wait_until("takes calls", PATIENCE, |status| match &status.balancer {

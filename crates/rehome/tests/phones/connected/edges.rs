@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{CALLS, SOON};
 use crate::harness::certificates::{Authority, CertificateFiles};
-use crate::harness::config::{self, Door};
+use crate::harness::config::{self, Intake};
 use crate::harness::process::Node;
 use crate::harness::servers::rtpengine::Rtpengine;
 use crate::harness::stage::Stage;
@@ -82,7 +82,8 @@ impl Edges {
         let users: Vec<_> = names.iter().map(|name| (name.as_str(), "")).collect();
         let all: Vec<_> = inner.iter().map(SocketAddr::to_string).collect();
         let site = |id: u16, listen, [here, there]: [SocketAddr; 2]| {
-            let sip = office::sections(&Door::Edge { listen, balancer: inner[0] }, &users, &media);
+            let sip =
+                office::sections(&Intake::Edge { listen, balancer: inner[0] }, &users, &media);
             let sip = sip.replace(&format!("{:?}", &all[..1]), &format!("{all:?}"));
             whole_site(stage, id, stage.address(), &sip, &config::sites(here, 3 - id, there))
         };

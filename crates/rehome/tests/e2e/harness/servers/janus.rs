@@ -37,8 +37,8 @@ impl Janus {
              loggers_folder = {folder:?}; api_secret = {SECRET:?}; interface = \"127.0.0.1\""
         );
         write("janus", &general);
-        let door = format!("ws = true; ws_ip = \"127.0.0.1\"; ws_port = {port}");
-        write("janus.transport.websockets", &door);
+        let listener = format!("ws = true; ws_ip = \"127.0.0.1\"; ws_port = {port}");
+        write("janus.transport.websockets", &listener);
         // Below the ports that tests give to their processes.
         let sound = "local_ip = \"127.0.0.1\"; rtp_port_range = \"3000-3999\"";
         write("janus.plugin.audiobridge", sound);
