@@ -73,6 +73,9 @@ impl Agent {
     pub(crate) fn new(name: &str, local: SocketAddr, edge: SocketAddr) -> Self {
         let socket = UdpSocket::bind(local).expect("the port is free");
         socket.set_nonblocking(true).expect("a socket can be made non-blocking");
+        // One agent stands for hundreds of phones, and an engine may answer all of them at once.
+        let buffer = socket2::SockRef::from(&socket).set_recv_buffer_size(4 << 20);
+        buffer.expect("the kernel grants what it may");
         let local = socket.local_addr().expect("it is bound");
         Self::on(Way::Udp(socket), name, local, edge)
     }
