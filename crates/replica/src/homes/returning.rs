@@ -86,8 +86,9 @@ impl Homes {
             self.refill_again(cx, key);
         }
         while let Some(key) = self.refill.next(cx.now) {
-            // Its engine may have pulled it meanwhile.
-            if calls.brief(key).is_some_and(|call| !call.is_stub) {
+            // An engine may have pulled the call and woken it meanwhile. A dormant copy is no
+            // reason to skip it: the queue may have held an old one that names another home.
+            if calls.brief(key).is_some_and(|call| !call.is_stub && !call.is_dormant) {
                 self.refill.done(key);
                 continue;
             }

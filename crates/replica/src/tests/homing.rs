@@ -127,6 +127,20 @@ fn a_returning_site_knows_where_its_calls_went_and_fetches_the_sleeping_ones() {
 }
 
 #[test]
+fn an_old_copy_from_the_queue_keeps_no_call_from_coming_home() {
+    let mut bench = Bench::linked();
+    let old = from_there(1, 1);
+    let epoch = Epoch { n: old.header.stamp.epoch.n + 2, site: HERE };
+    bench.store_dormant(old);
+    let entries = vec![KeysetEntry { key: key(1), epoch, kind: KeysetKind::Dormant }];
+    let said = bench.site(SiteInput::KeysetPage { entries });
+    assert_eq!(said, [Output::Gate(GateBound::Pull { key: key(1) })]);
+    let answer = PullAnswer::Yours(record(key(1), Stamp { epoch, ..stamp(0, HERE, 3) }, HERE));
+    let said = bench.site(SiteInput::Pulled { from: Some(THERE), key: key(1), answer });
+    assert_eq!(grants(&said)[0].cause, Cause::Activate);
+}
+
+#[test]
 fn a_refill_whose_answer_is_lost_is_asked_for_again() {
     let mut bench = Bench::with(|config| config.limits.pulls_open_max = 1);
     let epoch = Epoch { n: 65_536, site: HERE };
