@@ -72,6 +72,9 @@ fn d55_faults_in_a_seeded_order_lose_no_protected_call_and_leave_nothing_behind(
 /// As [`Ground::start`], with the plan's timers.
 fn start(plan: &Plan) -> Ground {
     let mut stage = Stage::new("soak");
+    // One byte keeps a whole huge page of 2 MiB resident. That doubles the memory of these small
+    // processes, and moves it by more than a leak would.
+    stage.environment.push(("MIMALLOC_ALLOW_THP", "0"));
     for engines in ["site1-e", "site2-e"] {
         stage.configure(engines, config::session_timer(plan.session_s()));
     }

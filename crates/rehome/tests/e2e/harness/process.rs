@@ -36,6 +36,7 @@ pub(crate) struct Node {
     clock: Option<WallClock>,
     /// It was told to panic over some messages.
     panics: bool,
+    environment: Vec<(&'static str, &'static str)>,
 }
 
 impl Node {
@@ -87,10 +88,10 @@ impl Node {
         let log = stage.path(&format!("{name}.log"));
         let host = host.cloned();
         let program = stage.program(name);
-        let clock = stage.clock(name);
+        let (clock, environment) = (stage.clock(name), stage.environment.clone());
         let panics = text.contains("panic_on");
         let (name, disk, child) = (name.into(), None, None);
-        Self { name, program, config, log, admin, host, disk, clock, panics, child }
+        Self { name, program, config, log, admin, host, disk, clock, panics, environment, child }
     }
 
     /// Starts the process after a kill, with the same configuration and the same data.
@@ -104,6 +105,7 @@ impl Node {
             .arg(&self.config)
             // Other tests starve it. One that wants refusals sets `limits.backlog_ms`.
             .env("REHOME_OVERLOAD", "off")
+            .envs(self.environment.iter().copied())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log);

@@ -38,6 +38,8 @@ pub(crate) struct Stage {
     /// Processes whose names begin so have a wall clock of the test's making.
     clocks: Vec<&'static str>,
     keeps_messages: bool,
+    /// What each `rehome serve` of the test finds in its environment.
+    pub(crate) environment: Vec<(&'static str, &'static str)>,
     _turn: MutexGuard<'static, ()>,
 }
 
@@ -49,10 +51,18 @@ impl Stage {
         let folder = std::env::temp_dir().join(format!("rehome-{name}-{}", std::process::id()));
         let _absent = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("the temporary directory is writable");
-        let (host, began) = (None, Instant::now());
-        let (programs, more, clocks) = (Vec::new(), Vec::new(), Vec::new());
-        let keeps_messages = false;
-        Self { folder, name, began, host, programs, more, clocks, keeps_messages, _turn: turn }
+        Self {
+            folder,
+            name,
+            began: Instant::now(),
+            host: None,
+            programs: Vec::new(),
+            more: Vec::new(),
+            clocks: Vec::new(),
+            keeps_messages: false,
+            environment: Vec::new(),
+            _turn: turn,
+        }
     }
 
     /// From here on SIPp runs on this host of a network.

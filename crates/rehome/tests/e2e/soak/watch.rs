@@ -13,7 +13,7 @@ use crate::harness::try_wait_for;
 
 /// A life that is shorter than this after the plateau says nothing about a leak.
 pub(super) const JUDGED_AFTER: Duration = Duration::from_secs(180);
-/// Growth from one part to the next counts above both of these. Memory comes in pages of 2 MiB.
+/// Growth from one part to the next counts above both of these.
 const STEP_PER_CENT: u64 = 5;
 const STEP_KIB: u64 = 2_048;
 /// A replica keeps a tombstone of each ended call up to a bound that few runs reach, so their
