@@ -65,7 +65,9 @@ fn a_password_that_was_changed_is_read_again() {
     desk.is_away();
     nats.change_config(&users("one"), &users("two"));
     nats.start_again();
-    let why = desk.is_away();
+    // An attempt may have come before the server listened again.
+    let mut reasons = std::iter::repeat_with(|| desk.is_away());
+    let why = reasons.find(|why| !why.contains("Connection refused")).unwrap();
     assert!(why.contains("refuses the user, the password"), "{why}");
     fs::write(&file, "two\n").unwrap();
     while desk.next() != Answer::Back {}
