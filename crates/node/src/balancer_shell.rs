@@ -1,5 +1,5 @@
 //! Runs a balancer: its outer and inner sockets, its connections, the admin requests about its
-//! policy, and the orders to sites that follow from a death.
+//! policy, and the orders that it sends to sites when a site has died.
 
 use std::collections::BTreeMap;
 

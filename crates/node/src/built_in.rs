@@ -1,7 +1,8 @@
-//! The built-in applications of the chain, which stand behind those of the operator.
+//! The built-in applications, which follow the operator's applications in the chain. Only the
+//! verification of callers comes first.
 //!
-//! Their names begin with `rehome.`, which no operator's application can: a program that has a
-//! `ring` or a `menu` of its own keeps it.
+//! Their names begin with `rehome.`, a prefix that the operator's applications cannot use. So an
+//! operator's application named `ring` or `menu` does not collide with a built-in one.
 
 use applications::conference::Conference;
 use applications::redirect::Redirect;

@@ -1,4 +1,5 @@
-//! The two ways in which a question gets no reply.
+//! The two ways in which a question gets no reply: a *rejection*, after which asking again would
+//! not help, and *silence*, after which the question may be asked again.
 
 use std::error::Error;
 use std::fmt;

@@ -1,8 +1,8 @@
-//! Counts what calls have to say about their applications, and logs what went wrong.
+//! Counts the notices that calls report about their applications and phones, and logs the errors.
 //!
-//! Each application has a few lines a second for each kind of error, so that one that fails in
-//! every call neither fills a disk nor hides the others. The next line tells how many were left
-//! out.
+//! Each application may log a few lines a second for each kind of error, so that an application
+//! that fails in every call neither fills a disk nor hides the errors of others. The next line that
+//! is logged tells how many were left out.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The secret of an office that is one process. Nobody else has to know it, so the first start
-//! makes it and keeps it in `data_dir`.
+//! The site's secret for an office that runs as one process. No other process has to know the
+//! secret, so the first start generates it and keeps it in `data_dir`.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

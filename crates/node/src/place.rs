@@ -1,4 +1,5 @@
-//! A next hop as it is written, and the places that it stands for (RFC 3263).
+//! Parses a next hop (host, port and transport), and defines the pairs of transport and address to
+//! which a next hop resolves (RFC 3263).
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};

@@ -1,7 +1,8 @@
 //! The order to read files again, which SIGHUP gives.
 //!
-//! Users and certificates are read again by themselves when their files look changed. The number of
-//! orders is part of that look, so an order also finds a change that a file system has hidden.
+//! Users and certificates are read again without an order when their files appear to have changed.
+//! The check for a change also compares the number of orders so far, so an order causes a reading
+//! even if the file system shows no change.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,8 +1,9 @@
 //! Keeps a balancer's routing policy in its `data_dir`, so that a restart does not forget it.
 //!
-//! The file also says which configured policy it has replaced. When the operator has changed that
-//! one since, the configuration counts. The file is written before an order is answered, on the
-//! balancer's own thread, which a change as rare as this may hold up for one sync.
+//! The file also holds the policy that the configuration had when the file was written. If the
+//! operator has changed the configured policy since, the file is ignored. The file is written on
+//! the balancer's own thread before an order is answered. That blocks the thread for one sync,
+//! which is acceptable because the policy rarely changes.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

@@ -1,5 +1,5 @@
-//! What STIR needs of a certificate and the library of TLS does not tell: its key, its end, and the
-//! numbers that it may sign for (RFC 5280 §4.1, RFC 8226 §9).
+//! Reads the fields of a certificate that STIR needs and the TLS library does not expose: the
+//! public key, the expiry, and the numbers that it may sign for (RFC 5280 §4.1, RFC 8226 §9).
 //!
 //! Nothing here says whether a certificate can be trusted.
 

@@ -1,4 +1,5 @@
-//! The tap: a server beside one relay, which does for calls what needs memory or a connection.
+//! The tap: a server beside one relay, which does the work on the sound of calls that needs lasting
+//! state or an open connection.
 //!
 //! Engines keep nothing between two messages, and any of them may have the next step of a call. So
 //! keys, recordings, copies and conference participants are kept here, where all engines can ask.

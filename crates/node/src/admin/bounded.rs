@@ -1,5 +1,7 @@
 //! A listener with a limited number of open connections; further ones wait in the kernel.
-//! Idle connections are closed, because the pools of web servers would keep all places for ever.
+//!
+//! Idle connections are closed, because the connection pools of clients such as web servers would
+//! otherwise use up the limit for ever.
 
 use std::io;
 use std::net::SocketAddr;

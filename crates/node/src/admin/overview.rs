@@ -1,7 +1,7 @@
-//! `GET /v1/overview`: gathers what the processes say, for the console and `rehome watch`.
+//! `GET /v1/overview`: gathers the status of the processes, for the console and `rehome watch`.
 //!
-//! A balancer asks its sites only while somebody looks, and at most twice a second for all who do.
-//! It keeps no history.
+//! A balancer asks its sites only when a client requests the overview, and at most twice a second
+//! however many clients do. It keeps no history.
 
 mod findings;
 pub(super) mod inside;

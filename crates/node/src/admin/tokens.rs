@@ -1,5 +1,7 @@
-//! Who may ask what. `admin.token` opens every route, a token with a role the routes of that role
-//! (see `roles`), and an application's token only the one by which that application is told events.
+//! Checks the bearer tokens of requests to the admin API.
+//!
+//! `admin.token` opens every route. A token with a role opens the routes of that role (see
+//! `roles`). An application's token opens only the route that posts events to that application.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

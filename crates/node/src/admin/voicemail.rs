@@ -1,7 +1,7 @@
 //! `/v1/voicemail/USER`: lists, fetches, marks and deletes the messages of a box.
 //!
-//! These routes go to the storage, and move the lamp. They do not ask who is a user, so that the
-//! box of somebody who has left can still be emptied.
+//! These routes work on the storage, and update the message-waiting indicator. They do not check
+//! that the user exists, so that the box of a removed user can still be emptied.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! Which keys change in a running process, and the configuration that results.
 //!
-//! [`is_live`] and [`merged`] must say the same. A key that neither knows needs a restart.
+//! [`is_live`] and [`merged`] must agree on which keys these are. Changing any other key needs a
+//! restart.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

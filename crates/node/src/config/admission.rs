@@ -1,4 +1,5 @@
-//! The sections `[admission]` and `[[peer]]`: who may begin what.
+//! The sections `[admission]` and `[[peer]]`: which senders may begin calls, with which
+//! authentication and within which limits.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

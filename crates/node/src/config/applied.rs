@@ -1,7 +1,8 @@
 //! The copy of a file that `rehome apply` has sent, which a process keeps for its next start.
 //!
-//! A process never writes its own file, which it often may not. The copy names the digest of the
-//! file that it replaces, in a comment. So it counts until somebody changes that file.
+//! `rehome apply` never overwrites a process's own configuration file, which is often read-only. A
+//! comment in the copy holds the digest of that file. The copy is used instead of the file for as
+//! long as the digest matches, that is, until somebody changes the file.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

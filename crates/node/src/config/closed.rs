@@ -1,4 +1,4 @@
-//! The `[tls]` section, which closes a whole process with one certificate and one CA; the files of
+//! The `[tls]` section, which secures a whole process with one certificate and one CA; the files of
 //! the admin API's tokens; and the warnings about what leaves the machine without encryption.
 
 use std::net::{IpAddr, SocketAddr};

@@ -1,4 +1,5 @@
-//! The `[notifier]` section: which event packages are served, to whom, and what calls show.
+//! The `[notifier]` section: which event packages are served, to whom, and how the calls of users
+//! appear on busy lamps.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Checks the sounds that a configuration names, so that no caller is the first to miss one.
+//! Checks that the sounds that a configuration names can be played, so that a missing sound is
+//! found before a call needs it.
 
 use super::check::Findings;
 use super::file::Config;

@@ -1,8 +1,9 @@
 //! Reads the text of a configuration into its types, and finds all mistakes in one go.
 //!
-//! serde stops at the first mistake. So that one is noted and mended in memory, and the reading
-//! begins again. Where it is plain what was meant (a typo, a number in quotes), that is put in.
-//! Otherwise some value of the right type stands in, and nothing more is said of the section.
+//! serde stops at the first mistake. So that mistake is noted and corrected in memory, and the
+//! reading begins again. Where the intent is plain (a typo, a number in quotes), the intended key
+//! or value is put in. Otherwise a placeholder of the right type is put in, and no further mistakes
+//! are reported for that section.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The sections `[[region]]` of a balancer: who is at home at which site.
+//! The sections `[[region]]` of a balancer: which subscribers begin their calls and registrations
+//! at which site.
 
 use balancer::Pattern;
 use serde::Deserialize;

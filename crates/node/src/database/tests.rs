@@ -1,4 +1,5 @@
-//! One suite that every database passes, and what only a server of its own can show.
+//! The test suite that every database must pass, and the tests that need a PostgreSQL server of
+//! their own.
 
 mod away;
 mod conformance;

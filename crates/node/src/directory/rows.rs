@@ -1,7 +1,8 @@
 //! Turns the rows of a database into users.
 //!
 //! A row that cannot be used is left out, so that one customer's mistake does not hold back the
-//! changes of all others. A column that is not known fails the query: it may be a mistyped bound.
+//! changes of all others. An unknown column fails the query, because it may be the misspelt name of
+//! a limit such as `calls_max`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The owner's side of an engine on a thread of its own: keeps the lock of a slow step, and
-//! replaces an engine that hangs in a callback.
+//! The owner's side of an engine that runs on a thread of its own. It renews the call's lock while
+//! a step is slow, and replaces an engine that hangs in a callback.
 
 use std::collections::VecDeque;
 use std::io;

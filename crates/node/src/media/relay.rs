@@ -1,4 +1,5 @@
-//! One relay as an engine knows it: the ways to it, and how it is judged.
+//! An engine's state for one relay: the clients that send it commands over UDP and HTTP, and
+//! whether the probes have found it alive, dead or restarted.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,5 @@
-//! Chooses the relay of a session, and has an order done there.
+//! Chooses the relay for a new session, and carries out each order of a call at the session's relay
+//! or at that relay's tap.
 
 use std::collections::BTreeMap;
 use std::hash::Hasher;

@@ -1,8 +1,9 @@
 //! Finds out whether a relay lives, and whether it is still the same process.
 //!
-//! A relay may start again between two probes, without its sessions. So the watch leaves a *mark*:
-//! a `ping`, whose cookie it then uses for another command. The process that saw the `ping` repeats
-//! its `pong`; a new one carries out the other command.
+//! A relay may restart between two probes, and lose its sessions. To detect that, the watch leaves
+//! a *mark*: it sends a `ping`, and later another command with the same cookie. rtpengine caches
+//! replies by cookie, so the process that saw the `ping` repeats its `pong`, whereas a restarted
+//! process carries out the command.
 
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};

@@ -1,5 +1,7 @@
-//! Adds to a balancer's view of the sites what only they know: who talks there, and whether each
-//! could carry the other. They are asked through their admin API, where that is configured.
+//! Adds to a balancer's report on the sites what only the sites know: the census of each, and
+//! whether it could take over the load of another site.
+//!
+//! The balancer asks each site through its admin API, where that is configured.
 
 use std::net::SocketAddr;
 use std::time::Duration;

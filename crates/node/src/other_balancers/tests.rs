@@ -1,4 +1,4 @@
-//! Balancers that follow each other come to one policy, and then to rest.
+//! Balancers that ask each other for their policies agree on one policy, and then stop changing it.
 
 use super::*;
 

@@ -6,8 +6,9 @@
 //! a rejection, too: a question that broke a constraint must not succeed when it is repeated.
 //! It is kept by a second transaction, and told only if no other reply was kept in between.
 //!
-//! What an operator can mend, such as a missing table, counts as silence. So nothing that was told
-//! is lost meanwhile. Values are always bound, and never become part of a statement.
+//! An error that an operator can mend, such as a missing table, counts as no answer. So the call
+//! repeats its question, and nothing that an application tells is lost meanwhile. Values are always
+//! bound, and never become part of a statement.
 
 mod job;
 mod postgres;

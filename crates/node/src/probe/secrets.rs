@@ -1,5 +1,7 @@
-//! Finds the secrets of a configuration that every user of the machine can read. A group is taken
-//! to be meant: it is how root shares a file with the server's user.
+//! Finds the secrets of a configuration that every user of the machine can read.
+//!
+//! Read access for a group counts as intended, because that is how root shares a file with the
+//! server's user.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;

@@ -1,4 +1,4 @@
-//! One suite that every queue passes, and what only a server of its own can show.
+//! The test suite that every queue must pass, and the tests that need a NATS server of their own.
 
 mod away;
 mod conformance;

@@ -1,8 +1,8 @@
-//! Measures what this process carries, and brings the numbers together: engines and primaries tell
-//! the gatekeeper, and the gatekeeper tells the other sites their sum.
+//! Measures the load of this process, and adds up the load of the site: engines and primaries
+//! report to the gatekeeper, which sends the sum to the other sites.
 //!
-//! A site of which a process says nothing, as one of an older release does, has no sum and is not
-//! judged.
+//! If a process reports no load, as with an older release, its site has no sum, and it is not
+//! judged whether a takeover by or of that site would fit.
 
 mod takeover;
 

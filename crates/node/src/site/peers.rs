@@ -1,8 +1,8 @@
 //! The links between the replicas of a site: each connects to every other one, and sends on the
 //! link that it made.
 //!
-//! If a connection is refused, or a later life of the process answers, the replica is gone. The
-//! core is told, and decides what follows.
+//! If a connection is refused, or the process that answers has restarted, the replica that was
+//! dialled is gone. The local replica core is told, and decides what follows.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,5 +1,5 @@
-//! What the admin API asks about resources: the list comes from the replica, a state from the
-//! engine.
+//! Answers the admin API's requests about resources. The list of resources comes from the replica;
+//! the state of one resource is read and written through the engine.
 
 use admin_api::{ResourceLine, ResourcesReply};
 use call::{Setting, Told};

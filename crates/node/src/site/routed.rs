@@ -1,4 +1,5 @@
-//! Carries the routes that balancers name in their pings from the engine to every replica.
+//! A balancer's ping names the homes whose calls it routes to this site. This module passes that
+//! list from the engine to every replica.
 
 use tier_protocol::frame::TierFrame;
 

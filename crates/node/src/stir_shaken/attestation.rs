@@ -1,7 +1,7 @@
 //! What can be attested of a caller, from what the admission stage has proven (RFC 8588 §4).
 //!
-//! A: the caller is known, and has the number that is shown. B: the caller is known. C: only the
-//! place is known at which the call has come in. This runs within the step of a call, so it reads
+//! Level A: the caller is known, and owns the calling number. B: the caller is known. C: only the
+//! point at which the call came in is known. This code runs within the step of a call, so it reads
 //! nothing but the configuration.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,9 @@
 //! A volume: a folder of objects whose size is limited, and whose changes all reach its mirror.
 //!
-//! A change is copied to the mirror before it is acknowledged, unless the mirror is away. Each
-//! second a volume offers what is at risk, and after a start of either it offers everything. Both
-//! volumes do the same, and neither fetches.
+//! A change is copied to the mirror before it is acknowledged, unless the mirror is unreachable.
+//! Each second a volume lists for its mirror the objects that the mirror has not confirmed, and
+//! sends those that the mirror wants. After a start of either volume it lists all objects. Both
+//! volumes push in this way, and neither fetches.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;

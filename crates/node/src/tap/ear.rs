@@ -1,5 +1,8 @@
-//! Hears one party for its recording, its copy and its conference, for as long as one of them
-//! listens and the relay has the session. So a call that never says `Delete` leaves nothing here.
+//! Receives the sound of one party from the relay, and passes it to that party's recording, copy
+//! and conference.
+//!
+//! Receiving ends when none of these three uses the sound, or when the relay no longer has the
+//! session. So a call that never sends the order `Delete` leaves nothing behind here.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

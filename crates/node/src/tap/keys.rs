@@ -1,6 +1,7 @@
 //! The keys that phones have pressed lately (RFC 4733), from the relay's `--dtmf-log-dest`.
 //!
-//! Asking takes nothing away, since the engine that asked may die before it has stored the reply.
+//! Reading keys does not remove them, since the engine that asked may die before it has stored the
+//! reply.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;

@@ -1,5 +1,7 @@
-//! Carries out the orders of calls. Each one changes what the tap keeps at once, and only then
-//! waits, so that orders take effect as they came, and a repeated one finds its work running.
+//! Carries out the orders that calls send to the tap.
+//!
+//! Each order changes the tap's state before it waits for anything. So orders take effect in the
+//! sequence of their arrival, and a repeated order finds its work already running.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

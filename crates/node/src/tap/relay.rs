@@ -1,7 +1,8 @@
-//! What the tap says to rtpengine about one party.
+//! The commands that the tap sends to rtpengine about one party.
 //!
-//! The tap hears a party by a subscription, and speaks to a lone one through the port of its far
-//! side. Neither changes what the engines have negotiated, so they need not know of it.
+//! The tap receives a party's sound by an rtpengine subscription. To a party that is alone with the
+//! relay, it sends sound through the relay's port for the session's unused second party. Neither
+//! changes what the engines have negotiated, so the engines need not know of it.
 
 use std::net::SocketAddr;
 

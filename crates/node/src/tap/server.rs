@@ -1,4 +1,5 @@
-//! The tap's one address, at which engines ask and the relay logs keys.
+//! The tap's UDP socket, which receives both the requests of engines and the relay's log of DTMF
+//! keys.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};

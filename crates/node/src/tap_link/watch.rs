@@ -1,4 +1,5 @@
-//! An engine watches each tap, and nudges the calls that have lost something there.
+//! Pings a tap from an engine. When the tap has restarted or its living mixers have changed, the
+//! affected calls are nudged, so that they repeat their orders.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The metrics of who talks, of answers, of takeovers, and of the process itself.
+//! The metrics of the census, of the responses to new calls, of whether a site could take over
+//! another site's load, and of the process itself.
 
 use std::fmt::{Display, Write};
 

@@ -1,4 +1,5 @@
-//! What guards the console: its policy, the origin of orders, and whose tokens are used.
+//! Tests of the console's protection: its Content Security Policy, the refusal of orders from
+//! foreign pages, and what a process without a token refuses.
 
 use super::*;
 

@@ -1,11 +1,12 @@
 //! Changes one trunk in the configuration file that is in force.
 //!
-//! A change is written only if the whole new file passes `rehome check`. It goes into the own file
-//! of the process where that can be written, and otherwise into the copy that `rehome apply` keeps,
-//! too. Every function blocks.
+//! A change is written only if the whole new file passes `rehome check`. It goes into the process's
+//! own configuration file if that is writable, and otherwise into the copy that `rehome apply` also
+//! uses. Every function blocks.
 //!
-//! Deliberately absent: any way to name a file, whose content would be sent to a carrier as a
-//! password. A password goes into a file of its own beside the one that is written.
+//! Deliberately absent: a way for a request to name a password file, because the content of any
+//! file could then be sent to a carrier. A password is written to a separate file beside the
+//! changed configuration.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

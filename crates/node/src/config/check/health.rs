@@ -1,4 +1,5 @@
-//! Checks how a balancer judges sites, and what it may do about a death.
+//! Checks the keys by which a balancer judges whether a site is dead, and those for backup sites
+//! and automatic failover.
 
 use super::super::file::{Balancer, Config, Role};
 use super::Findings;

@@ -1,6 +1,7 @@
 //! Fills in the keys by which the processes of a site file find each other, where a part has none.
 //!
-//! Each address is the very value that the other process has, so it keeps that line.
+//! Each address is copied from the other process's part together with its position in the text, so
+//! a mistake in the address is reported at the line where it was written.
 
 use std::net::SocketAddr;
 use std::ops::Range;

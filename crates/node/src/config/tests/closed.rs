@@ -1,4 +1,5 @@
-//! `[tls]`, the files of tokens, the warnings about plain links, and that no example is open.
+//! Tests of `[tls]`, of token files and of the warnings about unencrypted links. No shipped
+//! configuration may relay calls for strangers or leave the admin API open.
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! What `next_hop` may be, and a node that is its own.
+//! Tests of the valid and invalid values of `next_hop`, and of finding a node that is its own next
+//! hop.
 
 use ::applications::b2bua::Domain;
 use servlet::NextHop;

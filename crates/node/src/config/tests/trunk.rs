@@ -1,4 +1,4 @@
-//! `[[trunk]]`: its mistakes, and what it comes to.
+//! Tests of `[[trunk]]`: its mistakes, and the route, peer and account that a trunk results in.
 
 use call::trunk::Carrier;
 use vocab::Instant;

@@ -1,5 +1,5 @@
-//! The example of an office with sound: the mistakes that can be made in it, and what its menus and
-//! its voicemail do with callers whom the tests with real phones lack.
+//! Tests of the example of an office with sound: mistakes in its configuration, and cases of its
+//! menus and its voicemail that the tests with real phones do not cover.
 
 use interface::host::{Container, Hosted, Ran};
 use interface::protocol::Action;

@@ -1,4 +1,5 @@
-//! What a PostgreSQL server and its other users do while our connections stand.
+//! Tests that orders survive what happens on a PostgreSQL server while Rehome is connected:
+//! concurrent writes, idle timeouts, dropped tables and a changed password.
 
 use std::fs;
 

@@ -1,8 +1,9 @@
 //! A question as XML or SOAP, and the answer as JSON. Applications see no XML.
 //!
-//! A fault that blames the request is a rejection. One that blames the server is a rejection of an
-//! ask, whose caller waits, and silence for a tell, which must not be lost (SOAP 1.1 §4.4.1,
-//! SOAP 1.2 part 1 §5.4.6).
+//! A SOAP fault that blames the request is a rejection. A fault that blames the server is a
+//! rejection if the application asks, because a caller is waiting. If the application tells, that
+//! fault counts as no answer, so that the question is repeated and not lost (SOAP 1.1 §4.4.1, SOAP
+//! 1.2 part 1 §5.4.6).
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Questions to an SQLite file: one at a time, on a thread that may block.
 //!
-//! The file is its owner's. It is not created, and its journal mode is left as it is.
+//! The file belongs to the operator, so Rehome neither creates it nor changes its journal mode.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
