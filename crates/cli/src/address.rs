@@ -1,4 +1,5 @@
-//! Which node a command asks when it names none, and how a hint at another command names it.
+//! The admin address that a command uses by default, and the `--admin` option that is added to the
+//! commands that an answer recommends.
 
 use std::path::Path;
 use std::sync::LazyLock;

@@ -1,5 +1,5 @@
-//! TLS towards an admin address that begins with `https://`: whom the commands trust, and what they
-//! show.
+//! TLS towards an admin address that begins with `https://`: which CAs the commands trust, and
+//! which client certificate they present.
 //!
 //! The server's name is always verified. There is deliberately no option that turns this off.
 

@@ -1,5 +1,5 @@
-//! What happens to whole sites, what operators order of them, and what is promised of their calls
-//! from then on.
+//! Faults of whole sites, the orders that operators give to sites, and which calls must still
+//! survive after each fault or order.
 
 use std::time::Duration;
 

@@ -1,9 +1,10 @@
 //! The dictionary that batches between sites are compressed with: trained from real calls.
 //!
-//! SIPp sets up calls of several shapes through an engine; each shape has a site of its own. What
-//! would cross of them is kept beside the dictionary, as a batch, so that it can be trained again
-//! and measured: three of four samples train, the fourth is for figures. A dictionary that is
-//! there is never replaced, as batches on disks were written with it.
+//! SIPp sets up calls of several shapes through an engine; each shape has a site of its own. Their
+//! crossing sections are kept as samples beside the dictionary, in a batch, so that the dictionary
+//! can be trained again and measured. Three of four samples are for training, the fourth is for
+//! measuring. An existing dictionary is never replaced, because batches on disks were written with
+//! it.
 
 mod dice;
 mod measure;

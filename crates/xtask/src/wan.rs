@@ -4,9 +4,9 @@
 //!  netns rhPID-a          this process             netns rhPID-b
 //!  10.231.1.1 ─ tun ─► router ─ weather ─► heap ─► tun ─ 10.231.2.1
 //! ```
-//! Each host is a network namespace with one interface. Its packets come to us, wait as long as the
-//! weather of their direction says, or are dropped. Processes run inside with `ip netns exec NETNS
-//! PROGRAM`, and know nothing of it.
+//! Each host is a network namespace with one interface. Its packets come to this process, which
+//! delays or drops them by the *weather* of their direction: its settings for delay, loss and cuts.
+//! Processes run inside with `ip netns exec NETNS PROGRAM`, and know nothing of it.
 //!
 //! A test starts the binary `xtask` (not `cargo xtask`, which would be one process more to end)
 //! with pipes as stdin and stdout, and reads one line, of JSON:

@@ -1,5 +1,5 @@
-//! Calls that are held: how long their states take to cross and in how many bytes; then their site
-//! dies, and how long the first answer of the other one takes.
+//! Measures how long established calls take to cross, and in how many bytes. Then it kills their
+//! site, and measures how long the backup site takes for its first answer.
 
 use std::time::Duration;
 

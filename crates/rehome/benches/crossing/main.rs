@@ -1,7 +1,7 @@
 //! Figures of what crosses between two sites and of taking over: `cargo xtask bench crossing`.
 //!
-//! It stands on what the end-to-end tests stand on: real processes, SIPp on both ends, each site in
-//! a network namespace with its own etcd and NATS, and a userland WAN between them.
+//! The bench uses the harness of the end-to-end tests: real processes, SIPp on both ends, each site
+//! in a network namespace with its own etcd and NATS, and a userland WAN between them.
 
 #[allow(dead_code, unused_imports, reason = "the tests use the rest of it")]
 #[path = "../../tests/e2e"]

@@ -1,10 +1,10 @@
 //! Whether the WAN costs a call anything: CPU of a call with three delays between the sites.
 //!
-//! First the highest rate at which all calls succeed whatever the delay; then, at half of it,
-//! rounds of the delays there and back (0, 40, 200, 200, 40, 0): a machine that becomes faster or
-//! slower meanwhile does so for all alike. Every slice of a round takes the same time, the states
-//! of its calls have crossed at its end, and nobody is asked anything meanwhile: what the
-//! processes do for themselves costs each the same.
+//! The bench first finds the highest rate at which all calls succeed with every delay. At half that
+//! rate it runs rounds with delays of 0, 40, 200, 200, 40 and 0 ms, so that a drift in the
+//! machine's speed affects all delays alike. Each slice of a round (calls at one delay) takes the
+//! same time and ends after its calls have crossed, and no process is queried meanwhile. So the
+//! background work of the processes adds the same cost to each slice.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,6 @@
-//! Two sites with users and trunks: who is told what, a flood of wrong passwords, and what a site
-//! knows of a phone that has registered at the other one.
+//! Admission at two sites with users and trunks: asserted identities reach only trusted peers,
+//! wrong passwords come in a flood, and each site knows the phones that registered at the other
+//! site.
 
 mod flood;
 mod line;

@@ -1,5 +1,5 @@
-//! An operator's whole night in the console, in a real browser, with real calls. The operator is
-//! `sdk/typescript/test/console.mjs`; this side is the phones and the disaster.
+//! An operator handles the loss of a site in the console, in a real browser, with real calls.
+//! `sdk/typescript/test/console.mjs` plays the operator; this file plays the phones and the faults.
 
 use std::net::SocketAddr;
 use std::process::Command;

@@ -1,4 +1,5 @@
-//! Prepaid after a disaster: no phone says anything, and an operator only changes the route.
+//! Prepaid calls end when their credit does, although their site has died, no phone sends a
+//! message, and the operator only changes the route.
 
 mod diameter;
 

@@ -1,5 +1,5 @@
-//! Phones behind NAT, and two balancers: a phone hears what comes from the balancer that it has
-//! sent something to, and from no other address.
+//! Phones behind NAT, and two balancers: a phone's NAT lets in messages only from the balancer to
+//! which the phone has sent a message.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;

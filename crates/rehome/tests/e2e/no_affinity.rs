@@ -1,5 +1,5 @@
-//! No message of a call needs the engine that saw the one before it: behind a plain datagram round
-//! robin every one of them meets another.
+//! A call needs no affinity to an engine: datagrams are spread round robin, so that each message of
+//! a call reaches a different engine than the message before it.
 
 use std::time::Duration;
 

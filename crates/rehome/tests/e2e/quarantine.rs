@@ -1,6 +1,6 @@
-//! Poison with real processes: a call that panics its application, on one engine and then on the
-//! other, is ended and set aside while fifty others go on (D53); a poison record of another site
-//! costs no other, and its queue goes on (D54).
+//! A call that makes its application panic on both engines is ended and quarantined while fifty
+//! other calls go on (D53). An undecodable record from another site harms no other record or the
+//! queue (D54).
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The receiving site is killed again and again while calls cross to it: what it acknowledged is
-//! there when it counts.
+//! The backup site is killed again and again while calls cross to it. Every batch that it has
+//! acknowledged must survive in its queue.
 
 use std::net::SocketAddr;
 use std::time::Duration;

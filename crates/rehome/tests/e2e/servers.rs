@@ -1,4 +1,5 @@
-//! The servers themselves: they start, keep what they have over a crash, and leave nothing behind.
+//! Tests of the servers that the harness starts, such as etcd and PostgreSQL: they keep their data
+//! over a crash, and end with the test that started them.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;

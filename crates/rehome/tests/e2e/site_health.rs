@@ -1,5 +1,5 @@
-//! Who judges a site dead, and what becomes of its calls: told by default, done by itself where the
-//! operator allows it, and never for a cut link between two sites that live.
+//! When a site is judged dead, failover is recommended by default, and automatic where the operator
+//! allows that. A cut link between two living sites never causes a failover.
 
 use std::time::{Duration, Instant};
 

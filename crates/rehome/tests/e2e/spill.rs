@@ -1,4 +1,5 @@
-//! Calls that are steady for long, in a real PostgreSQL: away for a while, and the primary lost.
+//! Idle calls are spilled to a real PostgreSQL. No call is lost when the database is unreachable
+//! for a while, or when the primary dies.
 
 use std::time::Duration;
 

@@ -1,6 +1,8 @@
-//! Orders that are given while calls run, to real processes: what crosses is stopped, started and
-//! sent to another site; the way home is halted; a site serves without having asked anybody; and
-//! who carries an order out dies in the middle of it.
+//! Operators give orders to real processes while calls run.
+//!
+//! Replication is stopped, started and directed to a third site. A hand-back is paused and aborted.
+//! A returning site is ordered to serve although it cannot ask the other site for its calls.
+//! Primaries die while they carry out an order.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! `rehome test-application` against real servers in Python: good ones, and one that forgets.
+//! `rehome test-application` against real servers in Python: correct servers, and a server that
+//! keeps state in a global variable and so loses it at a restart.
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};

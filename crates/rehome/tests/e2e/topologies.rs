@@ -1,5 +1,6 @@
-//! Which site backs up which, other than two each other: a ring, several onto one, one way; and
-//! evacuation where a third site keeps copies.
+//! Backup arrangements other than a mutual pair: a ring of sites, two sites with the same backup
+//! site, and backup in one direction only. Also an evacuation to a site that is not the backup
+//! site.
 
 use std::time::Duration;
 

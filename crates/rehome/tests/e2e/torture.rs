@@ -1,5 +1,5 @@
-//! The 49 messages of RFC 4475 at the SIP port: the process stays alive and answers as the
-//! manifest says, or as it tolerates, for an element that is a user agent without a registrar.
+//! The 49 messages of RFC 4475 at the SIP port: the process stays alive, and gives each an answer
+//! that the corpus's manifest expects or tolerates from a user agent without a registrar.
 //!
 //! Each message is sent from an address of its own, so that repetitions of one answer are not taken
 //! for the answer to another message.

@@ -1,5 +1,7 @@
-//! A transfer after consultation, whose two calls have lost their site: the transfer target's phone
-//! hears of the dialog that it knows, at its own address, and the news of it reach who asked.
+//! An attended transfer completes after the site of both its calls has died.
+//!
+//! The transfer target gets an INVITE whose Replaces names the dialog as the target knows it, and
+//! the NOTIFY with the result reaches the phone that sent the REFER.
 
 use sip_message::{HeaderName, Method};
 use user_agent::Dialog;

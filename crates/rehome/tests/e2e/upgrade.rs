@@ -1,8 +1,8 @@
 //! Versions side by side: D42 to D44 of the fault list.
 //!
 //! The other version is an earlier commit of this repository. It is built at full size, or named in
-//! `REHOME_OLDER`; without one a site is rolled from this version to itself, which shows that the
-//! steps lose nothing, and nothing of versions.
+//! `REHOME_OLDER`; without it, a site gets a rolling upgrade from this version to itself. That
+//! shows that the procedure loses no call, but not that two versions work together.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

@@ -1,9 +1,9 @@
-//! The wall clock of one engine and of a partition's primary is set anew under load: an hour on,
-//! two hours back, and smeared (D40). Everybody else's is right.
+//! Under load, the wall clock of one engine and of a partition's primary is set an hour forward,
+//! then two hours back, and then smeared (D40). The clocks of all other processes are right.
 //!
-//! No call may notice: timers, leases and heartbeats go by another clock, stamps and views by none.
-//! Between set-up and refresh calls are in PostgreSQL, whose rows have moments of the wall clock:
-//! they are written by one clock and read by another.
+//! No call may be affected: timers, leases and heartbeats use the monotonic clock, and stamps and
+//! views use no clock. Between set-up and refresh, calls are spilled to PostgreSQL. Their rows hold
+//! wall-clock times, which are written by one clock and read by another.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

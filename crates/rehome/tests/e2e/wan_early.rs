@@ -1,5 +1,5 @@
-//! A site of many processes dies while calls ring that crossed while they did: the other one, 40 ms
-//! away, hears the answer or the CANCEL, and ends the call with both phones.
+//! A site of many processes dies while its early calls, which have crossed, still ring. The backup
+//! site, 40 ms away, gets the answer or the CANCEL, and ends each call with both phones.
 
 use std::time::Duration;
 

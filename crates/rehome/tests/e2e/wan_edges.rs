@@ -1,5 +1,5 @@
-//! Two sites over a wide-area network without a balancer in front of both: what is minted names a
-//! name, and the name stands for the edges of both sites. Phones send each message to either.
+//! Two sites over a wide-area network without a common balancer. Both advertise the same host name,
+//! which resolves to the edges of both sites, so a phone may send each message to either site.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

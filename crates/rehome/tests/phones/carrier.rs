@@ -1,6 +1,7 @@
-//! A PBX that has a contract with a carrier, Rehome between them, and Kamailio for the carrier. It
-//! asks for the password with every request, and knows how many of its calls go on: one that it was
-//! not told the end of would be billed until somebody notices.
+//! A PBX calls through Rehome to a carrier, which Kamailio plays.
+//!
+//! The carrier asks for the password with every request, and counts its calls in progress: a call
+//! whose end does not reach the carrier would be billed until somebody notices.
 
 use std::process::Command;
 use std::time::Duration;

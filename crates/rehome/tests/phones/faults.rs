@@ -1,5 +1,5 @@
-//! Scenarios that fail for a reason that is known. They do not fail the run; one that begins to
-//! pass does, so that it is taken from here.
+//! Scenarios that are expected to fail, each for a known reason. Their failure does not fail the
+//! run. If such a scenario passes, the run fails, so that the scenario gets removed from this list.
 
 use crate::trio::Cast;
 

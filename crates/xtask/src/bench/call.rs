@@ -1,5 +1,5 @@
-//! CPU time per call under the same SIPp load, of two pairs: the combined tier beside Kamailio, and
-//! a call that is protected at two sites beside Kamailio with DMQ on two nodes.
+//! CPU time per call under the same SIPp load, for two pairs of servers: Rehome in one process
+//! beside Kamailio, and Rehome with a backup site beside Kamailio with DMQ on two nodes.
 //!
 //! A call is INVITE, 180, 200, ACK, one second, BYE, 200, through a B2BUA (Rehome) or a
 //! transaction-stateful proxy with dialog state (Kamailio). The two servers of a pair take turns,

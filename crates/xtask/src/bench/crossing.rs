@@ -1,5 +1,5 @@
-//! What crosses between two sites, and taking over: `crates/rehome/benches/crossing`, which stands
-//! on what the end-to-end tests stand on.
+//! Runs `crates/rehome/benches/crossing`, which measures how calls cross between two sites and how
+//! the backup site takes over. That bench uses the harness of the end-to-end tests.
 
 use std::path::{Path, PathBuf};
 

@@ -4,7 +4,7 @@
 //! of the processes' resident memory is divided by the clones. So the figure has everything in it:
 //! the record, the tables that find it, what the allocator rounds up.
 //!
-//! SIPp then ends a thousand of the clones, with the tags that are theirs: they are calls.
+//! SIPp then ends a thousand clones, each by its own tags, to show that clones are working calls.
 //!
 //! A third site moves its calls to a database (SQLite): what stays in memory of each is measured
 //! the same way, once all have gone.

@@ -1,10 +1,11 @@
 //! What a turn costs the state tier and how long its steps take, with 1, 2 and 3 replicas, beside
 //! Redis in the same run.
 //!
-//! A turn is lock and get, put to every replica, unlock. The peer's is GET and SET of the same
-//! bytes in one Redis without persistence: neither lock nor copy, so it is the floor and no
-//! equal. Both have the same number in flight, over one connection to each process. Rounds of all
-//! stores follow one another, so that what else the machine does meets all alike.
+//! A turn is lock and get, put to every replica, unlock. For Redis, a turn is GET and SET of the
+//! same bytes in one server without persistence. Redis neither locks nor replicates, so its figure
+//! is a lower bound and not that of an equivalent store. Both have the same number of turns in
+//! flight, over one connection to each process. The rounds of all stores alternate, so that other
+//! load on the machine affects all alike.
 
 mod cell;
 mod redis;

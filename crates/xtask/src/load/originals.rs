@@ -1,8 +1,8 @@
 //! The calls that are cloned: real ones, set up by SIP peers through an engine.
 //!
 //! The admin API of a state process lists their keys; their records are read over the tier link.
-//! Only steady ones will do: transactions that linger after the set-up hold bytes that were made
-//! for the original, and a record with them says nothing about a call that merely stands.
+//! Only steady calls are cloned: transactions that linger after the set-up hold bytes that were
+//! made for the original, and a record with such transactions is not typical of an idle call.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

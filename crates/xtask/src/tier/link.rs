@@ -1,5 +1,5 @@
-//! One link to a state process: the proof of the secret, frames in, frames out. Never waits once
-//! it stands.
+//! One link to a state process: it proves that it knows the secret, and then sends and receives
+//! frames. Once established, the link never blocks.
 //!
 //! The dialling side of `node`'s links, whose bytes are those of `tier_protocol::frame`; the proof
 //! before them is the one that `node/src/link.rs` describes.

@@ -3,8 +3,9 @@
 //! A namespace is called `rhPID-HOST` after the process that made it, so that a later one finds
 //! what a killed one left. Dropping removes them. A tun is opened inside its namespace and is gone
 //! with its file descriptor; it has no offload, so the packets read from it have their checksums.
-//! Inside there are this one interface, `wan`, the loopback, and no route out. Lacks IPv6, and
-//! leaves alone what processes still run inside: a namespace without a name lives as long as they.
+//! Inside there are this one interface, `wan`, the loopback, and no route out. There is no IPv6.
+//! Removal ends no process that still runs inside: the namespace loses its name, and lives as long
+//! as such a process does.
 
 use std::io::{ErrorKind, Write};
 use std::net::Ipv4Addr;

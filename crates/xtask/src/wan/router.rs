@@ -1,9 +1,10 @@
-//! The shell around the weather: packets and commands in, packets and answers out, one `ppoll`.
+//! The I/O loop of the simulated network: it reads packets and commands, and writes packets and
+//! answers, around one `ppoll`.
 //!
-//! A packet that was read is asked about, held in a heap until its instant, and written. Whatever
-//! was sent before a command was written meets the weather before the command, and whatever is sent
-//! after the answer was read, that after it. Ends with the end of stdin or a signal. Lacks
-//! decisions.
+//! The router decides nothing itself. It asks the module `weather` whether and when each packet
+//! arrives, holds the packet in a heap until then, and writes it. A packet sent before a command
+//! was written gets the old settings; a packet sent after the command's answer was read gets the
+//! new settings. The loop ends at the end of stdin, or on a signal.
 
 use std::collections::BinaryHeap;
 use std::fs::File;

@@ -1,4 +1,4 @@
-//! The billing service misbehaves, or whoever asked it dies while it thinks.
+//! The billing service misbehaves, or the engine or site that asked it dies before the reply comes.
 
 use std::net::SocketAddr;
 

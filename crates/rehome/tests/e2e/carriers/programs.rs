@@ -1,4 +1,5 @@
-//! Programs of others that run beside a test, and the blocks of a page that they are run with.
+//! Runs third-party programs beside a test, and extracts the code blocks that they are run with
+//! from a page of the documentation.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};

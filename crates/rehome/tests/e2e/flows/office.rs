@@ -1,4 +1,5 @@
-//! Two edges in front of two engines whose links have a tap. A trunk calls a user, both over TCP.
+//! Two edges in front of two engines, whose links to the state process pass through a proxy that
+//! can hold back a message. A trunk calls a user, both over TCP.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Records against calls: equal after each fault, and none at the end.
+//! Compares the records at the sites with the calls that the callee knows. They must match after
+//! each fault, and no record may be left at the end.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

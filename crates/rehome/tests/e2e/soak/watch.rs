@@ -1,7 +1,8 @@
 //! Memory and open files of Rehome's processes, as Linux tells them.
 //!
-//! Memory is judged for each life of a process, from the plateau on. That time is cut into three
-//! parts. A leak grows from each part to the next; a table that a fault has widened grows once.
+//! Memory is judged for each run of a process, from the end of the warm-up (the plateau) on. That
+//! time is cut into three parts. A leak grows from each part to the next, whereas a table that a
+//! fault has enlarged grows only once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

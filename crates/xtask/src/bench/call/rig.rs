@@ -1,4 +1,5 @@
-//! The processes of one server under load, and the proof that its calls reach a second place.
+//! The processes of one server under load, and the check that its calls are copied to the backup
+//! site, or to Kamailio's second node.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -1,7 +1,8 @@
 //! One round: a fresh server under one unbroken load, of which the last seconds count.
 //!
-//! Until the plateau the records of ended calls pile up, and memory grows. After it as many expire
-//! as begin, so the counted seconds pay for whole calls, and nothing is left to pay for afterwards.
+//! At first the records of ended calls pile up, and memory grows. From the plateau on, records
+//! expire as fast as calls begin. So the counted seconds include the whole cost of a call, also the
+//! removal of its record.
 
 use std::path::{Path, PathBuf};
 use std::process::Child;

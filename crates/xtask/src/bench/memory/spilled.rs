@@ -1,8 +1,8 @@
 //! A site whose calls leave memory for a database as soon as they may.
 //!
-//! They are loaded in rounds, each when the one before has left, so that the figure is of what
-//! stays and not of what an allocator keeps of the peak. The first rounds are not measured: what
-//! they need on their way is needed again by the others.
+//! The calls are loaded in rounds, each after the calls of the previous round have left memory. So
+//! the figure shows what stays of a call, and not what the allocator keeps from a peak. The first
+//! rounds are not measured, because they allocate working memory that the later rounds reuse.
 
 use std::path::Path;
 use std::time::Instant;

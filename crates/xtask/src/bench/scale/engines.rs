@@ -1,8 +1,8 @@
 //! The highest rate of calls through a balancer, some engines and one state process.
 //!
-//! The rate doubles until it is not sustained, and the last step is then halved three times. Each
-//! try has new processes, and the tries of all sites alternate. SIPp runs on the same machine, so
-//! more engines help only while there are idle cores: the table shows what each role has used.
+//! The rate doubles until it is not sustained, and three bisections then narrow it down. Each try
+//! has new processes, and the tries of all sites alternate. SIPp runs on the same machine, so more
+//! engines help only while there are idle cores: the table shows what each role has used.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,7 @@
-//! One socket that answers for all boxes. Clones differ in the tag of Rehome, by which they are
-//! counted.
+//! One socket that answers the NOTIFYs for all set-top boxes.
+//!
+//! The subscriptions are clones of a single real one, and each has its own From tag, which Rehome
+//! makes. So the number of different From headers is the number of boxes that were notified.
 
 use std::collections::HashSet;
 use std::io::{self, ErrorKind};

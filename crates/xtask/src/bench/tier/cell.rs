@@ -1,4 +1,5 @@
-//! One figure of the table: a store at a depth, over all its rounds.
+//! One figure of the table: the results of all rounds of one store with one number of turns in
+//! flight (the depth).
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Weather without a network: a packet a millisecond, and what became of each.
+//! Tests of delay, loss and cuts without a network: they offer a packet every millisecond, and
+//! check whether and when each arrives.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! A leak is told from a warm-up and from a single step.
+//! Memory that keeps growing counts as a leak; growth during the warm-up or in one jump does not.
 
 use super::*;
 

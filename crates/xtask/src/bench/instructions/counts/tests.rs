@@ -1,4 +1,5 @@
-//! Callgrind's lines become parts, and a rise is told with its place.
+//! Callgrind's output is summed by part of the code, and a rise in instructions is reported with
+//! the functions that caused it.
 
 use super::*;
 
