@@ -1,6 +1,8 @@
-//! What a message says of its sender, and what becomes of that (RFC 3325 §5, RFC 3323 §5.3).
+//! Decides which headers about the sender of an incoming message are believed, removed or rewritten
+//! (RFC 3325 §5, RFC 3323 §5.3).
 //!
-//! What leaves is decided elsewhere: [`Peers::shown_to`](crate::Peers::shown_to).
+//! Which identity an outgoing message shows is decided in
+//! [`Peers::shown_to`](crate::Peers::shown_to).
 
 use interface::identity::Identity;
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};

@@ -1,5 +1,6 @@
-//! Counts wrong passwords, and says who has to wait. Nothing is counted against a user alone: a
-//! stranger could lock that user out.
+//! Counts wrong passwords, and says which source has to wait before it may try again.
+//!
+//! No count is kept by user name alone, because a stranger could then lock that user out.
 
 use std::time::Duration;
 

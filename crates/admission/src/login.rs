@@ -1,7 +1,7 @@
 //! Challenges a request, or finds the user whose password it proves (RFC 3261 §22.2, §22.3).
 //!
-//! No answer depends on the password unless the guess is counted: a stale nonce, a replay and a
-//! source that waits are all refused before it is looked at.
+//! A password is checked only if a wrong guess would be counted. So a stale nonce, a replay and a
+//! source that has to wait after too many guesses are all refused before the password is checked.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

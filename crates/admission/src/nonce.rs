@@ -1,8 +1,9 @@
 //! Nonces, which are signed and not stored, and the memory of credentials that were used
 //! (RFC 7616 §3.3, §5.5).
 //!
-//! A nonce says when it was made and for which source. So any engine checks it, and whoever brings
-//! one has received it at that address. Only right passwords add to the memory.
+//! A nonce says when it was made and for which source address. So any engine can check it, and a
+//! sender that presents a nonce has received it at that address. Used credentials are remembered to
+//! detect replays, but only if their password was right.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! What one call shows of one user, in the packages `dialog` and `presence`.
+//! Publishes a user's state in one call to the event packages `dialog` and `presence`, which drive
+//! the busy lamps of phones.
 //!
 //! That state expires unless the call renews it, so a call that is lost with its site leaves no
 //! busy lamp on. No call fails for the sake of a lamp: a change that cannot be published now is

@@ -1,7 +1,7 @@
-//! The site that got the first request of a call from a connection.
+//! Remembers which site got the first request of a call that arrived on a connection.
 //!
-//! The edge repeats that request. If the site only stands still, a repetition at another site would
-//! begin a second call, so for a while repetitions and the CANCEL go where the request went.
+//! The edge repeats that request. If the site is only stalled and not dead, a repetition at another
+//! site would begin a second call. So for a while, repetitions and the CANCEL go to the same site.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,9 +1,10 @@
-//! A BYE of a peer: answered at once, unless the other leg may want a password for it.
+//! A peer's BYE is answered at once, unless the other leg may demand credentials for it.
 //!
 //! §15.1.2 of RFC 3261 has a BYE answered with a 2xx, whatever the other leg says. But a carrier
-//! that challenges requests challenges the BYE, too, and only the peer that hangs up can answer
-//! that: it would be gone, and the carrier would keep the call. So where the other leg was seen to
-//! ask for credentials, its answer is awaited for a moment, and a challenge is passed on.
+//! that challenges requests challenges the BYE, too, and only the peer that hangs up has the
+//! password. After a 2xx that peer would be gone, and the carrier would keep the call. So where the
+//! other leg was seen to ask for credentials, its answer is awaited for a moment, and a challenge
+//! is passed on.
 
 use std::time::Duration;
 

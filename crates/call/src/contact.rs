@@ -1,8 +1,8 @@
 //! Contacts: what we write into ours, and what we take from a peer's (RFC 3261 §8.1.1.8, §12.1).
 //!
-//! Ours names the edge, so that requests within the dialog find any engine. The user part and the
-//! parameters are those of the peer on the other leg: phones and carriers read the number, or that
-//! a conference is one (`isfocus`), from there.
+//! Our Contact names the edge, so that requests within the dialog can reach any engine. Its user
+//! part and parameters are copied from the peer on the other leg, because phones and carriers read
+//! from them the peer's number, or that the peer is a conference (`isfocus`).
 
 use bytes::{Bytes, BytesMut};
 use sip_message::{Headers, NameAddr, Uri};

@@ -1,8 +1,9 @@
 //! What becomes of a request of an IMS core that no application has taken (3GPP TS 24.229 §5.7).
 //!
-//! The core sends a request with two Routes, ours and its own, and goes on with the subscriber's
-//! next service when the request comes back. So it goes back whatever the routes of `[b2bua]` say:
-//! a call back to back (§5.7.5), and anything else as through a proxy (§5.7.4).
+//! The IMS core sends a request with two Routes, ours and its own, and goes on with the
+//! subscriber's next service when the request comes back. So the request is sent back to the core,
+//! whatever the routes of `[b2bua]` say: Rehome acts as a B2BUA for a call (§5.7.5), and as a proxy
+//! for any other request (§5.7.4).
 
 use interface::Ims;
 use servlet::{Decision, OutboundLeg, Reply};

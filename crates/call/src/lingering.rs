@@ -1,8 +1,9 @@
-//! Transactions that have done their work, and only absorb what comes again.
+//! Transactions that have done their work, and only absorb retransmissions.
 //!
-//! Their ends send nothing and tell nobody, so a call is not woken for each of them. It is woken
-//! when the last one ends, and each step first forgets those whose time is over. To a peer, each
-//! one ends at the moment that RFC 3261 names.
+//! Nothing is sent or reported when such a transaction ends, so the call does not get a step for
+//! each of them. It gets one step when the last transaction ends, and every step first removes
+//! those whose time is over. Seen from a peer, each transaction ends at the moment that RFC 3261
+//! names.
 
 use vocab::Instant;
 

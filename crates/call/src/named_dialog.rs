@@ -1,11 +1,11 @@
 //! Dialogs that a request names: `Replaces` (RFC 3891), `Join` (RFC 3911) and `Target-Dialog`
 //! (RFC 4538).
 //!
-//! Each leg has identifiers of its own, so those by which one phone knows its call mean nothing to
-//! the phone at the other end. Our tag among them is a token and names the call, whichever it is.
-//! Of that call [`Call::aim`] finds the phone that the request is for, and writes the identifiers
-//! that this phone knows. Identifiers without a token of ours belong to a call that did not come
-//! through here; they are passed on as they are.
+//! Each leg has its own Call-ID and tags, so the identifiers by which one phone knows its call mean
+//! nothing to the phone at the other end. Our tag among them is a token, which gives the key of the
+//! named call. In that call, [`Call::aim`] finds the phone that the request is for, and writes the
+//! identifiers that this phone knows. Identifiers without a token of ours belong to a call that did
+//! not pass through Rehome; they are passed on as they are.
 
 use bytes::{Bytes, BytesMut};
 use interface::Target;

@@ -1,10 +1,10 @@
-//! A next hop that does not answer, or refuses: the next one is tried (RFC 3263 §4.3).
+//! Tries the next address when a next hop does not answer, or answers 503 (RFC 3263 §4.3).
 //!
 //! A next hop that is a name may stand for several addresses. "If a failure occurs …, the client
 //! SHOULD create a new request, which is identical to the previous, but has a different value of
-//! the Via branch ID …. That request is sent to the next element in the list". Which elements there
-//! are is the shell's to know: when none is left it answers the request itself, with a 503 without
-//! a To tag, as nobody was reached (RFC 3261 §8.1.3.1).
+//! the Via branch ID …. That request is sent to the next element in the list". Only the crate
+//! `node` knows that list. When no address is left, `node` answers the request itself with a 503,
+//! which has no To tag because nobody was reached (RFC 3261 §8.1.3.1).
 
 use bytes::Bytes;
 use sip_message::{HeaderName, Response, StatusCode};

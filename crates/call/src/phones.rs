@@ -1,7 +1,8 @@
-//! The phones that applications keep ([`servlet::Phone`]), and the way back to each of them.
+//! The phones that applications keep ([`servlet::Phone`]), and the address or connection at which
+//! each phone is reached.
 //!
-//! They stand beside the application's attributes in the record, in a field that older versions
-//! carry along unread. `keep_alive` keeps the ways open.
+//! The phones are stored beside the application's attributes in the record, in a field that older
+//! versions carry along unread. `keep_alive` pings the phones, so that their NATs stay open.
 
 pub(crate) mod keep_alive;
 pub(crate) mod registering;

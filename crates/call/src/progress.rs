@@ -1,8 +1,9 @@
-//! Tells, before a step, that a message carries the set-up or the end of a call forward.
+//! Predicts, before a step, whether a message advances the set-up or the end of a call.
 //!
-//! An engine copies a call before a step, to find out afterwards whether it has to be stored and
-//! sent to other sites. A call that is being set up or ended has to be, so for these messages the
-//! copy is saved. A mistake here is harmless: it costs a put that was not needed.
+//! An engine clones a call before a step, to find out afterwards whether the call has to be stored
+//! and sent to other sites. A call that is being set up or ended has to be stored anyway, so for
+//! these messages the engine skips the clone. A wrong prediction is harmless: it costs a put that
+//! was not needed.
 
 use sip_message::{Message, Method, Request};
 

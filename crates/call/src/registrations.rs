@@ -1,7 +1,8 @@
 //! The service `registrations`: which phones a user has registered.
 //!
-//! The registrar is shown a request for the user on a copy of the user's record, and the contacts
-//! of its redirect are the reply. So nothing here knows how the registrar keeps them.
+//! The registrar is run on a copy of the user's record, with a made-up INVITE for that user. The
+//! contacts in its redirect are the service's reply. So this module need not know how the registrar
+//! stores contacts.
 
 pub(crate) mod flows;
 

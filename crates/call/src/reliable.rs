@@ -1,11 +1,13 @@
 //! Reliable provisional responses and their PRACK (RFC 3262).
 //!
-//! It is the outermost layer around a step: `hearing` sifts a callee's responses before anything
-//! sees them, and `sending` numbers and repeats ours after a relay has rewritten them. A response
-//! that is reliable on both legs is *tied*: the caller's PRACK becomes the callee's (`prack`). All
-//! others are acknowledged on their own leg. The state is part of the INVITE's transactions.
+//! This module is the outermost layer around a step: `hearing` filters a callee's responses before
+//! other code sees them, and `sending` numbers and repeats our responses after a relay has
+//! rewritten them. A response that is reliable on both legs is *tied*: the caller's PRACK is passed
+//! on to the callee (`prack`). All other responses are acknowledged on their own leg. The state is
+//! part of the INVITE's transactions.
 //!
-//! Deliberately absent: preconditions (RFC 3312), and proxied calls, whose phones speak it.
+//! Deliberately absent: preconditions (RFC 3312), and proxied calls, whose phones exchange reliable
+//! responses and PRACK end to end.
 
 pub(crate) mod hearing;
 pub(crate) mod prack;

@@ -1,4 +1,5 @@
-//! One step: what comes in is sorted, what was decided is gathered, what ended is told.
+//! One step of a call: dispatches the input, collects the effects, and tells applications which of
+//! their sessions have ended.
 //!
 //! The work is done by `Stepper`, whose methods are spread over the modules by subject:
 //! `initial`, `in_dialog`, `invite`, `response`, `ending`, `session_timer`, `b2bua`, `application`,

@@ -1,9 +1,9 @@
 //! The part of a call in STIR/SHAKEN (RFC 8224, RFC 8588; `verstat` of 3GPP TS 24.229 §7.2A.20).
 //!
 //! A signature needs a key, randomness and the time of day, so none is made or checked here. An
-//! INVITE that begins a leg is marked with what can be attested of its caller, and the shell puts
-//! the signature in the place of that mark. What a verification has found arrives as an edit, and
-//! is written into the caller's addresses.
+//! INVITE that begins a leg is marked with what can be attested of its caller, and the crate `node`
+//! replaces that mark with the signature. The result of a verification arrives as an edit of the
+//! request, and is written into the caller's addresses.
 
 use bytes::Bytes;
 use interface::identity::{self, ATTESTATION, Identity, VERDICT, VERSTAT};

@@ -1,5 +1,8 @@
-//! Which application takes a request, and which record it meets. Every engine of every site has to
-//! come to the same answer from the request and the configuration alone.
+//! Decides which application handles a request, and whether the request gets a record of its own or
+//! goes to a shared record, such as a user's registration.
+//!
+//! Every engine of every site has to come to the same answer from the request and the configuration
+//! alone.
 
 use std::fmt::Display;
 

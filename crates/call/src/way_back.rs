@@ -1,8 +1,10 @@
-//! A request of ours whose connection is gone (RFC 5626 §7, decision 29).
+//! Finds another destination for a request of ours whose connection is gone (RFC 5626 §7, decision
+//! 29).
 //!
-//! An edge says so with a 430. The transaction does not see that, and goes on to another
-//! destination: the connection on which the peer has spoken since, the next flow of the same phone,
-//! or the Contact of a peer that is no user. If none turns up in time, the request fails with 480.
+//! An edge reports the lost connection with a 430. The client transaction does not see the 430, and
+//! sends the request elsewhere: to the connection that the peer has used since, to the next flow of
+//! the same phone, or to the Contact of a peer that is not a user. If no destination turns up in
+//! time, the request fails with 480.
 //!
 //! Deliberately absent: responses. The edge finds their way by their Via (RFC 3261 §18.2.2).
 

@@ -1,4 +1,5 @@
-//! Makes a request of a question, and a verdict of its answer.
+//! Translates a call's question into a Diameter request, and the Diameter answer into a verdict: a
+//! reply for the application, a final failure, or a failure that is worth another try.
 //!
 //! All that identifies a request is computed from the question and the configuration. So every
 //! engine of every site sends the same one, and a server finds the duplicate by Origin-Host and

@@ -1,7 +1,8 @@
 //! Repeats messages towards the engines, as their senders would over UDP (RFC 3261 §17.1).
 //!
-//! A request is repeated until a response passes, an ACK or a response until an engine has taken
-//! it. This goes on when the connection has closed: a phone may send its BYE and leave.
+//! A request is repeated until a response to it passes the edge. An ACK or a response is repeated
+//! until an engine sends a receipt for it. The repetitions go on after the connection has closed,
+//! because a phone may send its BYE and disconnect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

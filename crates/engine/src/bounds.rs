@@ -1,10 +1,12 @@
 //! How many calls a user, a peer or a source has: what the partitions have counted, and what this
 //! engine has begun since.
 //!
-//! A sum is good for a second while it is far below its bounds. Near them, every INVITE has the
-//! partitions count anew, so that a call which has just ended is in nobody's way.
+//! The engine reuses the sum of these counts for a second while the sum is far below its limits.
+//! Near a limit, the partitions count again for every INVITE, so that a call which has just ended
+//! does not cause a refusal.
 //!
-//! Deliberately absent: a lock. Engines do not see what others begin at the same moment.
+//! Deliberately absent: a lock. An engine does not see the calls that other engines begin at the
+//! same moment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! What becomes of a turn whose INVITE waits for the partitions' counts, or is beyond a bound.
+//! Pauses the turn of an INVITE until the partitions have counted the calls of its user, peer or
+//! source, and refuses the INVITE if it exceeds a limit.
 
 use admission::Refusal;
 use tier_protocol::Count;

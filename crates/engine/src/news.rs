@@ -1,11 +1,12 @@
-//! Brings the state of a resource to a watcher that a primary has handed, and passes on what
-//! primaries announce.
+//! Reads the state of a resource for a watcher that a primary has handed to this engine, and
+//! forwards the primaries' announcements of new versions of resources.
 //!
 //! The turn reads the resource while it holds the watcher's lock, so the watcher gets the newest
-//! state and none in between. What was read serves all watchers that are handed for that version.
+//! state and skips the versions in between. The state that was read is reused for all watchers that
+//! are handed for the same version.
 //!
-//! Deliberately absent: any memory of who is to be told. If the resource cannot be read, the
-//! watcher stays as it is, and its primary hands it again.
+//! Deliberately absent: a list of the watchers that still need a NOTIFY. If the resource cannot be
+//! read, the watcher stays as it is, and its primary hands it to an engine again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,8 +1,9 @@
 //! What reaches a call besides SIP: replies to its questions, and events that programs tell. Both
 //! wait in a turn like a message, within the same bounds.
 //!
-//! An event is sought, forwarded and wakes its call like a request. A reply does none of that: if
-//! its call is not active here it is dropped, because the call asks again wherever it lives.
+//! Like a SIP request, an event makes the engine look for its call at other sites, is forwarded to
+//! the call's home, and wakes a dormant call. A reply does none of that: if its call is not active
+//! here, the reply is dropped, because the call asks again wherever it lives.
 
 use call::{Heard, REPLY_BYTES_MAX, Told};
 use tier_protocol::Telling;

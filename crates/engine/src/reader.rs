@@ -1,9 +1,11 @@
 //! Reads a record without its lock, wherever it is.
 //!
-//! The primary of the record's partition answers. If it has none, that is confirmed like any "no
-//! such call", and then the other sites are asked. A dormant copy counts as the record.
+//! The primary of the record's partition is asked first. If it does not have the record, the other
+//! replicas confirm that answer, and then the other sites are asked. A dormant copy counts as the
+//! record.
 //!
-//! Deliberately absent: time. Whoever reads says when to ask again, and when to give up.
+//! Deliberately absent: timers. The code that uses a reader decides when to ask again, and when to
+//! give up.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,9 @@
-//! Tells an edge that an ACK or a response from a connection is taken (decision 29).
+//! Sends an edge a receipt for an ACK or a response that arrived on a connection (decision 29).
 //!
-//! The edge repeats these in the phone's place until then. So a receipt is given when the state is
-//! stored, or when no repetition could help; not when a message is dropped for the moment.
+//! A phone on a connection does not retransmit as it would over UDP, so the edge repeats such a
+//! message to the engines until it gets the receipt. An engine gives the receipt when the call's
+//! new state is stored, or when a repetition could not help. It gives none when it drops the
+//! message for a temporary reason.
 
 use call::Peer;
 use vocab::Mark;

@@ -1,7 +1,8 @@
-//! Who waits to hear what became of an event: a program at this engine, a call that changes a
-//! resource, or an engine of another site that forwarded it.
+//! The senders that wait for the outcome of an event: a program at this engine, a call that changes
+//! a resource, or an engine of another site that forwarded the event.
 //!
-//! Tickets of different engines may be equal, so each event gets a new one while it is worked here.
+//! A ticket is the number that matches an outcome with its sender. Different engines may choose the
+//! same number, so each event gets a new ticket while this engine works on it.
 //!
 //! Deliberately absent: any memory of events that were forwarded. If the event or its answer is
 //! lost between the sites, the program hears nothing and tells it again.

@@ -1,7 +1,8 @@
 //! Which phones a user has registered (RFC 3680).
 //!
 //! The registrar's part is a list of URIs, one a line. Deliberately absent: the time that a contact
-//! has left, which would make news of each refresh, and why a contact has gone.
+//! has left, because every refresh would then cause a NOTIFY; and the reason why a contact has
+//! gone.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! The lamp of a box. It is counted from the storage at each visit and after each change, so a
-//! count that went wrong is mended by the next call.
+//! The message-waiting lamp of a mailbox. The messages in the storage are counted at each call to
+//! the mailbox and after each change, so the next call corrects a wrong count.
 
 use interface::{Body, RESOURCES, STORAGE, Value, json};
 

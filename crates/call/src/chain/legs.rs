@@ -1,5 +1,7 @@
-//! How ringing, answers, failures and ends travel along the links of a chain. They do their work
-//! at once, also while an application's server is being asked; the application hears of them later.
+//! Passes ringing, answers, failures and ends of legs along the links of a chain.
+//!
+//! The linked legs change at once, even while an application's HTTP server is being asked. The
+//! application gets the events later.
 
 use bytes::Bytes;
 use interface::protocol::Happened;

@@ -1,4 +1,5 @@
-//! Events that programs tell an application. Each is taken once, and may begin a call.
+//! Events that outside programs send to an application. An event may begin a call. A repeated event
+//! is recognised by its idempotency key, and is delivered only once.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Schema 4: connections, and the search for a phone that has lost its own.
+//! What schema 4 adds for connections: which connection leads to a peer, and the state of the
+//! search for a phone whose connection is gone.
 
 use vocab::Instant;
 use wire::{Numbers, message};

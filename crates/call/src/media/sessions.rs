@@ -1,8 +1,9 @@
 //! Which phones need a session at a relay, and how they are moved to one.
 //!
-//! After each step, what the phones have agreed to is compared with the sessions that there are and
-//! should be. A phone that differs gets a re-INVITE. So the death of a relay, a verb in the middle
-//! of a call and a NAT that shows late all take one path, from wherever an engine left it.
+//! After each step, the session that each phone has agreed to is compared with the session that it
+//! should have. If they differ, the phone gets a re-INVITE. So the same code handles the death of a
+//! relay, a verb in the middle of a call and a NAT that is detected late, and any engine can
+//! continue where another engine stopped.
 
 use std::time::Duration;
 

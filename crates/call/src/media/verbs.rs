@@ -1,5 +1,5 @@
 //! Carries out the verbs of applications. A verb waits until its phone has a session at a relay,
-//! and begins again whenever that is another one.
+//! and begins again whenever the phone moves to another session.
 
 use interface::protocol::Happened;
 

@@ -1,7 +1,8 @@
 //! Pings that keep a NAT open, and show when a phone is gone (RFC 3261 §11).
 //!
-//! A ping has no transaction and takes no number of the call, so the record crosses only when a
-//! phone falls silent or answers again. A silent phone is still pinged: its line may come back.
+//! A ping has no transaction and advances no counter of the call, so pings make the record cross
+//! only when a phone falls silent or answers again. A silent phone is still pinged, because it may
+//! become reachable again.
 
 use std::time::Duration;
 

@@ -1,7 +1,9 @@
-//! Tells the package `reg` (RFC 3680) which phones a user has registered.
+//! Reports a user's registered phones to that user's resource of the event package `reg`
+//! (RFC 3680).
 //!
-//! The registrar is a servlet, which cannot tell a service. Each refresh is told, too: the part
-//! lasts as long as the registrations do, so one that was lost with a site is mended or expires.
+//! The container does this for the registrar, because a servlet has no API to tell a service. The
+//! reported list expires with the user's last registration, and is reported again at each refresh.
+//! So if a change is lost with a site, the next refresh corrects the list, or the list expires.
 
 use interface::Body;
 use sip_message::Uri;

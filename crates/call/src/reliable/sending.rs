@@ -1,7 +1,8 @@
 //! Reliable responses to an INVITE of a peer (RFC 3262 §3, §5): one at a time in each dialog.
 //!
-//! A take-over cannot leave a gap in RSeq as it does in CSeq, because a caller discards each number
-//! but the next one (§4). So the repetitions of a response try the possible numbers in turn.
+//! A site that takes a call over does not know the last RSeq that was sent. It cannot skip ahead as
+//! it does with CSeq, because a caller discards every RSeq but the next one (§4). So the
+//! retransmissions of a response try the possible numbers in turn.
 
 use bytes::Bytes;
 use servlet::EndReason;

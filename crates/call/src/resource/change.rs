@@ -1,4 +1,5 @@
-//! The change of one part of a resource, and its way from the record that asks for it.
+//! A change of one part of a resource, and how it travels from the record that requests it to the
+//! record of the resource.
 
 use interface::{Body, RESOURCES, json};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
 //! What a step knows of a trunk. The password and the carrier's addresses change while a process
-//! runs, so they stay with the shell, behind [`Carrier`].
+//! runs, so the crate `node` keeps them, and a step reaches them through [`Carrier`].
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -1,8 +1,8 @@
 //! The NOTIFYs of a subscription (RFC 6665 §4.2.2): one at a time, and then the newest state.
 //!
-//! **Deviation**: §4.2.2 removes a subscription at its first timeout. A network that is down for a
-//! minute would so leave a region deaf until its next refresh. A watcher that has answered before
-//! is therefore tried [`SILENCES_MAX`] times.
+//! **Deviation**: §4.2.2 removes a subscription when a NOTIFY times out. After a network outage of
+//! a minute, the watchers behind it would then get no NOTIFY until their next refresh. A watcher
+//! that has answered before is therefore tried [`SILENCES_MAX`] times.
 
 use std::time::Duration;
 

@@ -1,8 +1,9 @@
 //! The requests of a watcher: the first one, refreshes and the last one (RFC 6665 §4.2.1,
 //! RFC 5839 §6, RFC 3515 §2.4.4).
 //!
-//! While the subscription lasts, it knows their repetitions itself. A transaction would linger for
-//! 32 s, keep the record in memory, and need a second turn to end.
+//! While a subscription lasts, it recognises retransmitted requests by itself, without a server
+//! transaction. A transaction would linger for 32 s, keep the record in memory, and need a second
+//! turn to end.
 
 use bytes::Bytes;
 use interface::{Intervals, Why};

@@ -1,8 +1,9 @@
 //! The record that keeps a trunk registered (RFC 3261 §10.2).
 //!
-//! Every engine of every site sends it an [`inquiry`] now and then. Like any event, that begins the
-//! record if no site has it, and wakes it if its home is gone. So it has one home, which alone
-//! registers. Between two REGISTERs, pings show whether the carrier can still reach us.
+//! Every engine of every site sends this record an [`inquiry`] now and then. Like any event, the
+//! inquiry creates the record if no site has it, and wakes the record if its home is gone. So the
+//! record has one home, and only that site registers. Between two REGISTERs, pings show whether the
+//! carrier can still reach us.
 //!
 //! Deliberately absent: removing the binding, which another site may need, and redirects.
 

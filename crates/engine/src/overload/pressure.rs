@@ -1,8 +1,9 @@
 //! Turns the time that messages wait into the share of first requests that are refused.
 //!
-//! As in CoDel (RFC 8289), only a delay that stands counts. After that, the share follows the wait
-//! of each message: none at half of the limit, all at the limit. The queue then stays between the
-//! two, so the processor never rests, and nobody has to know how many calls it can carry.
+//! As in CoDel (RFC 8289), only a delay that persists counts as overload. During an overload, the
+//! refused share follows the wait of each message: no request is refused at half of the limit, and
+//! all are at the limit. The wait then stays between these two values, so the processor is never
+//! idle, and nobody has to know how many calls it can carry.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! What is refused and what is dropped when there is no room, no tier, or no wish for new calls.
+//! What an engine refuses or drops when it is full, cannot reach the state tier, or takes no new
+//! calls.
 
 use std::cell::Cell;
 use std::rc::Rc;

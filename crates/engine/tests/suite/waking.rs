@@ -1,4 +1,5 @@
-//! What applications do when their calls wake: stored before it leaves, once for each take-over.
+//! What an application decides when its call wakes is stored before it is sent, and counts once for
+//! each take-over.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -1,4 +1,5 @@
-//! Questions, what is told, and servers that are away.
+//! Applications ask and tell services, and the HTTP servers of applications are unreachable for a
+//! time.
 
 use std::collections::BTreeSet;
 

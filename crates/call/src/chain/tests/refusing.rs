@@ -1,4 +1,5 @@
-//! What cannot be done is said, and ends the call unless the application hears of it.
+//! An action that cannot be carried out is refused with a reason. The refusal ends the call, unless
+//! the application handles refusals.
 
 use super::*;
 

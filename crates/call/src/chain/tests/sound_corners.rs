@@ -1,4 +1,4 @@
-//! Relayed calls in which a phone refuses, crosses or comes late.
+//! Corner cases of relayed calls, such as refused offers, glare and the loss of a relay.
 
 use interface::Relay;
 

@@ -1,4 +1,5 @@
-//! D42, D44: what a newer version added to a call is kept by this one, at home and elsewhere.
+//! Fields that a newer version added to a call are kept by this version, at the call's home and at
+//! other sites (faults D42 and D44 in `docs/faults.md`).
 //!
 //! The newer version is made of today's bytes: at each level where we promise it, two fields are
 //! added under the next free numbers. They are found again by their numbers, without the structs
