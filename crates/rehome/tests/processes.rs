@@ -99,7 +99,8 @@ fn a_call_survives_the_engine_that_answered_it() {
     let mut call = Call::new(edge.sip);
     let callee = call.callee_address();
     let tier = format!("[tier]\nlisten = \"{}\"\n", state.tier);
-    let keeper = Node::start("state", &state, &(behind(1, "state", &edge, &state, callee) + &tier));
+    let state_process =
+        Node::start("state", &state, &(behind(1, "state", &edge, &state, callee) + &tier));
     let connect = format!("[tier]\nconnect = \"{}\"\nname = \"e\"\n", state.tier);
     let engine = |ports: &Ports| {
         Node::start("engine", ports, &(behind(1, "engine", &edge, ports, callee) + &connect))
@@ -108,7 +109,7 @@ fn a_call_survives_the_engine_that_answered_it() {
     let front = Node::start("edge", &edge, &balancer(&edge, &[(1, &[one.edge, two.edge])]));
     engine_up(&front, one.edge, Health::Up);
     call.set_up();
-    assert_eq!(status_until(&keeper, |status| status.calls_active == 1).engines_alive, 1);
+    assert_eq!(status_until(&state_process, |status| status.calls_active == 1).engines_alive, 1);
 
     // Another engine takes over: the first one held nothing.
     let second = engine(&two);
@@ -144,7 +145,7 @@ fn paired(id: u16, role: &str, edge: &Ports, ports: [&Ports; 2], callee: SocketA
 }
 
 /// Sets a call up at site 1, kills that site once the call has crossed, and lets the call go on.
-/// Returns site 2's keeper of calls and the edge.
+/// `second` is site 2's state process, and `front` is the edge.
 fn lose_a_site(call: &mut Call, first: Vec<Node>, second: &Node, front: &Node) {
     status_until(&first[0], |status| status.peers[&2].alive);
     call.set_up();

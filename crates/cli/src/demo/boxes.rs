@@ -1,4 +1,7 @@
 //! The demo's set-top boxes: each subscribes once, and notes every update that it is told.
+//!
+//! They do without `user-agent`, since a box repeats its one fixed SUBSCRIBE until a NOTIFY comes,
+//! whatever the answer was, and the shared agent stops at the first final answer.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -77,29 +77,26 @@ fn a_phone_behind_nat_hears_the_balancer_that_it_knows_and_no_other() {
         // The kernel drops what comes from elsewhere, as a NAT does.
         phone.connect(edge).expect("a socket can be connected");
         let call = format!("nat-{number}");
-        let send = |method: &str, cseq: u32, to: &str| {
-            let text = format!(
-                "{method} sip:callee@{edge} SIP/2.0\r\n\
-                 Via: SIP/2.0/UDP {INSIDE};rport;branch=z9hG4bK{call}{method}\r\n\
-                 Max-Forwards: 70\r\nFrom: <sip:phone@{edge}>;tag=p{number}\r\nTo: {to}\r\n\
-                 Call-ID: {call}\r\nCSeq: {cseq} {method}\r\nContact: <sip:phone@{INSIDE}>\r\n\
-                 Content-Length: 0\r\n\r\n"
-            );
-            phone.send(text.as_bytes()).expect("loopback takes it");
+        let mut caller = UserAgent::new("phone", INSIDE.parse().expect("an address"), edge);
+        caller.seed.clone_from(&call);
+        let send = |mut request: Request| {
+            let via = request.headers.get(&HeaderName::Via).expect("a Via");
+            request.headers.set(HeaderName::Via, [via, &b";rport"[..]].concat());
+            phone.send(&request.print()).expect("loopback takes it");
         };
-        send("INVITE", 1, &format!("<sip:callee@{edge}>"));
+        let [from, to] = ["phone", "callee"].map(|user| format!("sip:{user}@{edge}"));
+        let mut dialog = Dialog::outgoing(&mut caller, &from, &to);
+        send(dialog.request(&mut caller, Method::Invite));
         let invite = request(&callee, &Method::Invite, &call);
         let via = invite.headers.via_top().expect("a Via").expect("one");
         let back = (via.host.ip().expect("an address"), via.port.unwrap_or(5060));
         let ok = agent.answer(&invite, StatusCode::OK);
         callee.send_to(&ok.print(), back).expect("loopback takes it");
-        let to = hear(&phone, "the answer", |message| match message {
-            Message::Response(response) if response.status.is_success() => {
-                response.headers.get(&HeaderName::To).cloned()
-            }
+        let answer = hear(&phone, "the answer", |message| match message {
+            Message::Response(response) if response.status.is_success() => Some(response),
             Message::Request(_) | Message::Response(_) => None,
         });
-        send("ACK", 1, &String::from_utf8_lossy(&to));
+        send(dialog.acknowledge(&mut caller, &answer));
         let _ = request(&callee, &Method::Ack, &call);
         // The callee hangs up: the BYE has to find its way into the phone's network.
         let bye = Dialog::incoming(&invite, &agent.tag()).request(&mut agent, Method::Bye);

@@ -1,6 +1,9 @@
 //! Watchers at two sites of many processes: a primary and an engine die during a push, and the
 //! sites are told different states while they do not hear each other. And watchers that rest in
 //! the databases of two sites while one of these dies.
+//!
+//! The boxes do without `user-agent`, since each repeats its one fixed SUBSCRIBE until a NOTIFY
+//! comes, whatever the answer was, and the shared agent stops at the first final answer.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;

@@ -2,6 +2,9 @@
 //!
 //! A port is looked at some time before its server binds it. The kernel's own choice (port 0) would
 //! not do, because servers that are started meanwhile make their connections from the same range.
+//!
+//! The end-to-end tests have their own `free_port` for another range, because `xtask` may import no
+//! crate of the tests (see `tidy/edges.rs`).
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;

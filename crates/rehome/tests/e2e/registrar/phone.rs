@@ -1,4 +1,7 @@
 //! A phone on a socket of its own, whose messages the test writes as text.
+//!
+//! It is not the shared agent, because its tests send malformed lines and look at every datagram,
+//! also at bare keep-alives and repeated pings, which that agent refuses or hides.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;

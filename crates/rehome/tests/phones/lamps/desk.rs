@@ -1,30 +1,33 @@
 //! The test's own desk phone, for the packages that none of the real phones speaks. It answers
 //! every NOTIFY, and rings for ever.
 
-use std::net::{SocketAddr, UdpSocket};
-use std::sync::{Arc, Mutex, Weak};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
-use crate::harness::try_wait_for;
+use sip_message::{HeaderName, Method};
+use user_agent::Dialog;
+
+use crate::harness::agent::Agent;
+use crate::harness::{let_pass, try_wait_for};
 use crate::network::{self, EDGE};
 use crate::office::password;
 use crate::phone::{DOMAIN, Outcome};
 
-const T1: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(60);
+
+/// The agent, and all that it has heard.
+type Line = Mutex<(Agent, Vec<String>)>;
 
 pub(super) struct Desk {
     user: &'static str,
-    socket: UdpSocket,
-    at: SocketAddr,
     /// What its Contact names.
     pub(super) contact: SocketAddr,
-    sent: u32,
-    heard: Arc<Mutex<Vec<String>>>,
+    line: Arc<Line>,
 }
 
 /// One subscription, by its Call-ID.
-pub(super) struct Lamp(String, Arc<Mutex<Vec<String>>>);
+pub(super) struct Lamp(String, Arc<Line>);
 
 /// What stands between two texts.
 pub(super) fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
@@ -33,13 +36,13 @@ pub(super) fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
 
 impl Desk {
     pub(super) fn new(user: &'static str, host: u8) -> Self {
-        let at = SocketAddr::new(network::server(host), 5060);
-        let socket = UdpSocket::bind(at).expect("the address is free");
-        socket.set_read_timeout(Some(T1)).expect("T1 is not zero");
-        let heard = Arc::default();
-        let (other, memory) = (socket.try_clone().expect("it is open"), Arc::downgrade(&heard));
-        std::thread::spawn(move || listen(&other, &memory));
-        Self { user, socket, at, contact: at, sent: 0, heard }
+        let contact = SocketAddr::new(network::server(host), 5060);
+        // Its tags and Call-IDs do not name the user, who may want to stay unknown.
+        let agent = Agent::new(&format!("desk{host}"), contact, EDGE);
+        let line = Arc::new(Mutex::new((agent, Vec::new())));
+        let weak = Arc::downgrade(&line);
+        std::thread::spawn(move || listen(&weak));
+        Self { user, contact, line }
     }
 
     /// Sends a request, logs in if it is asked to, and returns the first response beyond 100.
@@ -58,23 +61,22 @@ impl Desk {
     }
 
     fn exchange(&mut self, method: &str, uri: &str, headers: &str, body: &str) -> String {
-        self.sent += 1;
-        let Self { user, at, contact, sent, .. } = &*self;
-        let id = format!("Call-ID: {sent}@{at}\r\n");
-        let request = format!(
-            "{method} {uri} SIP/2.0\r\nVia: SIP/2.0/UDP {at};branch=z9hG4bK{user}{sent}\r\n\
-             From: \"R&D <{user}>\" <sip:{user}@{DOMAIN}>;tag=1\r\nTo: <{uri}>\r\n{id}\
-             CSeq: 1 {method}\r\nContact: <sip:{user}@{contact}>\r\n{headers}\r\n\
-             Content-Length: {}\r\n\r\n{body}",
-            body.len()
-        );
+        let Self { user, contact, line } = &*self;
+        let from = format!("sip:{user}@{DOMAIN}");
+        let mut dialog = Dialog::outgoing(&mut lock(line).0, &from, uri);
+        let mut request = dialog.request(&mut lock(line).0, Method::parse(method.as_bytes()));
+        request.body = body.to_owned().into();
+        request.headers.remove(&HeaderName::ContentType);
+        request.headers.set(HeaderName::From, format!("\"R&D <{user}>\" <{from}>;tag=1"));
+        request.headers.set(HeaderName::Contact, format!("<sip:{user}@{contact}>"));
+        for (name, value) in headers.lines().filter_map(|it| it.split_once(": ")) {
+            request.headers.set(HeaderName::parse(name.as_bytes()), value.to_owned());
+        }
+        lock(line).0.ask(&request);
+        let id = format!("Call-ID: {}\r\n", String::from_utf8_lossy(&dialog.call_id));
         let is_it = |it: &&String| it.starts_with("SIP/") && &it[8..11] > "100" && it.contains(&id);
-        let found = || self.heard.lock().expect("it does not panic").iter().find(is_it).cloned();
-        let response = try_wait_for(PATIENCE, || {
-            self.socket.send_to(request.as_bytes(), EDGE).expect("the edge is in this network");
-            try_wait_for(T1, found)
-        });
-        response.unwrap_or_else(|| panic!("no answer to {request}"))
+        let response = try_wait_for(PATIENCE, || lock(line).1.iter().find(is_it).cloned());
+        response.unwrap_or_else(|| panic!("no answer to {request:?}"))
     }
 
     /// The status and the reason that a SUBSCRIBE gets.
@@ -85,18 +87,18 @@ impl Desk {
     pub(super) fn watch(&mut self, event: &str, to: &str) -> Lamp {
         let response = self.ask("SUBSCRIBE", to, &format!("Event: {event}"), "");
         assert!(response.starts_with("SIP/2.0 200"), "{response}");
-        Lamp(between(&response, "Call-ID: ", "\r").into(), self.heard.clone())
+        Lamp(between(&response, "Call-ID: ", "\r").into(), self.line.clone())
     }
 
     pub(super) fn has_heard_nothing(&self) -> bool {
-        self.heard.lock().expect("it does not panic").is_empty()
+        lock(&self.line).1.is_empty()
     }
 }
 
 impl Lamp {
     /// Each NOTIFY once, in the order in which they were made.
     pub(super) fn all(&self) -> Vec<String> {
-        let mut all = self.1.lock().expect("it does not panic").clone();
+        let mut all = lock(&self.1).1.clone();
         all.retain(|it| it.starts_with("NOTIFY") && between(it, "Call-ID: ", "\r") == self.0);
         all.sort_by_key(|it| between(it, "CSeq: ", " ").parse::<u32>().ok());
         all.dedup();
@@ -112,22 +114,22 @@ impl Lamp {
     }
 }
 
-fn listen(socket: &UdpSocket, memory: &Weak<Mutex<Vec<String>>>) {
-    let mut buffer = [0; 16_384];
-    while let Some(memory) = memory.upgrade() {
-        let Ok((length, from)) = socket.recv_from(&mut buffer) else { continue };
-        let message = String::from_utf8_lossy(&buffer[..length]).into_owned();
-        let (status, tag) = match message.split(' ').next() {
-            Some("INVITE") => ("180 Ringing", ";tag=2"),
-            Some("NOTIFY") => ("200 OK", ""),
-            _ => ("", ""),
-        };
-        let lines = ["\r\nVia:", "\r\nFrom:", "\r\nCall-ID:", "\r\nCSeq:", "\r\nTo:"]
-            .map(|name| format!("{name}{}", between(&message, name, "\r")));
-        if !status.is_empty() {
-            let response = format!("SIP/2.0 {status}{}{tag}\r\n\r\n", lines.concat());
-            let _repeated_if_lost = socket.send_to(response.as_bytes(), from);
+fn lock(line: &Line) -> MutexGuard<'_, (Agent, Vec<String>)> {
+    line.lock().expect("the agent has heard nothing wrong")
+}
+
+fn listen(line: &Weak<Line>) {
+    while let Some(line) = line.upgrade() {
+        let_pass(Duration::from_millis(10));
+        let (agent, all) = &mut *lock(&line);
+        agent.turn();
+        while let Some(heard) = agent.take(|_| true) {
+            if let Some(invite) = heard.request(&Method::Invite) {
+                agent.respond(invite, 180);
+            } else if let Some(notify) = heard.request(&Method::Notify) {
+                agent.respond(notify, 200);
+            }
+            all.push(String::from_utf8_lossy(&heard.message.print()).into_owned());
         }
-        memory.lock().expect("it does not panic").push(message);
     }
 }

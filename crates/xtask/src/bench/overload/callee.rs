@@ -1,4 +1,7 @@
 //! A callee who rings and answers at once, and repeats the answer until it is acknowledged.
+//!
+//! It does not use the shared phone of `user-agent`, which parses and keeps every message: at that
+//! cost the callee would be overloaded before the server is.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};

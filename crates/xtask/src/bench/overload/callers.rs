@@ -2,6 +2,9 @@
 //!
 //! A call is that of `uac_hold.xml`: INVITE, 180, 200, ACK, one second, BYE, 200. Requests are
 //! repeated as RFC 3261 says. Each call has another caller, so a Retry-After holds nothing back.
+//!
+//! They do not use the shared phone of `user-agent`, which parses and keeps every message: at that
+//! cost the callers would be overloaded before the server is.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};

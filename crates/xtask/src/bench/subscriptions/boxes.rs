@@ -2,6 +2,9 @@
 //!
 //! The subscriptions are clones of a single real one, and each has its own From tag, which Rehome
 //! makes. So the number of different From headers is the number of boxes that were notified.
+//!
+//! It does without `user-agent`, which keeps every message: too much for a bench with this many
+//! boxes.
 
 use std::collections::HashSet;
 use std::io::{self, ErrorKind};

@@ -1,4 +1,7 @@
 //! Starts the author's program and calls it: once its application, once its servlet.
+//!
+//! Its one INVITE is written out here, because `xtask` may not import `user-agent` (see
+//! `tidy/edges.rs`).
 
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
