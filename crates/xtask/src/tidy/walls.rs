@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 
 const METHODS_MAX: usize = 100;
 
-/// Files of `replica` whose fields every folder may read: plain values, and what all parts share.
-const OPEN_IN_REPLICA: [&str; 2] = ["src/values.rs", "src/context.rs"];
+/// Modules of `replica` whose fields every folder may read: what all parts share, and the plain
+/// values that the crate takes and gives.
+const OPEN_IN_REPLICA: &[&str] =
+    &["values", "context", "config", "database", "hint", "lag", "stats"];
 
 /// Modules that import each other in a circle, and why they may. A circle that is not listed here
 /// is cut by moving what both sides need to a module of its own.
@@ -183,12 +185,17 @@ fn type_of(line: &str) -> Option<&str> {
 /// Fields in `replica` that other folders can read.
 fn open_fields(sources: &[Source<'_>]) -> Vec<String> {
     let closed = sources.iter().filter(|source| {
-        source.room == "replica" && !OPEN_IN_REPLICA.contains(&source.path.as_str())
+        source.room == "replica" && !OPEN_IN_REPLICA.contains(&module_of(&source.path))
     });
     closed
         .flat_map(|source| {
+            // From a folder, `pub(super)` reaches no further than that folder.
+            let is_in_folder = source.path.matches('/').count() > 1;
             source.code.lines().enumerate().filter_map(move |(number, line)| {
-                let field = line.strip_prefix("    pub(crate) ")?.split_once(':')?.0;
+                let (reach, rest) = line.strip_prefix("    pub")?.split_once(' ')?;
+                let is_open =
+                    matches!(reach, "" | "(crate)") || (reach == "(super)" && !is_in_folder);
+                let field = rest.split_once(':').filter(|_| is_open)?.0;
                 let is_field = field.chars().all(|c| c.is_alphanumeric() || c == '_');
                 let at = format!("crates/replica/{}:{}", source.path, number + 1);
                 is_field.then(|| format!("{at}: the field `{field}` is open to other folders"))
@@ -308,12 +315,21 @@ mod tests {
 
     #[test]
     fn a_field_that_others_can_read_is_found() {
-        let open = "struct Mark {\n    pub(crate) since: u64,\n    pub(super) at: u64,\n}\n";
-        let files = ["src/outbound.rs", "src/values.rs", "src/tests/a.rs"];
-        let files = files.map(|path| format!("crates/replica/{path}"));
-        let found = found(&files.each_ref().map(|path| (path.as_str(), open)));
-        assert_eq!(found.len(), 1, "{found:?}");
-        assert!(found[0].starts_with("crates/replica/src/outbound.rs:2: the field `since`"));
+        let is_found = |path: &str, reach: &str| {
+            let text = format!("struct Mark {{\n    {reach}since: u64,\n}}\n");
+            let path = format!("crates/replica/src/{path}");
+            let wanted = format!("{path}:2: the field `since` is open to other folders");
+            found(&[(&path, &text)]) == [wanted]
+        };
+        for (path, wanted) in [
+            ("outbound.rs", [true, true, true, false]),
+            ("outbound/to_site.rs", [true, true, false, false]),
+            ("values.rs", [false; 4]),
+            ("tests/a.rs", [false; 4]),
+        ] {
+            let reaches = ["pub ", "pub(crate) ", "pub(super) ", ""];
+            assert_eq!(reaches.map(|reach| is_found(path, reach)), wanted, "{path}");
+        }
     }
 
     #[test]
