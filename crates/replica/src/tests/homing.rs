@@ -141,6 +141,21 @@ fn an_old_copy_from_the_queue_keeps_no_call_from_coming_home() {
 }
 
 #[test]
+fn an_old_copy_that_names_this_site_gives_way_to_the_newest_one() {
+    let mut bench = Bench::linked();
+    let epoch = Epoch { n: 65_536, site: HERE };
+    let [old, newest] = [2, 3].map(|version| Stamp { epoch, ..stamp(0, HERE, version) });
+    let entries = vec![KeysetEntry { key: key(1), epoch, kind: KeysetKind::Dormant }];
+    bench.store_dormant(record(key(1), old, HERE));
+    let said = bench.site(SiteInput::KeysetPage { entries });
+    assert!(said.contains(&Output::Gate(GateBound::Pull { key: key(1) })), "{said:?}");
+    let answer = PullAnswer::Yours(record(key(1), newest, HERE));
+    bench.site(SiteInput::Pulled { from: Some(THERE), key: key(1), answer });
+    assert_eq!(bench.held(key(1)), Some(newest));
+    assert_eq!(bench.stats().refills_left, 0);
+}
+
+#[test]
 fn a_refill_whose_answer_is_lost_is_asked_for_again() {
     let mut bench = Bench::with(|config| config.limits.pulls_open_max = 1);
     let epoch = Epoch { n: 65_536, site: HERE };
