@@ -19,9 +19,10 @@ use crate::harness::{let_pass, sized, try_wait_for, wait_for, wait_until, within
 const SOON: Duration = Duration::from_secs(30);
 /// RFC 3261 T1: a phone repeats a request that was not answered within this.
 const T1_MS: f64 = 500.0;
-/// What 99 of 100 keep to on a machine that is not saturated: the first answer after a take-over,
-/// and what a state takes to be kept at the other site. A lag is known as its range of time.
+/// What 99 of 100 first answers after a take-over keep to, on a machine that is not saturated.
 const FIRST_ANSWER_MS: f64 = 200.0;
+/// The same for the time until the other site keeps a state. The settle time, the wait for a batch
+/// and the way there and back take up to 230 ms, so a machine that stalls for 20 ms misses it.
 const LAG_MS: u64 = 250;
 /// How long what may be lost is waited for after the last of what may not.
 const LOST_AFTER: Duration = Duration::from_secs(4);
@@ -131,8 +132,8 @@ fn killed_over_the_wan(name: &'static str, copies: Copies, calls: u32) {
     assert!(outcome.answered * 10 > calls as usize * 9, "too few calls were answered");
     first.judge();
     let lag_ms = sized(u64::MAX, LAG_MS);
-    assert!(lags[1] <= lag_ms, "the lag of 99 of 100 is within {} ms", lags[1]);
     assert!(reached >= ended as u64, "a re-INVITE or a BYE did not reach the callee");
+    assert!(lags[1] <= lag_ms, "over 1 of 100 took longer than {lag_ms} ms to cross: {lag:?}");
 }
 
 /// How long phones waited for the first answer of the other site: to the re-INVITE of a call that
