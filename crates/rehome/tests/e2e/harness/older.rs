@@ -7,8 +7,10 @@ use super::process::PROGRAM;
 use super::sized;
 
 /// The commits that users may run, the oldest first.
-const RELEASED: [&str; 8] =
-    ["29182a7", "3e02caa", "903c653", "06f16a5", "73115d3", "038f40a", "71b0341", "bd049ab"];
+const RELEASED: [&str; 9] = [
+    "29182a7", "3e02caa", "903c653", "06f16a5", "73115d3", "038f40a", "71b0341", "bd049ab",
+    "d1b3ef5",
+];
 
 /// The same as [`program`], but at full size one for each released commit.
 pub(crate) fn released() -> Vec<(PathBuf, String)> {
