@@ -257,7 +257,6 @@ impl EdgeFrame {
             PONG => {
                 let nonce = u64_at(payload, 0).ok_or(FrameError::Unknown)?;
                 let engine = EngineId(u64_at(payload, 8).ok_or(FrameError::Unknown)?);
-                // Engines of an earlier release say nothing of other sites.
                 let peers = sites_in(payload.get(PONG_BYTES..).unwrap_or_default());
                 Ok(Self::Pong {
                     nonce,

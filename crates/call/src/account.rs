@@ -34,8 +34,7 @@ pub struct Account {
     pub call_id: Bytes,
     /// The call began.
     pub begun_at: Instant,
-    /// The INVITE was answered with a 2xx; `None` when it was not, or when an older version worked
-    /// the call since.
+    /// The INVITE was answered with a 2xx; `None` when it was not.
     pub answered_at: Option<Instant>,
     /// The leg ended.
     pub ended_at: Instant,

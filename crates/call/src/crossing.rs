@@ -96,7 +96,7 @@ pub(crate) struct Leg {
     pub(crate) is_early: bool,
     /// Runs once the leg is answered.
     pub(crate) timer: Option<SessionTimer>,
-    /// Of a caller's leg: when it was answered. An older version forgets it.
+    /// Of a caller's leg: when it was answered.
     pub(crate) answered_at: Option<Instant>,
     /// The last REFERs that were passed on to this leg.
     pub(crate) refers: Vec<Refer>,

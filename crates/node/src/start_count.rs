@@ -94,8 +94,8 @@ fn read(path: &Path) -> Found {
     parse(&text).map_or_else(|| Found::Spoilt("is not what was written".into()), Found::Count)
 }
 
-/// `start N check C`; N and a check in blanks; or a number alone, of an older version or an
-/// operator. The line break says that nothing of it is cut off.
+/// `start N check C`; N and a check in blanks; or a number alone, as an operator writes it. The
+/// line break says that nothing of it is cut off.
 fn parse(text: &[u8]) -> Option<u64> {
     let line = str::from_utf8(text).ok()?.strip_suffix('\n')?;
     if let Some(rest) = line.strip_prefix("start ") {
@@ -109,8 +109,8 @@ fn parse(text: &[u8]) -> Option<u64> {
     (blanks.is_empty() || blanks == blanks_of(count)).then_some(count)
 }
 
-/// The check as spaces and tabs: an older version, to which one may have to go back, reads a number
-/// with blanks after it, and nothing else.
+/// The check as spaces and tabs, which is the format of the file `start` since version 0.1. To a
+/// person or a script, that file holds only the number.
 fn blanks_of(count: u64) -> String {
     let check = check_of(count);
     let bits = check.bytes().flat_map(|byte| (0..8).map(move |bit| byte >> bit & 1));

@@ -148,7 +148,7 @@ impl Editions {
     }
 
     /// When a primary has something to do here.
-    pub(crate) fn wake_at(&self, calls: &Calls) -> Option<Instant> {
+    pub(crate) fn next_wake(&self, calls: &Calls) -> Option<Instant> {
         let look_at = (!self.withheld.is_empty()).then_some(self.look_at);
         self.announce_at(calls).into_iter().chain(look_at).min()
     }

@@ -200,7 +200,7 @@ impl Partition {
         spill
             .min(calls.next_wake(cx, may_fetch))
             .or(self.hand_at(), Reason::Hand)
-            .or(news::wake_at(self), Reason::Hand)
+            .or(news::next_wake(self), Reason::Hand)
             .min(homes.next_wake(cx, calls, outbound, may_fetch))
             .min(outbound.next_wake(cx))
     }

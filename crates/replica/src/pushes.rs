@@ -174,7 +174,7 @@ impl Pushes {
     }
 
     /// When that is.
-    pub(crate) fn next_at(&self, now: Instant) -> Option<Instant> {
+    pub(crate) fn next_wake(&self, now: Instant) -> Option<Instant> {
         match self.line.is_empty() {
             true => self.later.first().map(|(at, _)| *at),
             false => Some(self.pacer.wake_at(now)),

@@ -382,7 +382,7 @@ impl Bench {
 
     /// An operator orders something, and the gate tells it.
     fn order(&mut self, order: SiteOrder) -> Vec<Output> {
-        if let SiteOrder::Compare { .. } = order {
+        if let SiteOrder::Sweep { .. } = order {
             return self.site(SiteInput::Order(order));
         }
         let mut steering = self.replica.partition.steering().clone();

@@ -108,8 +108,8 @@ pub(crate) struct Line {
     pub(crate) is_spilled: bool,
 }
 
-/// When a part has something to do by time alone, and what. Each part has one `next_wake`, and the
-/// replica is woken at the earliest. Of equal times the first one counts.
+/// When a part has something to do by time alone, and what. Each part that keeps times has one
+/// `next_wake`, and the replica is woken at the earliest. Of equal times the first one counts.
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 pub(crate) struct Wake {

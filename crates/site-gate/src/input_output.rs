@@ -330,7 +330,7 @@ pub struct GateStats {
     pub keyset_pages_given: u64,
     /// Sweeps that other sites were asked for, as the queue may have lost batches.
     pub sweeps_wanted: u64,
-    /// Messages of sweeps dropped: the queue is not drained, or the site does not know them.
+    /// Messages of sweeps dropped: the queue is not drained, or the site has not greeted.
     pub sweep_words_dropped: u64,
     /// Messages to other sites taken back, as it was not certain that this process still keeps the
     /// gate.

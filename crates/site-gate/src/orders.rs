@@ -40,7 +40,7 @@ impl Gate {
                 None
             }
             SiteOrder::Replication { .. } => None,
-            SiteOrder::Sweep { .. } | SiteOrder::Compare { .. } => {
+            SiteOrder::Retired { .. } | SiteOrder::Sweep { .. } => {
                 return self.tell_primaries(&SiteInput::Order(order));
             }
         };

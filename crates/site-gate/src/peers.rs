@@ -100,10 +100,9 @@ impl Peers {
         })
     }
 
-    /// Whether the site is linked and knows the messages of a sweep.
-    pub(super) fn sweeps(&self, site: SiteId) -> bool {
-        let peer = self.peers.get(&site).filter(|peer| peer.is_linked);
-        peer.and_then(|peer| peer.greeting).is_some_and(|said| said.course.sweeps)
+    /// Whether the site is linked and has greeted.
+    pub(super) fn has_greeted(&self, site: SiteId) -> bool {
+        self.peers.get(&site).is_some_and(|peer| peer.is_linked && peer.greeting.is_some())
     }
 
     /// The sites that answer.

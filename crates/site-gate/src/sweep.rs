@@ -1,8 +1,7 @@
 //! Carries the messages of sweeps between the partitions of two sites, slot by slot.
 //!
 //! A slot is the same at both sites, whichever partition has it. Nothing is kept here: the home
-//! repeats the comparison if a message is lost. A site whose greeting does not name sweeps is sent
-//! none of these messages.
+//! repeats the comparison if a message is lost.
 
 use std::time::Duration;
 
@@ -34,7 +33,7 @@ impl Gate {
 
     /// A partition's message.
     pub(super) fn sweep(&mut self, site: SiteId, ask: u64, message: SweepMessage) {
-        if self.peers.sweeps(site) {
+        if self.peers.has_greeted(site) {
             self.tell_site(site, SiteMessage::Sweep { ask, message });
         } else {
             self.stats.sweep_words_dropped += 1;
@@ -49,8 +48,12 @@ impl Gate {
 
     /// Asks the sites that answer by now.
     pub(super) fn ask_sweeps(&mut self) {
-        let asked: Vec<SiteId> =
-            self.sweeps_wanted.iter().copied().filter(|site| self.peers.sweeps(*site)).collect();
+        let asked: Vec<SiteId> = self
+            .sweeps_wanted
+            .iter()
+            .copied()
+            .filter(|site| self.peers.has_greeted(*site))
+            .collect();
         for site in asked {
             self.sweeps_wanted.remove(&site);
             self.stats.sweeps_wanted += 1;

@@ -204,14 +204,13 @@ message! {
             /// Whether to send.
             on: bool = 11,
         },
-        /// Was to have every active call cross again. No build sends it, and none obeys it: it
-        /// keeps its number from being given to another order.
-        Sweep = 25 {
+        /// No order. Version 0.1 can read this number, so no other order may have it.
+        Retired = 25 {
             /// The receiving site.
             site: SiteId = 5,
         },
-        /// Compares what the site keeps with what lives here, at once, and has cross what differs.
-        Compare = 27 {
+        /// Begins a sweep of the copies at the site at once.
+        Sweep = 27 {
             /// The receiving site.
             site: SiteId = 5,
         },

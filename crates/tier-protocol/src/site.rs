@@ -38,8 +38,7 @@ message! {
         /// An operator chose this site to keep copies of its calls, and it has all of them: what
         /// any other keeps for it is void.
         pub backup_to: Option<SiteId> = 2,
-        /// It knows the messages of a sweep. All builds do, and say them only to a site that says
-        /// so.
+        /// Always set, and read by version 0.1 alone, which sweeps only a site that sets it.
         pub sweeps: bool = 3,
     }
 }

@@ -27,8 +27,8 @@ impl Standing {
             SiteOrder::Replication { site, on: true } => {
                 self.stopped.remove(&site);
             }
-            // A comparison is over in a moment, and is ordered again by whoever misses it.
-            SiteOrder::Sweep { .. } | SiteOrder::Compare { .. } => return,
+            // A sweep is over in a moment, and is ordered again by whoever misses it.
+            SiteOrder::Retired { .. } | SiteOrder::Sweep { .. } => return,
         }
         self.number += 1;
     }

@@ -241,10 +241,10 @@ impl Site {
         keeps_gate(shell)?;
         let whole = shell.progress(now);
         let calls = match order {
-            SiteOrder::Replication { .. } | SiteOrder::Sweep { .. } => {
+            SiteOrder::Replication { .. } | SiteOrder::Retired { .. } => {
                 of_site(&whole.at_risk, site)
             }
-            SiteOrder::Compare { .. } => whole.active,
+            SiteOrder::Sweep { .. } => whole.active,
             SiteOrder::ActivateAll { .. }
             | SiteOrder::StopActivating { .. }
             | SiteOrder::DropBackup { .. } => of_site(&whole.dormant, site),

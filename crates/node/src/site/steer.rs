@@ -298,7 +298,7 @@ impl Site {
             );
             return Err(Refusal::conflict(error));
         }
-        let order = SiteOrder::Compare { site: SiteId(site) };
+        let order = SiteOrder::Sweep { site: SiteId(site) };
         self.order(now, SiteId(site), order, &format!("the copies at site {site} are compared"))
     }
 

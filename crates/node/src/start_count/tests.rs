@@ -37,13 +37,13 @@ fn a_spoilt_count_is_not_taken_for_a_first_start() {
 }
 
 #[test]
-fn the_count_of_an_older_version_is_taken_when_it_is_whole() {
+fn a_count_that_an_operator_wrote_is_taken_when_it_is_whole() {
     let scratch = Scratch::new("start_count_old");
     let file = scratch.write("start", "1");
     assert!(count(scratch.path()).is_err(), "it may have been 17");
     fs::write(&file, "17\n").unwrap();
     assert_eq!(count(scratch.path()).unwrap(), 18);
-    // An older version went on in between, and knows of one file.
+    // The operator changes one of the two files, and the higher count is used.
     fs::write(&file, "19\n").unwrap();
     assert_eq!(count(scratch.path()).unwrap(), 20);
 }
@@ -90,16 +90,12 @@ fn d20_d22_a_flipped_bit_or_a_cut_never_counts_lower() {
     }
 }
 
-/// D43: a version from before the second file reads one number, and refuses all else.
 #[test]
-fn d43_an_older_version_reads_the_count() {
+fn the_file_reads_as_one_number() {
     let scratch = Scratch::new("start_count_back");
     assert_eq!(count(scratch.path()).unwrap(), 1);
     let file = scratch.path().join("start");
     assert_eq!(fs::read_to_string(&file).unwrap().trim().parse(), Ok(1));
-    // It counts one, and knows of this file alone.
-    fs::write(&file, "2\n").unwrap();
-    assert_eq!(count(scratch.path()).unwrap(), 3);
 }
 
 #[test]

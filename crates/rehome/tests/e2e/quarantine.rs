@@ -2,6 +2,7 @@
 //! other calls go on (D53). An undecodable record from another site harms no other record or the
 //! queue (D54).
 
+use std::hash::Hasher;
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use admin_api::{OrderReply, QuarantineReply, QuarantineStory};
 use bytes::Bytes;
 use rusqlite::{Connection, params};
 use sip_message::{HeaderName, Method};
+use siphasher::sip::SipHasher13;
 use tier_protocol::{Entry, Hint, Record, RecordHeader, batch};
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version, ViewNumber};
 
@@ -141,19 +143,35 @@ fn without_stamp(entry: &Bytes) -> Bytes {
     bytes.into()
 }
 
-/// Puts batches on the queue of a site that does not run yet, as its disk would have them.
+/// The checksum of the queue's file over `before`, `numbers` and `after`.
+fn checksum(before: &[u8], numbers: &[u64], after: &[u8]) -> u64 {
+    let mut hasher = SipHasher13::new();
+    hasher.write(before);
+    numbers.iter().for_each(|number| hasher.write_u64(*number));
+    hasher.write(after);
+    hasher.finish()
+}
+
+/// Puts batches on the queue of a site that does not run yet, in the file format of version 0.1.
 fn queue(data: &Path, batches: &[Bytes]) {
     let connection = Connection::open(data.join("queue.sqlite")).expect("the folder is writable");
-    let columns = "row INTEGER PRIMARY KEY, from_site INTEGER NOT NULL, partition INTEGER NOT \
-                   NULL, id INTEGER NOT NULL, view INTEGER NOT NULL, written_ms INTEGER NOT NULL, \
-                   bytes BLOB NOT NULL";
-    let made = connection.execute_batch(&format!("CREATE TABLE batch ({columns})"));
+    let batch = "row INTEGER PRIMARY KEY, from_site, partition, id, view, written_ms, bytes";
+    let made = connection.execute_batch(&format!(
+        "CREATE TABLE queued ({batch}, checksum); CREATE TABLE set_aside ({batch}); \
+         CREATE TABLE tally (one INTEGER PRIMARY KEY, commits, rows, sum, checksum)"
+    ));
     made.expect("a new file");
-    for (row, bytes) in batches.iter().enumerate() {
-        let row = i64::try_from(row + 1).expect("few");
-        let put = "INSERT INTO batch VALUES (?, 1, 0, ?, 1, 0, ?)";
-        connection.execute(put, params![row, row, &bytes[..]]).expect("a row");
+    let mut sum = 0_u64;
+    for (row, bytes) in (1_u64..).zip(batches) {
+        let check = checksum(b"", &[row, 1, 0, row, 1, 0, bytes.len() as u64], bytes);
+        sum = sum.wrapping_add(check);
+        let values = params![row.cast_signed(), &bytes[..], check.cast_signed()];
+        let put = "INSERT INTO queued VALUES (?1, 1, 0, ?1, 1, 0, ?2, ?3)";
+        connection.execute(put, values).expect("a row");
     }
+    let rows = batches.len() as u64;
+    let tally = [rows, sum, checksum(b"tally", &[0, rows, sum], b"")].map(u64::cast_signed);
+    connection.execute("INSERT INTO tally VALUES (1, 0, ?, ?, ?)", tally).expect("the tally");
 }
 
 fn rows(data: &Path, table: &str) -> i64 {

@@ -92,7 +92,8 @@ pub(crate) enum Place {
     Stub { home: SiteId },
 }
 
-/// One call.
+/// One call. [`Standing`] says where it stands. The other enums and flags change independently of
+/// that: a call can be given away, ended and in the database at once.
 #[derive(Debug, Default)]
 pub(crate) struct Call {
     /// `None` only while locked: the call begins, or was removed under its holder.

@@ -214,8 +214,7 @@ impl Outbound {
     fn swept_site(&self, cx: &Context) -> Option<SiteId> {
         let site = cx.config.backup_to?;
         let is_stopped = self.sites.get(&site).is_some_and(|to| to.is_stopped);
-        let answers = cx.sites.get(&site).is_some_and(|status| status.course.sweeps);
-        (answers && !is_stopped).then_some(site)
+        (cx.sites.contains_key(&site) && !is_stopped).then_some(site)
     }
 
     pub(crate) fn run_sweep(&mut self, cx: &mut Context, calls: &Calls) {

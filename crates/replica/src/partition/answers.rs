@@ -35,7 +35,7 @@ impl Partition {
             SiteInput::LinkDown { view: _, site } => Homes::link_down(cx, outbound, site),
             SiteInput::BatchStored { site, id } => outbound.batch_stored(cx, calls, site, id),
             SiteInput::BatchRefused { site, id } => outbound.batch_refused(cx, site, id),
-            SiteInput::Order(SiteOrder::Compare { site }) => {
+            SiteInput::Order(SiteOrder::Sweep { site }) => {
                 outbound.begin_sweep(cx, calls, site);
             }
             // The steering has every order that stands. An older gatekeeper sends it here, too.
@@ -44,7 +44,7 @@ impl Partition {
                 | SiteOrder::StopActivating { .. }
                 | SiteOrder::DropBackup { .. }
                 | SiteOrder::Replication { .. }
-                | SiteOrder::Sweep { .. },
+                | SiteOrder::Retired { .. },
             ) => {}
             SiteInput::ProgressAsk => {
                 let progress = self.progress();

@@ -108,7 +108,7 @@ fn hand(partition: &mut Partition, key: CallKey) {
 }
 
 /// When a primary has something to do by time alone.
-pub(super) fn wake_at(partition: &Partition) -> Option<Instant> {
+pub(super) fn next_wake(partition: &Partition) -> Option<Instant> {
     let Partition { cx, calls, editions, pushes, .. } = partition;
     if calls.watchers().is_empty() {
         return None;
@@ -116,6 +116,6 @@ pub(super) fn wake_at(partition: &Partition) -> Option<Instant> {
     if may_step(partition, Pass::InMemory) || may_step(partition, Pass::Spilled) {
         return Some(cx.now);
     }
-    let hand_at = pushes.next_at(cx.now).filter(|_| may_hand(partition));
-    hand_at.into_iter().chain(editions.wake_at(calls)).min()
+    let hand_at = pushes.next_wake(cx.now).filter(|_| may_hand(partition));
+    hand_at.into_iter().chain(editions.next_wake(calls)).min()
 }

@@ -116,7 +116,7 @@ fn numbers_that_differ_are_told_on_both_sides() {
         Conflict::Replicas { other, here: 2, there: 3 },
     ];
     assert_eq!(bench.replica.conflicts(), told);
-    // An earlier build does not say.
+    // A seat that names no sizes is in conflict with none.
     (map.seats[1].partitions, map.seats[1].replicas) = (0, 0);
     bench.map(false, 6, &SiteMap { last: ViewNumber(6), ..map });
     assert!(bench.replica.conflicts().is_empty());

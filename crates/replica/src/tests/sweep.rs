@@ -13,8 +13,6 @@ struct Pair {
     messages: Vec<SweepMessage>,
 }
 
-const SWEEPS: Course = Course { evacuates: false, backup_to: None, sweeps: true };
-
 impl Pair {
     fn new() -> Self {
         Self::with(|_| {})
@@ -33,8 +31,8 @@ impl Pair {
 
     fn link(&mut self) {
         let (state, start) = (SiteState::Serving, 1);
-        self.home.on_course(&[THERE], state, start, SWEEPS);
-        self.backup.on_course(&[HERE], state, start, SWEEPS);
+        self.home.on_course(&[THERE], state, start, Course::default());
+        self.backup.on_course(&[HERE], state, start, Course::default());
         self.carry();
     }
 
@@ -108,7 +106,7 @@ impl Pair {
 
     fn sweep(&mut self) {
         self.messages.clear();
-        self.home.order(SiteOrder::Compare { site: THERE });
+        self.home.order(SiteOrder::Sweep { site: THERE });
         self.carry();
         self.pass(ms(3_000));
         assert_eq!(self.report().slots_left, 0, "it comes to its end");
@@ -284,7 +282,7 @@ fn many_calls_of_a_slot_go_run_by_run() {
 fn it_is_paced_and_goes_on_after_a_broken_link() {
     let mut pair = Pair::with(|config| config.pace.sweep_per_s = 100);
     pair.call_all((0..400_u32).map(|number| wide_key(number << 16)));
-    pair.home.order(SiteOrder::Compare { site: THERE });
+    pair.home.order(SiteOrder::Sweep { site: THERE });
     pair.carry();
     pair.pass(ms(2_000));
     let half = pair.report().slots_left;
@@ -301,17 +299,17 @@ fn it_is_paced_and_goes_on_after_a_broken_link() {
 #[test]
 fn a_site_that_does_not_answer_costs_the_slot_and_no_more() {
     let mut pair = Pair::crossed([key(1)]);
-    pair.home.order(SiteOrder::Compare { site: THERE });
+    pair.home.order(SiteOrder::Sweep { site: THERE });
     pair.home.pass(ms(16_000));
     let report = pair.report();
     assert_eq!((report.done, report.unanswered), (1, 1));
 }
 
 #[test]
-fn a_site_of_before_is_not_swept() {
+fn a_site_that_does_not_answer_is_not_swept() {
     let mut pair = Pair::crossed([key(1)]);
-    pair.home.on_course(&[THERE], SiteState::Serving, 1, Course::default());
-    pair.home.order(SiteOrder::Compare { site: THERE });
+    pair.home.on_course(&[], SiteState::Serving, 1, Course::default());
+    pair.home.order(SiteOrder::Sweep { site: THERE });
     let said = pair.home.pass(ms(700_000));
     assert!(!said.iter().any(|it| matches!(it, Output::Gate(GateBound::Sweep { .. }))));
 }

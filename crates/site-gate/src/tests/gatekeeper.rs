@@ -92,7 +92,7 @@ fn it_asks_how_far_partitions_are_when_no_other_site_is_left() {
 }
 
 #[test]
-fn words_about_a_call_go_to_the_partition_that_has_its_slot() {
+fn messages_about_a_call_go_to_the_partition_that_has_its_slot() {
     let mut bench = open_and_linked();
     for partition in [ONLY, UPPER] {
         let key = key_of(partition);
@@ -100,7 +100,7 @@ fn words_about_a_call_go_to_the_partition_that_has_its_slot() {
         let input = SiteInput::Pull { site: THERE, key, ask: 1 };
         assert_eq!(said, [GateOutput::ToReplica { partition, input }]);
     }
-    let order = SiteOrder::Compare { site: THERE };
+    let order = SiteOrder::Sweep { site: THERE };
     let said = bench.input(GateInput::Order(order));
     let input = SiteInput::Order(order);
     let to = |partition| GateOutput::ToReplica { partition, input: input.clone() };
@@ -128,7 +128,7 @@ fn what_it_says_of_other_sites_has_the_newest_view_of_its_map() {
 }
 
 #[test]
-fn a_closed_gate_opens_with_what_the_newest_keeper_told() {
+fn a_closed_gate_opens_with_what_the_newest_gatekeeper_told() {
     let steering = |to| Steering { evacuate_to: Some(to), ..Steering::default() };
     let told = |view, to| GateInput::Steered {
         view: ViewNumber(view),
@@ -236,7 +236,7 @@ fn a_process_that_left_the_map_is_no_longer_linked() {
 }
 
 #[test]
-fn a_new_keeper_knows_what_a_silent_site_reads() {
+fn a_new_gatekeeper_knows_what_a_silent_site_reads() {
     let mut bench = shared();
     let (view, steering) = (ViewNumber(6), Steering::default());
     bench.input(GateInput::Steered { view, steering, schemas: vec![(THERE, 1)] });

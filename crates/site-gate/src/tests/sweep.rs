@@ -12,19 +12,11 @@ fn calls() -> SweepMessage {
     SweepMessage::Calls { slot: SLOT, calls: Vec::new() }
 }
 
-impl Bench {
-    fn up_sweeping(&mut self) -> Vec<GateOutput> {
-        let mut said = self.input(GateInput::LinkUp { site: THERE });
-        said.extend(self.message(THERE, hello_of(THERE, 1, SiteState::Serving, 1, SWEEPS)));
-        said
-    }
-}
-
 #[test]
 fn a_message_goes_to_the_partition_that_has_the_slot_and_back() {
     let mut bench = shared();
     bench.keep(map([ME, OTHER], [0, 0], 0));
-    bench.up_sweeping();
+    bench.up(THERE);
     let said = bench.message(THERE, SiteMessage::Sweep { ask: 4, message: DIGEST });
     let input = SiteInput::Sweep { site: THERE, ask: 4, message: DIGEST };
     assert_eq!(said, [GateOutput::ToReplica { partition: PartitionId(1), input }]);
@@ -37,9 +29,9 @@ fn a_message_goes_to_the_partition_that_has_the_slot_and_back() {
 }
 
 #[test]
-fn a_site_of_before_is_told_none() {
+fn a_site_that_has_not_greeted_is_told_none() {
     let mut bench = Bench::new();
-    bench.up(THERE);
+    bench.input(GateInput::LinkUp { site: THERE });
     let said = bench.replica(GateBound::Sweep { site: THERE, ask: 1, message: DIGEST });
     assert_eq!(to_site(&said, THERE), []);
     assert_eq!(bench.stats().sweep_words_dropped, 1);
@@ -48,7 +40,7 @@ fn a_site_of_before_is_told_none() {
 #[test]
 fn calls_are_not_compared_while_the_queue_is_long() {
     let mut bench = Bench::new();
-    bench.up_sweeping();
+    bench.up(THERE);
     let bytes = Bytes::from_static(b"batch");
     let batch = SiteMessage::Batch { id: 1, partition: ONLY, view: ViewNumber(3), bytes };
     bench.message(THERE, batch);
@@ -64,10 +56,9 @@ fn a_queue_that_may_have_lost_batches_has_the_others_sweep_when_they_answer() {
     let wanted = SiteMessage::Sweep { ask: 0, message: SweepMessage::Wanted };
     let mut bench = Bench::new();
     assert_eq!(bench.input(GateInput::QueueMayHaveLost), []);
-    assert_eq!(to_site(&bench.up_sweeping(), THERE), std::slice::from_ref(&wanted));
+    assert_eq!(to_site(&bench.up(THERE), THERE), std::slice::from_ref(&wanted));
     let hello = bench.hello(THERE, 1, SiteState::Serving);
     assert_eq!(to_site(&hello, THERE), [], "once");
-    bench.up_sweeping();
     let said = bench.input(GateInput::QueueMayHaveLost);
     assert_eq!(to_site(&said, THERE), [wanted]);
     assert_eq!(bench.stats().sweeps_wanted, 2);

@@ -62,7 +62,7 @@ proptest! {
     }
 
     #[test]
-    fn a_truncated_frame_is_never_a_word(
+    fn a_truncated_frame_is_never_a_message(
         frame in any_of::<TierFrame>(),
         end in any::<prop::sample::Index>(),
     ) {
@@ -89,7 +89,7 @@ proptest! {
     }
 
     #[test]
-    fn a_random_body_behind_a_sound_header_is_a_word_or_an_error(
+    fn a_random_body_behind_a_sound_header_is_a_message_or_an_error(
         kind in HELLO..=TO_GATE,
         body in vec(any::<u8>(), 0..300),
     ) {
@@ -98,7 +98,7 @@ proptest! {
     }
 
     #[test]
-    fn a_changed_byte_is_a_word_or_an_error(
+    fn a_changed_byte_is_a_message_or_an_error(
         frame in any_of::<TierFrame>(),
         place in any::<prop::sample::Index>(),
         change in 1_u8..,

@@ -324,7 +324,7 @@ fn forget_old(first: &Path, number: u64) {
 }
 
 /// All rows of a table that is empty.
-pub(super) fn fill(
+fn fill(
     transaction: &Transaction<'_>,
     held: &BTreeMap<u64, Held>,
     commits: u64,

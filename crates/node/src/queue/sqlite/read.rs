@@ -92,27 +92,13 @@ pub(super) fn open(first: &Path, is_last_try: bool) -> Result<Opened, String> {
     Ok(Opened { held, file })
 }
 
-/// Makes the tables of a new file, and brings those of an older version up to this one.
-fn begin(mut connection: Connection) -> rusqlite::Result<Connection> {
-    let has = |table: &str| -> rusqlite::Result<bool> {
-        let found = "SELECT count(*) FROM sqlite_schema WHERE name = ?";
-        connection.query_row(found, [table], |row| row.get::<_, i64>(0)).map(|count| count > 0)
-    };
+/// Makes the tables of a new file.
+fn begin(connection: Connection) -> rusqlite::Result<Connection> {
     let is_new = connection.query_row("SELECT count(*) FROM sqlite_schema", [], |row| {
         row.get::<_, i64>(0).map(|tables| tables == 0)
     })?;
     if is_new {
         file::make_tables(&connection)?;
-    } else if has("batch")? && !has("queued")? {
-        // Its rows have no checksums: they are taken as they are, once.
-        let mut rows = Rows::default();
-        let all = "SELECT row, from_site, partition, id, view, written_ms, bytes FROM batch";
-        read(&connection, all, &mut rows, false)?;
-        let transaction = connection.transaction()?;
-        file::make_tables(&transaction)?;
-        file::fill(&transaction, &rows.good, 0)?;
-        transaction.execute_batch("DROP TABLE batch")?;
-        transaction.commit()?;
     }
     Ok(connection)
 }
@@ -178,23 +164,18 @@ fn read_all(connection: &Connection, rows: &mut Rows) -> rusqlite::Result<()> {
              FROM queued ORDER BY row {order}"
         )
     };
-    read(connection, &of("ASC"), rows, true).inspect_err(|_| {
+    read(connection, &of("ASC"), rows).inspect_err(|_| {
         // Its error says no more than the first one.
-        drop(read(connection, &of("DESC"), rows, true));
+        drop(read(connection, &of("DESC"), rows));
     })
 }
 
-fn read(
-    connection: &Connection,
-    select: &str,
-    rows: &mut Rows,
-    is_checked: bool,
-) -> rusqlite::Result<()> {
+fn read(connection: &Connection, select: &str, rows: &mut Rows) -> rusqlite::Result<()> {
     let now = wall_time().0;
     let mut select = connection.prepare(select)?;
     let mut found = select.query([])?;
     while let Some(row) = found.next()? {
-        match held(row, now, is_checked)? {
+        match held(row, now)? {
             Some(held) => drop(rows.good.insert(held.batch.row, held)),
             None => rows.bad += 1,
         }
@@ -203,7 +184,7 @@ fn read(
 }
 
 /// `None` for a row that is not what was written. A value may be of any type then.
-fn held(row: &Row<'_>, now: u64, is_checked: bool) -> rusqlite::Result<Option<Held>> {
+fn held(row: &Row<'_>, now: u64) -> rusqlite::Result<Option<Held>> {
     let number = |column| match row.get_ref(column)? {
         ValueRef::Integer(number) => Ok(Some(number)),
         ValueRef::Null | ValueRef::Real(_) | ValueRef::Text(_) | ValueRef::Blob(_) => Ok(None),
@@ -227,10 +208,9 @@ fn held(row: &Row<'_>, now: u64, is_checked: bool) -> rusqlite::Result<Option<He
         bytes: Bytes::copy_from_slice(bytes),
     };
     let held = Held { batch, written_ms };
-    let is_good = !is_checked
-        || match row.get_ref(7)? {
-            ValueRef::Integer(checksum) => checksum.cast_unsigned() == held.checksum(),
-            ValueRef::Null | ValueRef::Real(_) | ValueRef::Text(_) | ValueRef::Blob(_) => false,
-        };
+    let is_good = match row.get_ref(7)? {
+        ValueRef::Integer(checksum) => checksum.cast_unsigned() == held.checksum(),
+        ValueRef::Null | ValueRef::Real(_) | ValueRef::Text(_) | ValueRef::Blob(_) => false,
+    };
     Ok(is_good.then_some(held))
 }

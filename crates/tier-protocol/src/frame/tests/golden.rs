@@ -474,7 +474,7 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
         ("drop_backup", order(SiteOrder::DropBackup { site })),
         ("replication_on", order(SiteOrder::Replication { site, on: true })),
         ("replication_off", order(SiteOrder::Replication { site, on: false })),
-        ("sweep", order(SiteOrder::Sweep { site })),
+        ("sweep", order(SiteOrder::Retired { site })),
     ];
     let (view, bytes, answer) =
         (VIEW, Bytes::from_static(b"batch"), PullAnswer::Yours(record().trimmed()));
@@ -533,7 +533,7 @@ fn of_gatekeepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
         ("status_of_standing_orders", ordered),
         ("link_down_in_view", SiteInput::LinkDown { view, site }),
         ("keeper_ask", SiteInput::GatekeeperAsk { gatekeeper: ReplicaId(1000), ask }),
-        ("compare", SiteInput::Order(SiteOrder::Compare { site })),
+        ("compare", SiteInput::Order(SiteOrder::Sweep { site })),
         ("sweep_word", SiteInput::Sweep { site, ask, message: message.clone() }),
     ];
     let from = [
