@@ -430,7 +430,9 @@ fn what_others_append_while_the_connection_is_broken_is_found_after_it() {
     nats.start_again();
     while old.next() != Answer::Back {}
     old.append(2..=2);
-    let (batches, others) = found(&mut new);
+    let (batches, mut others) = found(&mut new);
     are(&batches, 2..=2);
+    // An attempt may have come before the server listened again.
+    others.retain(|answer| !matches!(answer, Answer::Away { .. }));
     assert_eq!(others, [Answer::Restarted, Answer::Back], "it may have lost something");
 }
