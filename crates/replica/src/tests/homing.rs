@@ -143,8 +143,10 @@ fn an_old_copy_from_the_queue_keeps_no_call_from_coming_home() {
 #[test]
 fn an_old_copy_that_names_this_site_gives_way_to_the_newest_one() {
     let mut bench = Bench::linked();
-    let epoch = Epoch { n: 65_536, site: HERE };
-    let [old, newest] = [2, 3].map(|version| Stamp { epoch, ..stamp(0, HERE, version) });
+    // The call was given back, woke here and crossed again; the old batch is still on the queue.
+    let given = Epoch { n: 65_536, site: THERE }.given_to(HERE);
+    let epoch = given.woken_at(HERE);
+    let [old, newest] = [given, epoch].map(|epoch| Stamp { epoch, ..stamp(0, HERE, 3) });
     let entries = vec![KeysetEntry { key: key(1), epoch, kind: KeysetKind::Dormant }];
     bench.store_dormant(record(key(1), old, HERE));
     let said = bench.site(SiteInput::KeysetPage { entries });

@@ -157,12 +157,13 @@ fn a_site_that_was_lost_whole_returns_and_says_when_it_is_settled() {
     let said = bench.message(THERE, page);
     assert_eq!(told(&said).map(|told| told.0), Some(SiteState::Serving));
     assert!(to_replica(&said).contains(&SiteInput::Settled { life: 2 }));
-    // The next gatekeeper has nothing to ask.
+    // The next gatekeeper asks for no keyset, only for the sweep that every new one wants.
     let mut next = shared();
     next.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
     let said = next.keep(map([ME, OTHER], [1, 2], 2));
     assert_eq!(told(&said), Some((SiteState::Serving, vec![], 0)));
-    assert!(to_site(&next.up(THERE), THERE).is_empty());
+    let sweep = SiteMessage::Sweep { ask: 0, message: tier_protocol::SweepMessage::Wanted };
+    assert_eq!(to_site(&next.up(THERE), THERE), [sweep]);
 }
 
 #[test]
