@@ -38,7 +38,7 @@ message! {
         /// An operator chose this site to keep copies of its calls, and it has all of them: what
         /// any other keeps for it is void.
         pub backup_to: Option<SiteId> = 2,
-        /// Always set, and read by version 0.1 alone, which sweeps only a site that sets it.
+        /// Always set, because older releases sweep only a site that sets it. This one ignores it.
         pub sweeps: bool = 3,
     }
 }

@@ -157,7 +157,8 @@ fn a_site_that_was_lost_whole_returns_and_says_when_it_is_settled() {
     let said = bench.message(THERE, page);
     assert_eq!(told(&said).map(|told| told.0), Some(SiteState::Serving));
     assert!(to_replica(&said).contains(&SiteInput::Settled { life: 2 }));
-    // The next gatekeeper asks for no keyset, only for the sweep that every new one wants.
+    // The next gatekeeper asks for no keyset. It asks for a sweep, because the queue may have lost
+    // batches that its predecessor acknowledged.
     let mut next = shared();
     next.input(GateInput::EngineUp { engine: A, dictionary: 0, schema: 2 });
     let said = next.keep(map([ME, OTHER], [1, 2], 2));
