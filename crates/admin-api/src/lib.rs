@@ -63,7 +63,7 @@ pub use status::{
     EngineStatus, LagRange, Peer, QueueStatus, SitesReply, StatusReply,
 };
 pub use steer::{
-    EvacuateOrder, Evacuation, Retarget, RetargetOrder, ReturnOrder, ReturnStatus, ReturnWord,
+    EvacuateOrder, Evacuation, Retarget, RetargetOrder, ReturnAction, ReturnOrder, ReturnStatus,
     SweepOrder, SweepStatus,
 };
 pub use storage::{StorageStatus, VoicemailMessage, VoicemailReply};

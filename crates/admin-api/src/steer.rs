@@ -18,7 +18,7 @@ pub struct EvacuateOrder {
 /// What is ordered of a return.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum ReturnWord {
+pub enum ReturnAction {
     /// Calls go home: from where they stopped after a pause, from the first page after an abort.
     #[default]
     Start,
@@ -32,7 +32,7 @@ pub enum ReturnWord {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReturnOrder {
     /// What is ordered.
-    pub order: ReturnWord,
+    pub order: ReturnAction,
     /// With `start`: a returning site serves at once, and fetches the keyset beside that.
     #[serde(default)]
     pub without_keyset: bool,

@@ -6,6 +6,9 @@
 //! still serves the view, no later view had stored anything when the primary answered. The engine
 //! asks after the primary's answer and not at the same time, because most turns put and need no
 //! confirmation.
+//!
+//! The outcome of the step is not kept while the engine waits. The turn is worked again after the
+//! confirmation, in the same way as a turn that has waited to read another call.
 
 use std::collections::BTreeSet;
 

@@ -479,7 +479,8 @@ impl Engine {
             Reply::Busy { key, turn } => self.on_busy(key, turn),
             Reply::Quarantined { key, turn } => self.on_quarantined(key, turn),
             Reply::NotHere { key, turn } => self.on_not_here(now, key, turn),
-            Reply::StaleView { key, current } => self.on_stale_view(now, from, key, current),
+            // It was handled above, because it counts whatever view it comes from.
+            Reply::StaleView { .. } => {}
             Reply::Announce { key, editions, sites } => {
                 news::pass_on(&mut self.tier, Some(key), &editions, &sites);
             }

@@ -71,7 +71,7 @@ function progress(overview) {
 /** @param {Observer} observer */
 function observed({ kind, name, answers, silent }) {
   const who = kind === "witness" ? `witness ${name}` : name;
-  if (silent) return badge("", `no word from ${who}`);
+  if (silent) return badge("", `no answer from ${who}`);
   return answers ? badge("", `✓ ${who}`) : badge("alarm", `✕ ${who}`);
 }
 

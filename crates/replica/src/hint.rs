@@ -44,7 +44,7 @@ pub enum HintReason {
     InDoubt,
     /// The put named what spoke against crossing.
     Vetoed(Veto),
-    /// The put was not at a boundary; its engine is of a release that does not say why.
+    /// The put was not at a boundary, and no veto is known that says why.
     NotAtBoundary,
     /// It crosses when nobody takes it for the settle time.
     Settling,

@@ -90,7 +90,7 @@ pub enum StoreMessage {
         /// The revision.
         revision: u64,
     },
-    /// The map was not written, because another one was written first. A `Map` follows.
+    /// The map was not written, because another one was written first. A `Map` brings that one.
     Lost,
     /// The store did not answer the last request.
     Away {
@@ -183,7 +183,7 @@ pub enum Output {
     WakeAt(Instant, Reason),
 }
 
-/// Why a replica wants to be woken.
+/// Why a replica wants to be woken. A shell needs only the instant; the reason helps to debug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Reason {
     /// Nothing is due.

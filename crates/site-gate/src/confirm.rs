@@ -7,7 +7,7 @@
 //! view: no other process can be the gatekeeper while that view is valid.
 //!
 //! ```text
-//!   said ─► Waiting ──nothing is asked──► Asked ──confirmed──► sent
+//!    new ─► Waiting ──nothing is asked──► Asked ──confirmed──► sent
 //!              ▲                             │
 //!              └──── not confirmed: again ───┴── for too long: refused, or to be asked later
 //! ```

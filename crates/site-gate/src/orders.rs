@@ -40,9 +40,8 @@ impl Gate {
                 None
             }
             SiteOrder::Replication { .. } => None,
-            SiteOrder::Retired { .. } | SiteOrder::Sweep { .. } => {
-                return self.tell_primaries(&SiteInput::Order(order));
-            }
+            SiteOrder::Sweep { .. } => return self.tell_primaries(&SiteInput::Order(order)),
+            SiteOrder::Retired { .. } => return,
         };
         self.steering.standing.note(order, start.unwrap_or(0));
         // Earlier reports were about an earlier order.

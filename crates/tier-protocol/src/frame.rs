@@ -55,14 +55,14 @@ message! {
         },
         /// To a replica.
         Command = 2 {
-            /// The partition it is for.
+            /// The partition it is for. Format 1 has this field, but replicas go by the call's key.
             partition: PartitionId = 1,
             /// What is asked.
             command: Command = 2,
         },
         /// From a replica.
         Reply = 3 {
-            /// The partition it is from.
+            /// The partition it is from. Format 1 has this field, but engines go by the call's key.
             partition: PartitionId = 1,
             /// What is answered.
             reply: Reply = 3,

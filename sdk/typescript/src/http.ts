@@ -55,7 +55,7 @@ export function json(value: unknown): HttpResponse {
   return { status: 200, headers: { "Content-Type": "application/json" }, body };
 }
 
-/** JSON.stringify would turn these values into `{}` and `null` without a word. */
+/** JSON.stringify would turn these values into `{}` and `null` silently. */
 function refuseLoss(key: string, value: unknown): unknown {
   const isNoNumber = typeof value === "number" && !Number.isFinite(value);
   if (isNoNumber || value instanceof Map || value instanceof Set || value instanceof Promise) {

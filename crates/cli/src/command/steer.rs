@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use admin_api::{
     ActivateOrder, BackupOrder, BackupReply, EvacuateOrder, OrderReply, ReplicationOrder,
-    RetargetOrder, ReturnOrder, ReturnWord, SitesReply, StopOrder, SweepOrder, SweepStatus,
+    RetargetOrder, ReturnAction, ReturnOrder, SitesReply, StopOrder, SweepOrder, SweepStatus,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -221,10 +221,10 @@ fn evacuated(sites: &SitesReply) -> Result<Seen, ClientError> {
 pub(super) fn steer_return(command: &ReturnCommand) -> Result<String, ClientError> {
     let (order, without_keyset, wait, target) = match command {
         ReturnCommand::Start(StartArguments { without_keyset, wait, target }) => {
-            (ReturnWord::Start, *without_keyset, *wait, target)
+            (ReturnAction::Start, *without_keyset, *wait, target)
         }
-        ReturnCommand::Pause(target) => (ReturnWord::Pause, false, false, target),
-        ReturnCommand::Abort(target) => (ReturnWord::Abort, false, false, target),
+        ReturnCommand::Pause(target) => (ReturnAction::Pause, false, false, target),
+        ReturnCommand::Abort(target) => (ReturnAction::Abort, false, false, target),
     };
     let client = target.client()?;
     let order = ReturnOrder { order, without_keyset };

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use admin_api::{
-    ActivateOrder, EvacuateOrder, Evacuation, OrderReply, Retarget, RetargetOrder, ReturnOrder,
-    ReturnStatus, ReturnWord, SitesReply, SweepOrder, SweepStatus,
+    ActivateOrder, EvacuateOrder, Evacuation, OrderReply, Retarget, RetargetOrder, ReturnAction,
+    ReturnOrder, ReturnStatus, SitesReply, SweepOrder, SweepStatus,
 };
 use replica::SiteOrder;
 use site_gate::{GateInput, Steer};
@@ -239,18 +239,18 @@ impl Site {
         keeps_gate(shell)?;
         let whole = shell.progress(now);
         let (steer, what) = match (order, without_keyset) {
-            (ReturnWord::Start, false) => (Steer::Return(Return::Runs), "calls go home"),
-            (ReturnWord::Start, true) => {
+            (ReturnAction::Start, false) => (Steer::Return(Return::Runs), "calls go home"),
+            (ReturnAction::Start, true) => {
                 let what = "this site serves, and fetches the keyset beside that";
                 (Steer::ServeWithoutKeyset, what)
             }
-            (ReturnWord::Pause | ReturnWord::Abort, true) => {
+            (ReturnAction::Pause | ReturnAction::Abort, true) => {
                 return Err(Refusal::bad("`without_keyset` goes with `start` alone".into()));
             }
-            (ReturnWord::Pause, false) => {
+            (ReturnAction::Pause, false) => {
                 (Steer::Return(Return::Paused), "no call goes home until the start")
             }
-            (ReturnWord::Abort, false) => {
+            (ReturnAction::Abort, false) => {
                 let what = "no call goes home, and the start will begin anew";
                 (Steer::Return(Return::Aborted), what)
             }

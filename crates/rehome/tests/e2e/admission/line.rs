@@ -1,4 +1,7 @@
 //! A socket that sends what a test writes, one request at a time, and waits for the answer.
+//!
+//! It does not use `user-agent`, because these tests write the credentials themselves, and
+//! count every datagram.
 
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, UdpSocket};
