@@ -72,6 +72,10 @@ impl Refill {
         self.items.len()
     }
 
+    pub(super) fn has(&self, key: CallKey) -> bool {
+        self.items.contains_key(&key)
+    }
+
     /// Forgets every call of the list.
     pub(super) fn forget_all(&mut self) {
         self.items.clear();

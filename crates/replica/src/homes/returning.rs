@@ -77,6 +77,12 @@ impl Homes {
         cx.counts.in_full += u64::from(!self.refill.add(cx.now, key));
     }
 
+    /// Whether another site may hold a newer state of a call of ours than this replica. The other
+    /// sites have yet to list their calls, or one has listed this call and it is not fetched yet.
+    pub(crate) fn may_be_newer_elsewhere(&self, key: CallKey) -> bool {
+        self.is_site_returning() || self.refill.has(key)
+    }
+
     /// Asks for the calls whose turn has come.
     pub(crate) fn ask_refills(&mut self, cx: &mut Context, calls: &Calls) {
         if !self.returns() {

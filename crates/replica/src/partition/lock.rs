@@ -207,8 +207,11 @@ impl Partition {
                 }
                 Some(Cause::Activate)
             }
-            Kind::Activate if call.home() == Some(cx.config.here) && homes.is_site_returning() => {
-                // It was given to this site before that died: its giver may have gone on with it.
+            Kind::Activate
+                if call.home() == Some(cx.config.here) && homes.may_be_newer_elsewhere(key) =>
+            {
+                // The call was given to this site before the site died, and may have changed since.
+                // Waking would raise this old state's epoch above that of the newer one.
                 let at = cx.now + cx.config.pace.retry_after;
                 return calls.arm(key, Kind::Activate, at);
             }

@@ -245,15 +245,63 @@ fn a_superseded_call_yields() {
     assert_eq!(bench.held(key(1)).map(|stamp| stamp.epoch), Some(epoch));
 }
 
+/// The gate reports the state of this site.
+fn own_status(bench: &mut Bench, here: SiteState) -> Vec<Output> {
+    let (view, alive, waiting) = (ViewNumber::default(), Vec::new(), Vec::new());
+    let steering = bench.replica.partition.steering().clone();
+    bench.site(SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() })
+}
+
+/// A call was given back, woke here and crossed again. The site died with the old batch still on
+/// its queue, and now serves again. Returns the stamps of the old state and of the newest one.
+fn return_with_old_batch(bench: &mut Bench, is_keyset_first: bool) -> [Stamp; 2] {
+    let given = Epoch { n: 65_536, site: THERE }.given_to(HERE);
+    let epoch = given.woken_at(HERE);
+    let [old, newest] = [given, epoch].map(|epoch| Stamp { epoch, ..stamp(0, HERE, 3) });
+    own_status(bench, SiteState::Returning);
+    if !is_keyset_first {
+        bench.store_dormant(record(key(1), old, HERE));
+    }
+    let entries = vec![KeysetEntry { key: key(1), epoch, kind: KeysetKind::Dormant }];
+    let mut said = bench.site(SiteInput::KeysetPage { entries });
+    assert!(said.contains(&Output::Gate(GateBound::Pull { key: key(1) })), "{said:?}");
+    said.extend(own_status(bench, SiteState::Serving));
+    if is_keyset_first {
+        bench.store_dormant(record(key(1), old, HERE));
+        said.append(&mut bench.said);
+    }
+    said.extend(bench.pass(ms(5_000)));
+    assert!(grants(&said).is_empty(), "the old state woke: {said:?}");
+    [old, newest]
+}
+
+#[test]
+fn an_old_copy_that_names_this_site_waits_for_the_newest_one() {
+    for is_keyset_first in [false, true] {
+        let mut bench = Bench::new();
+        let [_, newest] = return_with_old_batch(&mut bench, is_keyset_first);
+        let answer = PullAnswer::Yours(record(key(1), newest, HERE));
+        let mut said = bench.site(SiteInput::Pulled { from: Some(THERE), key: key(1), answer });
+        // The call is looked at again once a second.
+        said.extend(bench.pass(ms(1_000)));
+        assert_eq!(grants(&said)[0].cause, Cause::Activate);
+        assert_eq!((bench.held(key(1)), bench.stats().refills_left), (Some(newest), 0));
+    }
+}
+
+#[test]
+fn an_old_copy_wakes_when_the_newest_one_cannot_be_fetched() {
+    let mut bench = Bench::new();
+    let [old, _] = return_with_old_batch(&mut bench, false);
+    let said = bench.pass(ms(400_000));
+    assert_eq!(grants(&said)[0].cause, Cause::Activate);
+    assert_eq!((bench.held(key(1)), bench.stats().counts.refill_missed), (Some(old), 1));
+}
+
 #[test]
 fn a_given_call_wakes_when_its_returning_site_has_heard_where_it_lives() {
     let mut bench = Bench::new();
-    let status = |bench: &mut Bench, here| {
-        let (view, alive, waiting) = (ViewNumber::default(), Vec::new(), Vec::new());
-        let steering = bench.replica.partition.steering().clone();
-        bench.site(SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() })
-    };
-    status(&mut bench, SiteState::Returning);
+    own_status(&mut bench, SiteState::Returning);
     // Both were on the queue while the site was dead.
     for number in [1, 2] {
         bench.store_dormant(record(key(number), stamp(65_537, HERE, 1), HERE));
@@ -263,7 +311,7 @@ fn a_given_call_wakes_when_its_returning_site_has_heard_where_it_lives() {
     let epoch = stamp(65_540, THERE, 2).epoch;
     let entry = KeysetEntry { key: key(1), epoch, kind: KeysetKind::Moved };
     bench.site(SiteInput::KeysetPage { entries: vec![entry] });
-    let mut said = status(&mut bench, SiteState::Serving);
+    let mut said = own_status(&mut bench, SiteState::Serving);
     said.extend(bench.pass(ms(1_100)));
     let woken: Vec<_> = grants(&said).into_iter().map(|grant| (grant.key, grant.cause)).collect();
     assert_eq!(woken, [(key(2), Cause::Activate)]);
