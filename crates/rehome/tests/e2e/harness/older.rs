@@ -7,9 +7,9 @@ use super::process::PROGRAM;
 use super::sized;
 
 /// The commits that users may run, the oldest first.
-const RELEASED: [&str; 9] = [
+const RELEASED: [&str; 10] = [
     "29182a7", "3e02caa", "903c653", "06f16a5", "73115d3", "038f40a", "71b0341", "bd049ab",
-    "d1b3ef5",
+    "d1b3ef5", "7cdd97d",
 ];
 
 /// The same as [`program`], but at full size one for each released commit.
