@@ -27,6 +27,7 @@ mod steering;
 mod sweep;
 mod three_sites;
 mod timers;
+mod view_model;
 mod watchers;
 
 use std::collections::VecDeque;

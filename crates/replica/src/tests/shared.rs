@@ -16,7 +16,7 @@ pub(super) struct Seated {
     pub(super) said: Vec<Output>,
 }
 
-fn seated(name: &str, replica: ReplicaId) -> Config {
+pub(super) fn seated(name: &str, replica: ReplicaId) -> Config {
     let shared = Shared {
         name: name.to_owned(),
         address: format!("{name}:7100"),
@@ -47,7 +47,7 @@ impl Seated {
         self.input(Input::Wake)
     }
 
-    fn with(config: Config) -> Self {
+    pub(super) fn with(config: Config) -> Self {
         let now = Instant(1_000_000_000);
         let replica = Replica::new(now, config);
         let mut bench = Self { replica, now, wake: now, said: Vec::new() };

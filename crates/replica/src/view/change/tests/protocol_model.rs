@@ -10,9 +10,10 @@
 //! answer needs no action either, because it equals an engine that acts late. An engine's messages
 //! wait on its link, in order; links overtake each other.
 //!
-//! The views change by the functions of production. All else is a model of the rules, not of the
-//! code: batches, timers and other sites are not in it. `REHOME_TEST_SIZE=full` checks the larger
-//! scenarios too.
+//! The views change by the functions of production, each in one step; `tests::view_model` checks
+//! with real replicas that they may be taken for one. Locks and puts are a model of the rules, not
+//! of the code: batches, timers and other sites are not in it. `REHOME_TEST_SIZE=full` checks the
+//! larger scenarios too.
 
 mod engine;
 mod member;
