@@ -94,7 +94,8 @@ impl Calls {
             pair.caller.cancel(invite);
         }
         all.wait(pair, "every call is over", |all| all.ended == calls);
-        assert!(all.ringing.is_empty(), "somebody is left ringing");
+        // The caller's 487 does not wait for the callee.
+        all.wait(pair, "nobody is left ringing", |all| all.ringing.is_empty());
         all.invites.into_values().filter_map(|(_, _, rang)| rang).collect()
     }
 }
