@@ -57,11 +57,12 @@ impl Known<'_> {
         if let Some(answer) = unsupported(request, self.setting) {
             return Some(Refusal::Final(answer));
         }
-        self.glare(request, id).or_else(|| self.too_small_interval(request).map(Refusal::Final))
+        let glare = self.glare(request, id).map(Refusal::Glare);
+        glare.or_else(|| self.too_small_interval(request).map(Refusal::Final))
     }
 
     /// Two offers at once: §14.2 for INVITE, RFC 3311 §5.2 for UPDATE.
-    fn glare(&self, request: &Request, id: u16) -> Option<Refusal> {
+    fn glare(&self, request: &Request, id: u16) -> Option<Answer> {
         let local = &self.call.local;
         if request.method == Method::Invite {
             // §14.2: "A UAS that receives a second INVITE before it sends the final response to a
@@ -69,23 +70,23 @@ impl Known<'_> {
             // (Server Internal Error) response to the second INVITE and MUST include a
             // Retry-After".
             if local.open_invite_from(id).is_some() {
-                return Some(Refusal::ForNow(StatusCode::SERVER_INTERNAL_ERROR));
+                return Some(self.try_again(StatusCode::SERVER_INTERNAL_ERROR));
             }
             // "A UAS that receives an INVITE on a dialog while an INVITE it had sent on that dialog
             // is in progress MUST return a 491 (Request Pending) response to the received INVITE."
             if local.open_invite_to(id).is_some() {
-                return Some(Refusal::Final(Answer::new(StatusCode::REQUEST_PENDING)));
+                return Some(Answer::new(StatusCode::REQUEST_PENDING));
             }
         }
         if request.method == Method::Update && !request.body.is_empty() {
             let is_update = |method: &Method| *method == Method::Update;
             let mut servings = local.servings.iter().filter(|s| s.leg == Some(id));
             if servings.any(|s| s.is_pending() && is_update(&s.key().method)) {
-                return Some(Refusal::ForNow(StatusCode::SERVER_INTERNAL_ERROR));
+                return Some(self.try_again(StatusCode::SERVER_INTERNAL_ERROR));
             }
             let mut askings = local.askings.iter().filter(|asking| asking.leg == id);
             if askings.any(|asking| asking.is_pending() && is_update(asking.method())) {
-                return Some(Refusal::Final(Answer::new(StatusCode::REQUEST_PENDING)));
+                return Some(Answer::new(StatusCode::REQUEST_PENDING));
             }
         }
         None
@@ -110,7 +111,7 @@ impl Stepper<'_> {
         };
         let (application, peer, is_steered) = (leg.application, leg.peer, leg.is_steered);
         if let Some(refusal) = self.known().refusal_within(request, id, fork) {
-            return refusal.send(self, request, source);
+            return refusal.send(self, request, key, source, (id, fork), application);
         }
         let is_bye = request.method == Method::Bye;
         let is_passed_first = is_bye && self.known().is_passed_first(peer, request);
@@ -219,18 +220,33 @@ fn not_yet() -> Answer {
     answer
 }
 
-/// Why a request within a dialog is not served.
+/// Why a request within a dialog is refused before any application sees it.
 enum Refusal {
+    /// A repetition of the request would be refused alike, so no transaction is needed.
     Final(Answer),
-    /// With Retry-After.
-    ForNow(StatusCode),
+    /// The reason ends with the other offer. Without a transaction, a late repetition would then be
+    /// accepted, and change a session that its sender believes to be unchanged.
+    Glare(Answer),
 }
 
 impl Refusal {
-    fn send(self, step: &mut Stepper<'_>, request: &Request, source: Peer) {
+    fn send(
+        self,
+        step: &mut Stepper<'_>,
+        request: &Request,
+        key: ServerKey,
+        source: Peer,
+        dialog: (u16, u16),
+        application: u16,
+    ) {
         match self {
             Self::Final(answer) => step.refuse(request, source, answer),
-            Self::ForNow(status) => step.refuse_for_now(request, source, status),
+            Self::Glare(answer) => {
+                match step.serve(request, key, source, Some(dialog), application) {
+                    Some(serving) => step.respond_to(serving, request, answer),
+                    None => step.refuse(request, source, answer),
+                }
+            }
         }
     }
 }

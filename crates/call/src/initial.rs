@@ -23,6 +23,15 @@ use crate::{Notice, NoticeKind, Setting, phones, proxy, reliable};
 const SUPPORTED: &str = "timer";
 
 impl Known<'_> {
+    /// A refusal that invites to try again: "a random value of between 0 and 10 seconds" (§14.2).
+    /// The value follows from the call's key: a repetition is refused alike.
+    pub(crate) fn try_again(&self, status: StatusCode) -> Answer {
+        let mut answer = Answer::new(status);
+        let after = self.call.key.0[15] % 11;
+        answer.headers.push(HeaderName::RetryAfter, after.to_string());
+        answer
+    }
+
     /// What a UAS checks before it asks anybody (§8.2.2, RFC 4028 §9).
     fn objection(&self, request: &Request) -> Option<Answer> {
         // §8.2.2.1: "If the Request-URI uses a scheme not supported by the UAS, it SHOULD reject
@@ -158,13 +167,9 @@ impl Stepper<'_> {
         true
     }
 
-    /// A refusal that invites to try again: "a random value of between 0 and 10 seconds" (§14.2).
-    /// The value follows from the call's key: a repetition is refused alike.
+    /// Refuses without a transaction, and invites to try again.
     pub(crate) fn refuse_for_now(&mut self, request: &Request, source: Peer, status: StatusCode) {
-        let mut answer = Answer::new(status);
-        let after = self.call.key.0[15] % 11;
-        answer.headers.push(HeaderName::RetryAfter, after.to_string());
-        self.refuse(request, source, answer);
+        self.refuse(request, source, self.known().try_again(status));
     }
 
     fn on_request_that_begins(&mut self, request: &Request, key: ServerKey, source: Peer) {
