@@ -42,6 +42,12 @@ fn a_few_seeds_of_two_wide_sites_hold_every_invariant() {
 }
 
 #[test]
+fn a_grant_of_a_replaced_primary_does_not_hide_that_a_put_is_stored() {
+    let outcome = run(Size::Tier, 1_798_353_479_463_013, false, None);
+    assert!(outcome.violation.is_none(), "{:?}", outcome.violation);
+}
+
+#[test]
 fn every_planted_bug_has_its_own_name() {
     for planted in Planted::ALL {
         assert_eq!(Planted::by_name(planted.name()), Some(planted));

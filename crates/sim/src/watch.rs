@@ -25,6 +25,8 @@ struct Putting {
     site: SiteId,
     stamp: Stamp,
     since: Instant,
+    /// The view in which the engine last sent it.
+    view: ViewNumber,
     by: BTreeMap<ViewNumber, BTreeSet<ReplicaId>>,
     /// Everybody of one view had it: it explains what leaves, though the engine says it again.
     is_stored: bool,
@@ -149,11 +151,14 @@ impl Watch {
         };
         self.stories.entry((site, key)).or_default().made.insert(stamp, made);
         let putting = self.putting.entry((engine, key));
-        let new = || Putting { site, stamp, since: now, by: BTreeMap::new(), is_stored: false };
+        let view = command.view();
+        let new =
+            || Putting { site, stamp, since: now, view, by: BTreeMap::new(), is_stored: false };
         let putting = putting.or_insert_with(new);
         if putting.stamp != stamp {
             *putting = new();
         }
+        putting.view = view;
     }
 
     /// The engine whose put waits for longest, for which call, and since when.
@@ -345,6 +350,11 @@ impl Watch {
                     putting.is_stored = true;
                 }
             }
+            // The engine ignores a replica that answers in a view which the engine has left.
+            Reply::Refused { key, .. }
+            | Reply::Granted { key, .. }
+            | Reply::Unchanged { key, .. }
+                if self.putting.get(&(engine, *key)).is_some_and(|one| number < one.view) => {}
             Reply::Refused { key, stamp, .. } => {
                 if self.putting.get(&(engine, *key)).is_some_and(|one| one.stamp == *stamp) {
                     self.putting.remove(&(engine, *key));
