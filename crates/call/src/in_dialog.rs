@@ -242,6 +242,7 @@ impl Refusal {
         match self {
             Self::Final(answer) => step.refuse(request, source, answer),
             Self::Glare(answer) => {
+                step.has_glared = true;
                 match step.serve(request, key, source, Some(dialog), application) {
                     Some(serving) => step.respond_to(serving, request, answer),
                     None => step.refuse(request, source, answer),

@@ -69,7 +69,8 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
     if crossing.legs.is_empty() && crossing.sound.is_none() {
         return;
     }
-    let served = local.servings.last().filter(|_| local.next_serving != next_serving);
+    let is_accepted = local.next_serving != next_serving && !step.has_glared;
+    let served = local.servings.last().filter(|_| is_accepted);
     let heard_on = awaited.or(served.and_then(|serving| serving.leg));
     let sound = crossing.sound.take().unwrap_or_default();
     let mut media = Media { step, sound, out: Vec::new(), repeatable, heard_on };

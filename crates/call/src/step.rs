@@ -43,6 +43,9 @@ pub(crate) struct Stepper<'a> {
     pub(crate) ended_by: Bytes,
     /// Callers whose first INVITE was refused in this step: their legs end, if they have not.
     pub(crate) refused: Vec<(u16, StatusCode)>,
+    /// The request was refused because it met another offer. It has a transaction, but says nothing
+    /// about the session.
+    pub(crate) has_glared: bool,
     /// What the applications of the chain have yet to hear.
     pub(crate) news: VecDeque<News>,
 }
@@ -134,6 +137,7 @@ impl Call {
             accounts,
             ended_by: Bytes::new(),
             refused: Vec::new(),
+            has_glared: false,
             news: VecDeque::new(),
         };
         run(&mut stepper);

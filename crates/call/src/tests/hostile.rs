@@ -39,11 +39,11 @@ fn overlapping_invites_are_refused() {
     let (answered, invite) = world.answered();
     let to_bob = requests(&world.sends(Method::Invite, &answered)).remove(0);
     let sent = world.sends(Method::Invite, &answered);
-    assert_eq!(told(&sent), "500/INVITE>alice");
-    let after = responses(&sent)[0].headers.retry_after().expect("well formed");
+    assert_eq!(told(&sent), "100/INVITE>alice 500/INVITE>alice");
+    let after = responses(&sent)[1].headers.retry_after().expect("well formed");
     assert!(after.expect("§14.2 asks for it") <= 10);
     let glaring = world.bobs(Method::Invite, 5, &invite);
-    assert_eq!(told(&world.by_bob(glaring)), "491/INVITE>bob");
+    assert_eq!(told(&world.by_bob(glaring)), "100/INVITE>bob 491/INVITE>bob");
     assert_eq!(told(&world.response(ok(&to_bob))), "200/INVITE>alice");
 }
 
