@@ -154,7 +154,7 @@ fn a_timer_that_panics_ends_its_call() {
 }
 
 #[test]
-fn a_record_that_makes_no_sense_is_removed_without_a_word() {
+fn a_record_that_makes_no_sense_is_removed_silently() {
     let mut world = fragile_uncached();
     let Answered { mut alice, key, .. } = answered(&mut world, "garbled");
     // Its sections are damaged where they are kept.

@@ -15,7 +15,7 @@ const SOON: Duration = Duration::from_secs(30);
 
 /// Site 2 deletes all that it keeps and tells nobody: nothing but a sweep can find that.
 #[test]
-fn a_sweep_restores_the_copies_that_a_site_lost_without_a_word() {
+fn a_sweep_restores_the_copies_that_a_site_lost_silently() {
     let stage = Stage::new("sweep");
     let (calls, per_second) = sized((100_u32, 25), (2_000, 100));
     let all = u64::from(calls);
