@@ -138,7 +138,7 @@ impl Gate {
             self.greet_all();
         } else if has_changed && !self.keyset.is_known() {
             // The previous primary may be the only replica that got the keyset.
-            self.keyset = Keyset::new(now, &self.config, false);
+            self.keyset.fetch_again(now, &self.config);
         }
         // A partition may have a new primary that has no status yet.
         self.announced = Announced::default();
@@ -155,7 +155,7 @@ impl Gate {
     pub(super) fn replica_down(&mut self, now: Instant, replica: ReplicaId) {
         self.reachable.remove(&replica);
         if self.primaries.contains(&replica) && !self.keyset.is_known() {
-            self.keyset = Keyset::new(now, &self.config, false);
+            self.keyset.fetch_again(now, &self.config);
         }
     }
 

@@ -3,8 +3,9 @@
 //! A site that starts again holds no calls. Before it serves, it asks every other site for the keys
 //! that it may lack, page by page, and distributes them to its partitions. It serves when it has
 //! all keys, or when it has waited long enough for a silent site. That site's keyset is fetched
-//! when it answers after all, and until then the gate denies no call. This file also answers a site
-//! that asks: it merges the pages of the partitions in the order of their keys.
+//! when it answers after all. Until then the gate denies no call that a message names, but records
+//! may be made, as during a cut. This file also answers a site that asks: it merges the pages of
+//! the partitions in the order of their keys.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,6 +40,8 @@ struct Asked {
 pub(super) struct Keyset {
     began_at: Instant,
     return_wait: Duration,
+    /// From this instant on, a silent site keeps nobody from making a record that it may hold.
+    awaited_until: Instant,
     fetches: BTreeMap<SiteId, Fetch>,
     /// At most one a site: a newer question takes the older one's place.
     asked: BTreeMap<u64, Asked>,
@@ -52,6 +55,7 @@ impl Keyset {
         Self {
             began_at: now,
             return_wait: config.return_wait,
+            awaited_until: now + config.return_wait,
             fetches: config.peers.iter().map(|site| (*site, first)).collect(),
             asked: BTreeMap::new(),
             asks: 0,
@@ -61,6 +65,22 @@ impl Keyset {
     /// Whether every other site has said which of our calls it holds.
     pub(super) fn is_known(&self) -> bool {
         self.fetches.values().all(|fetch| *fetch == Fetch::Done)
+    }
+
+    /// Whether a silent site may hold records of this one, and is still waited for.
+    pub(super) fn is_awaited(&self, now: Instant) -> bool {
+        !self.is_known() && now < self.awaited_until
+    }
+
+    /// An operator says that silent sites are not to be waited for.
+    pub(super) fn stop_waiting(&mut self, now: Instant) {
+        self.awaited_until = now;
+    }
+
+    /// Fetches every keyset from its beginning. The wait for a silent site does not begin anew,
+    /// because a survivor would stop making records with each change of a primary.
+    pub(super) fn fetch_again(&mut self, now: Instant, config: &GateConfig) {
+        *self = Self { awaited_until: self.awaited_until, ..Self::new(now, config, false) };
     }
 
     /// The link broke, or the site started anew: an open question of either side is void.

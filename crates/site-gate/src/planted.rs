@@ -8,4 +8,6 @@ pub enum Planted {
     AcknowledgedBeforeStored,
     /// A gate gives a page of a keyset when the first of its partitions has answered.
     KeysetOfOnePartition,
+    /// A restarted site lets nobody make a record until it has the keyset of every other site.
+    SurvivorAwaitsKeyset,
 }

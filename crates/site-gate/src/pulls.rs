@@ -6,6 +6,8 @@
 //! that is merely slow, or whose link has just broken, does not count so: it is asked again.
 //!
 //! A request that only reads a call goes to the same sites, and gets a copy of the newest record.
+//! Whoever is about to make a record reads its key first. So for a reader a silent site counts as
+//! "no such call" after `return_wait` even without its keyset: that site may be gone for good.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +16,7 @@ use tier_protocol::{GateMessage, PullAnswer, SiteMessage};
 use vocab::{CallKey, EngineId, Instant, PartitionId, SiteId};
 
 use crate::confirm::{Held, To};
-use crate::{Gate, SiteState};
+use crate::{Gate, Planted, SiteState};
 use tier_protocol::SiteInput;
 
 /// Who asked.
@@ -165,7 +167,15 @@ impl Gate {
         let (now, silent_after) = (self.now, self.config.silent_after);
         let is_owed = waiting.iter().any(|site| self.peers.is_alive(now, silent_after, *site));
         let may_live = is_owed || self.peers.may_be_back(now, silent_after);
-        let may_be_elsewhere = is_partial && (!self.keyset.is_known() || may_live);
+        let waits_for_ever = self.planted == Some(Planted::SurvivorAwaitsKeyset);
+        let lacks_keyset = match asker {
+            Asker::Reader { .. } if !waits_for_ever => self.keyset.is_awaited(now),
+            // A denial would end a dialog that may go on behind a cut link.
+            Asker::Reader { .. } | Asker::Engine { .. } | Asker::Partition(_) => {
+                !self.keyset.is_known()
+            }
+        };
+        let may_be_elsewhere = is_partial && (lacks_keyset || may_live);
         let is_returning = self.state == SiteState::Returning;
         if answer == PullAnswer::NoSuch && (may_be_on_queue || is_returning || may_be_elsewhere) {
             self.stats.pulls_put_off += 1;

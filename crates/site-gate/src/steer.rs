@@ -43,6 +43,7 @@ impl Gate {
             Steer::ServeWithoutKeyset => {
                 self.steer_return(now, Return::Runs);
                 self.state = SiteState::Serving;
+                self.keyset.stop_waiting(now);
             }
             Steer::BackUpTo(site) if self.steering.backup_to == Some(site) => {}
             Steer::BackUpTo(site) => {

@@ -232,3 +232,45 @@ fn a_question_goes_to_the_partition_that_the_engines_would_ask() {
         assert_eq!(asked, Some(PartitionId(u16::from(slot) % 3)));
     }
 }
+
+/// What an engine hears that is about to make a record.
+fn read(bench: &mut Bench) -> PullAnswer {
+    let said = bench.engine(A, EngineMessage::Read { key: key(1), turn: 1 });
+    pulled(&said).pop().expect("no site is there to be asked").2
+}
+
+#[test]
+fn a_restarted_survivor_lets_records_be_made_after_its_wait() {
+    for with_keyset in [true, false] {
+        let mut bench = Bench::with(2, |config| config.with_keyset = with_keyset);
+        bench.input(up(A));
+        bench.pass(ms(29_999));
+        assert_eq!(read(&mut bench), PullAnswer::AskLater);
+        bench.pass(ms(1));
+        assert_eq!(read(&mut bench), PullAnswer::NoSuch);
+        let said = bench.engine(A, EngineMessage::Pull { key: key(1), turn: 2 });
+        assert_eq!(pulled(&said), [(A, 2, PullAnswer::AskLater)], "a dialog may live behind a cut");
+        bench.gate.plant(Planted::SurvivorAwaitsKeyset);
+        assert_eq!(read(&mut bench), PullAnswer::AskLater);
+    }
+}
+
+#[test]
+fn an_order_to_serve_without_the_keyset_lets_records_be_made_at_once() {
+    let mut bench = Bench::with(2, |_| {});
+    bench.input(up(A));
+    bench.input(GateInput::Steer(Steer::ServeWithoutKeyset));
+    assert_eq!(read(&mut bench), PullAnswer::NoSuch);
+}
+
+#[test]
+fn a_survivor_asks_the_other_site_again_when_that_is_back() {
+    let mut bench = Bench::with(2, |_| {});
+    bench.input(up(A));
+    bench.pass(ms(3_600_000));
+    assert_eq!(to_site(&bench.up(THERE), THERE), [SiteMessage::KeysetAsk { cursor: None }]);
+    let said = bench.engine(A, EngineMessage::Read { key: key(1), turn: 1 });
+    assert!(pulled(&said).is_empty(), "a site that answers has its say");
+    let said = bench.input(GateInput::LinkDown { site: THERE });
+    assert_eq!(pulled(&said), [(A, 1, PullAnswer::AskLater)], "it may be back in a moment");
+}
