@@ -19,6 +19,7 @@ mod orders;
 mod refill;
 mod returning;
 mod routed;
+mod sole;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,6 +62,8 @@ pub(crate) struct Homes {
     /// The backup site of the configuration.
     configured_backup: Option<SiteId>,
     woken_since: WokenSince,
+    /// Since when each site that answers has lacked calls of its own.
+    lacks_since: BTreeMap<SiteId, Instant>,
     /// Counts of what came from each home; at most one entry for each site.
     inbound: BTreeMap<SiteId, InboundStats>,
     refill: Refill,
@@ -83,6 +86,7 @@ impl Homes {
             steering: Steering::default(),
             configured_backup: config.backup_to,
             woken_since: WokenSince::default(),
+            lacks_since: BTreeMap::new(),
             inbound: BTreeMap::new(),
             refill: Refill::new(pace, config.limits),
             bulks: BTreeMap::new(),
@@ -261,6 +265,7 @@ impl Homes {
         cx.sites = alive.iter().map(|status| (status.site, *status)).collect();
         self.waiting = waiting.iter().copied().collect();
         outbound.note_sites(cx);
+        self.note_lacking(cx);
         for status in alive {
             let site = status.site;
             let known = self.starts.insert(site, status.start);

@@ -134,7 +134,7 @@ impl Outbound {
         // it has.
         if let Some(to) = self.sites.get_mut(&site).filter(|to| to.mark(key).is_some()) {
             if was_at_boundary {
-                to.note_answered(key);
+                to.note_answered(cx.now, key);
             }
             if is_hinted {
                 to.note_boundary(cx.now, key);

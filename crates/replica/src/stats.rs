@@ -155,7 +155,7 @@ pub struct OutboundStats {
     /// Whether an operator stopped the sending.
     pub is_stopped: bool,
     /// Answered calls whose newest state the site has not acknowledged: what our loss would lose,
-    /// or set back.
+    /// or set back. Also the site's own calls that it has yet to fetch from here after a restart.
     pub at_risk: u64,
     /// Calls that never were at a boundary: nobody talks yet, and no other site could resume them.
     pub in_set_up: u64,

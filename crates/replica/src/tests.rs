@@ -131,7 +131,7 @@ fn config_of(replica: ReplicaId, view: PartitionView) -> Config {
 /// Another site that serves, and has started only once.
 fn serving(site: SiteId) -> SiteStatus {
     let (state, course) = (SiteState::Serving, Course::default());
-    SiteStatus { site, state, start: 1, dictionary: 1, course }
+    SiteStatus { site, state, start: 1, dictionary: 1, course, refills: Some(0) }
 }
 
 /// The status from the gate of a serving site: which sites answer, and whose batches wait.

@@ -223,6 +223,7 @@ impl Inbound {
             dictionary: dictionary::NEWEST,
             course: tier_protocol::Course::default(),
             schema: call::SCHEMA,
+            refills: None,
         };
         self.gate(GateInput::FromSite { site, message });
     }

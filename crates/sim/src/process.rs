@@ -234,6 +234,7 @@ pub(crate) fn no_other_site() -> GateMessage {
         inbox: 0,
         waiting: Vec::new(),
         schema: call::SCHEMA,
+        is_refilling: false,
     }
 }
 

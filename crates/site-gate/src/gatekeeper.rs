@@ -27,6 +27,7 @@ use crate::inbox::Inbox;
 use crate::keyset::Keyset;
 use crate::peers::Peers;
 use crate::pulls::Pulls;
+use crate::refill::Refill;
 use crate::{Announced, Gate, GateInput, GateOutput};
 use tier_protocol::SiteInput;
 
@@ -95,6 +96,7 @@ impl Gate {
         // The gatekeeper before may have acknowledged what its queue has lost since.
         self.sweeps_wanted = self.config.peers.iter().copied().collect();
         self.keyset = Keyset::new(now, &self.config, knows);
+        self.refill = Refill::default();
         self.progress.clear();
         self.is_backed_up = false;
         self.announced = Announced::default();

@@ -197,6 +197,7 @@ impl Gate {
             dealt.entry(self.partition_of(entry.key)).or_default().push(*entry);
         }
         for (partition, entries) in dealt {
+            self.note_listed(partition, &entries);
             self.tell_replica(partition, SiteInput::KeysetPage { entries });
         }
     }

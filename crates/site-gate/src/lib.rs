@@ -24,6 +24,7 @@ mod orders;
 mod peers;
 mod planted;
 mod pulls;
+mod refill;
 mod roster;
 mod schemas;
 mod steer;
@@ -51,6 +52,7 @@ use keyset::Keyset;
 use orders::Finished;
 use peers::{Greeting, Peers};
 use pulls::Pulls;
+use refill::Refill;
 use roster::Roster;
 
 /// The state that was last sent to replicas and engines, so that only changes are sent.
@@ -60,6 +62,7 @@ struct Announced {
     alive: Vec<SiteStatus>,
     waiting: Vec<SiteId>,
     has_inbox: bool,
+    is_refilling: bool,
     steering: Steering,
     schemas: Vec<(SiteId, u32)>,
 }
@@ -94,6 +97,7 @@ pub struct Gate {
     inbox: Inbox,
     pulls: Pulls,
     keyset: Keyset,
+    refill: Refill,
     confirming: Confirming,
     steering: Steering,
     /// Standing orders that were carried out.
@@ -137,6 +141,7 @@ impl Gate {
             inbox: Inbox::new(&config),
             pulls: Pulls::default(),
             keyset: Keyset::new(now, &config, knows),
+            refill: Refill::default(),
             confirming: Confirming::default(),
             steering: Steering::default(),
             finished: Finished::default(),
@@ -282,10 +287,17 @@ impl Gate {
         }
         self.peers.hear(now, site);
         match message {
-            SiteMessage::Hello { site: speaker, start, state, dictionary, course, schema }
-                if speaker == site =>
-            {
-                if self.peers.greeted(site, Greeting { start, state, dictionary, course }) {
+            SiteMessage::Hello {
+                site: speaker,
+                start,
+                state,
+                dictionary,
+                course,
+                schema,
+                refills,
+            } if speaker == site => {
+                if self.peers.greeted(site, Greeting { start, state, dictionary, course, refills })
+                {
                     self.keyset.forget(now, site);
                 }
                 self.note_schemas(&[(site, schema)]);
@@ -413,15 +425,15 @@ impl Gate {
             alive,
             waiting: self.inbox.senders(),
             has_inbox: self.has_inbox(),
+            is_refilling: self.is_refilling(),
             steering: self.steering.clone(),
             schemas: self.schemas.iter().map(|(site, schema)| (*site, *schema)).collect(),
         };
         if announced == self.announced {
             return;
         }
-        if (Announced { has_inbox: self.announced.has_inbox, ..announced.clone() })
-            != self.announced
-        {
+        let Announced { has_inbox, is_refilling, .. } = self.announced;
+        if (Announced { has_inbox, is_refilling, ..announced.clone() }) != self.announced {
             let (here, steering) = (self.state, self.steering.clone());
             let (alive, waiting) = (announced.alive.clone(), announced.waiting.clone());
             let (view, schemas) = (self.view, announced.schemas.clone());
@@ -445,6 +457,7 @@ impl Gate {
             inbox: if self.is_loaded { self.inbox.len() as u64 } else { 1 },
             waiting: self.inbox.senders(),
             schema: self.schema_everywhere(),
+            is_refilling: self.is_refilling(),
         };
         self.tell_engine(engine, message);
     }

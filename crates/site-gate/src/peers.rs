@@ -28,6 +28,7 @@ pub(super) struct Greeting {
     pub(super) state: SiteState,
     pub(super) dictionary: u16,
     pub(super) course: Course,
+    pub(super) refills: Option<u64>,
 }
 
 /// The other sites.
@@ -108,10 +109,10 @@ impl Peers {
     /// The sites that answer.
     pub(super) fn alive(&self, now: Instant, silent_after: Duration) -> Vec<SiteStatus> {
         let all = self.peers.iter().filter_map(|(site, peer)| {
-            let Greeting { start, state, dictionary, course } = peer.greeting?;
+            let Greeting { start, state, dictionary, course, refills } = peer.greeting?;
             let is_alive = self.is_alive(now, silent_after, *site);
             let site = *site;
-            is_alive.then_some(SiteStatus { site, state, start, dictionary, course })
+            is_alive.then_some(SiteStatus { site, state, start, dictionary, course, refills })
         });
         all.collect()
     }
@@ -154,9 +155,10 @@ impl Gate {
     fn say_hello(&mut self, site: SiteId) {
         let (here, start, state) = (self.config.here, self.config.start, self.state);
         let (dictionary, course, schema) = (self.peers.said, self.course(), self.schema_here());
+        let refills = Some(self.refills_from(site));
         self.tell_site(
             site,
-            SiteMessage::Hello { site: here, start, state, dictionary, course, schema },
+            SiteMessage::Hello { site: here, start, state, dictionary, course, schema, refills },
         );
     }
 

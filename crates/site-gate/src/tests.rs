@@ -77,7 +77,7 @@ fn hello_of(
     dictionary: u16,
     course: Course,
 ) -> SiteMessage {
-    SiteMessage::Hello { site, start, state, dictionary, course, schema: 2 }
+    SiteMessage::Hello { site, start, state, dictionary, course, schema: 2, refills: Some(0) }
 }
 
 /// A batch of ten bytes.

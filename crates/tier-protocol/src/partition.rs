@@ -27,6 +27,8 @@ message! {
         pub dictionary: u16 = 4,
         /// What it does with its calls.
         pub course: Course = 5 as Parts,
+        /// How many of its calls it has yet to fetch; `None` of an older release.
+        pub refills: Option<u64> = 8 as OneMore,
     }
 }
 

@@ -9,14 +9,17 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use vocab::{CallKey, Epoch, PartitionId, SiteId, ViewNumber};
 use wire::{
-    DecodeError, Element, Form, List, Message, Number, Numbers, Parts, Plain, Reader, Writer,
-    choice, element, message, read_each, within,
+    DecodeError, Element, Form, List, Message, Number, Numbers, OneMore, Parts, Plain, Reader,
+    Writer, choice, element, message, read_each, within,
 };
 
 use crate::census::Load;
 use crate::record::Record;
 use crate::sweep::SweepMessage;
 use crate::telling::Telling;
+
+/// Said in place of the number of calls that a site has yet to fetch, while it may lack any.
+pub const REFILLS_UNKNOWN: u64 = u32::MAX as u64;
 
 choice! {
     /// What a site says of itself.
@@ -200,6 +203,9 @@ message! {
             course: Course = 16 as Parts,
             /// The newest schema of records that all its engines read; 0 from an older release.
             schema: u32 = 21,
+            /// How many of its calls it has yet to fetch, or [`REFILLS_UNKNOWN`] while it lacks
+            /// the listener's keyset; `None` from an older release.
+            refills: Option<u64> = 25 as OneMore,
         },
         /// A batch for the receiver's durable queue.
         Batch = 2 {
@@ -356,6 +362,9 @@ message! {
             /// The newest schema of records that all engines of all sites read; 0 from an older
             /// release.
             schema: u32 = 16,
+            /// This site has not finished its return: it lacks the keyset of some site, or has
+            /// calls left to fetch. An older release never says so.
+            is_refilling: bool = 17,
         },
         /// Answer to `EngineMessage::Pull`, after all asked sites answered or fell silent.
         Pulled = 2 {

@@ -63,6 +63,7 @@ fn sites(alive: &[SiteId], wakes: &[SiteId]) -> Sites {
         inbox: 0,
         waiting: Vec::new(),
         schema: call::SCHEMA,
+        is_refilling: false,
     });
     sites
 }

@@ -176,6 +176,7 @@ fn a_returning_home_pulls_the_call_of_a_forwarded_message() {
             inbox: 0,
             waiting: Vec::new(),
             schema: call::SCHEMA,
+            is_refilling: false,
         },
     );
     let mut alice = call.alice.clone();

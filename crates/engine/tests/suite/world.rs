@@ -423,7 +423,14 @@ pub(crate) fn drain(engine: &mut Engine) -> (Commands, Vec<(Destination, Bytes)>
 
 /// Another site that serves, since its start of this number.
 pub(crate) fn serving(site: SiteId, start: u64) -> SiteStatus {
-    SiteStatus { site, state: SiteState::Serving, start, dictionary: 0, course: Course::default() }
+    SiteStatus {
+        site,
+        state: SiteState::Serving,
+        start,
+        dictionary: 0,
+        course: Course::default(),
+        refills: Some(0),
+    }
 }
 
 /// What a gate says.
@@ -436,6 +443,7 @@ pub(crate) fn sites(here: SiteState, alive: &[u16], wakes: &[u16], inbox: u64) -
         inbox,
         waiting: Vec::new(),
         schema: call::SCHEMA,
+        is_refilling: false,
     }
 }
 

@@ -48,6 +48,7 @@ fn hello(start: u64) -> SiteFrame {
         dictionary: 0,
         course: Course::default(),
         schema: call::SCHEMA,
+        refills: None,
     })
 }
 

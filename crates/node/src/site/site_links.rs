@@ -211,6 +211,7 @@ impl SiteLinks {
                 dictionary: 0,
                 course: Course::default(),
                 schema: 0,
+                refills: None,
             };
             SiteFrame(message).encode_into(outbox.buffer());
         }

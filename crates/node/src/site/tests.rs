@@ -71,6 +71,7 @@ fn greet_of(site: &mut Site, peer: SiteId) -> Instant {
         dictionary: 1,
         course: Course::default(),
         schema: call::SCHEMA,
+        refills: None,
     };
     site.messages.push_back(CoreInput::Gate(GateInput::LinkUp { site: peer }));
     site.messages.push_back(CoreInput::Gate(GateInput::FromSite { site: peer, message }));

@@ -137,7 +137,9 @@ impl ToSite {
     ) {
         let old = self.remove(key);
         let kept = old.filter(|mark| mark.what == What::Record);
-        let since = kept.map_or(now, |mark| mark.since);
+        // A call is at risk from its answer on, however long it has rung.
+        let goes_on = |mark: &Mark| !(mark.in_set_up && was_at_boundary);
+        let since = kept.filter(goes_on).map_or(now, |mark| mark.since);
         // What is in flight is a crossing of its own; the wait for the next begins anew.
         let boundary_since = kept.and_then(|mark| match mark.stage {
             Stage::Busy
@@ -155,9 +157,10 @@ impl ToSite {
 
     /// The call came to a boundary for the first time; what is marked of it is at risk from here
     /// on.
-    pub(super) fn note_answered(&mut self, key: CallKey) {
-        if let Some(mark) = self.marks.get_mut(&key) {
-            self.in_set_up -= usize::from(std::mem::take(&mut mark.in_set_up));
+    pub(super) fn note_answered(&mut self, now: Instant, key: CallKey) {
+        if let Some(mark) = self.marks.get_mut(&key).filter(|mark| mark.in_set_up) {
+            (mark.in_set_up, mark.since) = (false, now);
+            self.in_set_up -= 1;
         }
     }
 

@@ -40,7 +40,7 @@ impl<'a> Inspector<'a> {
             quarantined: quarantine.len() as u64,
             quarantined_bytes: quarantine.bytes() as u64,
             refills_left: homes.refills_len() as u64,
-            outbound: outbound.stats(now),
+            outbound: homes.with_sole_copies(cx, calls, now, outbound.stats(now)),
             inbound: homes.inbound_stats(),
             sweeps: outbound.sweeps(cx),
             bulk: homes.bulk_stats(),

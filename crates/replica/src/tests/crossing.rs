@@ -468,3 +468,36 @@ fn marked_calls_are_told_by_page_and_clean_ones_are_not() {
     };
     assert_eq!([2, 3, 4].map(told), [vec![], vec![(true, false)], vec![(false, true)]]);
 }
+
+#[test]
+fn the_time_of_ringing_is_no_time_at_risk() {
+    for answer in [BOUNDARY, UNCHANGED] {
+        let mut bench = Bench::linked();
+        bench.turn(key(1), BUSY, |_| {});
+        bench.pass(ms(6_000));
+        bench.turn(key(1), answer, |_| {});
+        bench.pass(ms(40));
+        bench.turn(key(1), answer, |_| {});
+        bench.pass(ms(10));
+        assert_eq!((at_risk(&bench), bench.stats().outbound[&THERE].oldest), (1, ms(50)));
+    }
+}
+
+#[test]
+fn copies_are_at_risk_until_their_restarted_home_has_fetched_them() {
+    let mut bench = Bench::linked();
+    for number in 1..=30 {
+        bench.store_dormant(from_there(number, 1));
+    }
+    let mut hear = |state, refills| {
+        bench.hear_of(vec![SiteStatus { start: 2, state, refills, ..serving(THERE) }]);
+        bench.pass(ms(1_000));
+        let stats = bench.stats().outbound.remove(&THERE).unwrap_or_default();
+        (stats.at_risk, stats.behind, stats.oldest)
+    };
+    assert_eq!(hear(SiteState::Returning, None), (30, 30, ms(1_000)), "of an older release");
+    let unknown = Some(tier_protocol::site::REFILLS_UNKNOWN);
+    assert_eq!(hear(SiteState::Serving, unknown), (30, 30, ms(2_000)));
+    assert_eq!(hear(SiteState::Serving, Some(12)), (12, 12, ms(3_000)));
+    assert_eq!(hear(SiteState::Serving, Some(0)), (0, 0, ms(0)));
+}

@@ -274,3 +274,46 @@ fn a_survivor_asks_the_other_site_again_when_that_is_back() {
     let said = bench.input(GateInput::LinkDown { site: THERE });
     assert_eq!(pulled(&said), [(A, 1, PullAnswer::AskLater)], "it may be back in a moment");
 }
+
+/// What engines last heard of the return, and what the other site last heard is left to fetch.
+fn refill(said: &[GateOutput]) -> (Option<bool>, Option<u64>) {
+    let mut last = (None, None);
+    for output in said {
+        match output {
+            GateOutput::ToEngine { message: GateMessage::Sites { is_refilling, .. }, .. } => {
+                last.0 = Some(*is_refilling);
+            }
+            GateOutput::ToSite { message: SiteMessage::Hello { refills, .. }, .. } => {
+                last.1 = *refills;
+            }
+            _ => {}
+        }
+    }
+    last
+}
+
+#[test]
+fn a_site_says_that_it_is_refilling_until_its_last_call_is_fetched() {
+    let report =
+        |refills| GateBound::Progress(Box::new(Progress { refills, ..Progress::default() }));
+    let greeted = |bench: &mut Bench| bench.pass_greeted(ms(500), THERE, SiteState::Serving);
+    let mut bench = Bench::with(2, |_| {});
+    assert_eq!(refill(&bench.input(up(A))).0, Some(true));
+    bench.up(THERE);
+    assert_eq!(refill(&greeted(&mut bench)).1, Some(tier_protocol::site::REFILLS_UNKNOWN));
+    let entries = [1, 2, 3].map(|it| KeysetEntry { kind: KeysetKind::Dormant, ..entry(it) }).into();
+    let page = SiteMessage::KeysetPage { entries, next: None, ask_later: false };
+    assert_eq!(refill(&bench.message(THERE, page)), (Some(true), Some(3)));
+    assert!(is_serving(&bench));
+    assert_eq!(refill(&bench.replica(report(0))).0, None, "it was made before the page came");
+    assert!(to_replica(&greeted(&mut bench)).contains(&SiteInput::ProgressAsk));
+    bench.replica(report(1));
+    bench.input(GateInput::Steer(Steer::Return(tier_protocol::Return::Aborted)));
+    bench.replica(report(0));
+    assert_eq!(refill(&greeted(&mut bench)), (None, Some(1)), "forgotten is not fetched");
+    bench.input(GateInput::Steer(Steer::Return(tier_protocol::Return::Runs)));
+    bench.message(THERE, self::page(&[], None));
+    assert_eq!(refill(&bench.replica(report(0))).0, Some(false));
+    let said = greeted(&mut bench);
+    assert_eq!((refill(&said).1, to_replica(&said)), (Some(0), Vec::new()));
+}

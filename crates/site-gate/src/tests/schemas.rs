@@ -21,7 +21,10 @@ fn greeting(said: &[GateOutput]) -> Option<u32> {
 fn greet(bench: &mut Bench, schema: u32) -> Vec<GateOutput> {
     bench.input(GateInput::LinkUp { site: THERE });
     let (site, state, course) = (THERE, SiteState::Serving, SWEEPS);
-    bench.message(site, SiteMessage::Hello { site, start: 1, state, dictionary: 1, course, schema })
+    bench.message(
+        site,
+        SiteMessage::Hello { site, start: 1, state, dictionary: 1, course, schema, refills: None },
+    )
 }
 
 #[test]

@@ -30,6 +30,7 @@ fn hello(site: SiteId) -> SiteFrame {
         dictionary: 0,
         course,
         schema: call::SCHEMA,
+        refills: None,
     })
 }
 

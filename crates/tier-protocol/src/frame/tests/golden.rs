@@ -258,6 +258,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         inbox: 4,
         waiting: Vec::new(),
         schema: 0,
+        is_refilling: false,
     };
     let engine = EngineMessage::ForwardTo { site: SiteId(2), message: message("192.0.2.1:5060") };
     let bytes = Bytes::from_static(b"batch");
@@ -431,6 +432,7 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
         start: 3,
         dictionary: 1,
         course: Course::default(),
+        refills: None,
     };
     let status_of = |alive, steering| {
         let (view, here, waiting) = (NO_VIEW, SiteState::Serving, vec![SiteId(3)]);
@@ -599,11 +601,16 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         dictionary,
         course,
         schema: 0,
+        refills: None,
     };
     let greeting = |state, dictionary| on_course(state, dictionary, Course::default());
     let hello = |state| greeting(state, 0);
     let course = Course { evacuates: true, backup_to: Some(SiteId(1)), sweeps: false };
     let sweeps = Course { sweeps: true, ..Course::default() };
+    let mut refilling = hello(SiteState::Serving);
+    if let SiteMessage::Hello { refills, .. } = &mut refilling {
+        *refills = Some(12);
+    }
     let sweep = |message| SiteMessage::Sweep { ask, message };
     let (slot, stamp) = (vocab::Slot(5), record().header.stamp);
     let bytes = Bytes::from_static(b"batch");
@@ -612,6 +619,7 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         ("hello_serving", hello(SiteState::Serving)),
         ("hello_dictionary", greeting(SiteState::Serving, 1)),
         ("hello_evacuates", on_course(SiteState::Serving, 1, course)),
+        ("hello_refills", refilling),
         ("batch", SiteMessage::Batch { id, partition, view: VIEW, bytes }),
         ("batch_stored", SiteMessage::BatchStored { id, partition }),
         ("batch_refused", SiteMessage::BatchRefused { id, partition }),
