@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tier_protocol::dictionary;
-use tier_protocol::site::ForwardedMessage;
+use tier_protocol::site::{ForwardedMessage, REFILLS_UNKNOWN};
 use tier_protocol::{
     Course, EngineMessage, GateMessage, KeysetEntry, KeysetKind, PullAnswer, Record, RecordHeader,
     SiteMessage, SiteState, Superseded,
@@ -77,7 +77,8 @@ fn hello_of(
     dictionary: u16,
     course: Course,
 ) -> SiteMessage {
-    SiteMessage::Hello { site, start, state, dictionary, course, schema: 2, refills: Some(0) }
+    let refills = Some(if state == SiteState::Returning { REFILLS_UNKNOWN } else { 0 });
+    SiteMessage::Hello { site, start, state, dictionary, course, schema: 2, refills }
 }
 
 /// A batch of ten bytes.

@@ -300,7 +300,7 @@ fn a_site_says_that_it_is_refilling_until_its_last_call_is_fetched() {
     let mut bench = Bench::with(2, |_| {});
     assert_eq!(refill(&bench.input(up(A))).0, Some(true));
     bench.up(THERE);
-    assert_eq!(refill(&greeted(&mut bench)).1, Some(tier_protocol::site::REFILLS_UNKNOWN));
+    assert_eq!(refill(&greeted(&mut bench)).1, Some(REFILLS_UNKNOWN));
     let entries = [1, 2, 3].map(|it| KeysetEntry { kind: KeysetKind::Dormant, ..entry(it) }).into();
     let page = SiteMessage::KeysetPage { entries, next: None, ask_later: false };
     assert_eq!(refill(&bench.message(THERE, page)), (Some(true), Some(3)));
