@@ -29,6 +29,20 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("balancer", &["vocab", "sip-message", "edge"]),
     ("applications", &["servlet", "interface", "sip-message"]),
     ("admin-api", &[]),
+    (
+        "host",
+        &[
+            "vocab",
+            "call",
+            "tier-protocol",
+            "replica",
+            "site-gate",
+            "engine",
+            "edge",
+            "balancer",
+            "admin-api",
+        ],
+    ),
     ("user-agent", &["sip-message"]),
     ("cli", &["admin-api", "sip-message", "user-agent"]),
     // For tests, benches, `sim` and `testkit`: no process that serves calls runs it.
@@ -59,6 +73,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "engine",
             "balancer",
             "applications",
+            "host",
+            "admin-api",
             "joined-cores",
             "user-agent",
         ],
@@ -81,6 +97,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "balancer",
             "applications",
             "admin-api",
+            "host",
             "cli",
         ],
     ),
@@ -124,6 +141,7 @@ pub(crate) const CORES: &[&str] = &[
     "balancer",
     "applications",
     "admin-api",
+    "host",
     "user-agent",
 ];
 

@@ -1,0 +1,233 @@
+//! The engine of a process: where its commands go, which gate it believes, and whether it serves.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use call::Heard;
+use engine::Engine;
+use site_gate::GateInput;
+use tier_protocol::frame::TierFrame;
+use tier_protocol::{GateMessage, SiteState};
+use vocab::{EngineId, Instant, SiteId};
+
+use crate::LOG;
+use crate::balancers::Balancers;
+use crate::config::{EngineConfig, SiteConfig};
+use crate::input_output::{LinkEvent, Output};
+use crate::pending::Pending;
+use crate::planted::Planted;
+use crate::uplinks::{News, Uplinks};
+
+/// What a host takes for an engine: the real one, one on a thread of its own, or one that a test
+/// plays.
+pub trait EngineCore {
+    /// Takes one input.
+    fn handle_input(&mut self, now: Instant, input: engine::Input);
+    /// The next output; `WakeAt` ends the drain.
+    fn poll_output(&mut self) -> engine::Output;
+    /// Whether a thread has left outputs, which [`engine::Input::Wake`] fetches.
+    fn has_outputs(&self) -> bool {
+        false
+    }
+}
+
+impl EngineCore for Engine {
+    fn handle_input(&mut self, now: Instant, input: engine::Input) {
+        Self::handle_input(self, now, input);
+    }
+
+    fn poll_output(&mut self) -> engine::Output {
+        Self::poll_output(self)
+    }
+}
+
+/// An engine of this process.
+pub(crate) struct EngineSide<E> {
+    pub(crate) core: E,
+    pub(crate) id: EngineId,
+    /// The links to the state tier, where that is other processes.
+    pub(crate) uplinks: Option<Uplinks>,
+    pub(crate) balancers: Option<Balancers>,
+    /// The gate said that this site serves, and the tier can be reached.
+    pub(crate) is_serving: bool,
+    pub(crate) is_draining: bool,
+    /// It had an input, and not all of its outputs are taken.
+    pub(crate) is_busy: bool,
+    /// The other sites of the configuration.
+    configured: Vec<SiteId>,
+    /// Other sites that are configured or were heard of, and whether the gate hears them now.
+    pub(crate) peers: Vec<(SiteId, bool)>,
+    /// Homes that pings have named, of which the replicas have yet to hear.
+    pub(crate) routed: BTreeSet<SiteId>,
+    pub(crate) planted: Option<Planted>,
+    wake_at: Instant,
+}
+
+impl<E: EngineCore> EngineSide<E> {
+    pub(crate) fn new(
+        now: Instant,
+        site: &SiteConfig,
+        EngineConfig { core, id, name, connect, edge }: EngineConfig<E>,
+        has_tier: bool,
+        pending: &mut Pending,
+    ) -> Self {
+        Self {
+            core,
+            id,
+            uplinks: (!has_tier).then(|| Uplinks::new(now, id, name, &connect, pending)),
+            balancers: edge.map(Balancers::new),
+            is_serving: false,
+            is_draining: false,
+            is_busy: false,
+            configured: site.peers.keys().copied().collect(),
+            peers: Vec::new(),
+            routed: BTreeSet::new(),
+            planted: None,
+            wake_at: Instant::NEVER,
+        }
+    }
+
+    /// Takes what the driver has for the engine.
+    pub(crate) fn take(&self, input: engine::Input, pending: &mut Pending) {
+        match input {
+            // An engine that has not heard the gate would not ask the other sites for the call.
+            engine::Input::Told(told) if !self.is_serving => {
+                let heard = engine::Output::Heard { ticket: told.ticket, heard: Heard::NotNow };
+                pending.say(Output::Engine(heard));
+            }
+            input => pending.for_engine(input),
+        }
+    }
+
+    pub(crate) fn drain(&mut self, pending: &mut Pending) {
+        self.is_draining = true;
+        if self.balancers.is_none() {
+            pending.for_engine(engine::Input::Drain(true));
+        }
+    }
+
+    pub(crate) fn wake_at(&self) -> Instant {
+        self.wake_at.min(self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at))
+    }
+
+    pub(crate) fn wake(&mut self, now: Instant, pending: &mut Pending) {
+        let silent = self.uplinks.as_mut().map(|uplinks| uplinks.ping(now, pending));
+        silent.into_iter().flatten().for_each(|news| self.take_news(news, pending));
+        if self.wake_at <= now || self.core.has_outputs() {
+            pending.for_engine(engine::Input::Wake);
+        }
+    }
+
+    pub(crate) fn run(&mut self, now: Instant, input: engine::Input) {
+        if let engine::Input::Gate(GateMessage::Sites { here, alive, .. }) = &input {
+            self.is_serving = *here == SiteState::Serving;
+            self.note_alive(alive);
+        }
+        self.core.handle_input(now, input);
+        self.is_busy = true;
+    }
+
+    /// A site of which nothing was ever heard, and that is no peer, is not told of: silence would
+    /// be taken for its death.
+    fn note_alive(&mut self, alive: &[(SiteId, SiteState)]) {
+        let heard = alive.iter().map(|(site, _)| *site);
+        for site in self.configured.iter().copied().chain(heard.clone()) {
+            if self.peers.iter().all(|(known, _)| *known != site) {
+                self.peers.push((site, false));
+            }
+        }
+        for (site, is_heard) in &mut self.peers {
+            *is_heard = heard.clone().any(|heard| heard == *site);
+        }
+    }
+
+    /// Takes one output of the engine; gives what the driver is to do about it.
+    pub(crate) fn poll(&mut self, now: Instant, pending: &mut Pending) -> Option<Output> {
+        let edge = |(to, bytes): (SocketAddr, Bytes)| Output::Edge { to, bytes };
+        let engine = self.id;
+        match self.core.poll_output() {
+            engine::Output::Command { to, partition, command } => match &self.uplinks {
+                Some(uplinks) => return uplinks.to(to, TierFrame::Command { partition, command }),
+                None => pending.for_replica(replica::Input::Command { engine, command }),
+            },
+            engine::Output::Gate(message) => match &self.uplinks {
+                Some(up) => return up.to(up.gatekeeper()?, TierFrame::Engine(message)),
+                None => pending.for_gate(GateInput::FromEngine { engine, message }),
+            },
+            engine::Output::Taken { source, mark } if self.balancers.is_some() => {
+                return self.balancers.as_ref()?.taken(now, source, mark).map(edge);
+            }
+            // Nothing is offered to an engine without balancers.
+            engine::Output::Bounce { source, bytes, to } => {
+                return self.balancers.as_ref()?.bounce(now, source, to, bytes).map(edge);
+            }
+            engine::Output::WakeAt(at, _) => (self.wake_at, self.is_busy) = (at, false),
+            output => return Some(Output::Engine(output)),
+        }
+        None
+    }
+
+    /// Of a link that this engine dialled.
+    pub(crate) fn take_link(
+        &mut self,
+        now: Instant,
+        link: u64,
+        event: LinkEvent<TierFrame>,
+        pending: &mut Pending,
+    ) {
+        let Some(uplinks) = &mut self.uplinks else { return };
+        if let Some(news) = uplinks.take(now, link, event, pending) {
+            self.take_news(news, pending);
+        }
+    }
+
+    fn take_news(&mut self, news: News, pending: &mut Pending) {
+        let Some(uplinks) = &mut self.uplinks else { return };
+        let input = match news {
+            News::Up(replica) => engine::Input::TierUp { replica },
+            News::Down(replica) => {
+                self.is_serving &= uplinks.any_up();
+                engine::Input::TierDown { replica }
+            }
+            News::Message(from, TierFrame::Reply { partition: _, view, reply }) => {
+                engine::Input::Reply { from, view, reply }
+            }
+            News::Message(from, TierFrame::Gate(message)) => {
+                // A process that keeps the gate no more may not have heard of that.
+                if uplinks.gatekeeper() != Some(from)
+                    && self.planted != Some(Planted::DeposedGatekeeperBelieved)
+                {
+                    return;
+                }
+                engine::Input::Gate(message)
+            }
+            News::Message(_, TierFrame::View(view)) => {
+                uplinks.note_view(&view);
+                engine::Input::NewView(view)
+            }
+            News::Message(from, TierFrame::Seats(seats)) => {
+                let lost = uplinks.note_seats(from, &seats, pending);
+                return lost.into_iter().for_each(|news| self.take_news(news, pending));
+            }
+            News::Message(
+                replica,
+                TierFrame::Hello { .. }
+                | TierFrame::Command { .. }
+                | TierFrame::Engine(_)
+                | TierFrame::Replica { .. }
+                | TierFrame::Peer(_)
+                | TierFrame::Routed { .. }
+                | TierFrame::Load { .. }
+                | TierFrame::Ping
+                | TierFrame::Pong
+                | TierFrame::ToPartition(_)
+                | TierFrame::ToGate { .. },
+            ) => {
+                tracing::warn!(target: LOG, %replica, "the state tier sent a message that is not for engines");
+                return;
+            }
+        };
+        pending.for_engine(input);
+    }
+}

@@ -1,0 +1,264 @@
+//! The host: takes inputs, and lets its cores work until none has a message for another one.
+
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use engine::Engine;
+use site_gate::GateInput;
+use tier_protocol::frame::TierFrame;
+use tier_protocol::{Record, dictionary};
+use vocab::{CallKey, Instant, SiteId};
+
+use crate::LOG;
+use crate::balancers::Balancers;
+use crate::config::{Config, SiteConfig};
+use crate::engine_side::{EngineCore, EngineSide};
+use crate::input_output::{Input, LinkEvent, LinkId, Output};
+use crate::pending::{CoreInput, Pending};
+use crate::planted::Planted;
+use crate::tier::Tier;
+
+/// The cores of one process, and what it knows of its links.
+pub struct Host<E = Engine> {
+    pub(crate) site: SiteConfig,
+    start: u64,
+    pub(crate) engine: Option<EngineSide<E>>,
+    pub(crate) tier: Option<Tier>,
+    pub(crate) pending: Pending,
+    /// The moment of the last input, at which the cores work.
+    now: Instant,
+    was_serving: bool,
+}
+
+impl<E: EngineCore> Host<E> {
+    /// A process that has just started. Its first outputs wait to be taken.
+    #[must_use]
+    pub fn new(now: Instant, config: Config<E>) -> Self {
+        let Config { site, start, engine, tier } = config;
+        let mut pending = Pending::default();
+        let own_engine = engine.as_ref().map(|engine| engine.id);
+        let tier = tier.map(|tier| Tier::new(now, &site, tier, own_engine, &mut pending));
+        if tier.is_some() {
+            // Its first messages say when it wants to be woken; the queue's may come late.
+            pending.for_gate(GateInput::Wake);
+            if let Some(engine) = own_engine {
+                let (dictionary, schema) = (dictionary::NEWEST, call::SCHEMA);
+                pending.for_replica(replica::Input::EngineUp { engine });
+                pending.for_gate(GateInput::EngineUp { engine, dictionary, schema });
+            }
+        }
+        let engine =
+            engine.map(|engine| EngineSide::new(now, &site, engine, tier.is_some(), &mut pending));
+        Self { site, start, engine, tier, pending, now, was_serving: false }
+    }
+
+    /// Switches a bug on, for the simulator's proof of itself.
+    #[doc(hidden)]
+    pub fn plant(&mut self, planted: Planted) {
+        self.engine.iter_mut().for_each(|side| side.planted = Some(planted));
+    }
+
+    /// Takes one input. What it causes happens in [`Self::poll_output`].
+    pub fn handle_input(&mut self, now: Instant, input: Input) {
+        self.now = now;
+        let pending = &mut self.pending;
+        match (input, &mut self.engine, &mut self.tier) {
+            (Input::Engine(input), Some(side), _) => side.take(input, pending),
+            (Input::Edge { from, bytes }, Some(_), _) => {
+                let mut came = Vec::new();
+                self.unframe(now, from, &bytes, |input| came.push(input));
+                self.pass_routes_on();
+                came.into_iter().for_each(|input| self.pending.for_engine(input));
+            }
+            (Input::Tier(LinkId::State(link), event), Some(side), _) => {
+                side.take_link(now, link, event, pending);
+            }
+            (Input::Drain, Some(side), _) => side.drain(pending),
+            (Input::Tier(LinkId::Engine(link), event), _, Some(tier)) => {
+                tier.take_accepted(link, event, pending);
+            }
+            (Input::Tier(LinkId::Peer(replica), event), _, Some(tier)) => {
+                tier.take_peer_link(replica, event, pending);
+            }
+            (Input::Site(link, event), _, Some(tier)) => tier.sites.take(now, link, event, pending),
+            (Input::Queue { opening, news }, _, Some(tier)) => {
+                tier.take_queue(opening, news, pending);
+            }
+            (Input::Store(message), _, Some(_)) => {
+                pending.for_replica(replica::Input::Store(message));
+            }
+            (Input::Database(message), _, Some(_)) => {
+                pending.for_replica(replica::Input::Database(message));
+            }
+            (Input::Reborn(replica), _, Some(tier)) => tier.begin_again(now, replica, pending),
+            (Input::Measured(load), ..) => self.take_load(now, *load),
+            (Input::Wake, ..) => self.wake(now),
+            (
+                Input::Tier(link, LinkEvent::Up { .. }) | Input::Site(link, LinkEvent::Up { .. }),
+                ..,
+            ) => {
+                pending.say(Output::Close(link));
+            }
+            // The process has no core for the others.
+            (
+                Input::Engine(_)
+                | Input::Edge { .. }
+                | Input::Tier(..)
+                | Input::Site(..)
+                | Input::Queue { .. }
+                | Input::Store(_)
+                | Input::Database(_)
+                | Input::Reborn(_)
+                | Input::Drain,
+                ..,
+            ) => {}
+        }
+    }
+
+    /// As [`Input::Edge`], for a driver that lets messages wait before the engine gets them: `take`
+    /// is given what is to come back as [`Input::Engine`]. An [`Input::Wake`] has to follow.
+    pub fn unframe(
+        &mut self,
+        now: Instant,
+        from: SocketAddr,
+        bytes: &Bytes,
+        take: impl FnMut(engine::Input),
+    ) {
+        if let Some(side) = &mut self.engine {
+            side.unframe(now, from, bytes, take, &mut self.pending);
+        }
+    }
+
+    fn wake(&mut self, now: Instant) {
+        if let Some(side) = &mut self.engine {
+            side.wake(now, &mut self.pending);
+        }
+        self.pass_routes_on();
+        if let Some(tier) = &self.tier {
+            tier.wake(now, &mut self.pending);
+        }
+    }
+
+    /// Pings name the homes whose calls a balancer routes here. Every replica is told.
+    fn pass_routes_on(&mut self) {
+        let Some(side) = self.engine.as_mut().filter(|side| !side.routed.is_empty()) else {
+            return;
+        };
+        let homes: Vec<SiteId> = std::mem::take(&mut side.routed).into_iter().collect();
+        if let Some(tier) = &self.tier {
+            tier.take_routed(homes, &mut self.pending);
+        } else if let Some(uplinks) = &side.uplinks {
+            uplinks.tell_all(&TierFrame::Routed { homes }, &mut self.pending);
+        }
+    }
+
+    /// The next output; [`Output::WakeAt`] ends the drain.
+    pub fn poll_output(&mut self) -> Output {
+        let (now, pending) = (self.now, &mut self.pending);
+        loop {
+            if let Some(output) = pending.outputs.pop_front() {
+                return output;
+            }
+            if let Some(side) = self.engine.as_mut().filter(|side| side.is_busy) {
+                match side.poll(now, pending) {
+                    Some(output) => return output,
+                    None => continue,
+                }
+            }
+            match (pending.messages.pop_front(), &mut self.engine, &mut self.tier) {
+                (Some(CoreInput::Engine(input)), Some(side), _) => side.run(now, input),
+                (Some(CoreInput::Replica(input)), _, Some(tier)) => {
+                    tier.run_replica(now, input, pending);
+                }
+                (Some(CoreInput::Gate(input)), _, Some(tier)) => tier.run_gate(now, input, pending),
+                (Some(_), ..) => {}
+                (None, ..) => break,
+            }
+        }
+        // The rings begin at their start again, which is still in the processor's cache.
+        pending.messages.clear();
+        pending.outputs.clear();
+        self.tell_serving();
+        Output::WakeAt(self.wake_at())
+    }
+
+    /// What the last [`Output::WakeAt`] said.
+    #[must_use]
+    pub fn wake_at(&self) -> Instant {
+        let engine = self.engine.as_ref().map_or(Instant::NEVER, EngineSide::wake_at);
+        engine.min(self.tier.as_ref().map_or(Instant::NEVER, Tier::wake_at))
+    }
+
+    /// Whether [`Self::poll_output`] has work: after an input, or after an order.
+    #[must_use]
+    pub fn has_work(&self) -> bool {
+        !self.pending.messages.is_empty() || !self.pending.outputs.is_empty()
+    }
+
+    /// Whether the gate said that this site serves, and an engine's tier can be reached.
+    #[must_use]
+    pub fn is_serving(&self) -> bool {
+        match (&self.engine, &self.tier) {
+            (Some(side), _) => side.is_serving,
+            (None, Some(tier)) => tier.is_serving(),
+            (None, None) => false,
+        }
+    }
+
+    /// Says `ready` whenever this process begins to serve.
+    fn tell_serving(&mut self) {
+        let is_serving = self.is_serving();
+        if is_serving && !self.was_serving {
+            let role = match (&self.engine, &self.tier) {
+                (Some(_), Some(_)) => "all",
+                (Some(_), None) => "engine",
+                (None, _) => "state",
+            };
+            tracing::info!(target: LOG, site = self.site.here.0, role, start = self.start, "ready");
+        }
+        self.was_serving = is_serving;
+    }
+
+    /// Whether the engine reaches a replica.
+    #[must_use]
+    pub fn is_tier_up(&self) -> bool {
+        let uplinks = self.engine.as_ref().and_then(|side| side.uplinks.as_ref());
+        self.tier.is_some() || uplinks.is_some_and(|uplinks| uplinks.any_up())
+    }
+
+    /// The engine.
+    #[must_use]
+    pub fn engine(&self) -> Option<&E> {
+        self.engine.as_ref().map(|side| &side.core)
+    }
+
+    /// The engine, for what is no input.
+    pub fn engine_mut(&mut self) -> Option<&mut E> {
+        self.engine.as_mut().map(|side| &mut side.core)
+    }
+
+    /// The balancers in front of the engine.
+    #[must_use]
+    pub fn balancers(&self) -> Option<&Balancers> {
+        self.engine.as_ref()?.balancers.as_ref()
+    }
+
+    /// Replica and gate.
+    #[must_use]
+    pub fn tier(&self) -> Option<&Tier> {
+        self.tier.as_ref()
+    }
+
+    /// Replica and gate, for what is no input.
+    pub fn tier_mut(&mut self) -> Option<&mut Tier> {
+        self.tier.as_mut()
+    }
+
+    /// Reads one record, without its lock.
+    pub fn record(&mut self, now: Instant, key: CallKey) -> Option<Record> {
+        self.tier.as_mut()?.record(now, key, &mut self.pending)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,51 @@
+//! One process of a site, without I/O: an engine, a replica with its gate, or all three.
+//!
+//! A [`Host`] carries the messages between its cores, greets and watches its links, answers the
+//! pings of balancers, and checks the orders of operators. Its *driver* has the sockets, the disks
+//! and the clock: `node` in production, `sim` and `testkit` in tests.
+//!
+//! [`Host::handle_input`] only takes note of an input. The cores work in [`Host::poll_output`], so
+//! that a driver can give many inputs first and have them worked as one batch. A driver may give
+//! inputs between two outputs, too:
+//!
+//! ```text
+//!   host.handle_input(now, input);
+//!   let wake_at = loop {
+//!       match host.poll_output() {
+//!           Output::WakeAt(at) => break at,
+//!           Output::Engine(engine::Output::Transmit { to, bytes }) => /* `Balancers::frame` */,
+//!           output => /* carry it out */,
+//!       }
+//!   };
+//! ```
+
+mod balancers;
+mod config;
+mod engine_side;
+mod host;
+mod input_output;
+mod loads;
+mod orders;
+mod partitions;
+mod peers;
+mod pending;
+mod pings;
+mod planted;
+mod progress;
+mod site_links;
+mod tier;
+mod uplinks;
+
+pub use balancers::Balancers;
+pub use config::{Config, EdgeConfig, EngineConfig, PARTITION, SiteConfig, TierConfig};
+pub use engine_side::EngineCore;
+pub use host::Host;
+pub use input_output::{Input, LinkEvent, LinkId, Output, QueueNews, QueueOrder};
+pub use loads::{CORE, Loads};
+pub use orders::{Ordered, Refusal};
+pub use planted::Planted;
+pub use progress::{Whole, by_number, census, of_site, state_of};
+pub use tier::Tier;
+
+/// The target of every log line. Operators' filters, such as `node=debug`, name the program's crate.
+const LOG: &str = "node::site";

@@ -1,0 +1,38 @@
+//! What waits inside a host: messages for its cores, and outputs for its driver.
+
+use std::collections::VecDeque;
+
+use site_gate::GateInput;
+
+use crate::input_output::Output;
+
+/// A message on its way to a core of this process.
+pub(crate) enum CoreInput {
+    Engine(engine::Input),
+    Replica(replica::Input),
+    Gate(GateInput),
+}
+
+#[derive(Default)]
+pub(crate) struct Pending {
+    pub(crate) messages: VecDeque<CoreInput>,
+    pub(crate) outputs: VecDeque<Output>,
+}
+
+impl Pending {
+    pub(crate) fn for_engine(&mut self, input: engine::Input) {
+        self.messages.push_back(CoreInput::Engine(input));
+    }
+
+    pub(crate) fn for_replica(&mut self, input: replica::Input) {
+        self.messages.push_back(CoreInput::Replica(input));
+    }
+
+    pub(crate) fn for_gate(&mut self, input: GateInput) {
+        self.messages.push_back(CoreInput::Gate(input));
+    }
+
+    pub(crate) fn say(&mut self, output: Output) {
+        self.outputs.push_back(output);
+    }
+}

@@ -1,0 +1,9 @@
+//! Bugs that the simulator puts back to prove that it finds them. Nothing else switches one on.
+
+/// A bug in the wiring of a process.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Planted {
+    /// An engine believes a gate whose process is no longer the gatekeeper.
+    DeposedGatekeeperBelieved,
+}

@@ -1,0 +1,128 @@
+//! The links that engines and other replicas have dialled to this state process. Each counts when
+//! its Hello has come.
+
+use replica::PeerNews;
+use site_gate::GateInput;
+use tier_protocol::PROTOCOL_VERSION;
+use tier_protocol::frame::TierFrame;
+use vocab::{EngineId, ReplicaId};
+
+use super::{Tier, map_frames};
+use crate::LOG;
+use crate::input_output::{LinkEvent, LinkId, Output};
+use crate::pending::Pending;
+
+/// Who dialled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Dialler {
+    Engine(EngineId),
+    Replica(ReplicaId),
+}
+
+impl Tier {
+    pub(crate) fn take_accepted(
+        &mut self,
+        link: u64,
+        event: LinkEvent<TierFrame>,
+        pending: &mut Pending,
+    ) {
+        match event {
+            LinkEvent::Up { .. } => {
+                self.accepted.insert(link, None);
+            }
+            LinkEvent::Frame(frame) => self.take_frame(link, frame, pending),
+            LinkEvent::Down => self.lose(link, pending),
+            LinkEvent::Refused => debug_assert!(false, "nobody dialled"),
+        }
+    }
+
+    fn take_frame(&mut self, link: u64, frame: TierFrame, pending: &mut Pending) {
+        let Some(from) = self.accepted.get(&link) else { return };
+        match (*from, frame) {
+            (Some(_), TierFrame::Ping) => {
+                pending.say(Output::Tier(LinkId::Engine(link), TierFrame::Pong))
+            }
+            (None, TierFrame::Replica { replica, version, name, .. })
+                if version == PROTOCOL_VERSION && self.is_shared() =>
+            {
+                if self.name == name && self.replica.id() != replica {
+                    tracing::error!(target: LOG, name, %replica, "another state process has this one's name");
+                }
+                self.accepted.insert(link, Some(Dialler::Replica(replica)));
+                pending.say(Output::Tier(LinkId::Engine(link), self.hello()));
+            }
+            (Some(Dialler::Replica(replica)), TierFrame::Peer(message)) => {
+                let news = PeerNews::Message(message);
+                pending.for_replica(replica::Input::Peer { replica, news });
+            }
+            (Some(Dialler::Replica(_)), TierFrame::ToPartition(message)) => {
+                self.take_from_gate(message, pending);
+            }
+            (Some(Dialler::Replica(_)), TierFrame::ToGate { partition, message: output }) => {
+                pending.for_gate(GateInput::FromReplica { partition, output });
+            }
+            (None, TierFrame::Hello { role, name, version, dictionary, schema })
+                if version == PROTOCOL_VERSION =>
+            {
+                self.admit_engine(link, (role, dictionary, schema), &name, pending);
+            }
+            (Some(Dialler::Engine(engine)), TierFrame::Command { partition: _, command }) => {
+                pending.for_replica(replica::Input::Command { engine, command });
+            }
+            (Some(Dialler::Engine(engine)), TierFrame::Load { load }) => {
+                self.loads.hear_engine(engine, load);
+            }
+            (Some(Dialler::Engine(_)), TierFrame::Routed { homes }) => {
+                self.take_routed(homes, pending);
+            }
+            (Some(Dialler::Engine(engine)), TierFrame::Engine(message)) => {
+                pending.for_gate(GateInput::FromEngine { engine, message });
+            }
+            (None, TierFrame::Hello { version, .. } | TierFrame::Replica { version, .. }) => {
+                tracing::warn!(target: LOG, link, version, "a link speaks another version of the protocol");
+                self.close(link, pending);
+            }
+            (_, _) => {
+                tracing::warn!(target: LOG, link, "an engine sent a message that is not due");
+                self.close(link, pending);
+            }
+        }
+    }
+
+    fn admit_engine(
+        &mut self,
+        link: u64,
+        (engine, dictionary, schema): (EngineId, u16, u32),
+        name: &str,
+        pending: &mut Pending,
+    ) {
+        if let Some(before) = self.engine_links.get(&engine).copied() {
+            self.close(before, pending);
+        }
+        self.accepted.insert(link, Some(Dialler::Engine(engine)));
+        let mut tell = |frame| pending.say(Output::Tier(LinkId::Engine(link), frame));
+        tell(self.hello());
+        // Its picture of the site comes before any message that depends on it.
+        match self.is_shared() {
+            true => map_frames(self.replica.map()).for_each(tell),
+            false => tell(TierFrame::View(Box::new(self.replica.view().clone()))),
+        }
+        self.engine_links.insert(engine, link);
+        tracing::info!(target: LOG, %engine, name, "an engine is linked");
+        pending.for_replica(replica::Input::EngineUp { engine });
+        pending.for_gate(GateInput::EngineUp { engine, dictionary, schema });
+    }
+
+    fn close(&mut self, link: u64, pending: &mut Pending) {
+        pending.say(Output::Close(LinkId::Engine(link)));
+        self.lose(link, pending);
+    }
+
+    fn lose(&mut self, link: u64, pending: &mut Pending) {
+        let Some(Some(Dialler::Engine(engine))) = self.accepted.remove(&link) else { return };
+        self.engine_links.remove(&engine);
+        tracing::warn!(target: LOG, %engine, "an engine is lost");
+        pending.for_replica(replica::Input::EngineDown { engine });
+        pending.for_gate(GateInput::EngineDown { engine });
+    }
+}
