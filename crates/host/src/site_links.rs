@@ -194,6 +194,7 @@ impl SiteLinks {
                 dictionary: 0,
                 course: Course::default(),
                 schema: 0,
+                refills: None,
             };
             pending.say(Output::Site(LinkId::FromSite(link), message));
         }

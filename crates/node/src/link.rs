@@ -32,11 +32,12 @@ use tier_protocol::frame::{Decoder, Frame};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, Semaphore, mpsc};
-use vocab::{ReplicaId, SiteId, TokenSecret};
+use vocab::{SiteId, TokenSecret};
 
 use crate::event::Event;
 use crate::tls::{LinkFailures, Tls, Way, Why};
 use half_open::HalfOpen;
+pub(crate) use host::LinkId;
 use secure::{Pipe, Secured};
 
 /// Longest frame: a batch of a single large record, or a page of a keyset.
@@ -51,37 +52,19 @@ const READ_BYTES: usize = 64 * 1024;
 const NONCE: usize = 16;
 const PROOF: usize = 8;
 
-/// Which link of this process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum LinkId {
-    /// An engine, or another replica, that connected to this state node; numbered as they came.
-    Engine(u64),
-    /// A state node that this engine connected to; numbered as they were dialled.
-    State(u64),
-    /// Another replica that this state node connected to, to send its messages.
-    Peer(ReplicaId),
-    /// A link that this site dialled to another, to send its messages, and to which of its
-    /// addresses.
-    ToSite(SiteId, usize),
-    /// A link that some other site dialled, to send its messages; numbered as they came.
-    FromSite(u64),
+/// Both ends name the sort of link in their proofs: a link to the wrong port proves nothing.
+fn sort(link: LinkId) -> &'static [u8] {
+    match link {
+        LinkId::Engine(_) | LinkId::State(_) | LinkId::Peer(_) => b"tier link",
+        LinkId::ToSite(..) | LinkId::FromSite(_) => b"site link",
+    }
 }
 
-impl LinkId {
-    /// Both ends name the sort of link in their proofs: a link to the wrong port proves nothing.
-    fn sort(self) -> &'static [u8] {
-        match self {
-            Self::Engine(_) | Self::State(_) | Self::Peer(_) => b"tier link",
-            Self::ToSite(..) | Self::FromSite(_) => b"site link",
-        }
-    }
-
-    /// The site that is dialled.
-    fn site(self) -> Option<SiteId> {
-        match self {
-            Self::ToSite(site, _) => Some(site),
-            Self::Engine(_) | Self::State(_) | Self::Peer(_) | Self::FromSite(_) => None,
-        }
+/// The site that is dialled.
+fn dialled_site(link: LinkId) -> Option<SiteId> {
+    match link {
+        LinkId::ToSite(site, _) => Some(site),
+        LinkId::Engine(_) | LinkId::State(_) | LinkId::Peer(_) | LinkId::FromSite(_) => None,
     }
 }
 
@@ -145,11 +128,11 @@ impl Outbox {
         matches!(self.to, To::Secure { .. })
     }
 
-    /// Whether the peer may say that it is `site`: without TLS, whoever has the secret.
-    pub(crate) fn may_be(&self, site: SiteId) -> bool {
+    /// The sites that the peer's certificate names; `None` without TLS.
+    pub(crate) fn named(&self) -> Option<Vec<SiteId>> {
         match &self.to {
-            To::Plain { .. } => true,
-            To::Secure { named, .. } => named.contains(&site),
+            To::Plain { .. } => None,
+            To::Secure { named, .. } => Some(named.clone()),
         }
     }
 
@@ -382,7 +365,7 @@ impl Links {
     }
 
     fn proof(&self, link: LinkId, side: &[u8], nonce: &[u8; NONCE]) -> [u8; PROOF] {
-        self.secret.authenticate(&[b"rehome", link.sort(), side, nonce]).to_be_bytes()
+        self.secret.authenticate(&[b"rehome", sort(link), side, nonce]).to_be_bytes()
     }
 
     async fn run<F: Carried>(&self, proven: Proven, link: LinkId) -> Closed {

@@ -14,8 +14,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use replica::Replica;
-use site_gate::Gate;
+use host::{EdgeConfig, EngineConfig, Host, TierConfig};
 use tier_protocol::frame::{SiteFrame, TierFrame};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -37,13 +36,13 @@ use crate::names::Names;
 use crate::order::Orders;
 use crate::own_edge::OwnEdge;
 use crate::ports::Ports;
-use crate::queue::{self, Queue};
+use crate::queue;
 use crate::route_file::RouteFile;
 use crate::runbook::Runbook;
 use crate::schema_file::SchemaFile;
 use crate::sip_transport::SipTransport;
 use crate::site::{
-    Census, EngineShell, Myself, Peers, Shared, Site, SiteLinks, TierShell, Uplinks, new_replica_id,
+    Census, EngineShell, KeptEngine, OpenLinks, Site, Store, Stores, new_replica_id,
 };
 use crate::streams::Sockets;
 use crate::tap;
@@ -191,7 +190,7 @@ impl Owner for Site {
             .is_none_or(OwnEdge::has_left)
     }
     fn is_serving(&self) -> bool {
-        self.was_serving
+        self.host.is_serving()
     }
     fn refuse_new_calls(&mut self) {
         Site::refuse_new_calls(self);
@@ -407,39 +406,24 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     let id = engine_id(config.role, start);
     let storage = config.opened_storage().map_err(io::Error::other);
     let _served = storage.named(|| "[storage] cannot be used".into())?;
-    let engine = if config.role.has_engine() {
-        Some(engine_shell(&config, &sender, clock, id, start)?)
-    } else {
-        None
-    };
+    let engine = config.role.has_engine().then(|| engine_shell(&config, &sender, clock, id, start));
+    let (shell, engine) = engine.transpose()?.unzip();
     start_admin(&config, &sender).await?;
-    let (mut tier, mut lock) = (None, None);
     // The listener stands before any other process can hear of this one.
     listen(&config, &links, &site_links).await?;
-    if let Some(disk) = disk {
-        let shared = shared(&config, &links, &sender);
-        let is_alone = shared.is_none();
-        let mut shell =
-            tier_shell(&config, clock, start, (&site_links, &sender), engine.as_ref(), shared);
-        if is_alone {
-            shell.open_gate().named(|| "the queue cannot be opened".into())?;
-        }
-        tier = Some(shell.with_database(database(&config, &sender)?));
-        lock = Some(disk.lock);
-    }
-    let uplinks = engine.as_ref().filter(|_| tier.is_none()).map(|shell| {
-        let addresses = config.tier.as_ref().map(|tier| tier.connect.0.as_slice());
-        Uplinks::new(clock.now(), links, id, shell.name.clone(), addresses.unwrap_or_default())
-    });
-    let mut site = Site::new(config, clock, start, engine, tier, uplinks);
-    site.begin();
+    let tier = disk.as_ref().map(|_| tier(&config, start, &sender));
+    let (stores, tier) = tier.transpose()?.unzip();
+    let host = host::Config { site: setting::site(&config), start, engine, tier };
+    let (host, links) = (Host::new(clock.now(), host), OpenLinks::new(links, site_links));
+    let mut site = Site::new(config, clock, start, host, (shell, stores, links));
+    site.begin().named(|| "the queue cannot be opened".into())?;
     if let Some(path) = site.config.keep_file() {
         let opened = KeepFile::open(&path, setting::secret(&site.config));
         site.restore(opened.named(|| format!("`registrar.keep_file` {}", path.display()))?);
     }
     let gathering = Gathering::of(&site.config);
     run(&mut site, clock, events, life, gathering).await;
-    drop(lock);
+    drop(disk.map(|disk| disk.lock));
     Ok(())
 }
 
@@ -469,17 +453,6 @@ fn database(config: &Config, sender: &mpsc::Sender<Event>) -> Result<Option<Data
     opened.named(|| "`database.url`: the database cannot be used".into()).map(Some)
 }
 
-/// What a state process among several needs; `None` for one that is alone.
-fn shared(config: &Config, links: &Links, sender: &mpsc::Sender<Event>) -> Option<Shared> {
-    let coordination = Coordination::start(EtcdSetting::of(config)?, sender.clone());
-    let myself = Myself {
-        replica: new_replica_id(),
-        partition: setting::partition(config),
-        name: setting::name(config),
-    };
-    Some(Shared::new(Peers::new(links.clone(), myself), coordination))
-}
-
 /// Unique among all lives of all engines of the site: by the start count where there is one, else
 /// by the moment and the process id.
 fn engine_id(role: Role, start: u64) -> EngineId {
@@ -499,26 +472,18 @@ fn engine_shell(
     clock: Clock,
     id: EngineId,
     start: u64,
-) -> Result<EngineShell, StartError> {
+) -> Result<(EngineShell, EngineConfig<KeptEngine>), StartError> {
     let sip = config.sip.as_ref().expect("a checked engine has its section");
     let mut transport = match (&sip.edge, sip.listen) {
         (Some(edge), _) => {
             let udp = bind_udp("sip.edge", edge.listen, sip.receive_buffer_bytes)?;
-            SipTransport::framed(
-                udp,
-                setting::secret(config),
-                id,
-                &edge.balancers,
-                setting::ours(config),
-            )
+            SipTransport::new(udp, None)
         }
         (None, listen) => {
             let listen = listen.expect("a checked engine listens or has an edge");
             let udp = bind_udp("sip.listen", listen, sip.receive_buffer_bytes)?;
-            SipTransport::direct(
-                udp,
-                OwnEdge::open(config, listen).named(|| "[[listener]]".into())?,
-            )
+            let edge = OwnEdge::open(config, listen).named(|| "[[listener]]".into())?;
+            SipTransport::new(udp, Some(edge))
         }
     };
     if setting::may_choose(config) {
@@ -529,7 +494,6 @@ fn engine_shell(
     let callback_max = config.limits.callback_ms.map(|ms| Duration::from_millis(ms.get()));
     let core = EngineCore::start(clock, engine, &callbacks, callback_max)
         .named(|| "the thread of the engine cannot be started".into())?;
-    let name = config.tier.as_ref().map_or_else(String::new, |tier| tier.name.clone());
     let ledger = config.accounting.as_ref().map(|accounting| {
         let opened = Ledger::open(&accounting.file, accounting.rotate_bytes);
         opened.named(|| format!("accounting.file {}", accounting.file.display()))
@@ -545,19 +509,25 @@ fn engine_shell(
     let hops = Hops::new(clock.now(), asker, setting::hops(config));
     let ports = Ports::open(config, sender.clone()).map_err(io::Error::other);
     let ports = ports.named(|| "the configuration cannot be used".into())?;
-    let mut shell = EngineShell::new(
-        (core, callbacks),
-        id,
-        name,
-        transport,
-        (names, hops, ports),
-        ledger.transpose()?,
-    );
+    let mut shell =
+        EngineShell::new(callbacks, id, transport, (names, hops, ports), ledger.transpose()?);
     shell.capture =
         crate::capture::Capture::start(config).named(|| "[capture] cannot be started".into())?;
     shell.trunks = crate::trunks::Trunks::start(config);
     shell.trusted = crate::config::admission::resolved(config).map(|it| it.peers);
-    Ok(shell)
+    Ok((shell, engine_of_host(config, id, core)))
+}
+
+fn engine_of_host(config: &Config, id: EngineId, core: EngineCore) -> EngineConfig<KeptEngine> {
+    let edge = config.sip.as_ref().and_then(|sip| sip.edge.as_ref()).map(|edge| EdgeConfig {
+        secret: setting::secret(config),
+        balancers: edge.balancers.to_vec(),
+        ours: setting::ours(config),
+    });
+    let tier = config.tier.as_ref();
+    let (name, connect) =
+        tier.map(|tier| (tier.name.clone(), tier.connect.0.clone())).unwrap_or_default();
+    EngineConfig { core: KeptEngine { core, keep_file: None }, id, name, connect, edge }
 }
 
 /// What a site keeps on its disk beside the queue.
@@ -576,34 +546,21 @@ impl Disk {
     }
 }
 
-fn tier_shell(
+fn tier(
     config: &Config,
-    clock: Clock,
     start: u64,
-    (links, sender): (&Links, &mpsc::Sender<Event>),
-    engine: Option<&EngineShell>,
-    shared: Option<Shared>,
-) -> TierShell {
-    let now = clock.now();
-    let mut gate = setting::gate(config, start);
-    let schema_file = config.site.data_dir.as_deref().map(SchemaFile::open);
-    gate.schemas = schema_file.iter().flat_map(SchemaFile::known).collect();
+    sender: &mpsc::Sender<Event>,
+) -> Result<(Stores, TierConfig), StartError> {
     let settings = queue::Settings::of(config).expect("a process with a disk keeps calls");
-    let answers = sender.clone();
-    let open_queue = move |opening| {
-        let opened = Queue::open(&settings, opening, answers.clone());
-        opened.map_err(|error| io::Error::other(format!("{}: {error}", settings.named())))
-    };
-    let among = shared.as_ref().map(|shared| shared.peers.myself().replica);
-    TierShell::new(
-        Replica::new(now, setting::replica(config, start, among)),
-        Gate::new(now, gate),
-        Box::new(open_queue),
-        shared,
-        engine.map(|shell| shell.id),
-        SiteLinks::new(config, Some(links.clone())),
-    )
-    .with_schema_file(schema_file)
+    let mut stores = Stores::new(settings, sender.clone());
+    let etcd = EtcdSetting::of(config);
+    stores.coordination = etcd.map(|etcd| Store::new(Coordination::start(etcd, sender.clone())));
+    stores.database = database(config, sender)?;
+    stores.schema_file = config.site.data_dir.as_deref().map(SchemaFile::open);
+    let mut gate = setting::gate(config, start);
+    gate.schemas = stores.schema_file.iter().flat_map(SchemaFile::known).collect();
+    let among = stores.coordination.is_some().then(new_replica_id);
+    Ok((stores, TierConfig { replica: setting::replica(config, start, among), gate }))
 }
 
 /// Listens to engines, replicas and sites.

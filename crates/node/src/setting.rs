@@ -11,12 +11,13 @@ use applications::registrar::Registrar;
 use bytes::Bytes;
 use call::media::{MediaSetting, RouteSound};
 use call::{Edge, Nat, SessionTimers, Setting, SipTimers};
+use host::{PARTITION, SiteConfig};
 use replica::SpillAfter;
 use servlet::{Application, NextHop};
 use sip_message::Host;
 use site_gate::{ActivationMode, GateConfig};
 use tier_protocol::PartitionView;
-use vocab::{EngineId, PartitionId, ReplicaId, SiteId, TokenSecret, ViewNumber};
+use vocab::{EngineId, PartitionId, ReplicaId, SiteId, TokenSecret};
 
 use crate::config::applications::Kind;
 use crate::config::check::split_host_port;
@@ -28,8 +29,6 @@ use crate::hops::{Group, Hop};
 use crate::names::Family;
 use crate::place::Query;
 
-/// The one partition of a site.
-pub(crate) const PARTITION: PartitionId = PartitionId(0);
 /// Port of SIP over UDP where none is named (RFC 3261 §19.1.2).
 const SIP_PORT: u16 = 5060;
 
@@ -41,10 +40,15 @@ pub(crate) fn here(config: &Config) -> SiteId {
     SiteId(config.site.id)
 }
 
+pub(crate) fn site(config: &Config) -> SiteConfig {
+    let peers = config.sites.iter().flat_map(|sites| &sites.peer);
+    let peers = peers.map(|peer| (SiteId(peer.id), peer.address.0.clone())).collect();
+    SiteConfig { here: here(config), peers, backup_to: backup_to(config) }
+}
+
 /// The fixed view of a partition that one process serves; the site's start count numbers it.
 pub(crate) fn view(config: &Config, start: u64) -> PartitionView {
-    let replica = ReplicaId(start << 16 | u64::from(config.site.id));
-    PartitionView::alone(PARTITION, ViewNumber(start), replica)
+    site(config).lone_view(start)
 }
 
 fn backup_to(config: &Config) -> Option<SiteId> {
@@ -82,12 +86,7 @@ pub(crate) fn name(config: &Config) -> String {
 
 /// `among`: the id of a replica that shares the site with others; its view is told it later.
 pub(crate) fn replica(config: &Config, start: u64, among: Option<ReplicaId>) -> replica::Config {
-    let view = match among {
-        Some(_) => replica::outside(partition(config)),
-        None => view(config, start),
-    };
-    let replica = among.unwrap_or_else(|| view.members[0]);
-    let shared = config.tier.as_ref().filter(|_| among.is_some()).map(|tier| replica::Shared {
+    let shared = config.tier.as_ref().map(|tier| replica::Shared {
         name: name(config),
         address: advertised(config).map(|address| address.to_string()).unwrap_or_default(),
         partitions: tier.partitions,
@@ -98,12 +97,16 @@ pub(crate) fn replica(config: &Config, start: u64, among: Option<ReplicaId>) -> 
             Sender::Youngest => replica::Sender::Youngest,
         },
     });
-    let mut limits = replica::Limits::default();
+    let shipped = match among.zip(shared) {
+        Some((id, shared)) => site(config).shared_tier(id, partition(config), shared).replica,
+        None => site(config).lone_tier(start).replica,
+    };
+    let mut limits = shipped.limits;
     let Limits { calls_max, record_bytes_max, waiters_per_call_max, .. } = config.limits;
     set(&mut limits.calls_max, calls_max);
     set(&mut limits.bytes_max, record_bytes_max);
     set(&mut limits.waiters_per_call_max, waiters_per_call_max);
-    let mut pace = replica::Pace::default();
+    let mut pace = shipped.pace;
     let Crossing { settle_ms, batch_ms, batch_bytes_max, disregarded_max_ms, .. } = config.crossing;
     set(&mut limits.batch_bytes_max, batch_bytes_max);
     set(&mut pace.settle_for, settle_ms.map(Duration::from_millis));
@@ -117,17 +120,7 @@ pub(crate) fn replica(config: &Config, start: u64, among: Option<ReplicaId>) -> 
     let Crossing { sweep_every_s, sweep_per_s, .. } = config.crossing;
     set(&mut pace.sweep_every, sweep_every_s.map(Duration::from_secs));
     set(&mut pace.sweep_per_s, sweep_per_s);
-    replica::Config {
-        here: here(config),
-        partition: partition(config),
-        replica,
-        view,
-        shared,
-        backup_to: backup_to(config),
-        limits,
-        pace,
-        spill: spill(config),
-    }
+    replica::Config { limits, pace, spill: spill(config), ..shipped }
 }
 
 /// `None` without a database.
@@ -155,11 +148,10 @@ fn spill(config: &Config) -> Option<replica::Spill> {
 
 pub(crate) fn gate(config: &Config, start: u64) -> GateConfig {
     let peers = config.sites.iter().flat_map(|sites| &sites.peer);
-    let ids = peers.clone().map(|peer| SiteId(peer.id)).collect();
     // Where several processes share the site its map tells the start.
     let is_shared = config.coordination.is_some();
     let start = if is_shared { 1 } else { start };
-    let mut gate = GateConfig::new(here(config), start, vec![PARTITION], ids);
+    let mut gate = site(config).lone_tier(start).gate;
     gate.is_shared = is_shared;
     gate.activation = peers
         .map(|peer| {

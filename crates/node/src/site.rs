@@ -1,37 +1,29 @@
-//! The owner of those cores of a site that this process has: engine, replica and gate, or some of
-//! them.
+//! Drives the [`Host`] of a site process with real sockets, disks and clocks.
 //!
-//! In one turn, it takes what has arrived, lets the cores work until none of them has a message for
-//! another one, and sends what is left. Messages between cores of this process go through a queue
-//! in memory, and those to other processes over links. The owner decides nothing.
+//! In one turn, it gives the host what has arrived, carries out the host's outputs, and then writes
+//! to all sockets at once. It decides nothing.
 
 mod answers;
 mod backlog;
 mod census;
 mod change;
+mod coordination;
 mod database;
 mod load;
-pub(crate) mod partitions;
-mod peers;
+mod open_links;
 mod quarantine;
 mod registrations;
 mod resources;
-mod routed;
 mod search;
 mod sending;
-mod shared;
-mod site_links;
-pub(crate) mod steer;
-mod tier_shell;
-mod uplinks;
+mod stores;
 mod way_in;
 
 use std::collections::VecDeque;
 
-use site_gate::GateInput;
-use tier_protocol::frame::TierFrame;
-use tier_protocol::{GateMessage, SiteState, dictionary};
-use vocab::{EngineId, Instant, SiteId};
+use host::{Host, Input, Output};
+use tier_protocol::frame::SiteFrame;
+use vocab::{EngineId, Instant};
 
 use crate::accounting::Ledger;
 use crate::admin::Ask;
@@ -43,7 +35,7 @@ use crate::engine_core::EngineCore;
 use crate::event::Event;
 use crate::hops::Hops;
 use crate::keep_file::KeepFile;
-use crate::link::LinkId;
+use crate::link::LinkMessage;
 use crate::names::Names;
 use crate::notices::Notices;
 use crate::ports::Ports;
@@ -52,30 +44,45 @@ use crate::sip_transport::SipTransport;
 use crate::trunks::Trunks;
 
 pub(crate) use census::Census;
-pub(crate) use peers::{Myself, Peers};
-pub(crate) use shared::{Shared, new_replica_id};
-pub(crate) use site_links::SiteLinks;
-pub(crate) use tier_shell::TierShell;
-use uplinks::News;
-pub(crate) use uplinks::Uplinks;
+pub(crate) use coordination::{Store, new_replica_id};
+pub(crate) use open_links::OpenLinks;
+pub(crate) use stores::Stores;
 
 /// So many datagrams go through lock, step and put together. The group is small so that its memory
 /// can stay in the processor's cache, and be used again by the next group.
 const GROUP: usize = 8;
 
-/// A message on its way to a core of this process.
-pub(crate) enum CoreInput {
-    Engine(engine::Input),
-    Replica(replica::Input),
-    Gate(GateInput),
+/// The engine as the host drives it.
+pub(crate) struct KeptEngine {
+    pub(crate) core: EngineCore,
+    /// Notes the registrations among the engine's commands.
+    pub(crate) keep_file: Option<KeepFile>,
 }
 
-/// An engine of this process.
+impl host::EngineCore for KeptEngine {
+    fn handle_input(&mut self, now: Instant, input: engine::Input) {
+        self.core.handle_input(now, input);
+    }
+
+    fn poll_output(&mut self) -> engine::Output {
+        let output = self.core.poll_output();
+        if let (Some(file), engine::Output::Command { command, .. }) =
+            (&mut self.keep_file, &output)
+        {
+            file.note(command);
+        }
+        output
+    }
+
+    fn has_outputs(&self) -> bool {
+        self.core.has_outputs()
+    }
+}
+
+/// What the engine of this process is connected to.
 pub(crate) struct EngineShell {
-    pub(crate) core: EngineCore,
     pub(crate) callbacks: Callbacks,
     pub(crate) id: EngineId,
-    pub(crate) name: String,
     pub(crate) transport: SipTransport,
     pub(crate) names: Names,
     pub(crate) hops: Hops,
@@ -87,63 +94,34 @@ pub(crate) struct EngineShell {
     pub(crate) ledger: Option<Ledger>,
     /// Who gets a copy of each SIP message.
     pub(crate) capture: Option<Capture>,
-    /// The gate said that this site serves, and the tier can be reached.
-    pub(crate) is_serving: bool,
-    /// Other sites that are configured or were heard of, and whether the gate hears them now.
-    peers: Vec<(SiteId, bool)>,
     pub(crate) transmitted: u64,
     /// Requests that had nowhere to go.
     pub(crate) unreachable: u64,
     pub(crate) refusals: RefusalLog,
-    wake_at: Instant,
 }
 
 impl EngineShell {
     pub(crate) fn new(
-        (core, callbacks): (EngineCore, Callbacks),
+        callbacks: Callbacks,
         id: EngineId,
-        name: String,
         transport: SipTransport,
         (names, hops, ports): (Names, Hops, Ports),
         ledger: Option<Ledger>,
     ) -> Self {
         Self {
-            core,
             callbacks,
             id,
-            name,
             transport,
             names,
             hops,
             ports,
             ledger,
-            is_serving: false,
-            peers: Vec::new(),
             trusted: None,
             capture: None,
             trunks: Trunks::default(),
             transmitted: 0,
             unreachable: 0,
             refusals: RefusalLog::default(),
-            wake_at: Instant::NEVER,
-        }
-    }
-
-    /// A site of which nothing was ever heard, and that is no peer, is not told of: silence would
-    /// be taken for its death.
-    fn note_alive(
-        &mut self,
-        configured: impl Iterator<Item = SiteId>,
-        alive: &[(SiteId, SiteState)],
-    ) {
-        let heard = alive.iter().map(|(site, _)| *site);
-        for site in configured.chain(heard.clone()) {
-            if self.peers.iter().all(|(known, _)| *known != site) {
-                self.peers.push((site, false));
-            }
-        }
-        for (site, is_heard) in &mut self.peers {
-            *is_heard = heard.clone().any(|heard| heard == *site);
         }
     }
 }
@@ -154,19 +132,15 @@ pub(crate) struct Site {
     pub(crate) clock: Clock,
     pub(crate) start: u64,
     pub(crate) engine: Option<EngineShell>,
-    pub(crate) tier: Option<TierShell>,
-    /// The links to the state tier, where that is other processes.
-    pub(crate) uplinks: Option<Uplinks>,
-    pub(crate) keep_file: Option<KeepFile>,
+    pub(crate) host: Host<KeptEngine>,
+    pub(crate) stores: Option<Stores>,
+    pub(crate) links: OpenLinks,
     pub(crate) way_in: way_in::WayIn,
     pub(crate) notices: Notices,
     meter: load::Meter,
     backlog: backlog::Backlog,
     /// What the backlog has given to this turn.
     arrived: VecDeque<engine::Input>,
-    messages: VecDeque<CoreInput>,
-    pub(crate) was_serving: bool,
-    is_draining: bool,
     /// SIP wakes the process.
     is_transport_watched: bool,
 }
@@ -176,12 +150,10 @@ impl Site {
         config: Config,
         clock: Clock,
         start: u64,
-        engine: Option<EngineShell>,
-        tier: Option<TierShell>,
-        uplinks: Option<Uplinks>,
+        host: Host<KeptEngine>,
+        (engine, stores, links): (Option<EngineShell>, Option<Stores>, OpenLinks),
     ) -> Self {
         Self {
-            keep_file: None,
             way_in: way_in::WayIn::new(&config),
             notices: Notices::default(),
             meter: load::Meter::default(),
@@ -190,44 +162,36 @@ impl Site {
             clock,
             start,
             engine,
-            tier,
-            uplinks,
+            host,
+            stores,
+            links,
             arrived: VecDeque::new(),
-            messages: VecDeque::new(),
-            was_serving: false,
-            is_draining: false,
             is_transport_watched: true,
         }
     }
 
-    /// What every process says to its cores before anything else.
-    pub(crate) fn begin(&mut self) {
-        let engine = self.engine.as_ref().map(|shell| shell.id);
-        if self.tier.is_some() {
-            // Its first messages say when it wants to be woken; the queue's may come late.
-            self.messages.push_back(CoreInput::Gate(GateInput::Wake));
-            if let Some(engine) = engine {
-                let dictionary = dictionary::NEWEST;
-                self.messages.push_back(CoreInput::Replica(replica::Input::EngineUp { engine }));
-                self.messages.push_back(CoreInput::Gate(GateInput::EngineUp {
-                    engine,
-                    dictionary,
-                    schema: call::SCHEMA,
-                }));
-            }
-        }
+    /// Carries out the first outputs of the host.
+    ///
+    /// # Errors
+    /// When a state process that is alone cannot open its queue.
+    pub(crate) fn begin(&mut self) -> std::io::Result<()> {
         let now = self.clock.now();
         self.run(now);
         self.flush(now);
+        self.stores.as_mut().and_then(|stores| stores.not_opened.take()).map_or(Ok(()), Err)
+    }
+
+    pub(crate) fn core(&self) -> Option<&EngineCore> {
+        self.host.engine().map(|engine| &engine.core)
     }
 
     /// Completes when datagrams or outputs of the engine wait; never for a process without SIP.
     pub(crate) async fn datagrams(&self) {
-        match &self.engine {
-            Some(shell) => tokio::select! {
+        match self.engine.as_ref().zip(self.core()) {
+            Some((shell, core)) => tokio::select! {
                 biased;
                 () = shell.transport.ready(), if self.is_transport_watched => {}
-                () = shell.core.ready() => {}
+                () = core.ready() => {}
             },
             None => std::future::pending().await,
         }
@@ -243,7 +207,7 @@ impl Site {
     /// Takes datagrams that wait; says how many.
     pub(crate) fn receive(&mut self, now: Instant) -> usize {
         let Some(shell) = &mut self.engine else { return 0 };
-        self.messages.extend(shell.take_refusals(now).into_iter().map(CoreInput::Engine));
+        give(&mut self.host, now, shell.take_refusals(now));
         let is_on = !crate::setting::backlog_max(&self.config).is_zero();
         let mut count = 0;
         for _ in 0..backlog::Backlog::reads_max(is_on) {
@@ -260,10 +224,9 @@ impl Site {
     fn read(&mut self, now: Instant) -> usize {
         let Some(shell) = &mut self.engine else { return 0 };
         let (came_at, backlog) = (self.backlog.came_at(now), &mut self.backlog);
-        let serving = shell.is_serving && !self.is_draining;
-        let EngineShell { transport, peers, hops, capture, .. } = shell;
+        let EngineShell { transport, hops, capture, .. } = shell;
         let mut taken = Vec::new();
-        let count = transport.receive(now, serving, peers, |input| {
+        let count = transport.receive(now, &mut self.host, |input| {
             if let engine::Input::Datagram { source, bytes, .. } = &input {
                 capture.iter().for_each(|capture| capture.came(*source, bytes));
                 if hops.hear(now, *source, bytes) {
@@ -274,7 +237,9 @@ impl Site {
             backlog.push(input, came_at);
         });
         // The engine never sees the answers of next hops to our questions, so it cannot say this.
-        taken.into_iter().for_each(|(source, mark)| transport.taken(now, source, mark));
+        for (source, mark) in taken {
+            transport.taken(now, self.host.balancers(), source, mark);
+        }
         count
     }
 
@@ -285,177 +250,149 @@ impl Site {
             .and_then(|shell| shell.transport.own_edge())
             .filter(|_| self.is_transport_watched);
         let edge = edge.map_or(Instant::NEVER, |edge| edge.wake_at());
-        let engine = engine.map_or(Instant::NEVER, |shell| shell.wake_at.min(shell.hops.wake_at()));
-        let tier = self.tier.as_ref().map_or(Instant::NEVER, TierShell::wake_at);
-        let uplinks = self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at);
+        let engine = engine.map_or(Instant::NEVER, |shell| shell.hops.wake_at());
         let trunks = self.engine.as_ref().map_or(Instant::NEVER, |shell| shell.trunks.wake_at());
-        engine.min(edge).min(tier).min(uplinks).min(trunks).min(self.meter.wake_at())
+        engine.min(edge).min(self.host.wake_at()).min(trunks).min(self.meter.wake_at())
     }
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
     pub(crate) fn turn(&mut self, now: Instant) {
         while !self.arrived.is_empty() {
             let group = self.arrived.drain(..GROUP.min(self.arrived.len()));
-            self.messages.extend(group.map(CoreInput::Engine));
+            give(&mut self.host, now, group);
             self.run(now);
         }
-        let silent = self.uplinks.as_mut().map(|uplinks| uplinks.ping(now)).unwrap_or_default();
-        silent.into_iter().for_each(|news| self.take_uplink_news(news));
-        if self
-            .engine
-            .as_ref()
-            .is_some_and(|shell| shell.wake_at <= now || shell.core.has_outputs())
-        {
-            self.messages.push_back(CoreInput::Engine(engine::Input::Wake));
-        }
+        self.host.handle_input(now, Input::Wake);
         if let Some(shell) = &mut self.engine {
             let may_have_moved = shell.hops.wake_at() <= now;
             shell.watch_hops(now);
             if may_have_moved {
                 shell.trunks.note_addresses(now, &shell.hops);
             }
-            let inquiries = shell.trunks.wake(now, shell.is_serving);
-            self.messages.extend(inquiries.into_iter().map(CoreInput::Engine));
-        }
-        self.pass_routes_on();
-        if let Some(shell) = &self.tier {
-            shell.wake(now, &mut self.messages);
+            let inquiries = shell.trunks.wake(now, self.host.is_serving());
+            give(&mut self.host, now, inquiries);
         }
         self.run(now);
         // After the gate has spoken: a site closes a link that begins without its greeting.
         self.measure(now);
         self.flush(now);
-        self.tell_serving();
         self.backlog.note_turn(now, self.clock.now());
     }
 
+    /// Carries out the outputs of the host until it has none.
     fn run(&mut self, now: Instant) {
-        while let Some(message) = self.messages.pop_front() {
-            match message {
-                CoreInput::Engine(input) => self.run_engine(now, input),
-                CoreInput::Replica(input) => {
-                    if let Some(shell) = &mut self.tier {
-                        shell.run_replica(now, input, &mut self.messages);
+        loop {
+            match self.host.poll_output() {
+                Output::Engine(output) => self.serve_engine(now, output),
+                Output::Edge { to, bytes } => {
+                    if let Some(shell) = &mut self.engine {
+                        shell.transport.send_frame(to, bytes);
                     }
                 }
-                CoreInput::Gate(input) => {
-                    if let Some(shell) = &mut self.tier {
-                        shell.run_gate(now, input, &mut self.messages);
+                Output::Dial(link, address) => self.links.dial(link, address),
+                Output::Close(link) => self.links.close(link),
+                Output::HangUp(link) => self.links.hang_up(link),
+                Output::Tier(link, frame) => self.links.send(link, |to| frame.encode_into(to)),
+                Output::Site(link, message) => {
+                    self.links.send(link, |to| SiteFrame(message).encode_into(to));
+                }
+                Output::Queue(order) => {
+                    if let Some(stores) = &mut self.stores {
+                        stores.order_queue(order);
                     }
                 }
+                Output::Store(ask) => {
+                    let store = self.stores.as_mut().and_then(|it| it.coordination.as_mut());
+                    if let Some(refused) = store.and_then(|store| store.ask(ask)) {
+                        self.host.handle_input(now, Input::Store(refused));
+                    }
+                }
+                Output::Database(ask) => {
+                    let database = self.stores.as_ref().and_then(|it| it.database.as_ref());
+                    if let Some(refused) = database.and_then(|it| database::ask(it, ask)) {
+                        self.host.handle_input(now, Input::Database(refused));
+                    }
+                }
+                Output::Expelled => self.host.handle_input(now, Input::Reborn(new_replica_id())),
+                Output::WakeAt(_) => return,
             }
         }
-        // The ring begins at its start again, which is still in the processor's cache.
-        self.messages.clear();
     }
 
-    fn run_engine(&mut self, now: Instant, input: engine::Input) {
-        let Some(shell) = &mut self.engine else { return };
-        if let engine::Input::Gate(GateMessage::Sites { here, alive, .. }) = &input {
-            shell.is_serving = *here == SiteState::Serving;
-            let configured = self.config.sites.iter().flat_map(|sites| &sites.peer);
-            shell.note_alive(configured.map(|peer| SiteId(peer.id)), alive);
-        }
-        shell.core.handle_input(now, input);
-        loop {
-            match shell.core.poll_output() {
-                engine::Output::Transmit { to, bytes } => {
-                    self.messages.extend(shell.send(now, to, bytes).map(CoreInput::Engine));
-                }
-                engine::Output::Account { account, epoch } => {
-                    if let Some(ledger) = &shell.ledger {
-                        ledger.write(&account, epoch, now);
-                    }
-                }
-                engine::Output::Heard { ticket, heard }
-                    if shell.trunks.hears(now, ticket, &heard) => {}
-                engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
-                engine::Output::WhoIs(name) => {
-                    self.messages.extend(shell.ports.directory.who_is(name).map(CoreInput::Engine));
-                }
-                engine::Output::Notice(notice) if shell.trunks.counts(now, &notice) => {}
-                engine::Output::Notice(notice) => self.notices.note(now, *notice),
-                engine::Output::Ask(question) if shell.ports.directory.is_asked(&question) => {
-                    let reply = shell.ports.directory.reply(&question);
-                    self.messages.extend(reply.map(CoreInput::Engine));
-                }
-                engine::Output::Ask(question) => shell.ports.ask(question),
-                engine::Output::Taken { source, mark } => shell.transport.taken(now, source, mark),
-                engine::Output::Bounce { source, bytes, to } => {
-                    shell.transport.bounce(now, source, to, bytes);
-                }
-                engine::Output::Command { to, partition, command } => {
-                    self.keep_file.iter_mut().for_each(|file| file.note(&command));
-                    if self.tier.is_some() {
-                        let input = replica::Input::Command { engine: shell.id, command };
-                        self.messages.push_back(CoreInput::Replica(input));
-                    } else if let Some(uplinks) = &mut self.uplinks {
-                        uplinks.tell(to, &TierFrame::Command { partition, command });
-                    }
-                }
-                engine::Output::Gate(message) => {
-                    if self.tier.is_some() {
-                        let input = GateInput::FromEngine { engine: shell.id, message };
-                        self.messages.push_back(CoreInput::Gate(input));
-                    } else if let Some(uplinks) = &mut self.uplinks {
-                        uplinks.tell_gate(&TierFrame::Engine(message));
-                    }
-                }
-                engine::Output::WakeAt(at, _) => {
-                    shell.wake_at = at;
-                    return;
+    /// Does what the engine wants of the world outside.
+    fn serve_engine(&mut self, now: Instant, output: engine::Output) {
+        let (Some(shell), host) = (&mut self.engine, &mut self.host) else { return };
+        match output {
+            engine::Output::Transmit { to, bytes } => {
+                give(host, now, shell.send(now, to, bytes));
+                shell.transport.frame(now, host.balancers());
+            }
+            engine::Output::Account { account, epoch } => {
+                if let Some(ledger) = &shell.ledger {
+                    ledger.write(&account, epoch, now);
                 }
             }
+            engine::Output::Heard { ticket, heard } if shell.trunks.hears(now, ticket, &heard) => {}
+            engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
+            engine::Output::WhoIs(name) => give(host, now, shell.ports.directory.who_is(name)),
+            engine::Output::Notice(notice) if shell.trunks.counts(now, &notice) => {}
+            engine::Output::Notice(notice) => self.notices.note(now, *notice),
+            engine::Output::Ask(question) if shell.ports.directory.is_asked(&question) => {
+                give(host, now, shell.ports.directory.reply(&question));
+            }
+            engine::Output::Ask(question) => shell.ports.ask(question),
+            engine::Output::Taken { source, mark } => {
+                shell.transport.taken(now, None, source, mark)
+            }
+            engine::Output::Bounce { .. }
+            | engine::Output::Command { .. }
+            | engine::Output::Gate(_)
+            | engine::Output::WakeAt(..) => debug_assert!(false, "the host carries that"),
         }
     }
 
     /// Carries an event to the cores. What it causes happens in the next [`Self::turn`].
     pub(crate) fn take(&mut self, now: Instant, event: Event) {
+        if let Event::Tier(_, LinkMessage::Up(_)) | Event::Site(_, LinkMessage::Up(_)) = event {
+            // Outputs that wait may be for the link's connection before this one.
+            self.run(now);
+        }
+        let host = &mut self.host;
         match event {
-            Event::Tier(LinkId::State(link), message) => {
-                let news = self.uplinks.as_mut().and_then(|up| up.take(now, link, message));
-                news.into_iter().for_each(|news| self.take_uplink_news(news));
-            }
-            Event::Tier(LinkId::Peer(replica), message) => {
-                if let Some(shell) = &mut self.tier {
-                    shell.take_peer_link(replica, message, &mut self.messages);
-                }
-            }
-            Event::Coordination(told) => {
-                if let Some(shell) = &mut self.tier {
-                    shell.take_told(told, &mut self.messages);
-                }
-            }
-            Event::Tier(LinkId::Engine(link), message) => {
-                if let Some(shell) = &mut self.tier {
-                    shell.take_engine_link(link, message, &mut self.messages);
+            Event::Tier(link, message) => {
+                if let Some(event) = self.links.take(link, message, |frame| frame) {
+                    host.handle_input(now, Input::Tier(link, event));
                 }
             }
             Event::Site(link, message) => {
-                if let Some(shell) = &mut self.tier {
-                    shell.sites.take(link, message, &mut self.messages);
+                if let Some(event) = self.links.take(link, message, |frame| frame.0) {
+                    host.handle_input(now, Input::Site(link, event));
                 }
             }
-            Event::Tier(LinkId::ToSite(..) | LinkId::FromSite(_), _) => {
-                debug_assert!(false, "site links carry site frames");
+            Event::Coordination(told) => {
+                let store = self.stores.as_mut().and_then(|it| it.coordination.as_mut());
+                let said = store.map(|store| store.told(told)).unwrap_or_default();
+                said.into_iter().for_each(|message| host.handle_input(now, Input::Store(message)));
             }
-            Event::Queue(told) => {
-                let input = self.tier.as_mut().and_then(|shell| shell.take_queue(told));
-                self.messages.extend(input.map(CoreInput::Gate));
+            Event::Queue(crate::queue::Told { opening, answer }) => {
+                let is_used = host.tier().is_some_and(|tier| tier.uses_queue(opening));
+                let stores = self.stores.as_mut().filter(|_| is_used);
+                if let Some(news) = stores.and_then(|stores| stores.take_queue(answer)) {
+                    host.handle_input(now, Input::Queue { opening, news });
+                }
             }
             Event::Database(answer) => {
-                let message = database::message_of(answer).map(replica::Input::Database);
-                self.messages.extend(message.map(CoreInput::Replica));
+                if let Some(message) = database::message_of(answer) {
+                    host.handle_input(now, Input::Database(message));
+                }
             }
             Event::Replied { key, replied } => {
-                self.messages.push_back(CoreInput::Engine(engine::Input::Replied { key, replied }));
+                give(host, now, [engine::Input::Replied { key, replied }]);
             }
-            Event::Nudge(label) => {
-                self.messages.push_back(CoreInput::Engine(engine::Input::Nudge(label)));
-            }
+            Event::Nudge(label) => give(host, now, [engine::Input::Nudge(label)]),
             Event::Resolved { name, found } => {
                 let heard = self.engine.as_mut().map(|shell| shell.found(now, &name, found));
-                self.messages.extend(heard.into_iter().flatten().map(CoreInput::Engine));
+                give(host, now, heard.into_iter().flatten());
             }
             Event::Changed(config, done) => {
                 self.change(now, *config);
@@ -464,19 +401,10 @@ impl Site {
             }
             Event::Ordered { .. } => debug_assert!(false, "a site gives no orders"),
             Event::Admin(Ask::Tell(tell), answer) if self.engine.is_some() => {
-                // An engine that has not heard the gate would not ask the other sites for the call.
-                let is_serving = self.engine.as_ref().is_some_and(|shell| shell.is_serving);
-                match self.way_in.tell(now, *tell, answer) {
-                    Some(engine::Input::Told(told)) if !is_serving => {
-                        self.way_in.heard(told.ticket, call::Heard::NotNow);
-                    }
-                    input => self.messages.extend(input.map(CoreInput::Engine)),
-                }
+                give(host, now, self.way_in.tell(now, *tell, answer));
             }
             Event::Admin(Ask::Resource(access), answer) if self.engine.is_some() => {
-                let is_serving = self.engine.as_ref().is_some_and(|shell| shell.is_serving);
-                let input = self.way_in.access(&self.config, *access, answer, is_serving);
-                self.messages.extend(input.map(CoreInput::Engine));
+                give(host, now, self.way_in.access(&self.config, *access, answer));
             }
             Event::Admin(ask, answer) => {
                 let said = self.answer(now, ask);
@@ -486,106 +414,47 @@ impl Site {
         }
     }
 
-    fn take_uplink_news(&mut self, news: News) {
-        let input = match news {
-            News::Up(replica) => engine::Input::TierUp { replica },
-            News::Down(replica) => {
-                let any_up = self.uplinks.as_ref().is_some_and(Uplinks::any_up);
-                if let Some(shell) = self.engine.as_mut().filter(|_| !any_up) {
-                    shell.is_serving = false;
-                }
-                engine::Input::TierDown { replica }
-            }
-            News::Message(from, TierFrame::Reply { partition: _, view, reply }) => {
-                engine::Input::Reply { from, view, reply }
-            }
-            News::Message(from, TierFrame::Gate(message)) => {
-                // One that keeps the gate no more may not have heard of it.
-                if self.uplinks.as_ref().and_then(Uplinks::gatekeeper) != Some(from) {
-                    return;
-                }
-                engine::Input::Gate(message)
-            }
-            News::Message(_, TierFrame::View(view)) => {
-                if let Some(uplinks) = &mut self.uplinks {
-                    uplinks.note_view(&view);
-                }
-                engine::Input::NewView(view)
-            }
-            News::Message(from, TierFrame::Seats(seats)) => {
-                let uplinks = self.uplinks.as_mut();
-                let lost = uplinks.map(|uplinks| uplinks.note_seats(from, &seats));
-                lost.into_iter().flatten().for_each(|news| self.take_uplink_news(news));
-                return;
-            }
-            News::Message(
-                replica,
-                TierFrame::Hello { .. }
-                | TierFrame::Command { .. }
-                | TierFrame::Engine(_)
-                | TierFrame::Replica { .. }
-                | TierFrame::Peer(_)
-                | TierFrame::Routed { .. }
-                | TierFrame::Load { .. }
-                | TierFrame::Ping
-                | TierFrame::Pong
-                | TierFrame::ToPartition(_)
-                | TierFrame::ToGate { .. },
-            ) => {
-                tracing::warn!(%replica, "the state tier sent a message that is not for engines");
-                return;
-            }
-        };
-        self.messages.push_back(CoreInput::Engine(input));
-    }
-
     fn flush(&mut self, now: Instant) {
-        self.keep_file.iter_mut().for_each(KeepFile::flush);
+        let file = self.stores.as_mut().and_then(|stores| stores.schema_file.as_mut());
+        if let Some((file, tier)) = file.zip(self.host.tier()) {
+            file.keep(tier.gate.schemas());
+        }
+        self.host
+            .engine_mut()
+            .iter_mut()
+            .flat_map(|it| &mut it.keep_file)
+            .for_each(KeepFile::flush);
         if let Some(shell) = &mut self.engine {
+            shell.transport.frame(now, self.host.balancers());
             shell.transport.flush(now);
-            shell.core.flush();
         }
-        let lost = self.uplinks.as_mut().map(Uplinks::flush).unwrap_or_default();
-        lost.into_iter().for_each(|news| self.take_uplink_news(news));
-        if let Some(shell) = &mut self.tier {
-            shell.flush(&mut self.messages);
-        }
+        self.core().into_iter().for_each(EngineCore::flush);
+        self.links.flush(|input| self.host.handle_input(now, input));
     }
 
-    /// This process is about to end: balancers hear that it takes no traffic. What they send until
-    /// they have heard is served like any other; without a balancer, calls that begin are refused.
+    /// This process is about to end.
     pub(crate) fn drain(&mut self) {
-        self.is_draining = true;
-        self.engine.iter().flat_map(|shell| shell.ports.diameter()).for_each(|port| port.leave());
-        if let Some(shell) = self.engine.as_mut().filter(|shell| !shell.transport.is_framed()) {
-            shell.transport.leave(self.clock.now());
-            self.messages.push_back(CoreInput::Engine(engine::Input::Drain(true)));
+        let now = self.clock.now();
+        self.host.handle_input(now, Input::Drain);
+        if let Some(shell) = &mut self.engine {
+            shell.ports.diameter().for_each(|port| port.leave());
+            shell.transport.leave(now);
         }
     }
 
     /// Whether messages wait for the next turn: a backlog, or a link that broke while it was
     /// written to.
     pub(crate) fn has_messages(&self) -> bool {
-        !self.messages.is_empty() || !self.backlog.is_empty()
+        self.host.has_work() || !self.backlog.is_empty()
     }
+}
 
-    /// Says `ready` whenever this process begins to serve.
-    fn tell_serving(&mut self) {
-        let is_serving = match (&self.engine, &self.tier) {
-            (Some(shell), _) => shell.is_serving,
-            (None, Some(shell)) => shell.is_serving(),
-            (None, None) => false,
-        };
-        if is_serving && !self.was_serving {
-            tracing::info!(
-                site = self.config.site.id,
-                role = self.config.role.as_str(),
-                start = self.start,
-                "ready"
-            );
-        }
-        self.was_serving = is_serving;
-    }
+fn give(
+    host: &mut Host<KeptEngine>,
+    now: Instant,
+    inputs: impl IntoIterator<Item = engine::Input>,
+) {
+    inputs.into_iter().for_each(|input| host.handle_input(now, Input::Engine(input)));
 }
 
 #[cfg(test)]

@@ -22,16 +22,16 @@ use admin_api::{
     route::Health,
 };
 use call::Call;
+use host::{Balancers, Tier};
 use replica::lag::{LAG_BOUNDS_MS, Lags};
 use tier_protocol::{Hint, Record, SiteState};
 use vocab::{Instant, Stamp};
 
 use crate::config::Config;
-use crate::site::{EngineShell, Site, TierShell, Uplinks};
-use crate::site::{partitions, steer};
+use crate::engine_core::EngineCore;
+use crate::site::{EngineShell, Site, Stores};
 
 pub(crate) use health::of_witness;
-pub(crate) use numbers::census;
 pub(crate) use statistics::of as statistics;
 
 fn ms(duration: Duration) -> u64 {
@@ -55,12 +55,11 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         storage: crate::storage::status(&site.config),
         ..StatusReply::default()
     };
-    if let Some(shell) = &site.engine {
-        status.state = state_word(shell.is_serving);
-        status.engine = Some(engine(
-            shell,
-            site.tier.is_some() || site.uplinks.as_ref().is_some_and(Uplinks::any_up),
-        ));
+    if let Some((shell, core)) = site.engine.as_ref().zip(site.core()) {
+        status.state = state_word(site.host.is_serving());
+        status.engine = Some(engine(shell, core, site.host.is_tier_up()));
+        let bad_frames = site.host.balancers().map_or(0, Balancers::bad_frames);
+        status.counters.insert("edge_bad_frames".into(), bad_frames);
         status.applications = applications::of(site, shell);
         status.counters.extend(site.notices.counters_of_phones());
         status.directory = shell.ports.directory.status();
@@ -77,18 +76,20 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         if let Some(edge) = shell.transport.own_edge() {
             edge.report(&mut status);
         }
-        engine_counters(shell, &mut status.counters);
+        engine_counters(shell, core, &mut status.counters);
         next_hops::counters(shell, &mut status.counters);
-        status.refusals = by_method(&shell.core.refusals());
-        status.answers = Some(numbers::answers(&shell.core.stats().answers));
+        status.refusals = by_method(&core.refusals());
+        status.answers = Some(numbers::answers(&core.stats().answers));
         shell.capture.iter().for_each(|capture| capture.count(&mut status.counters));
     }
-    status.counters.extend(site.keep_file.iter().flat_map(|file| file.counters()));
-    if let Some(shell) = &site.tier {
-        tier(&site.config, shell, now, &mut status);
+    let keep_file = site.host.engine().and_then(|engine| engine.keep_file.as_ref());
+    status.counters.extend(keep_file.iter().flat_map(|file| file.counters()));
+    let mut links = &site.links.of_tier;
+    if let Some((shell, stores)) = site.host.tier().zip(site.stores.as_ref()) {
+        tier(site, (shell, stores), now, &mut status);
+        links = &site.links.of_sites;
     }
-    let of_links = site.uplinks.iter().flat_map(Uplinks::counters);
-    status.counters.extend(of_links.map(|(name, count)| (name.to_owned(), count)));
+    status.counters.extend(links.failures.counters().map(|(name, count)| (name.to_owned(), count)));
     crate::admin::report(&mut status);
     status
 }
@@ -102,8 +103,8 @@ pub(crate) fn by_method(refusals: &engine::Refusals) -> BTreeMap<String, BTreeMa
     all
 }
 
-fn engine(shell: &EngineShell, tier_up: bool) -> EngineStatus {
-    let stats = shell.core.stats();
+fn engine(shell: &EngineShell, core: &EngineCore, tier_up: bool) -> EngineStatus {
+    let stats = core.stats();
     EngineStatus {
         id: shell.id.0,
         tier_up,
@@ -121,7 +122,7 @@ fn engine(shell: &EngineShell, tier_up: bool) -> EngineStatus {
     }
 }
 
-fn tier(config: &Config, shell: &TierShell, now: Instant, status: &mut StatusReply) {
+fn tier(site: &Site, (shell, stores): (&Tier, &Stores), now: Instant, status: &mut StatusReply) {
     let stats = shell.replica.stats(now);
     let gate = shell.gate.stats(now);
     let counts = &stats.counts;
@@ -142,16 +143,16 @@ fn tier(config: &Config, shell: &TierShell, now: Instant, status: &mut StatusRep
     status.handed_back = counts.handed_back;
     status.evacuated = counts.evacuated;
     status.calls_moved_here =
-        steer::by_number(&shell.replica.progress().moved.into_iter().collect());
+        host::by_number(&shell.replica.progress().moved.into_iter().collect());
     status.quarantined = stats.quarantined;
     status.quarantined_by_cause = quarantine::by_cause(counts);
     status.refill_pending = stats.refills_left;
     status.timers_handed = counts.due;
     status.resumes = counts.resumed;
     status.tombstones = stats.tombstones;
-    status.view = Some(partitions::view_status(shell, now));
+    status.view = Some(shell.view_status(now, stores.is_store_away()));
     status.database = database(&stats.spill);
-    status.queue = queue(config, shell);
+    status.queue = queue(&site.config, stores);
     let mut crossing = Crossing {
         batches_in: gate.batches_stored,
         calls_in: counts.in_stored,
@@ -179,20 +180,21 @@ fn tier(config: &Config, shell: &TierShell, now: Instant, status: &mut StatusRep
     status.hints = reasons.map(|(reason, count)| (reason.to_owned(), count)).collect();
     if shell.keeps_gate() {
         status.evacuating_to = gate.steering.evacuate_to.map(|site| site.0);
-        status.return_state = steer::state_of(gate.steering.returning).into();
-        status.peers = peers(config, shell, &gate);
+        status.return_state = host::state_of(gate.steering.returning).into();
+        status.peers = peers(site, shell, &gate);
     }
-    status.certificate_ends_in_s = shell.sites.certificate_ends_in().map(|left| left.as_secs());
+    let tls = site.links.of_sites.tls.as_ref();
+    status.certificate_ends_in_s = tls.and_then(|tls| tls.ends_in()).map(|left| left.as_secs());
     tier_counters(&stats, &gate, &mut status.counters);
-    let of_links = shell.sites.counters().into_iter();
+    let of_links = shell.link_counters().into_iter();
     status.counters.extend(of_links.map(|(name, count)| (name.to_owned(), count)));
 }
 
-fn queue(config: &Config, shell: &TierShell) -> Option<QueueStatus> {
-    let damage = shell.queue_damage();
+fn queue(config: &Config, stores: &Stores) -> Option<QueueStatus> {
+    let damage = &stores.queue_damage;
     (config.queue.is_some() || config.sites.is_some()).then(|| QueueStatus {
-        away: shell.queue_away().is_some(),
-        why: shell.queue_away().map(str::to_owned),
+        away: stores.queue_away.is_some(),
+        why: stores.queue_away.clone(),
         damaged: damage.times,
         lost_batches: damage.lost,
         damage: damage.last.clone(),
@@ -225,8 +227,8 @@ fn addresses(addresses: &[std::net::SocketAddr]) -> String {
     all.join(", ")
 }
 
-fn peers(config: &Config, shell: &TierShell, gate: &site_gate::GateStats) -> BTreeMap<u16, Peer> {
-    let configured = config.sites.iter().flat_map(|sites| &sites.peer);
+fn peers(here: &Site, shell: &Tier, gate: &site_gate::GateStats) -> BTreeMap<u16, Peer> {
+    let configured = here.config.sites.iter().flat_map(|sites| &sites.peer);
     configured
         .map(|peer| {
             let site = vocab::SiteId(peer.id);
@@ -237,7 +239,7 @@ fn peers(config: &Config, shell: &TierShell, gate: &site_gate::GateStats) -> BTr
                 address: addresses(&peer.address.0),
                 activation: peer.activation.as_str().into(),
                 evacuating: gate.evacuating.contains(&site),
-                encrypted: shell.sites.is_encrypted(site),
+                encrypted: shell.link_to(site).and_then(|link| here.links.is_encrypted(link)),
             };
             (peer.id, seen)
         })
@@ -251,19 +253,19 @@ macro_rules! counters {
     };
 }
 
-fn admission_counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
+fn admission_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<String, u64>) {
     if shell.trusted.is_none() {
         return;
     }
-    let stats = shell.core.stats().admission;
+    let stats = core.stats().admission;
     counters!(map, "admission", stats, challenged, stale, replayed, proven_sha256, proven_md5);
     counters!(map, "admission", stats, wrong_passwords, unknown_users, no_hash, told_to_wait);
     counters!(map, "admission", stats, wrong_from, barred, not_peers, no_directory, not_read);
     counters!(map, "admission", stats, emergencies, emergencies_of_strangers, emergencies_refused);
 }
 
-fn engine_counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
-    let stats = shell.core.stats();
+fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<String, u64>) {
+    let stats = core.stats();
     counters!(
         map,
         "engine",
@@ -324,10 +326,9 @@ fn engine_counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
     counters!(map, "engine", stats, entries_stored, entries_stale, entries_superseded);
     counters!(map, "engine", stats, datagrams, malformed, strays, repeated);
     counters!(map, "engine", stats, other_view, confirmed, cache_hits);
-    admission_counters(shell, map);
+    admission_counters(shell, core, map);
     counters!(map, "engine", stats, told, told_refused, dropped_replies, lookups, lookups_unread);
     map.insert("udp_send_dropped".into(), shell.transport.dropped());
-    map.insert("edge_bad_frames".into(), shell.transport.bad_frames());
     map.insert("names_dropped".into(), shell.names.dropped());
     map.insert("refusal_lines_left_out".into(), shell.refusals.all_left_out());
     accounting_counters(shell, map);

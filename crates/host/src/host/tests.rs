@@ -75,6 +75,7 @@ fn tell_state(host: &mut Host<Played>, replica: u64, here: SiteState) {
         inbox: 0,
         waiting,
         schema: 0,
+        is_refilling: false,
     };
     say(host, replica, TierFrame::Gate(sites));
 }

@@ -14,7 +14,15 @@ const SECOND: LinkId = LinkId::ToSite(TWO, 1);
 
 fn hello(site: SiteId) -> LinkEvent<SiteMessage> {
     let (state, course, schema) = (SiteState::Serving, Course::default(), call::SCHEMA);
-    LinkEvent::Frame(SiteMessage::Hello { site, start: 1, state, dictionary: 0, course, schema })
+    LinkEvent::Frame(SiteMessage::Hello {
+        site,
+        start: 1,
+        state,
+        dictionary: 0,
+        course,
+        schema,
+        refills: None,
+    })
 }
 
 fn message() -> SiteMessage {

@@ -171,7 +171,8 @@ impl Links {
         stream: TcpStream,
         link: LinkId,
     ) -> Result<Proven, Failed> {
-        let name = link.site().or(tls.first_peer()).and_then(|site| tls.name_of(site));
+        let name =
+            super::dialled_site(link).or(tls.first_peer()).and_then(|site| tls.name_of(site));
         let Some(name) = name else {
             return Err(Failed::of(Why::Name, "no name of this peer is configured"));
         };
@@ -186,7 +187,7 @@ impl Links {
             }
         })?;
         self.prove(&mut stream, link).await?;
-        let named = link.site().into_iter().collect();
+        let named = super::dialled_site(link).into_iter().collect();
         Secured::prove(stream.into(), named)
     }
 

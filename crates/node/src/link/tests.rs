@@ -155,3 +155,20 @@ async fn a_peer_that_reads_nothing_is_given_up_at_the_bound() {
     drop(outbox);
     assert!(matches!(next(&mut inbox_there).await.1, LinkMessage::Up(_)));
 }
+
+/// A peer of a version to come is not understood in part.
+#[tokio::test(flavor = "current_thread")]
+async fn a_frame_of_another_version_ends_the_link_and_what_follows_is_not_heard() {
+    let ((there, mut heard), (here, mut inbox)) = (links(7), links(7));
+    let _dialling = here.dial::<SiteFrame>(listen(&there).await, LinkId::ToSite(SiteId(2), 0));
+    let (mut outbox, _back) = (next_up(&mut inbox).await, next_up(&mut heard).await);
+    let mut newer = BytesMut::new();
+    hello(2).encode_into(&mut newer);
+    newer[0] += 1;
+    hello(1).encode_into(outbox.buffer());
+    outbox.buffer().extend_from_slice(&newer);
+    hello(3).encode_into(outbox.buffer());
+    outbox.flush().unwrap();
+    assert_eq!(next_frame(&mut heard).await, hello(1));
+    assert!(matches!(next(&mut heard).await.1, LinkMessage::Down), "the version is refused");
+}

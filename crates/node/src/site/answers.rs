@@ -1,29 +1,26 @@
 //! The answers to requests of the admin API.
 
-use admin_api::{
-    ApplicationsReply, BackupOrder, BackupReply, CallsReply, DormantOfSite, OrderReply, SitesReply,
-};
-use replica::SiteOrder;
-use site_gate::GateInput;
-use tier_protocol::{Command, RecordHeader, Tombstone};
-use vocab::{CallKey, Instant, SiteId, ViewNumber};
+use admin_api::{ApplicationsReply, BackupReply, CallsReply, DormantOfSite, SitesReply};
+use host::{Ordered, Tier, of_site};
+use tier_protocol::RecordHeader;
+use vocab::{CallKey, Instant, SiteId};
 
-use super::steer::of_site;
-use super::{CoreInput, Site, TierShell, partitions, resources};
+use super::{Site, Stores, resources};
 use crate::admin::{Answer, Ask, Body, Refusal};
-use crate::config::file::{Activation, Peer};
 use crate::status;
 
-fn no_tier() -> Refusal {
-    Refusal::wrong_role("an engine keeps no calls; ask its state process")
+impl From<host::Refusal> for Refusal {
+    fn from(refusal: host::Refusal) -> Self {
+        match refusal {
+            host::Refusal::Bad(error) => Self::bad(error),
+            host::Refusal::Conflict(error) => Self::conflict(error),
+            host::Refusal::NotHere(error) => Self { status: 404, error },
+        }
+    }
 }
 
-/// What is asked of other sites is answered where the site's gate is kept.
-pub(super) fn keeps_gate(shell: &TierShell) -> Result<(), Refusal> {
-    match shell.keeps_gate() {
-        true => Ok(()),
-        false => Err(Refusal::conflict(partitions::ask_gatekeeper(shell.replica.map()))),
-    }
+fn reply(ordered: Ordered) -> Answer {
+    Body::json(&ordered?)
 }
 
 impl Site {
@@ -32,7 +29,7 @@ impl Site {
         match ask {
             Ask::Status => Body::json(&status::of_site(self, now)),
             Ask::Metrics => {
-                let tier = self.tier.as_ref();
+                let tier = self.host.tier();
                 let crossing = tier.map(|shell| status::statistics(&self.config, shell, now));
                 Ok(Body::metrics(&status::of_site(self, now), crossing.as_ref()))
             }
@@ -58,42 +55,48 @@ impl Site {
             }
             Ask::Quarantine => self.quarantine(now),
             Ask::Quarantined(key) => self.quarantined(now, key),
-            Ask::DropQuarantined(key) => self.drop_quarantined(now, key),
+            Ask::DropQuarantined(key) => reply(self.host.drop_quarantined(now, key)),
             Ask::Statistics => Body::json(&status::statistics(&self.config, self.tier()?, now)),
             Ask::Backup => self.backup(now),
-            Ask::Activate(order) => self.activate(now, order),
-            Ask::Retarget(order) => self.retarget(now, order),
-            Ask::Sweep(order) => self.sweep(now, order),
-            Ask::Evacuate(order) => self.evacuate(now, order),
-            Ask::Return(order) => self.steer_return(now, order),
-            Ask::StopActivating(site) => {
-                let order = SiteOrder::StopActivating { site };
-                self.order(now, site, order, "no more calls are woken; those that are stay so")
+            Ask::Activate(order) => reply(self.host.activate(now, order)),
+            Ask::Retarget(order) => reply(self.host.retarget(now, order)),
+            Ask::Sweep(order) => reply(self.host.sweep(now, order)),
+            Ask::Evacuate(order) => reply(self.host.evacuate(now, order)),
+            Ask::Return(order) => reply(self.host.steer_return(now, order)),
+            Ask::StopActivating(site) => reply(self.host.stop_activating(now, site)),
+            Ask::Delete(order) => reply(self.host.delete(now, order)),
+            Ask::Replication(site, on) => reply(self.host.replicate(now, site, on)),
+            Ask::Forget(_) if self.host.tier().is_some() && !self.config.test.allow_forget => {
+                let error = "set `allow_forget = true` in [test] to lose calls on purpose";
+                Err(Refusal { status: 403, error: error.into() })
             }
-            Ask::Delete(order) => self.delete(now, order),
-            Ask::Replication(site, on) => {
-                let what = if on { "states are sent" } else { "states are kept; marks stay" };
-                self.order(now, site, SiteOrder::Replication { site, on }, what)
+            Ask::Forget(key) => reply(self.host.forget(now, key)),
+            Ask::Partitions => {
+                let is_store_away = self.stores.as_ref().is_some_and(Stores::is_store_away);
+                Body::json(&self.tier()?.partitions(now, is_store_away))
             }
-            Ask::Forget(key) => self.forget(now, key),
-            Ask::Partitions => partitions::told(self.tier()?, now),
-            Ask::MoveSlots(order) => self.move_slots(&order),
-            Ask::CancelMove(order) => self.cancel_move(&order),
-            Ask::Refound => self.refound(now),
+            Ask::MoveSlots(order) => reply(self.host.move_slots(&order)),
+            Ask::CancelMove(order) => reply(self.host.cancel_move(now, &order)),
+            Ask::Refound => reply(self.host.refound(now)),
             Ask::Route | Ask::SetRoute(_) => {
                 Err(Refusal::wrong_role("only a balancer has a routing policy"))
             }
         }
     }
 
-    pub(super) fn tier(&self) -> Result<&TierShell, Refusal> {
-        self.tier.as_ref().ok_or_else(no_tier)
+    pub(super) fn tier(&self) -> Result<&Tier, Refusal> {
+        Ok(self.host.state()?)
+    }
+
+    /// The site that is to have the copies of the calls that live here.
+    pub(super) fn backup_to(&self, now: Instant) -> Option<u16> {
+        self.host.tier()?.backup_to(now).map(|site| site.0)
     }
 
     fn sites(&self, now: Instant) -> Answer {
         let status = status::of_site(self, now);
-        keeps_gate(self.tier()?)?;
-        let told = self.steered(now)?;
+        self.tier()?.must_keep_gate()?;
+        let told = self.host.steered(now)?;
         Body::json(&SitesReply {
             here: status.site,
             state: status.state,
@@ -122,13 +125,12 @@ impl Site {
     }
 
     fn call(&mut self, now: Instant, key: CallKey) -> Answer {
-        let Some(shell) = &mut self.tier else { return Err(no_tier()) };
-        let Some(story) = shell.replica.get(now, key) else {
+        let Some(story) = self.tier()?.replica.get(now, key) else {
             return Err(Refusal { status: 404, error: format!("no call {key} is held here") });
         };
         // A look at a call does not bring it back into RAM.
         let is_in_memory = !story.summary.is_spilled;
-        let record = is_in_memory.then(|| shell.record(now, key, &mut self.messages)).flatten();
+        let record = is_in_memory.then(|| self.host.record(now, key)).flatten();
         // Only a process that runs applications decodes calls: one that cannot be decoded must not
         // reach the process that keeps them.
         let decodes = self.engine.is_some();
@@ -145,7 +147,7 @@ impl Site {
 
     fn backup(&self, now: Instant) -> Answer {
         let shell = self.tier()?;
-        keeps_gate(shell)?;
+        shell.must_keep_gate()?;
         let status = status::of_site(self, now);
         let (whole, gate) = (shell.progress(now), shell.gate.stats(now));
         let standing = &gate.steering.standing;
@@ -172,129 +174,5 @@ impl Site {
             partitions: gate.partitions,
             partitions_told: whole.told,
         })
-    }
-
-    pub(super) fn peer(&self, site: SiteId) -> Result<&Peer, Refusal> {
-        let mut peers = self.config.sites.iter().flat_map(|sites| &sites.peer);
-        let none = || Refusal::bad(format!("site {} is not a peer of this site", site.0));
-        peers.find(|peer| peer.id == site.0).ok_or_else(none)
-    }
-
-    /// Refuses what the configuration rules out, and what the replica would end at once: a site
-    /// that answers owns its calls.
-    pub(super) fn may_activate(
-        &self,
-        now: Instant,
-        site: SiteId,
-        force: bool,
-    ) -> Result<(), Refusal> {
-        let shell = self.tier()?;
-        keeps_gate(shell)?;
-        let number = site.0;
-        match self.peer(site)?.activation {
-            Activation::OnMessage | Activation::Operator => {}
-            Activation::Refuse => {
-                return Err(Refusal::conflict(format!(
-                    "`activation = \"refuse\"` in [[sites.peer]] of site {number}: its calls do \
-                     not wake here. Where they are to wake, write `operator` or `on_message` \
-                     there before they are needed: a restart empties a site"
-                )));
-            }
-        }
-        if force || !shell.gate.stats(now).alive.contains_key(&site) {
-            return Ok(());
-        }
-        Err(Refusal::conflict(format!(
-            "site {number} answers: its calls are its own; activation is for a site that is gone. \
-             Stop site {number} first; order again when `rehome sites` says that it is silent. \
-             With `--force` they are taken from it all the same"
-        )))
-    }
-
-    /// Removes the copies of a site's calls. One that answers goes by what it was told was stored
-    /// here: it would say that nothing is at risk.
-    fn delete(&mut self, now: Instant, order: BackupOrder) -> Answer {
-        let (number, site) = (order.site, SiteId(order.site));
-        self.peer(site)?;
-        let shell = self.tier()?;
-        keeps_gate(shell)?;
-        if !order.force && shell.gate.stats(now).alive.contains_key(&site) {
-            return Err(Refusal::conflict(format!(
-                "site {number} answers: its calls would be unprotected, and it would not know. To \
-                 keep copies elsewhere, `rehome replication retarget` at site {number}: those here \
-                 go then. With `--force` they are removed all the same; have them sent again with \
-                 `rehome replication sweep` at site {number}"
-            )));
-        }
-        self.order(now, site, SiteOrder::DropBackup { site }, "removal has begun")
-    }
-
-    pub(super) fn order(
-        &mut self,
-        now: Instant,
-        site: SiteId,
-        order: SiteOrder,
-        what: &str,
-    ) -> Answer {
-        let shell = self.tier()?;
-        self.peer(site)?;
-        keeps_gate(shell)?;
-        let whole = shell.progress(now);
-        let calls = match order {
-            SiteOrder::Replication { .. } | SiteOrder::Retired { .. } => {
-                of_site(&whole.at_risk, site)
-            }
-            SiteOrder::Sweep { .. } => whole.active,
-            SiteOrder::ActivateAll { .. }
-            | SiteOrder::StopActivating { .. }
-            | SiteOrder::DropBackup { .. } => of_site(&whole.dormant, site),
-        };
-        self.messages.push_back(CoreInput::Gate(GateInput::Order(order)));
-        tracing::info!(site = site.0, ?order, calls, "an order was given");
-        Body::json(&OrderReply { accepted: what.into(), calls })
-    }
-
-    /// A fault for tests: one dormant record goes, by a removal that no home ever ordered.
-    fn forget(&mut self, now: Instant, key: Option<CallKey>) -> Answer {
-        let allowed = self.config.test.allow_forget;
-        let shell = self.tier()?;
-        if !allowed {
-            let error = "set `allow_forget = true` in [test] to lose calls on purpose";
-            return Err(Refusal { status: 403, error: error.into() });
-        }
-        let dormant = |key: CallKey| {
-            let story = shell.replica.get(now, key)?;
-            let stamp = story.summary.stamp.filter(|_| story.summary.is_dormant)?;
-            Some(Tombstone { key, stamp })
-        };
-        let found = match key {
-            Some(key) => dormant(key),
-            None => self.first_dormant(now, shell).and_then(dormant),
-        };
-        let (Some(tombstone), Some(engine)) = (found, shell.any_engine()) else {
-            return Err(Refusal { status: 404, error: "no dormant call can be forgotten".into() });
-        };
-        let view: ViewNumber = shell.view_number();
-        let command = Command::StoreTombstone { view, batch: u64::MAX, tombstone };
-        self.messages.push_back(CoreInput::Replica(replica::Input::Command { engine, command }));
-        tracing::warn!(key = %tombstone.key, "a call was forgotten on purpose");
-        Body::json(&OrderReply { accepted: format!("{} is forgotten", tombstone.key), calls: 1 })
-    }
-
-    fn first_dormant(&self, now: Instant, shell: &TierShell) -> Option<CallKey> {
-        let is_call = |key| {
-            let header = shell.replica.get(now, key).and_then(|story| story.header);
-            header.is_none_or(|header| header.topic().is_none())
-        };
-        let mut cursor = None;
-        loop {
-            let page = shell.replica.calls(cursor, 1_000);
-            let found =
-                page.iter().find(|call| call.is_dormant && !call.is_stub && is_call(call.key));
-            if let Some(call) = found {
-                return Some(call.key);
-            }
-            cursor = Some(page.last()?.key);
-        }
     }
 }

@@ -8,7 +8,7 @@ use call::Call;
 use tier_protocol::Record;
 use vocab::{CallKey, Instant};
 
-use super::{CoreInput, Site};
+use super::{Site, give};
 
 /// Records that are read in one turn, so that the calls are served in between.
 const RECORDS_PER_TURN: usize = 500;
@@ -36,12 +36,12 @@ impl Census {
 impl Site {
     /// From now on, calls that begin get 503, but for emergency calls. Connections stay open.
     pub(crate) fn refuse_new_calls(&mut self) {
-        self.messages.push_back(CoreInput::Engine(engine::Input::TakeOnlyEmergencies));
+        give(&mut self.host, self.clock.now(), [engine::Input::TakeOnlyEmergencies]);
     }
 
     /// Goes on with the count; gives its result when it is complete, and plans the next one.
     pub(crate) fn count_calls(&self, now: Instant, census: &mut Census) -> Option<usize> {
-        let Some(tier) = &self.tier else { return Some(0) };
+        let Some(tier) = self.host.tier() else { return Some(0) };
         if now < census.begins_at {
             return None;
         }

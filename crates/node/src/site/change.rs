@@ -2,15 +2,15 @@
 
 use vocab::Instant;
 
-use super::{CoreInput, Site};
+use super::{Site, give};
 use crate::config::Config;
 use crate::setting;
 
 impl Site {
     /// `config` differs from the running one only in keys that can change.
     pub(super) fn change(&mut self, now: Instant, config: Config) {
-        if let Some(shell) = &mut self.tier {
-            shell.replica.set_limits(setting::replica(&config, self.start, None).limits);
+        if let Some(tier) = self.host.tier_mut() {
+            tier.replica.set_limits(setting::replica(&config, self.start, None).limits);
         }
         if let Some(shell) = &mut self.engine {
             if setting::may_choose(&config)
@@ -30,7 +30,7 @@ impl Site {
             let view = setting::view(&config, self.start);
             let engine = setting::engine(&config, shell.id, self.start, view);
             shell.trusted = engine.admission.as_ref().map(|rules| rules.peers.clone());
-            self.messages.push_back(CoreInput::Engine(engine::Input::Changed(Box::new(engine))));
+            give(&mut self.host, now, [engine::Input::Changed(Box::new(engine))]);
         }
         self.config = config;
     }

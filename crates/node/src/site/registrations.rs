@@ -7,26 +7,21 @@ use applications::registrar::Registrar;
 use call::Call;
 use call::registrations::{Registered, listed};
 use sip_message::Uri;
-use tier_protocol::{Command, Record};
+use tier_protocol::Record;
 use vocab::{CallKey, Instant};
 
-use super::{CoreInput, Site};
+use super::Site;
 use crate::admin::{Answer, Body};
+use crate::clock;
 use crate::keep_file::KeepFile;
-use crate::{clock, setting};
 
 impl Site {
     /// Hands the records of the file to the replica. They wake like calls that have come home.
     pub(crate) fn restore(&mut self, (file, records): (KeepFile, Vec<Record>)) {
-        self.keep_file = Some(file);
-        let (Some(tier), Some(shell)) = (&self.tier, &self.engine) else { return };
-        let (view, engine, here) = (tier.view_number(), shell.id, setting::here(&self.config));
-        for mut record in records {
-            (record.header.stamp.epoch.site, record.header.origin) = (here, here);
-            let command = Command::StoreDormant { view, record, batch: u64::MAX };
-            let input = replica::Input::Command { engine, command };
-            self.messages.push_back(CoreInput::Replica(input));
+        if let Some(engine) = self.host.engine_mut() {
+            engine.keep_file = Some(file);
         }
+        self.host.restore(records);
     }
 
     /// The phones in the next `limit` records, of whatever kind those are.

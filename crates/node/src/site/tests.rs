@@ -2,15 +2,14 @@
 
 mod shared;
 
-use replica::Replica;
-use site_gate::Gate;
-use tier_protocol::{Command, Course, Reply, SiteMessage};
-use vocab::{CallKey, EngineId, SiteId, ViewNumber};
+use host::{LinkEvent, LinkId, TierConfig};
+use tier_protocol::{Course, SiteMessage, SiteState};
+use vocab::{ReplicaId, SiteId};
 
 use super::*;
 use crate::admin::{Ask, Refusal};
 use crate::config::tests::state_config;
-use crate::queue::{self, Queue};
+use crate::queue;
 use crate::scratch::Scratch;
 use crate::setting;
 
@@ -18,35 +17,26 @@ const PEER: SiteId = SiteId(2);
 
 /// A state process of site 1 whose one peer is [`PEER`].
 fn site(scratch: &Scratch, peer_settings: &str) -> Site {
-    site_with(scratch, peer_settings, None)
-}
-
-fn site_with(scratch: &Scratch, peer_settings: &str, own_engine: Option<EngineId>) -> Site {
     let sites = format!(
         "[sites]\nlisten = '127.0.0.1:9100'\nbackup_to = 2\n\
          [[sites.peer]]\nid = 2\naddress = '127.0.0.1:9200'\n{peer_settings}\n"
     );
-    let config = state_config(1, scratch.path(), &sites);
-    let clock = Clock::start();
-    let settings = queue::Settings::of(&config).unwrap();
-    let open_queue = move |opening| Queue::open(&settings, opening, crate::event::channel().0);
-    let sites = SiteLinks::new(&config, None);
-    let mut tier = TierShell::new(
-        Replica::new(clock.now(), setting::replica(&config, 1, None)),
-        Gate::new(clock.now(), setting::gate(&config, 1)),
-        Box::new(open_queue),
-        None,
-        own_engine,
-        sites,
-    );
-    tier.open_gate().unwrap();
-    started(config, clock, tier)
+    started(state_config(1, scratch.path(), &sites), None)
 }
 
-/// A process that has begun, and has found its queue empty.
-fn started(config: Config, clock: Clock, tier: TierShell) -> Site {
-    let mut site = Site::new(config, clock, 1, None, Some(tier), None);
-    site.begin();
+/// A process that has begun, and has found its queue empty. `among`: its id beside other replicas,
+/// and their store. It has to be in a runtime, which gets no turn to dial.
+fn started(config: Config, among: Option<(ReplicaId, Store)>) -> Site {
+    let (clock, (id, store)) = (Clock::start(), among.unzip());
+    let mut stores = Stores::new(queue::Settings::of(&config).unwrap(), crate::event::channel().0);
+    stores.coordination = store;
+    let (replica, gate) = (setting::replica(&config, 1, id), setting::gate(&config, 1));
+    let (site, tier) = (setting::site(&config), Some(TierConfig { replica, gate }));
+    let host = Host::new(clock.now(), host::Config { site, start: 1, engine: None, tier });
+    let (links, _) = crate::link::tests::links(7);
+    let links = OpenLinks::new(links.clone(), links);
+    let mut site = Site::new(config, clock, 1, host, (None, Some(stores), links));
+    site.begin().unwrap();
     site.take(site.clock.now(), of_queue(queue::Answer::Loaded(Vec::new())));
     site.turn(site.clock.now());
     site
@@ -73,8 +63,11 @@ fn greet_of(site: &mut Site, peer: SiteId) -> Instant {
         schema: call::SCHEMA,
         refills: None,
     };
-    site.messages.push_back(CoreInput::Gate(GateInput::LinkUp { site: peer }));
-    site.messages.push_back(CoreInput::Gate(GateInput::FromSite { site: peer, message }));
+    let (to, from) = (LinkId::ToSite(peer, 0), LinkId::FromSite(peer.0.into()));
+    for link in [to, from] {
+        site.host.handle_input(now, Input::Site(link, LinkEvent::Up { named: None }));
+    }
+    site.host.handle_input(now, Input::Site(from, LinkEvent::Frame(message)));
     site.turn(now);
     now
 }
@@ -87,8 +80,8 @@ fn refused(site: &mut Site, now: Instant, ask: Ask) -> Refusal {
     site.answer(now, ask).expect_err("it is refused")
 }
 
-#[test]
-fn calls_of_a_site_that_answers_are_not_woken_by_order() {
+#[tokio::test(flavor = "current_thread")]
+async fn calls_of_a_site_that_answers_are_not_woken_by_order() {
     let scratch = Scratch::new("order-alive");
     let mut site = site(&scratch, "");
     let now = greet(&mut site);
@@ -104,15 +97,15 @@ fn calls_of_a_site_that_answers_are_not_woken_by_order() {
     assert!(refusal.status == 409 && refusal.error.contains("unprotected"), "{refusal:?}");
     site.answer(now, delete(true)).expect("by force");
 
-    site.messages.push_back(CoreInput::Gate(GateInput::LinkDown { site: PEER }));
+    site.host.handle_input(now, Input::Site(LinkId::ToSite(PEER, 0), LinkEvent::Down));
     site.turn(now);
     site.answer(now, Ask::Activate(activate(PEER.0))).expect("the site is gone");
     assert!(site.has_messages(), "the order was given");
     assert_eq!(refused(&mut site, now, Ask::Activate(activate(7))).status, 400);
 }
 
-#[test]
-fn an_order_is_refused_where_the_configuration_refuses() {
+#[tokio::test(flavor = "current_thread")]
+async fn an_order_is_refused_where_the_configuration_refuses() {
     let scratch = Scratch::new("order-refused");
     let mut site = site(&scratch, "activation = \"refuse\"");
     let now = site.clock.now();
@@ -124,8 +117,8 @@ fn an_order_is_refused_where_the_configuration_refuses() {
     assert!(!site.has_messages(), "no order was given");
 }
 
-#[test]
-fn an_order_wakes_what_messages_do_not() {
+#[tokio::test(flavor = "current_thread")]
+async fn an_order_wakes_what_messages_do_not() {
     let scratch = Scratch::new("order-operator");
     let mut site = site(&scratch, "activation = \"operator\"");
     let now = site.clock.now();
@@ -133,8 +126,8 @@ fn an_order_wakes_what_messages_do_not() {
     assert!(site.has_messages(), "the order was given");
 }
 
-#[test]
-fn calls_go_to_a_living_site_alone_and_a_forced_activation_holds_the_way_home() {
+#[tokio::test(flavor = "current_thread")]
+async fn calls_go_to_a_living_site_alone_and_a_forced_activation_holds_the_way_home() {
     let scratch = Scratch::new("order-steer");
     let mut site = site(&scratch, "");
     let now = site.clock.now();
@@ -147,19 +140,19 @@ fn calls_go_to_a_living_site_alone_and_a_forced_activation_holds_the_way_home() 
     assert_eq!(refused(&mut site, now, evacuate(1, Some(7))).status, 400);
     site.answer(now, evacuate(1, Some(PEER.0))).expect("it answers");
     site.turn(now);
-    let told = site.steered(now).expect("it keeps the gate");
+    let told = site.host.steered(now).expect("it keeps the gate");
     let on = told.evacuation.expect("it is on");
     assert_eq!((on.to, on.left, on.wanted), (PEER.0, 0, true));
     site.answer(now, evacuate(1, None)).expect("it ends");
     let forced = admin_api::ActivateOrder { site: PEER.0, force: true };
     site.answer(now, Ask::Activate(forced)).expect("by force");
     site.turn(now);
-    let told = site.steered(now).expect("it keeps the gate");
+    let told = site.host.steered(now).expect("it keeps the gate");
     assert_eq!((told.evacuation, told.returning.state.as_str()), (None, "paused"));
 }
 
-#[test]
-fn a_stopped_sending_is_told() {
+#[tokio::test(flavor = "current_thread")]
+async fn a_stopped_sending_is_told() {
     let scratch = Scratch::new("order-stopped");
     let mut site = site(&scratch, "");
     let now = greet(&mut site);
@@ -174,8 +167,8 @@ fn a_stopped_sending_is_told() {
     }
 }
 
-#[test]
-fn a_queue_that_is_away_is_told() {
+#[tokio::test(flavor = "current_thread")]
+async fn a_queue_that_is_away_is_told() {
     let scratch = Scratch::new("queue-away");
     let mut site = site(&scratch, "[queue]\nurl = \"nats://127.0.0.1:1\"");
     let mut told = |answer: queue::Answer| {
@@ -195,8 +188,8 @@ fn a_queue_that_is_away_is_told() {
     assert_eq!(told(queue::Answer::Back), None);
 }
 
-#[test]
-fn a_queue_that_was_damaged_is_told_as_long_as_the_process_lives() {
+#[tokio::test(flavor = "current_thread")]
+async fn a_queue_that_was_damaged_is_told_as_long_as_the_process_lives() {
     let scratch = Scratch::new("queue-damaged");
     let mut site = site(&scratch, "");
     let now = site.clock.now();
@@ -217,46 +210,14 @@ fn a_queue_that_was_damaged_is_told_as_long_as_the_process_lives() {
     }
 }
 
-#[test]
-fn an_engine_that_reads_a_call_is_answered() {
-    let scratch = Scratch::new("get");
-    let engine = EngineId(4);
-    let mut site = site_with(&scratch, "", Some(engine));
-    let (now, mut messages) = (site.clock.now(), VecDeque::new());
-    let shell = site.tier.as_mut().expect("it has a tier");
-    let (key, view, turn): (_, ViewNumber, _) = (CallKey([1; 16]), shell.view_number(), 9);
-    shell.run_replica(now, replica::Input::EngineUp { engine }, &mut messages);
-    messages.clear();
-    assert_eq!(shell.record(now, key, &mut messages), None, "there is no such call");
-    assert!(messages.is_empty(), "no engine asked");
-    let command = Command::Get { view, key, turn };
-    shell.run_replica(now, replica::Input::Command { engine, command }, &mut messages);
-    let got = Reply::Got { key, turn, record: None, dormant: false };
-    let Some(CoreInput::Engine(engine::Input::Reply { reply, .. })) = messages.pop_front() else {
-        panic!("the engine is told");
-    };
-    assert_eq!(reply, got);
-}
-
-#[test]
-fn an_answer_of_an_earlier_opening_of_the_queue_is_not_taken() {
-    let scratch = Scratch::new("queue-opened-again");
-    let mut site = site(&scratch, "[queue]\nurl = \"nats://127.0.0.1:1\"");
-    let shell = site.tier.as_mut().expect("it keeps calls");
-    shell.open_gate().unwrap();
-    let answer = || queue::Answer::Appended(1 << 32);
-    assert!(shell.take_queue(queue::Told { opening: 1, answer: answer() }).is_none());
-    assert!(shell.take_queue(queue::Told { opening: 2, answer: answer() }).is_some());
-}
-
-#[test]
-fn what_crosses_is_told_by_site() {
+#[tokio::test(flavor = "current_thread")]
+async fn what_crosses_is_told_by_site() {
     let scratch = Scratch::new("statistics");
     let mut site = site(&scratch, "");
     let now = greet(&mut site);
     site.answer(now, Ask::Replication(PEER, false)).expect("a peer");
     site.turn(now);
-    let shell = site.tier.as_ref().expect("it keeps calls");
+    let shell = site.host.tier().expect("it keeps calls");
     let told = crate::status::statistics(&site.config, shell, now);
     assert_eq!((told.here, told.backup_to, told.gate_counted), (1, Some(2), true));
     assert!(told.partitions == [0] && told.counted == [0], "{told:?}");
@@ -274,13 +235,13 @@ fn what_crosses_is_told_by_site() {
     }
 }
 
-#[test]
-fn statistics_name_the_backup_site_in_force() {
+#[tokio::test(flavor = "current_thread")]
+async fn statistics_name_the_backup_site_in_force() {
     let scratch = Scratch::new("statistics-retarget");
     let other = "[[sites.peer]]\nid = 3\naddress = \"127.0.0.1:9300\"";
     let mut site = site(&scratch, other);
     let told = |site: &Site, now| {
-        let shell = site.tier.as_ref().expect("it keeps calls");
+        let shell = site.host.tier().expect("it keeps calls");
         crate::status::statistics(&site.config, shell, now).backup_to
     };
     let now = greet(&mut site);

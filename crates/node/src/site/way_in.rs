@@ -123,7 +123,6 @@ impl WayIn {
         config: &Config,
         access: Access,
         answer: oneshot::Sender<Answer>,
-        is_serving: bool,
     ) -> Option<engine::Input> {
         self.forget_those_gone();
         let client = Client { application: interface::RESOURCES.into(), answer };
@@ -132,7 +131,7 @@ impl WayIn {
             Box::new(setting::engine(config, vocab::EngineId(0), 0, view).setting)
         });
         match resources::told(setting, access) {
-            Ok(told) if is_serving => {
+            Ok(told) => {
                 self.last_ticket += 1;
                 self.waiting.insert(self.last_ticket, client);
                 return Some(engine::Input::Told(Box::new(Told {
@@ -140,7 +139,6 @@ impl WayIn {
                     ..told
                 })));
             }
-            Ok(_) => self.answer(client, answer_of_resource(Heard::NotNow)),
             Err(refusal) => self.answer(client, Err(refusal)),
         }
         None

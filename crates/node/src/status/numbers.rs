@@ -1,16 +1,10 @@
 //! Who talks, and how callers were answered, in the types of the admin API.
 
 use admin_api::{Answers, Census, LagRange, StatusReply};
+use host::{Tier, census};
 use tier_protocol::Phase;
 
-use crate::site::TierShell;
-
-pub(crate) fn census(census: tier_protocol::Census) -> Census {
-    let tier_protocol::Census { talking, ringing, registered, lingering, probes } = census;
-    Census { talking, ringing, registered, lingering, probes }
-}
-
-pub(super) fn of_tier(shell: &TierShell, stats: &replica::Stats, status: &mut StatusReply) {
+pub(super) fn of_tier(shell: &Tier, stats: &replica::Stats, status: &mut StatusReply) {
     // The other members of a view hold the same records.
     status.census = Some(if stats.view.leads { census(stats.census) } else { Census::default() });
     status.calls_active = status.calls_active.saturating_sub(stats.census.probes);

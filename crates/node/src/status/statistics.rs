@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use admin_api::{Inbound, Outbound, StatisticsReply};
+use host::Tier;
 use replica::Stats;
 use replica::stats::OutboundStats;
 use site_gate::GateStats;
@@ -10,11 +11,10 @@ use vocab::{Instant, SiteId};
 
 use super::ms;
 use crate::config::Config;
-use crate::site::TierShell;
 
 /// The numbers of a state process. What a partition holds is told by its primary alone, as the
 /// other members hold the same.
-pub(crate) fn of(config: &Config, shell: &TierShell, now: Instant) -> StatisticsReply {
+pub(crate) fn of(config: &Config, shell: &Tier, now: Instant) -> StatisticsReply {
     let stats = shell.replica.stats(now);
     let gate = shell.gate.stats(now);
     let own = shell.replica.view().partition.0;
@@ -28,7 +28,7 @@ pub(crate) fn of(config: &Config, shell: &TierShell, now: Instant) -> Statistics
     let outbound = stats.outbound.iter();
     StatisticsReply {
         here: config.site.id,
-        backup_to: shell.backup_to(config, now),
+        backup_to: shell.backup_to(now).map(|site| site.0),
         partitions,
         counted: if stats.view.leads { vec![own] } else { Vec::new() },
         gate_counted: gate.is_open,

@@ -95,8 +95,7 @@ async fn a_good_pair_speaks_and_each_knows_who_the_other_is() {
     let mut outbox = next_up(&mut inbox_here).await;
     let mut back = next_up(&mut inbox_there).await;
     assert!(outbox.is_encrypted() && back.is_encrypted());
-    assert!(back.may_be(SiteId(1)));
-    assert!(!back.may_be(SiteId(3)), "its certificate names site 1 alone");
+    assert_eq!(back.named(), Some(vec![SiteId(1)]), "its certificate names site 1 alone");
     // Both ways, and more than the kernel's buffers take at once.
     const BATCHES: u64 = 64;
     for id in 0..BATCHES {
@@ -414,7 +413,7 @@ fn replace(new: &Path, old: &Path) {
 /// A site may say that it is the one that its certificate names, and no other.
 #[tokio::test(flavor = "current_thread")]
 async fn a_site_that_says_it_is_another_is_not_believed() {
-    use crate::site::SiteLinks;
+    use host::{Host, Input, LinkEvent, Output};
     let scratch = Scratch::new("link_tls_misnamed");
     let ca = Authority::new("misnamed");
     let (there, mut inbox_there, address) = listening(&scratch, &ca).await;
@@ -422,8 +421,9 @@ async fn a_site_that_says_it_is_another_is_not_believed() {
         [[sites.peer]]\nid = 1\naddress = '127.0.0.1:1'\n\
         [[sites.peer]]\nid = 3\naddress = '127.0.0.1:2'\n";
     let config = state_config(2, scratch.path(), sites);
-    let mut sites = SiteLinks::new(&config, None);
-    sites.open();
+    let (now, site) = (vocab::Instant(1), crate::setting::site(&config));
+    let tier = Some(site.lone_tier(1));
+    let mut host: Host = Host::new(now, host::Config { site, start: 1, engine: None, tier });
     for (certificate, is_believed) in [("site3.rehome", false), ("site1.rehome", true)] {
         let files = ca.issue(&folder(&scratch, certificate), certificate);
         let (here, _inbox_here) = end(tls(&files, &[2]));
@@ -431,16 +431,19 @@ async fn a_site_that_says_it_is_another_is_not_believed() {
         let (link, LinkMessage::Up(outbox)) = next(&mut inbox_there).await else {
             panic!("not up")
         };
-        let mut messages = std::collections::VecDeque::new();
-        sites.take(link, LinkMessage::Up(outbox), &mut messages);
+        host.handle_input(now, Input::Site(link, LinkEvent::Up { named: outbox.named() }));
         // Both say that they are site 1.
-        sites.take(link, LinkMessage::Frame(hello(1)), &mut messages);
-        assert_eq!(messages.len(), usize::from(is_believed), "{certificate}");
-        if !is_believed {
-            assert!(matches!(next(&mut inbox_there).await.1, LinkMessage::Down), "it is closed");
-        }
+        host.handle_input(now, Input::Site(link, LinkEvent::Frame(hello(1).0)));
+        let next_output = || Some(host.poll_output()).filter(|it| !matches!(it, Output::WakeAt(_)));
+        let closed = std::iter::from_fn(next_output).filter(|it| matches!(it, Output::Close(_)));
+        assert_eq!(closed.count(), usize::from(!is_believed), "{certificate}");
+        let heard = host.tier().unwrap().state_of(SiteId(1));
+        assert_eq!(heard.is_some(), is_believed, "{certificate}");
+        drop(outbox);
+        assert!(matches!(next(&mut inbox_there).await.1, LinkMessage::Down));
     }
-    let misnamed = sites.counters().into_iter().find(|(name, _)| *name == "links_misnamed");
+    let counters = host.tier().unwrap().link_counters();
+    let misnamed = counters.into_iter().find(|(name, _)| *name == "links_misnamed");
     assert_eq!(misnamed, Some(("links_misnamed", 1)));
     drop(there);
 }

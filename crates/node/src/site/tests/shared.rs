@@ -1,12 +1,11 @@
 //! A state process that waits for a partition which another one serves.
 
-use replica::PeerNews;
-use tier_protocol::{PartitionView, PeerMessage, Seat, SiteMap};
-use vocab::{PartitionId, ReplicaId, ViewNumber};
+use tier_protocol::frame::TierFrame;
+use tier_protocol::{PROTOCOL_VERSION, PartitionView, PeerMessage, Seat, SiteMap};
+use vocab::{PartitionId, ViewNumber};
 
 use super::*;
 use crate::coordination::{Coordination, Current, EtcdSetting, Stored, Told};
-use crate::link::Links;
 
 /// Serves partition 0 alone.
 const OTHER: ReplicaId = ReplicaId(7);
@@ -19,30 +18,11 @@ fn waiting(scratch: &Scratch, partition: u16) -> Site {
          [coordination]\nendpoints = ['http://127.0.0.1:2379']\n"
     );
     let config = state_config(1, scratch.path(), &more);
-    let clock = Clock::start();
-    let (events, _) = crate::event::channel();
-    let (events_to, secret) = (events.clone(), setting::secret(&config));
-    let failures = std::sync::Arc::default();
-    let links = Links { events: events_to, secret, bytes_max: 1, tls: None, failures };
-    let name = setting::name(&config);
-    let partition = setting::partition(&config);
-    let peers = Peers::new(links, Myself { replica: OWN, partition, name });
     // The test says what etcd would: no endpoint is asked.
     let of_config = EtcdSetting::of(&config).expect("it has the section");
     let store = EtcdSetting { endpoints: Vec::new(), ..of_config };
-    let shared = Shared::new(peers, Coordination::start(store, events.clone()));
-    let settings = queue::Settings::of(&config).unwrap();
-    let open_queue = move |opening| Queue::open(&settings, opening, events.clone());
-    let sites = SiteLinks::new(&config, None);
-    let tier = TierShell::new(
-        Replica::new(clock.now(), setting::replica(&config, 1, Some(OWN))),
-        Gate::new(clock.now(), setting::gate(&config, 1)),
-        Box::new(open_queue),
-        Some(shared),
-        None,
-        sites,
-    );
-    started(config, clock, tier)
+    let store = Store::new(Coordination::start(store, crate::event::channel().0));
+    started(config, Some((OWN, store)))
 }
 
 fn told(site: &mut Site, told: Told) -> Instant {
@@ -75,9 +55,17 @@ fn map() -> Told {
     document(5, &map)
 }
 
-fn hear(site: &mut Site, news: PeerNews) {
-    site.messages.push_back(CoreInput::Replica(replica::Input::Peer { replica: OTHER, news }));
+fn hear(site: &mut Site, link: LinkId, event: LinkEvent<TierFrame>) {
+    site.host.handle_input(site.clock.now(), Input::Tier(link, event));
     site.turn(site.clock.now());
+}
+
+/// The link stands, and [`OTHER`] greets on it.
+fn link_up(site: &mut Site, link: LinkId) {
+    let (partition, name) = (PartitionId(0), "s1".into());
+    let hello = TierFrame::Replica { replica: OTHER, partition, name, version: PROTOCOL_VERSION };
+    hear(site, link, LinkEvent::Up { named: None });
+    hear(site, link, LinkEvent::Frame(hello));
 }
 
 #[tokio::test(flavor = "current_thread")]
@@ -85,20 +73,22 @@ async fn a_partition_is_begun_anew_only_when_nobody_has_its_calls() {
     let scratch = Scratch::new("refound");
     let mut site = waiting(&scratch, 0);
     told(&mut site, map());
-    hear(&mut site, PeerNews::Up);
-    hear(&mut site, PeerNews::Message(PeerMessage::Pong { number: 1 }));
+    link_up(&mut site, LinkId::Peer(OTHER));
+    link_up(&mut site, LinkId::Engine(1));
+    let pong = TierFrame::Peer(PeerMessage::Pong { number: 1 });
+    hear(&mut site, LinkId::Engine(1), LinkEvent::Frame(pong));
     let now = site.clock.now();
     let refusal = refused(&mut site, now, Ask::Refound);
     assert_eq!(refusal.status, 409);
     assert!(refusal.error.starts_with("s1 answers and has the calls"), "{}", refusal.error);
-    hear(&mut site, PeerNews::Down);
+    hear(&mut site, LinkId::Peer(OTHER), LinkEvent::Down);
     site.answer(now, Ask::Refound).expect("its last member is gone");
     assert!(site.has_messages(), "the order was given");
     let view = |site: &Site| crate::status::of_site(site, now).view.expect("it has a tier");
     site.turn(now);
     assert_eq!(view(&site).order, "`refound`");
     // It is back before the store has answered.
-    hear(&mut site, PeerNews::Up);
+    link_up(&mut site, LinkId::Peer(OTHER));
     let view = view(&site);
     assert_eq!(view.order, "");
     assert!(view.order_dropped.starts_with("`refound`: s1 answers"), "{}", view.order_dropped);
@@ -165,7 +155,7 @@ async fn a_second_process_of_one_name_is_told_and_waits() {
         settled: 0,
     };
     let now = told(&mut site, document(5, &map));
-    hear(&mut site, PeerNews::Up);
+    link_up(&mut site, LinkId::Peer(OTHER));
     let status = crate::status::of_site(&site, now);
     let view = status.view.clone().expect("it has a tier");
     let told = view.conflicts;

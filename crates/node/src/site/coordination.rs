@@ -1,26 +1,23 @@
-//! The parts that a state process needs only if its site has several: the links to the other ones,
-//! and the connection to the coordination store.
+//! Translates between a replica, which knows maps, and the coordination store, which knows bytes.
 
 use replica::{StoreAsk, StoreMessage};
 use tier_protocol::SiteMap;
 use vocab::ReplicaId;
 
-use super::peers::Peers;
 use crate::clock;
 use crate::coordination::{CasOutcome, Coordination, Current, Order, ReadOutcome, Told};
 
-/// Links and store of one state process among several.
-pub(crate) struct Shared {
-    pub(crate) peers: Peers,
+/// The coordination store of one state process among several.
+pub(crate) struct Store {
     coordination: Coordination,
     asks: u64,
     /// The store does not answer, as the store's own watch sees it.
     is_away: bool,
 }
 
-impl Shared {
-    pub(crate) fn new(peers: Peers, coordination: Coordination) -> Self {
-        Self { peers, coordination, asks: 0, is_away: false }
+impl Store {
+    pub(crate) fn new(coordination: Coordination) -> Self {
+        Self { coordination, asks: 0, is_away: false }
     }
 
     /// Whether the store is away: found out without anything to ask, as no view changes for hours.
