@@ -23,6 +23,7 @@ mod invariants;
 mod life;
 mod lines;
 mod links;
+pub mod mixed;
 mod network;
 mod operator;
 mod outside;

@@ -7,9 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::{Parser, ValueEnum};
+use sim::mixed::{Bug, Weather};
 use sim::{Planted, Size, run};
 
 mod scenes;
+mod sweep;
 mod tally;
 
 use tally::Tally;
@@ -31,7 +33,7 @@ const WORKERS: usize = 2;
     about = "Simulates whole sites in virtual time, from seeds",
     after_help = "Examples:\n  cargo xtask sim --seeds 1000\n  \
                   cargo xtask sim --seeds 50 --from 7 --world tier\n  \
-                  cargo xtask sim --replay 42 --world sites\n  \
+                  cargo xtask sim --replay 42 --world mixed\n  \
                   cargo xtask sim --prove-the-tester\n  \
                   cargo xtask sim --scenario d27_sites_cut_apart_for_an_hour --seeds 5\n  \
                   cargo xtask sim --seeds 100 --mutation old-token-accepted"
@@ -46,12 +48,12 @@ struct Cli {
     /// Runs one seed and prints what happened.
     #[arg(long, value_name = "SEED")]
     replay: Option<u64>,
-    /// Two sites with one replica each, one site with several, or two with several each; the
-    /// first two when absent.
+    /// Two sites with one replica each, one site with several, two with several each, or the
+    /// product as it ships, with mixed features; the first two when absent.
     #[arg(long, value_enum)]
     world: Option<World>,
     /// Plays a named scene with each seed; an unknown name lists them. `deliveries` is a million
-    /// deliveries of batches, and `all` is all of them.
+    /// deliveries of batches, and `all` is all of them but `flapping`, an hour of the mixed world.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
     /// Puts a bug back; an unknown name lists them.
@@ -62,15 +64,21 @@ struct Cli {
     prove_the_tester: bool,
 }
 
-#[derive(Clone, Copy, ValueEnum)]
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum World {
     Sites,
     Tier,
     Wide,
+    Mixed,
 }
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
+    let is_flapping = cli.scenario.as_deref() == Some(sweep::FLAPPING);
+    if is_flapping || cli.world == Some(World::Mixed) {
+        let weather = if is_flapping { Weather::Flapping } else { Weather::Stories };
+        return if mixed(&cli, weather) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
     let planted = match cli.mutation.as_deref().map(|name| (name, Planted::by_name(name))) {
         None => None,
         Some((_, Some(planted))) => Some(planted),
@@ -87,13 +95,14 @@ fn main() -> ExitCode {
         Some(World::Sites) => &[Size::Sites],
         Some(World::Tier) => &[Size::Tier],
         Some(World::Wide) => &[Size::Wide],
+        Some(World::Mixed) => &[],
     };
     let is_fine = if let Some(name) = &cli.scenario {
         let from = cli.replay.or(cli.from).unwrap_or(0);
         let seeds = if cli.replay.is_some() { 1 } else { cli.seeds };
         scenes::play(name, from..from + seeds, cli.replay.is_some())
     } else if cli.prove_the_tester {
-        prove(sizes)
+        prove(sizes) & (cli.world.is_some() || sweep::prove())
     } else if let Some(seed) = cli.replay {
         sizes.iter().filter(|size| !replay(**size, seed, planted)).count() == 0
     } else {
@@ -102,6 +111,25 @@ fn main() -> ExitCode {
         sizes.iter().filter(|size| !search(**size, seeds.clone(), planted)).count() == 0
     };
     if is_fine { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn mixed(cli: &Cli, weather: Weather) -> bool {
+    let bug = cli.mutation.as_deref().and_then(sweep::bug);
+    if let Some(name) = cli.mutation.as_ref().filter(|_| bug.is_none()) {
+        let names: Vec<&str> = Bug::ALL.iter().map(|(_, name, _)| *name).collect();
+        eprintln!("error: no mutation `{name}` in this world; there are {}", names.join(", "));
+        false
+    } else if cli.scenario.is_some() && weather != Weather::Flapping {
+        eprintln!("error: the only scene of this world is `{}`", sweep::FLAPPING);
+        false
+    } else if cli.prove_the_tester {
+        sweep::prove()
+    } else if let Some(seed) = cli.replay {
+        sweep::replay(seed, weather, bug)
+    } else {
+        let from = cli.from.unwrap_or_else(fresh);
+        sweep::search(from..from + cli.seeds, weather, bug)
+    }
 }
 
 /// A first seed that no run before had: milliseconds of the wall clock.

@@ -35,6 +35,11 @@ impl Rng {
         self.below(1_000) < per_mille
     }
 
+    /// One of these, of which there is at least one.
+    pub(crate) fn pick<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.below(all.len() as u64) as usize]
+    }
+
     /// A duration in `low_us..=high_us` microseconds.
     pub(crate) fn between_us(&mut self, low_us: u64, high_us: u64) -> Duration {
         Duration::from_micros(low_us + self.below(high_us - low_us + 1))

@@ -17,7 +17,10 @@ pub(crate) fn play(name: &str, seeds: Range<u64>, keep: bool) -> bool {
     let has_storm = name == "all" || name == STORM;
     if scenes.is_empty() && !has_storm {
         let names: Vec<&str> = SCENES.iter().map(|(name, _)| *name).collect();
-        eprintln!("error: no scene `{name}`; there are {}, {STORM}, all", names.join(", "));
+        eprintln!(
+            "error: no scene `{name}`; there are {}, {STORM}, flapping, all",
+            names.join(", ")
+        );
         return false;
     }
     let mut is_fine = true;

@@ -75,6 +75,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "applications",
             "host",
             "admin-api",
+            "admission",
+            "interface",
             "joined-cores",
             "user-agent",
         ],

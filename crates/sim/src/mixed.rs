@@ -1,0 +1,101 @@
+//! The mixed world: the product as it ships, with many features at once, under sequences of faults.
+//!
+//! Real balancers, a real witness and real site processes ([`host::Host`]) run with their defaults.
+//! Unlike the other worlds, this one looks into no core: it judges what phones and services heard.
+//!
+//! | module | what it does |
+//! |---|---|
+//! | `layout`, `faults` | draw the deployment and the faults |
+//! | `world`, `sites`, `links`, `fronts` | are the network, the machines and the disks |
+//! | `calls`, `users`, `charging`, `trunk`, `watchers` | are the workloads: actors that complain |
+//! | `truth`, `judge` | say which complaint is excused |
+//!
+//! Deliberately absent: an operator, sites of several processes, connections, and sound.
+
+mod actor;
+mod calls;
+mod charging;
+mod faults;
+mod fronts;
+mod judge;
+mod layout;
+mod line;
+mod links;
+mod net;
+mod planted;
+mod report;
+mod setup;
+mod sites;
+mod talk;
+mod truth;
+mod users;
+mod watchers;
+mod world;
+
+pub use judge::{Excuse, Rule};
+pub use planted::Bug;
+pub use report::{Complaint, Report};
+
+use crate::rng::Rng;
+use crate::trace::Trace;
+use actor::Cast;
+use faults::Script;
+use layout::{Front, Layout};
+
+/// What the report calls it when a balancer gave up a site whose process had not been killed.
+pub const FALSE_ALARMS: &str = "failovers of a living site";
+
+/// Which faults a run has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Weather {
+    /// One sequence of faults of any kind.
+    Stories,
+    /// An hour of flapping links and busy machines.
+    Flapping,
+}
+
+/// What one run came to.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The deployment and the kind of faults, in a few words.
+    pub about: String,
+    /// What nothing excuses, in the order of time.
+    pub complaints: Vec<Complaint>,
+    /// What was exercised.
+    pub report: Report,
+    /// The faults, and all SIP that phones sent and heard.
+    pub trace: Trace,
+}
+
+/// Runs one seed.
+#[must_use]
+pub fn run(seed: u64, weather: Weather, bug: Option<Bug>, keeps_lines: bool) -> Outcome {
+    let mut rng = Rng::new(seed);
+    let mut layout = Layout::draw(&mut rng);
+    if weather == Weather::Flapping && layout.front == Front::Foreign {
+        layout.front = Front::One;
+    }
+    let script = match weather {
+        Weather::Stories => Script::draw(&mut rng, &layout),
+        Weather::Flapping => Script::flapping(&mut rng, &layout),
+    };
+    let mut draws = rng.fork();
+    let mut cast = Cast::new(&mut draws, &layout, &script);
+    calls::cast(&mut cast, if weather == Weather::Flapping { 10 } else { 5 });
+    for workload in [users::cast, charging::cast, watchers::cast] {
+        if cast.rng.chance(600) {
+            workload(&mut cast);
+        }
+    }
+    let Cast { setup, actors, .. } = cast;
+    let net = net::Net::new(rng, layout, bug, Trace::new(keeps_lines));
+    let mut outcome = world::World::new(net, setup, actors, &script).run();
+    for name in layout.names().into_iter().chain([script.story]) {
+        outcome.report.runs.insert(name, 1);
+    }
+    outcome.about = format!("{}; {}", layout.names().join(", "), script.story);
+    outcome
+}
+
+#[cfg(test)]
+mod tests;

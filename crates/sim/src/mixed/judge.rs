@@ -1,0 +1,263 @@
+//! The rules that phones and services can see broken, and every exemption from them.
+//!
+//! A [`Cover`] follows one call, registration or subscription through the faults of the script. It
+//! knows when phones last heard of it, and from which site; it looks into no process.
+
+use std::time::Duration;
+
+use super::layout::{Front, Place};
+use super::truth::Truth;
+
+/// A change has crossed when nothing has happened for so long: a quarter of a second, and the way.
+const CROSSES_WITHIN: Duration = Duration::from_millis(350);
+/// A site that is away for so long may be given up.
+const GIVEN_UP_AFTER: Duration = Duration::from_millis(1_000);
+/// A session of 90 s is refreshed after 45 s and ended after 60 s. An outage of this length, with
+/// the pauses between repetitions, uses that up.
+const SESSIONS_BEAR: Duration = Duration::from_secs(7);
+/// After an outage of all sites, the edge has heard one again within this time.
+const HEARD_WITHIN: Duration = Duration::from_secs(2);
+
+/// What a phone or a service may complain of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rule {
+    /// A phone got a BYE that nobody caused.
+    UncausedBye,
+    /// One call rang twice at a phone.
+    ConnectedTwice,
+    /// A phone got a request with a CSeq that it had seen: two sites spoke.
+    OutOfOrder,
+    /// A request in a call failed, or did not reach the other phone.
+    CallIsDeaf,
+    /// A session that Rehome has to refresh ran out.
+    NotRefreshed,
+    /// A new call, a registration or a subscription failed.
+    NoService,
+    /// An application's timer fired twice.
+    TimerTwice,
+    /// An application's timer did not fire.
+    TimerLost,
+    /// A service heard one charge under two ids, or none.
+    WrongCharge,
+    /// A watcher was not told the newest state, or an older one after it.
+    StaleState,
+}
+
+/// Why a complaint is no fault of Rehome's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Excuse {
+    /// Its site died or was given up while it was in set-up, while a request was under way, or
+    /// within a quarter of a second after that.
+    UnderWay,
+    /// Its site died or was given up while an earlier fault had left it with one current copy.
+    SoleCopy,
+    /// The phones reached no site at all: for longer than a session bears, or during the set-up.
+    NoSite,
+    /// Its phones reached only a balancer that was cut off from a site which still served others.
+    Parted,
+    /// Its site was away, and nobody may order its calls to wake: behind a foreign load balancer,
+    /// or with two balancers of which one is silent and no witness. Only timers are excused.
+    NobodyWakes,
+    /// It needs a service, and a site that served its phones could not reach the services.
+    NoServices,
+}
+
+impl Excuse {
+    const ALL: [Self; 6] = [
+        Self::UnderWay,
+        Self::SoleCopy,
+        Self::NoSite,
+        Self::Parted,
+        Self::NobodyWakes,
+        Self::NoServices,
+    ];
+
+    fn covers(self, rule: Rule) -> bool {
+        match self {
+            Self::UnderWay | Self::SoleCopy | Self::Parted => true,
+            Self::NoSite => {
+                !matches!(rule, Rule::ConnectedTwice | Rule::TimerTwice | Rule::OutOfOrder)
+            }
+            Self::NobodyWakes => matches!(rule, Rule::NotRefreshed | Rule::TimerLost),
+            Self::NoServices => {
+                matches!(rule, Rule::TimerLost | Rule::WrongCharge | Rule::NoService)
+            }
+        }
+    }
+}
+
+/// Which sites must have the newest state of something.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Copies {
+    /// No site has spoken of it.
+    Unborn,
+    /// The site that spoke last, or that was left.
+    At(usize),
+    /// Two sites.
+    Two,
+    /// One of the two that are left of three.
+    Either,
+}
+
+/// What protects one call, registration or subscription.
+#[derive(Clone, Debug)]
+pub(super) struct Cover {
+    /// Which balancer is nearest to its phones.
+    side: usize,
+    /// It fails when its site cannot reach the services.
+    pub(super) needs_services: bool,
+    copies: Copies,
+    /// The site that spoke last.
+    pub(super) speaker: Option<usize>,
+    /// How often another site than before has spoken.
+    pub(super) moves: u64,
+    changed_at: Duration,
+    /// The last change was made while sites copied without delay.
+    was_copying: bool,
+    /// When the phones last reached no site, and for how long since they last had calm.
+    dark: Option<(Duration, Duration)>,
+    surveyed_at: Duration,
+    /// When each excuse held last.
+    excuses: [Option<Duration>; Excuse::ALL.len()],
+}
+
+impl Cover {
+    pub(super) fn new(side: usize) -> Self {
+        Self {
+            side,
+            needs_services: false,
+            copies: Copies::Unborn,
+            speaker: None,
+            moves: 0,
+            changed_at: Duration::ZERO,
+            was_copying: true,
+            dark: None,
+            surveyed_at: Duration::ZERO,
+            excuses: [None; Excuse::ALL.len()],
+        }
+    }
+
+    /// A phone or a service has heard a site speak of it.
+    pub(super) fn hear(&mut self, now: Duration, truth: &Truth, site: usize) {
+        self.moves += u64::from(self.speaker.replace(site).is_some_and(|before| before != site));
+        (self.copies, self.changed_at) = (Copies::At(site), now);
+        self.was_copying = truth.copies_since(now).is_some();
+        // Its last words were on their way when it died.
+        if truth.is_dead(Place::Site(site)) {
+            self.excuses[Excuse::UnderWay as usize] = Some(now);
+        }
+    }
+
+    /// Something that began at `since` has worked from end to end, so earlier excuses lapse.
+    pub(super) fn prove(&mut self, since: Duration) {
+        for excuse in &mut self.excuses {
+            excuse.take_if(|at| *at < since);
+        }
+    }
+
+    /// It depends on something else, and has that one's excuses too.
+    pub(super) fn depend_on(&mut self, other: &Self) {
+        for (own, others) in self.excuses.iter_mut().zip(other.excuses) {
+            *own = others.map(|_| self.surveyed_at).or(*own);
+        }
+    }
+
+    pub(super) fn excuse(&self, rule: Rule) -> Option<Excuse> {
+        Excuse::ALL.into_iter().find(|it| self.excuses[*it as usize].is_some() && it.covers(rule))
+    }
+
+    /// A site has lost its memory.
+    pub(super) fn lose(&mut self, now: Duration, truth: &Truth, site: usize) {
+        match self.copies {
+            Copies::Two if truth.layout.sites == 2 => self.leave(Copies::At(1 - site)),
+            Copies::Two => self.leave(Copies::Either),
+            Copies::At(at) if at != site => {}
+            Copies::At(_) | Copies::Either => self.expose(now),
+            Copies::Unborn => {}
+        }
+    }
+
+    fn leave(&mut self, copies: Copies) {
+        (self.copies, self.was_copying) = (copies, false);
+    }
+
+    fn expose(&mut self, now: Duration) {
+        let excuse = if self.was_copying { Excuse::UnderWay } else { Excuse::SoleCopy };
+        self.excuses[excuse as usize] = Some(now);
+    }
+
+    /// Takes note of the time that has passed.
+    pub(super) fn survey(&mut self, now: Duration, truth: &Truth, activity: Activity) {
+        let passed = now - std::mem::replace(&mut self.surveyed_at, now);
+        if activity != Activity::Steady {
+            self.changed_at = now;
+        }
+        let quiet_since = truth.copies_since(now).map(|since| since.max(self.changed_at));
+        if quiet_since.is_some_and(|since| now >= since + CROSSES_WITHIN)
+            && self.copies != Copies::Unborn
+        {
+            self.copies = Copies::Two;
+        }
+        let (layout, side) = (truth.layout, self.side);
+        let out_for = |site| truth.out_for(now, site, side);
+        let is_away = |site| out_for(site).is_some_and(|time| time >= GIVEN_UP_AFTER);
+        let away = || (0..layout.sites).filter(|site| is_away(*site));
+        let is_exposed = match self.copies {
+            Copies::At(site) => is_away(site),
+            Copies::Either | Copies::Two => away().count() > 1 && layout.sites > 2,
+            Copies::Unborn => false,
+        };
+        let is_dark = (0..layout.sites).all(|site| out_for(site).is_some());
+        if is_exposed && !is_dark {
+            self.expose(now);
+        }
+        self.survey_dark(now, passed, is_dark, activity);
+        if layout.front == Front::Two && !is_dark {
+            let serves_others = |site| truth.out_for(now, site, 1 - side).is_none();
+            self.note(now, Excuse::Parted, away().any(serves_others));
+        }
+        let is_mute =
+            |site| out_for(site).is_none() && !truth.are_joined(Place::Site(site), Place::Outside);
+        self.note(now, Excuse::NoServices, self.needs_services && (0..layout.sites).any(is_mute));
+        let has_third_party = layout.has_witness && truth.runs(Place::Witness);
+        let is_unsure = match layout.front {
+            Front::One => false,
+            Front::Two => !has_third_party && !truth.talk(Place::Balancer(0), Place::Balancer(1)),
+            Front::Foreign => true,
+        };
+        self.note(now, Excuse::NobodyWakes, is_unsure && away().next().is_some());
+    }
+
+    fn survey_dark(&mut self, now: Duration, passed: Duration, is_dark: bool, activity: Activity) {
+        self.dark.take_if(|(at, _)| now > *at + 2 * SESSIONS_BEAR);
+        if is_dark {
+            self.dark = Some((now, self.dark.map_or(Duration::ZERO, |(_, sum)| sum + passed)));
+        }
+        let Some((at, sum)) = self.dark.filter(|(at, _)| now <= *at + HEARD_WITHIN) else { return };
+        if sum >= SESSIONS_BEAR || activity == Activity::Beginning {
+            self.excuses[Excuse::NoSite as usize] = Some(at.max(now));
+        }
+    }
+
+    /// It begins now: what happened before is no excuse, but for an outage that has just ended.
+    pub(super) fn begin(&mut self, now: Duration, truth: &Truth) {
+        self.prove(now.saturating_sub(HEARD_WITHIN));
+        self.survey(now, truth, Activity::Beginning);
+    }
+
+    fn note(&mut self, now: Duration, excuse: Excuse, holds: bool) {
+        if holds {
+            self.excuses[excuse as usize] = Some(now);
+        }
+    }
+}
+
+/// What its phones are doing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Activity {
+    /// They wait for the final answer to a first request.
+    Beginning,
+    /// They wait for another answer, or for an ACK.
+    Asking,
+    Steady,
+}

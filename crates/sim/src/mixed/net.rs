@@ -1,0 +1,164 @@
+//! The network and the clock of the mixed world: what is on its way, and when it arrives.
+
+use std::cmp::Ordering;
+use std::collections::BinaryHeap;
+use std::fmt;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use call::{Heard, Question};
+use sip_message::Bytes;
+use vocab::{Instant, SiteId};
+
+use super::layout::{Layout, PLACES, Place};
+use super::planted::Bug;
+use super::report::Report;
+use super::truth::Truth;
+use crate::rng::Rng;
+use crate::trace::Trace;
+
+#[derive(Debug)]
+pub(super) struct Datagram {
+    pub(super) from: SocketAddr,
+    pub(super) to: SocketAddr,
+    pub(super) bytes: Bytes,
+    /// The site that wrote it. Only the judge reads this.
+    pub(super) speaker: Option<usize>,
+}
+
+/// What arrives at a place.
+#[derive(Debug)]
+pub(super) enum Mail {
+    Datagram(Datagram),
+    Host(Box<host::Input>),
+    Balancer(Box<balancer::Input>),
+    /// The time has come at which the process wants to be woken.
+    Wake,
+    /// A site tries to connect to this other one.
+    Dial(usize),
+    /// A balancer orders a site to wake the calls of a home.
+    Activate {
+        by: usize,
+        home: SiteId,
+    },
+    /// A site asks a service.
+    Question(usize, Box<Question>),
+    /// A site answers a program.
+    Heard(usize, u64, Heard),
+}
+
+#[derive(Debug)]
+pub(super) enum Event {
+    /// For this life of the process; for any life where there is none.
+    Arrive(Place, Option<u64>, Mail),
+    WakeActor(usize),
+    /// An episode of the script begins, or ends.
+    Fault(usize, bool),
+    /// The judge, the links and the balancers' peers look around.
+    Survey,
+}
+
+struct Due(Duration, u64, Event);
+
+impl Ord for Due {
+    fn cmp(&self, other: &Self) -> Ordering {
+        (other.0, other.1).cmp(&(self.0, self.1))
+    }
+}
+
+impl PartialOrd for Due {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Due {
+    fn eq(&self, other: &Self) -> bool {
+        self.1 == other.1
+    }
+}
+
+impl Eq for Due {}
+
+/// What all parts of the world share.
+pub(super) struct Net {
+    pub(super) now: Duration,
+    pub(super) rng: Rng,
+    pub(super) layout: Layout,
+    pub(super) truth: Truth,
+    pub(super) bug: Option<Bug>,
+    pub(super) report: Report,
+    pub(super) trace: Trace,
+    /// How often each process has been started.
+    pub(super) lives: [u64; PLACES],
+    /// When each process is woken next.
+    pub(super) wakes: [Option<Duration>; PLACES],
+    agenda: BinaryHeap<Due>,
+    added: u64,
+}
+
+impl Net {
+    pub(super) fn new(rng: Rng, layout: Layout, bug: Option<Bug>, trace: Trace) -> Self {
+        Self {
+            now: Duration::ZERO,
+            rng,
+            layout,
+            truth: Truth::new(layout),
+            bug,
+            report: Report::default(),
+            trace,
+            lives: [0; PLACES],
+            wakes: [None; PLACES],
+            agenda: BinaryHeap::new(),
+            added: 0,
+        }
+    }
+
+    pub(super) fn at(&mut self, at: Duration, event: Event) {
+        self.added += 1;
+        self.agenda.push(Due(at.max(self.now), self.added, event));
+    }
+
+    /// Moves the clock to the next event.
+    pub(super) fn next(&mut self) -> Option<Event> {
+        let Due(at, _, event) = self.agenda.pop()?;
+        self.now = at;
+        Some(event)
+    }
+
+    /// Gives something to the present life of a process, after a time.
+    pub(super) fn give(&mut self, after: Duration, to: Place, mail: Mail) {
+        self.at(self.now + after, Event::Arrive(to, Some(self.lives[to.index()]), mail));
+    }
+
+    /// Carries something over the network, unless the way is cut. What takes one way keeps its order.
+    pub(super) fn carry(&mut self, from: Place, to: Place, mail: Mail) {
+        let is_outer = from == Place::Outside || to == Place::Outside;
+        let is_lost = is_outer && self.layout.loss > 0 && self.rng.chance(self.layout.loss);
+        if self.truth.flows(from, to) && !is_lost {
+            self.at(self.now + self.layout.delay(from, to), Event::Arrive(to, None, mail));
+        }
+    }
+
+    /// What the clock of a process shows. No two lives of any processes count from one moment.
+    pub(super) fn clock(&self, place: Place) -> Instant {
+        self.origin(place) + self.now
+    }
+
+    fn origin(&self, place: Place) -> Instant {
+        Instant((1 << 50) + ((self.lives[place.index()] * 8 + place.index() as u64) << 44))
+    }
+
+    /// A process wants to be woken then, by its own clock. An earlier wake does no harm.
+    pub(super) fn wake_at(&mut self, place: Place, at: Instant) {
+        let wanted = at.since(self.origin(place)).max(self.now);
+        if at != Instant::NEVER && self.wakes[place.index()].is_none_or(|set| wanted < set) {
+            self.wakes[place.index()] = Some(wanted);
+            self.give(wanted - self.now, place, Mail::Wake);
+        }
+    }
+
+    pub(super) fn note(&mut self, line: fmt::Arguments<'_>) {
+        self.trace.note(Instant(0) + self.now, line);
+    }
+}

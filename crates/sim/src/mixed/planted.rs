@@ -1,0 +1,65 @@
+//! Bugs that are switched on deliberately, to prove that the mixed world finds them.
+//!
+//! Some take a mend out of a core. The others break one workload from outside the cores, by a
+//! setting or on the wire, and so show that its phones do complain.
+
+use balancer::Balancer;
+use call::Setting;
+use host::Host;
+
+/// A bug that was there once, or might have been.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bug {
+    /// A call that wakes goes on with the next CSeq, which its home may have used.
+    NoCseqGap,
+    /// The second site cannot ring users.
+    BackupRingsNobody,
+    /// The second site lacks the charging application.
+    BackupChargesNothing,
+    /// The second site serves no event package.
+    BackupTellsNobody,
+    /// No CANCEL leaves, so the other phones of a fork ring on.
+    CancelIsLost,
+    /// No PRACK leaves.
+    PrackIsLost,
+    /// No REFER leaves.
+    ReferIsLost,
+}
+
+impl Bug {
+    /// Each one, its name on the command line, and a seed that has found it. That seed is tried
+    /// first; if it fails, a search names another.
+    pub const ALL: &[(Self, &str, u64)] = &[
+        (Self::NoCseqGap, "no-cseq-gap", 0),
+        (Self::BackupRingsNobody, "backup-rings-nobody", 0),
+        (Self::BackupChargesNothing, "backup-charges-nothing", 0),
+        (Self::BackupTellsNobody, "backup-tells-nobody", 0),
+        (Self::CancelIsLost, "cancel-is-lost", 0),
+        (Self::PrackIsLost, "prack-is-lost", 0),
+        (Self::ReferIsLost, "refer-is-lost", 0),
+    ];
+
+    pub(super) fn in_setting(self, site: usize, setting: &mut Setting) {
+        match (self, site) {
+            (Self::NoCseqGap, _) => setting.cseq_gap = 0,
+            (Self::BackupRingsNobody, 1) => setting.chain.retain(|it| it.name != "rehome.ring"),
+            (Self::BackupChargesNothing, 1) => setting.chain.retain(|it| it.name != "meter"),
+            (Self::BackupTellsNobody, 1) => setting.packages.clear(),
+            _ => {}
+        }
+    }
+
+    pub(super) fn in_host(self, _host: &mut Host) {}
+
+    pub(super) fn in_balancer(self, _balancer: &mut Balancer) {}
+
+    /// Whether a site fails to send this message.
+    pub(super) fn swallows(self, message: &[u8]) -> bool {
+        match self {
+            Self::CancelIsLost => message.starts_with(b"CANCEL "),
+            Self::PrackIsLost => message.starts_with(b"PRACK "),
+            Self::ReferIsLost => message.starts_with(b"REFER "),
+            _ => false,
+        }
+    }
+}

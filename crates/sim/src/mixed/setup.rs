@@ -1,0 +1,138 @@
+//! The configuration of the sites: what a file would say for the workloads of a run. Every other
+//! setting is the cores' own default.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use admission::{Bounds, Hashes, Name, Peers, TrustedPeer, User};
+use applications::b2bua::{self, B2bua, Match, Route};
+use applications::registrar::{self, Registrar};
+use applications::ring::Ring;
+use call::Setting;
+use engine::Engine;
+use interface::host::Deployed;
+use interface::{Value, json};
+use servlet::{Application, NextHop};
+use sip_message::Host;
+use vocab::{EngineId, TokenSecret};
+
+use super::layout::{DOMAIN, EDGE, Front, Layout, Place, engine_address, inner_address, site_id};
+use super::line::PASSWORD;
+use super::net::Net;
+use super::planted::Bug;
+
+/// How long a user's phones ring before the call is forwarded.
+pub(super) const RING_S: u32 = 4;
+
+pub(super) fn secret() -> TokenSecret {
+    TokenSecret::new([38; 32])
+}
+
+#[derive(Default)]
+pub(super) struct Setup {
+    /// Who may call without a login.
+    pub(super) peers: Vec<IpAddr>,
+    /// The next hop for each beginning of a number.
+    pub(super) routes: Vec<(String, SocketAddr)>,
+    /// Each user, with the targets of the calls that none of the user's phones takes.
+    pub(super) users: BTreeMap<String, Vec<String>>,
+    /// The applications in front of the one that rings users.
+    pub(super) chain: Vec<Deployed>,
+}
+
+impl Setup {
+    /// The process of a site, in its present life.
+    pub(super) fn host(&self, net: &Net, site: usize) -> host::Config {
+        let Net { layout, .. } = net;
+        let start = net.lives[Place::Site(site).index()];
+        let others = (0..layout.sites).filter(|other| *other != site);
+        let config = host::SiteConfig {
+            here: site_id(site),
+            peers: others.map(|other| (site_id(other), vec![engine_address(other)])).collect(),
+            backup_to: Some(site_id(layout.backup_of(site))),
+        };
+        let id = EngineId(start << 8 | site as u64);
+        let setting = self.setting(site, net.bug);
+        let core = Engine::new(engine::Config {
+            start,
+            backup: config.backup_to,
+            admission: Some(self.admission()),
+            ..joined_cores::engine_config(id, config.lone_view(start), setting)
+        });
+        let (name, edge) = (format!("site {}", site + 1), edge(layout));
+        let engine = host::EngineConfig { core, id, name, connect: Vec::new(), edge };
+        let tier = Some(config.lone_tier(start));
+        host::Config { site: config, start, engine: Some(engine), tier }
+    }
+
+    pub(super) fn setting(&self, site: usize, bug: Option<Bug>) -> Setting {
+        let route = |(prefix, hop): &(String, SocketAddr)| Route {
+            when: Match::prefix(prefix),
+            next_hop: NextHop::Addr(*hop),
+            host: None,
+        };
+        let routes = self.routes.iter().map(route).collect();
+        let b2bua = B2bua::new(b2bua::Config { routes, is_closed: true, ..Default::default() });
+        let domains = vec![DOMAIN.to_owned()];
+        let registrar =
+            registrar::Config { domains: domains.clone(), redirects: false, ..Default::default() };
+        let applications: Vec<Arc<dyn Application>> =
+            vec![Arc::new(b2bua), Arc::new(Registrar::new(registrar))];
+        let edge = call::Edge { host: Host::Ip(EDGE.ip()), port: EDGE.port() };
+        let mut setting = Setting::new(site_id(site), secret(), edge, applications);
+        setting.chain.clone_from(&self.chain);
+        setting.packages = applications::packages::all();
+        if !self.users.is_empty() {
+            let routed = self.routes.iter().map(|(prefix, _)| prefix.clone()).collect();
+            let ring = Ring { domains, host: EDGE.ip().to_string(), routed, ..Ring::default() };
+            setting.chain.push(Ring { ring_s: RING_S, ..ring }.deployed());
+        }
+        bug.iter().for_each(|bug| bug.in_setting(site, &mut setting));
+        setting
+    }
+
+    fn admission(&self) -> admission::Config {
+        let networks = self.peers.iter().filter_map(|ip| ip.to_string().parse().ok()).collect();
+        let dial = Some(vec!["*".into()]);
+        let peer = TrustedPeer { name: "pbx".into(), networks, dial, ..TrustedPeer::default() };
+        admission::Config {
+            domains: vec![DOMAIN.to_owned()],
+            edge: Some(Host::Ip(EDGE.ip())),
+            peers: Peers(vec![peer]),
+            ..admission::Config::default()
+        }
+    }
+
+    /// What the directory says of somebody who logs in.
+    pub(super) fn who_is(&self, Name { name, domain }: &Name) -> Option<Arc<User>> {
+        self.users.contains_key(name).then(|| {
+            Arc::new(User {
+                name: name.clone(),
+                domain: domain.clone(),
+                hashes: Hashes::of(name, domain, PASSWORD),
+                bounds: Bounds::default(),
+                dial: vec!["*".into()],
+            })
+        })
+    }
+
+    /// The directory's reply to a question to the service `users`.
+    pub(super) fn describe(&self, question: &Value) -> Value {
+        let uri = question["user"].as_str().unwrap_or_default();
+        let name = uri.strip_prefix("sip:").and_then(|rest| rest.split('@').next());
+        let forward = name.and_then(|name| self.users.get(name));
+        json!({
+            "known": forward.is_some(), "forward": forward.cloned().unwrap_or_default(),
+            "ring": "all", "ring_s": null, "relay": null, "dial": ["*"],
+        })
+    }
+}
+
+fn edge(layout: &Layout) -> Option<host::EdgeConfig> {
+    (layout.front != Front::Foreign).then(|| host::EdgeConfig {
+        secret: secret(),
+        balancers: (0..layout.balancers()).map(inner_address).collect(),
+        ours: EDGE.to_string().into(),
+    })
+}

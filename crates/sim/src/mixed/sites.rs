@@ -1,0 +1,197 @@
+//! The machines of the sites: each runs one [`Host`], and has a disk that outlives it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use call::{Peer, Question, Replied, Whom};
+use host::{Host, Input, Output, QueueNews, QueueOrder};
+use sip_message::Bytes;
+use site_gate::QueuedBatch;
+use vocab::{SiteId, WallTime};
+
+use super::layout::{Front, Place, engine_address, place_at};
+use super::links::Links;
+use super::net::{Datagram, Mail, Net};
+use super::setup::Setup;
+
+/// How long a disk takes to sync.
+const SYNC: Duration = Duration::from_millis(2);
+/// What the wall clock shows when a run begins, in milliseconds.
+const EPOCH_MS: u64 = 1_800_000_000_000;
+
+#[derive(Default)]
+struct Machine {
+    host: Option<Host>,
+    queue: BTreeMap<u64, QueuedBatch>,
+    opening: u64,
+}
+
+pub(super) struct Sites {
+    pub(super) setup: Setup,
+    pub(super) links: Links,
+    machines: [Machine; 3],
+}
+
+impl Sites {
+    pub(super) fn new(setup: Setup) -> Self {
+        Self { setup, links: Links::default(), machines: Default::default() }
+    }
+
+    pub(super) fn start(&mut self, net: &mut Net, site: usize) {
+        let now = net.clock(Place::Site(site));
+        let mut host = Host::new(now, self.setup.host(net, site));
+        net.bug.iter().for_each(|bug| bug.in_host(&mut host));
+        let wall = WallTime(EPOCH_MS + net.now.as_millis() as u64);
+        host.handle_input(now, Input::Engine(engine::Input::Clock(wall)));
+        self.machines[site].host = Some(host);
+        self.drain(net, site);
+    }
+
+    pub(super) fn kill(&mut self, net: &mut Net, site: usize) {
+        self.machines[site].host = None;
+        self.links.bury(net, site);
+    }
+
+    pub(super) fn is_serving(&self, site: usize) -> bool {
+        self.machines[site].host.as_ref().is_some_and(Host::is_serving)
+    }
+
+    pub(super) fn take(&mut self, net: &mut Net, site: usize, mail: Mail) {
+        let now = net.clock(Place::Site(site));
+        let Some(host) = &mut self.machines[site].host else { return };
+        match mail {
+            Mail::Datagram(Datagram { from, bytes, .. }) if net.layout.front == Front::Foreign => {
+                let input =
+                    engine::Input::Datagram { source: from.into(), bytes, offered_by: None };
+                host.handle_input(now, Input::Engine(input));
+            }
+            Mail::Datagram(Datagram { from, bytes, .. }) => {
+                host.handle_input(now, Input::Edge { from, bytes });
+            }
+            Mail::Host(input) => host.handle_input(now, *input),
+            Mail::Wake => host.handle_input(now, Input::Wake),
+            Mail::Dial(to) => return self.links.connect(net, site, to),
+            Mail::Activate { by, home } => activate(net, host, (site, by), home),
+            Mail::Balancer(_) | Mail::Question(..) | Mail::Heard(..) => {}
+        }
+        self.drain(net, site);
+    }
+
+    fn drain(&mut self, net: &mut Net, site: usize) {
+        let here = Place::Site(site);
+        let Machine { host: Some(host), queue, opening } = &mut self.machines[site] else { return };
+        loop {
+            match host.poll_output() {
+                Output::Engine(output) => {
+                    if let Some(input) = obey_engine(net, (site, host), &self.setup, output) {
+                        host.handle_input(net.clock(here), Input::Engine(input));
+                    }
+                }
+                Output::Edge { to, bytes } => to_balancer(net, site, to, bytes),
+                Output::Dial(link, _) => self.links.dial(net, site, link),
+                Output::Close(link) => self.links.close(net, site, link, true),
+                Output::HangUp(link) => self.links.close(net, site, link, false),
+                Output::Site(link, message) => self.links.send(net, site, link, message),
+                Output::Queue(order) => {
+                    if let Some(news) = obey_queue(queue, opening, order) {
+                        let input = Input::Queue { opening: *opening, news };
+                        net.give(SYNC, here, Mail::Host(Box::new(input)));
+                    }
+                }
+                Output::WakeAt(at) => return net.wake_at(here, at),
+                output => unreachable!("a site of one process without a database said {output:?}"),
+            }
+        }
+    }
+}
+
+fn activate(net: &mut Net, host: &mut Host, (site, by): (usize, usize), home: SiteId) {
+    let order = admin_api::ActivateOrder { site: home.0, force: false };
+    let answer = host.activate(net.clock(Place::Site(site)), order);
+    let answer = answer.map(|reply| reply.calls).map_err(|refusal| format!("{refusal:?}"));
+    net.note(format_args!("site {} is ordered to wake site {}: {answer:?}", site + 1, home.0));
+    let input = balancer::Input::Activation { home, answer };
+    net.give(net.layout.distance, Place::Balancer(by), Mail::Balancer(Box::new(input)));
+}
+
+fn obey_queue(
+    queue: &mut BTreeMap<u64, QueuedBatch>,
+    opening: &mut u64,
+    order: QueueOrder,
+) -> Option<QueueNews> {
+    match order {
+        QueueOrder::Open { opening: number } => {
+            *opening = number;
+            Some(QueueNews::Loaded(queue.values().cloned().collect()))
+        }
+        QueueOrder::Append(batch) => {
+            let row = batch.row;
+            queue.insert(row, batch);
+            Some(QueueNews::Appended(row))
+        }
+        QueueOrder::Remove(row) | QueueOrder::SetAside(row) => queue.remove(&row).and(None),
+        QueueOrder::Close => None,
+    }
+}
+
+/// Carries an output out. Returns what the process answers itself.
+fn obey_engine(
+    net: &mut Net,
+    (site, host): (usize, &Host),
+    setup: &Setup,
+    output: engine::Output,
+) -> Option<engine::Input> {
+    let here = Place::Site(site);
+    match output {
+        engine::Output::Transmit { to: call::Destination::Peer(to), bytes } => {
+            transmit(net, (site, host), to, bytes);
+        }
+        engine::Output::WhoIs(name) => {
+            let user = setup.who_is(&name);
+            return Some(engine::Input::Is(name, user));
+        }
+        engine::Output::Ask(question) if is_for_directory(&question) => {
+            let body = serde_json::from_slice(&question.body).unwrap_or_default();
+            let replied =
+                Replied { id: question.id, result: Ok(setup.describe(&body).to_string().into()) };
+            return Some(engine::Input::Replied { key: question.key, replied });
+        }
+        engine::Output::Ask(question) if net.truth.are_joined(here, Place::Outside) => {
+            net.carry(here, Place::Outside, Mail::Question(site, question));
+        }
+        engine::Output::Heard { ticket, heard } => {
+            net.carry(here, Place::Outside, Mail::Heard(site, ticket, heard));
+        }
+        engine::Output::Notice(notice) if !notice.text.is_empty() => {
+            net.note(format_args!("{here} notes {notice:?}"))
+        }
+        _ => {}
+    }
+    None
+}
+
+fn is_for_directory(question: &Question) -> bool {
+    matches!(&question.whom, Whom::Service { service, .. } if service == interface::USERS)
+}
+
+fn transmit(net: &mut Net, (site, host): (usize, &Host), to: Peer, bytes: Bytes) {
+    let here = Place::Site(site);
+    if net.bug.is_some_and(|bug| bug.swallows(&bytes)) {
+        return;
+    }
+    let Some(balancers) = host.balancers() else {
+        let datagram =
+            Datagram { from: engine_address(site), to: to.addr, bytes, speaker: Some(site) };
+        return net.carry(here, Place::Balancer(0), Mail::Datagram(datagram));
+    };
+    if let Some((balancer, frame)) = balancers.frame(net.clock(here), to, None, bytes) {
+        to_balancer(net, site, balancer, frame);
+    }
+}
+
+fn to_balancer(net: &mut Net, site: usize, to: std::net::SocketAddr, bytes: Bytes) {
+    let datagram = Datagram { from: engine_address(site), to, bytes, speaker: Some(site) };
+    if let Some(balancer) = place_at(to) {
+        net.carry(Place::Site(site), balancer, Mail::Datagram(datagram));
+    }
+}

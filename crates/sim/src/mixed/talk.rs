@@ -1,0 +1,280 @@
+//! The course of one call between phones, and what they complain of: it is set up, held from either
+//! side, outlasts its session interval, and is hung up. Every workload with calls uses it.
+
+use std::time::Duration;
+
+use sip_message::{Bytes, Method};
+
+use super::actor::{Actor, Cast, Seat, Stage};
+use super::faults::Script;
+use super::judge::{Activity, Cover, Rule};
+use super::line::{Line, Manner, News, State};
+
+/// A request of one phone has reached the other one within this time: 64 T1.
+const ARRIVES_WITHIN: Duration = Duration::from_secs(32);
+/// A call is connected within this time, besides the ringing.
+const CONNECTS_WITHIN: Duration = Duration::from_secs(20);
+/// A phone that is asked to hold while it is busy tries again after this time.
+const IN_A_MOMENT: Duration = Duration::from_millis(700);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    Planned,
+    SetUp,
+    Talking,
+    /// A phone has sent BYE at this time.
+    HangingUp(Duration),
+    /// Both phones know that it is over.
+    Ended,
+    /// A phone has complained.
+    Broken,
+}
+
+pub(super) struct Talk {
+    pub(super) cover: Cover,
+    pub(super) phase: Phase,
+    /// The caller, the callee who answers, and phones that only ring.
+    pub(super) lines: Vec<Line>,
+    pub(super) begins_at: Duration,
+    pub(super) ends_at: Duration,
+    /// How long other phones ring before that of the callee does.
+    pub(super) detour: Duration,
+    /// The caller sends a REFER before it hangs up.
+    pub(super) refers_to: Option<String>,
+    /// What the report calls a call of this kind that was connected.
+    pub(super) kind: &'static str,
+    name: String,
+    from: String,
+    to: String,
+    /// When which phone holds, the latest first.
+    holds: Vec<(Duration, usize)>,
+    hangs_up: usize,
+    /// When each of the two phones last got a request that the other one may have caused.
+    reached_at: [Option<Duration>; 2],
+    /// The time of the kill that the pending request followed at once.
+    follows_kill: Option<Duration>,
+}
+
+impl Talk {
+    /// A call from the first phone of a seat to its second one.
+    pub(super) fn new(cast: &mut Cast<'_>, seat: Seat, from: String, to: String) -> Self {
+        let is_long = cast.rng.chance(600);
+        let (one, other) = (cast.moment(), cast.moment());
+        let begins_at = if is_long { Script::early(cast.rng) } else { one.min(other) };
+        let lasts_out = cast.rng.chance(if is_long { 750 } else { 300 });
+        let ends_at = if lasts_out { cast.script.closing } else { one.max(other) };
+        let mut holds: Vec<_> =
+            (0..cast.rng.below(3)).map(|_| (cast.moment(), cast.rng.below(2) as usize)).collect();
+        holds.push((ends_at.saturating_sub(Duration::from_secs(2)), cast.rng.below(2) as usize));
+        holds.retain(|(at, _)| (begins_at..ends_at).contains(at));
+        holds.sort_by(|a, b| b.cmp(a));
+        let lines = [("caller", 0), ("callee", 1)].map(|(role, phone)| {
+            Line::new(&format!("{role}{}", seat.number), seat.phone(phone), Manner::draw(cast.rng))
+        });
+        Self {
+            cover: Cover::new(seat.side),
+            phase: Phase::Planned,
+            lines: lines.into(),
+            begins_at,
+            ends_at,
+            detour: Duration::ZERO,
+            refers_to: None,
+            kind: "calls connected: between peers",
+            name: format!("call {}", seat.number),
+            from,
+            to,
+            holds,
+            hangs_up: cast.rng.below(2) as usize,
+            reached_at: [None; 2],
+            follows_kill: None,
+        }
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        matches!(self.phase, Phase::Ended | Phase::Broken)
+    }
+
+    pub(super) fn activity(&self) -> Activity {
+        match self.phase {
+            Phase::SetUp => Activity::Beginning,
+            _ if self.lines.iter().any(Line::is_busy) => Activity::Asking,
+            _ => Activity::Steady,
+        }
+    }
+
+    pub(super) fn complain(&mut self, stage: &mut Stage<'_>, rule: Rule, what: &str) {
+        if self.phase != Phase::Broken {
+            stage.complain(&self.cover, rule, format!("{}: {what}", self.name));
+        }
+        self.give_up();
+    }
+
+    pub(super) fn give_up(&mut self) {
+        self.phase = Phase::Broken;
+        self.lines.iter_mut().for_each(Line::end);
+    }
+
+    fn take(&mut self, stage: &mut Stage<'_>, phone: usize, news: News) {
+        let who = self.lines[phone].agent.name.clone();
+        let is_ending = matches!(self.phase, Phase::HangingUp(_) | Phase::Ended);
+        let (rule, what) = match news {
+            News::RangAgain => (Rule::ConnectedTwice, "rang a second time".into()),
+            News::Cancelled if phone > 1 => {
+                return stage.report.count("forks and forwards cancelled");
+            }
+            News::Cancelled => (Rule::NoService, "was cancelled".into()),
+            News::Pracked => return stage.report.count("PRACKs passed on"),
+            News::Asked(Method::Bye) if !is_ending => (Rule::UncausedBye, "got a BYE".into()),
+            News::Asked(_) => return self.reached_at[phone.min(1)] = Some(stage.now),
+            News::Answered(method, code, since) if code < 300 => {
+                return self.succeed(stage, phone, &method, since);
+            }
+            News::Answered(Method::Bye, code, _) => {
+                (Rule::CallIsDeaf, format!("got {code} to BYE"))
+            }
+            // Whatever else is under way may fail when a phone hangs up.
+            _ if is_ending => return,
+            News::Answered(method, code, _) => {
+                let is_first = self.phase == Phase::SetUp;
+                let rule = if is_first { Rule::NoService } else { Rule::CallIsDeaf };
+                (rule, format!("got {code} to {method}"))
+            }
+            News::OutOfOrder => (Rule::OutOfOrder, "got a CSeq that it had seen".into()),
+            News::Expired => (Rule::NotRefreshed, "saw its session run out".into()),
+            News::NoAck => (Rule::CallIsDeaf, "got no ACK".into()),
+        };
+        self.complain(stage, rule, &format!("{who} {what}"));
+    }
+
+    fn succeed(&mut self, stage: &mut Stage<'_>, phone: usize, method: &Method, since: Duration) {
+        if let Some(killed_at) = self.follows_kill.take().filter(|_| stage.truth.faults == 1) {
+            stage.report.failovers.push(stage.now - killed_at);
+        }
+        match (self.phase, method) {
+            (Phase::SetUp, Method::Invite) if self.lines[1].state == State::Up => {
+                self.phase = Phase::Talking;
+                stage.report.count(self.kind);
+            }
+            (Phase::SetUp, Method::Invite) => {
+                self.complain(stage, Rule::NoService, "it was answered, but not by the callee");
+            }
+            (Phase::Talking, Method::Update) => stage.report.count("sessions refreshed by a phone"),
+            (Phase::Talking, _) if self.reached_at[1 - phone.min(1)] < Some(since) => {
+                self.complain(stage, Rule::CallIsDeaf, &format!("no phone got the {method}"));
+            }
+            (Phase::Talking, Method::Invite) => {
+                stage.report.count("holds that reached the other phone");
+                self.cover.prove(since);
+            }
+            (Phase::Talking, Method::Refer) => {
+                stage.report.count("REFERs that reached the other phone")
+            }
+            _ => {}
+        }
+    }
+
+    /// When the present phase has lasted too long.
+    fn deadline(&self) -> Option<Duration> {
+        match self.phase {
+            Phase::Planned => Some(self.begins_at),
+            Phase::SetUp => Some(self.begins_at + self.detour + CONNECTS_WITHIN),
+            Phase::Talking => Some(self.holds.last().map_or(self.ends_at, |(at, _)| *at)),
+            Phase::HangingUp(since) => Some(since + ARRIVES_WITHIN),
+            Phase::Ended | Phase::Broken => None,
+        }
+    }
+
+    fn go_on(&mut self, stage: &mut Stage<'_>) {
+        let now = stage.now;
+        match self.phase {
+            Phase::Planned => {
+                self.phase = Phase::SetUp;
+                self.cover.begin(now, stage.truth);
+                self.lines[0].call(now, &self.from, &self.to);
+            }
+            Phase::SetUp => self.complain(stage, Rule::NoService, "it is not connected"),
+            Phase::Talking => self.hold_or_hang_up(stage),
+            Phase::HangingUp(_) => self.complain(stage, Rule::CallIsDeaf, "a phone got no BYE"),
+            Phase::Ended | Phase::Broken => {}
+        }
+    }
+
+    fn hold_or_hang_up(&mut self, stage: &mut Stage<'_>) {
+        let now = stage.now;
+        let killed_at = self.cover.speaker.and_then(|site| stage.truth.killed_alone_at(site));
+        let is_at_once = |at: &Duration| now < *at + Duration::from_millis(100);
+        let follows_kill =
+            killed_at.filter(is_at_once).filter(|_| self.activity() == Activity::Steady);
+        match self.holds.pop() {
+            Some((_, phone)) if self.lines[phone].is_busy() => {
+                return self.holds.push((now + IN_A_MOMENT, phone));
+            }
+            Some((_, phone)) => self.lines[phone].ask(now, Method::Invite, Vec::new()),
+            None if self.refers_to.is_some() || self.lines[self.hangs_up].is_busy() => {
+                self.ends_at = now + IN_A_MOMENT;
+                if let Some(target) = self.refers_to.take_if(|_| !self.lines[0].is_busy()) {
+                    let header =
+                        (sip_message::HeaderName::parse(b"Refer-To"), format!("<{target}>"));
+                    self.lines[0].ask(now, Method::Refer, vec![header]);
+                    self.hangs_up = 0;
+                }
+                return;
+            }
+            None => {
+                self.phase = Phase::HangingUp(now);
+                self.lines[self.hangs_up].ask(now, Method::Bye, Vec::new());
+            }
+        }
+        self.follows_kill = follows_kill.filter(|_| self.cover.excuse(Rule::CallIsDeaf).is_none());
+    }
+
+    fn finish(&mut self, stage: &mut Stage<'_>) {
+        self.phase = Phase::Ended;
+        stage.report.count("calls hung up at both phones");
+        if self.cover.moves > 0 {
+            stage.report.count("calls hung up at both phones, after a change of site");
+        }
+        if stage.now > self.begins_at + Duration::from_secs(100) {
+            stage.report.count("calls hung up at both phones, after 100 s or more");
+        }
+    }
+}
+
+impl Actor for Talk {
+    fn hear(&mut self, stage: &mut Stage<'_>, phone: usize, bytes: &Bytes) {
+        let Some(line) = self.lines.get_mut(phone) else { return };
+        line.receive(stage.now, bytes);
+        // What a site says cannot excuse itself, so it is judged before it counts as a change.
+        for news in std::mem::take(&mut line.news) {
+            self.take(stage, phone, news);
+        }
+        stage.touch(&mut self.cover);
+    }
+
+    fn act(&mut self, stage: &mut Stage<'_>) {
+        for phone in 0..self.lines.len() {
+            self.lines[phone].wake(stage.now);
+            for news in std::mem::take(&mut self.lines[phone].news) {
+                self.take(stage, phone, news);
+            }
+        }
+        let is_quiet =
+            |line: &Line| matches!(line.state, State::Over | State::Idle) && !line.is_busy();
+        if matches!(self.phase, Phase::HangingUp(_)) && self.lines.iter().all(is_quiet) {
+            self.finish(stage);
+        }
+        while self.deadline().is_some_and(|at| at <= stage.now) {
+            self.go_on(stage);
+        }
+        self.lines.iter_mut().for_each(|line| stage.send_all(&mut line.agent));
+    }
+
+    fn wake_at(&self) -> Option<Duration> {
+        self.lines.iter().filter_map(Line::wake_at).chain(self.deadline()).min()
+    }
+
+    fn covers(&mut self, each: &mut dyn FnMut(&mut Cover, Activity)) {
+        let activity = self.activity();
+        each(&mut self.cover, activity);
+    }
+}

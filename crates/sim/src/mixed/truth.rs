@@ -1,0 +1,185 @@
+//! What is really broken at this moment, and what follows from that for a deployment that works.
+//!
+//! It is computed from the script alone. No process is asked what it believes.
+
+use std::time::Duration;
+
+use super::faults::Fault;
+use super::layout::{Front, Layout, PLACES, Place};
+
+/// The network has moved the shared address away from a balancer that is gone for so long.
+const ADDRESS_MOVES_AFTER: Duration = Duration::from_secs(1);
+/// A site that has started serves when it has heard all others for so long.
+const GREETING: Duration = Duration::from_secs(3);
+/// A site that hears no other one serves this long after its start: `return_wait_s`, and a margin.
+const RETURN_WAIT: Duration = Duration::from_secs(33);
+/// Links are made again and copies are refilled within this time after a fault.
+const REFILL: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub(super) struct Truth {
+    pub(super) layout: Layout,
+    /// How many faults hold each place dead, and paused.
+    dead: [u8; PLACES],
+    paused: [u8; PLACES],
+    cut: [[u8; PLACES]; PLACES],
+    /// Faults that hold now.
+    pub(super) faults: usize,
+    sites: [SiteTruth; 3],
+    /// Since when the phones cannot reach each balancer.
+    edge_down_since: [Option<Duration>; 2],
+    /// Since when not all sites hear each other.
+    apart_since: Option<Duration>,
+    /// Since when they do.
+    linked_since: Option<Duration>,
+    /// From when on a change is copied without delay.
+    copies_from: Duration,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct SiteTruth {
+    /// `None` while it is dead.
+    started_at: Option<Duration>,
+    is_ready: bool,
+    killed_at: Option<Duration>,
+    /// Nothing else was wrong when it was killed.
+    was_killed_alone: bool,
+    /// Since when the phones of each side are not served by it.
+    out_since: [Option<Duration>; 2],
+}
+
+impl Truth {
+    pub(super) fn new(layout: Layout) -> Self {
+        Self {
+            layout,
+            dead: [0; PLACES],
+            paused: [0; PLACES],
+            cut: [[0; PLACES]; PLACES],
+            faults: 0,
+            sites: [SiteTruth { started_at: Some(Duration::ZERO), ..SiteTruth::default() }; 3],
+            edge_down_since: [None; 2],
+            apart_since: None,
+            linked_since: Some(Duration::ZERO),
+            copies_from: GREETING,
+        }
+    }
+
+    /// A fault begins, or ends.
+    pub(super) fn change(&mut self, now: Duration, fault: &Fault, begins: bool) {
+        let count = |count: &mut u8| *count = if begins { *count + 1 } else { *count - 1 };
+        for site in 0..self.layout.sites {
+            if matches!(fault, Fault::Dead(all) if begins && all.contains(&Place::Site(site))) {
+                self.sites[site].killed_at = Some(now);
+                self.sites[site].was_killed_alone = self.faults == 0 && self.copies_from <= now;
+            }
+        }
+        self.faults = if begins { self.faults + 1 } else { self.faults - 1 };
+        match fault {
+            Fault::Dead(all) => all.iter().for_each(|place| count(&mut self.dead[place.index()])),
+            Fault::Paused(place) => count(&mut self.paused[place.index()]),
+            Fault::Cut(all) => {
+                all.iter().for_each(|(a, b)| count(&mut self.cut[a.index()][b.index()]))
+            }
+        }
+        self.advance(now);
+    }
+
+    /// Notes what has changed by the passing of time.
+    pub(super) fn advance(&mut self, now: Duration) {
+        let since = |field: Option<Duration>, holds: bool| field.or(Some(now)).filter(|_| holds);
+        let all = 0..self.layout.sites;
+        let is_linked = |a| all.clone().all(|b| self.talk(Place::Site(a), Place::Site(b)));
+        let is_apart = !all.clone().all(is_linked);
+        if let Some(began) = self.apart_since.filter(|_| !is_apart) {
+            let is_new = all.clone().any(|site| !self.sites[site].is_ready);
+            let backlog = if is_new { REFILL } else { REFILL.min(2 * (now - began)) };
+            self.copies_from = self.copies_from.max(now + backlog);
+        }
+        self.apart_since = since(self.apart_since, is_apart);
+        self.linked_since = since(self.linked_since, !is_apart);
+        for balancer in 0..self.layout.balancers() {
+            let is_down = !self.talk(Place::Outside, Place::Balancer(balancer));
+            self.edge_down_since[balancer] = since(self.edge_down_since[balancer], is_down);
+        }
+        for site in all {
+            let is_ready = self.note_life(now, site);
+            for side in 0..self.layout.balancers() {
+                let edge = Place::Balancer(self.edge(now, side));
+                let serves = is_ready
+                    && self.talk(Place::Outside, edge)
+                    && self.talk(edge, Place::Site(site));
+                self.sites[site].out_since[side] = since(self.sites[site].out_since[side], !serves);
+            }
+        }
+    }
+
+    /// Notes the start of a site, and says whether it must be serving by now.
+    fn note_life(&mut self, now: Duration, site: usize) -> bool {
+        let (place, linked_since) = (Place::Site(site), self.linked_since);
+        let (is_dead, is_paused) = (self.is_dead(place), self.is_paused(place));
+        let site = &mut self.sites[site];
+        site.started_at = site.started_at.or(Some(now)).filter(|_| !is_dead);
+        let has_waited = site.started_at.is_some_and(|at| at + RETURN_WAIT <= now);
+        let has_greeted = linked_since.is_some_and(|at| at + GREETING <= now);
+        site.is_ready = !is_dead && (site.is_ready || !is_paused && (has_waited || has_greeted));
+        site.is_ready
+    }
+
+    /// When a site was killed in front of our balancers, if that is all that is wrong.
+    pub(super) fn killed_alone_at(&self, site: usize) -> Option<Duration> {
+        let SiteTruth { killed_at, was_killed_alone, started_at, .. } = self.sites[site];
+        killed_at.filter(|_| {
+            was_killed_alone && started_at.is_none() && self.layout.front != Front::Foreign
+        })
+    }
+
+    /// Whether a site is dead, or has yet to serve after its restart.
+    pub(super) fn has_died_lately(&self, site: usize) -> bool {
+        !self.sites[site].is_ready
+    }
+
+    pub(super) fn is_dead(&self, place: Place) -> bool {
+        self.dead[place.index()] > 0
+    }
+
+    pub(super) fn is_paused(&self, place: Place) -> bool {
+        self.paused[place.index()] > 0
+    }
+
+    pub(super) fn runs(&self, place: Place) -> bool {
+        !self.is_dead(place) && !self.is_paused(place)
+    }
+
+    /// Whether bytes get from one place to the other.
+    pub(super) fn flows(&self, from: Place, to: Place) -> bool {
+        self.cut[from.index()][to.index()] == 0
+    }
+
+    pub(super) fn are_joined(&self, a: Place, b: Place) -> bool {
+        self.flows(a, b) && self.flows(b, a)
+    }
+
+    /// Whether both run and hear each other.
+    pub(super) fn talk(&self, a: Place, b: Place) -> bool {
+        self.runs(a) && self.runs(b) && self.are_joined(a, b)
+    }
+
+    /// The balancer that gets what the phones of a side send to the shared address.
+    pub(super) fn edge(&self, now: Duration, side: usize) -> usize {
+        let is_gone = |at: usize| {
+            self.edge_down_since[at].is_some_and(|since| now >= since + ADDRESS_MOVES_AFTER)
+        };
+        let moves = self.layout.front == Front::Two && is_gone(side) && !is_gone(1 - side);
+        if moves { 1 - side } else { side }
+    }
+
+    /// For how long the phones of a side have not been served by a site.
+    pub(super) fn out_for(&self, now: Duration, site: usize, side: usize) -> Option<Duration> {
+        self.sites[site].out_since[side].map(|since| now - since)
+    }
+
+    /// Since when changes have been copied without delay.
+    pub(super) fn copies_since(&self, now: Duration) -> Option<Duration> {
+        (self.apart_since.is_none() && self.copies_from <= now).then_some(self.copies_from)
+    }
+}

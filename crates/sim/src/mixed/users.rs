@@ -1,0 +1,188 @@
+//! The workload of users: phones log in and register, and are called. A call may be forked to two
+//! phones, or forwarded to another user when nobody answers.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use sip_message::{Bytes, HeaderName, Method, Response};
+use user_agent::{Dialog, Received, UserAgent};
+
+use super::actor::{Actor, Cast, Seat, Stage};
+use super::faults::Script;
+use super::judge::{Activity, Cover, Rule};
+use super::layout::{DOMAIN, EDGE};
+use super::line::{Line, Manner, log_in};
+use super::setup::RING_S;
+use super::talk::{Phase, Talk};
+
+/// A REGISTER that is refused with 503 is sent again after this time, and so often.
+const AGAIN_AFTER: Duration = Duration::from_secs(5);
+const TRIES_MAX: u8 = 6;
+
+pub(super) fn cast(cast: &mut Cast<'_>) {
+    (0..2).for_each(|_| cast.add(Users::new));
+}
+
+/// One user calls another one.
+struct Users {
+    talk: Talk,
+    /// Of the phones that can ring.
+    bindings: Vec<Binding>,
+}
+
+impl Users {
+    fn new(cast: &mut Cast<'_>, seat: Seat) -> Self {
+        let [caller, callee, absent] =
+            ["caller", "callee", "absent"].map(|it| format!("{it}{}", seat.number));
+        let uri = |user: &str| format!("sip:{user}@{DOMAIN}");
+        let (kind, dialled, other) = match cast.rng.below(4) {
+            0 => ("calls connected: forked to two phones", &callee, Some(&callee)),
+            1 => ("calls connected: forwarded to another user", &absent, Some(&absent)),
+            _ => ("calls connected: to a registered user", &callee, None),
+        };
+        let mut talk = Talk::new(cast, seat, uri(&caller), uri(dialled));
+        talk.kind = kind;
+        if let Some(user) = other {
+            let manner = Manner { rings_for: None, ..Manner::draw(cast.rng) };
+            talk.lines.push(Line::new(user, seat.phone(2), manner));
+            talk.detour = Duration::from_secs(RING_S.into());
+        }
+        cast.setup.users.insert(absent, vec![uri(&callee)]);
+        cast.setup.users.extend([(caller, Vec::new()), (callee, Vec::new())]);
+        let at = if cast.rng.chance(500) { Script::early(cast.rng) } else { cast.moment() };
+        let every = Duration::from_secs(cast.rng.pick(&[60, 3_600]));
+        let binding = |line: &Line| {
+            Binding::new(&line.agent.name, line.agent.local, seat, (at.min(talk.begins_at), every))
+        };
+        let bindings = talk.lines[1..].iter().map(binding).collect();
+        Self { talk, bindings }
+    }
+}
+
+impl Actor for Users {
+    fn hear(&mut self, stage: &mut Stage<'_>, phone: usize, bytes: &Bytes) {
+        let is_for_binding = bytes.windows(11).any(|part| part == b" REGISTER\r\n");
+        match self.bindings.get_mut(phone.wrapping_sub(1)).filter(|_| is_for_binding) {
+            Some(binding) => binding.hear(stage, bytes),
+            None => self.talk.hear(stage, phone, bytes),
+        }
+    }
+
+    fn act(&mut self, stage: &mut Stage<'_>) {
+        if self.bindings.iter().any(|binding| binding.has_failed) {
+            self.talk.give_up();
+        }
+        if self.talk.is_over() {
+            return self.talk.act(stage);
+        }
+        self.bindings.iter_mut().for_each(|binding| binding.act(stage));
+        if self.talk.phase == Phase::Planned && !self.bindings.iter().all(|it| it.is_bound) {
+            self.talk.begins_at = self.talk.begins_at.max(stage.now + Duration::from_millis(300));
+        }
+        self.talk.act(stage);
+    }
+
+    fn wake_at(&self) -> Option<Duration> {
+        let bindings = self.bindings.iter().filter(|_| !self.talk.is_over());
+        bindings.filter_map(Binding::wake_at).chain(self.talk.wake_at()).min()
+    }
+
+    fn covers(&mut self, each: &mut dyn FnMut(&mut Cover, Activity)) {
+        self.talk.covers(each);
+        for binding in &mut self.bindings {
+            let is_asking = binding.agent.waiting().next().is_some();
+            each(
+                &mut binding.cover,
+                if is_asking { Activity::Beginning } else { Activity::Steady },
+            );
+            if self.talk.phase <= Phase::SetUp {
+                self.talk.cover.depend_on(&binding.cover);
+            }
+        }
+    }
+}
+
+/// The registration of one phone, which it refreshes in time.
+struct Binding {
+    agent: UserAgent,
+    dialog: Dialog,
+    cover: Cover,
+    expires: Duration,
+    next_at: Option<Duration>,
+    asked_at: Duration,
+    tries: u8,
+    is_bound: bool,
+    has_failed: bool,
+}
+
+impl Binding {
+    fn new(user: &str, local: SocketAddr, seat: Seat, (at, expires): (Duration, Duration)) -> Self {
+        let mut agent = UserAgent::new(user, local, EDGE);
+        agent.seed = format!("binding{}", local.port());
+        let address = format!("sip:{user}@{DOMAIN}");
+        let mut dialog = Dialog::outgoing(&mut agent, &address, &address);
+        dialog.target = format!("sip:{DOMAIN}").parse().expect("the domain is a host");
+        Self {
+            agent,
+            dialog,
+            cover: Cover::new(seat.side),
+            expires,
+            next_at: Some(at),
+            asked_at: at,
+            tries: 0,
+            is_bound: false,
+            has_failed: false,
+        }
+    }
+
+    fn register(&mut self, now: Duration, challenge: Option<&Response>) {
+        let mut request = self.dialog.request(&mut self.agent, Method::Register);
+        request.headers.push(HeaderName::Expires, self.expires.as_secs().to_string());
+        challenge.iter().for_each(|challenge| log_in(&mut request, challenge, &self.agent.name));
+        self.tries += 1;
+        self.agent.ask(now, &request);
+    }
+
+    fn hear(&mut self, stage: &mut Stage<'_>, bytes: &Bytes) {
+        let Received::Response { response, is_awaited: true } =
+            self.agent.receive(stage.now, bytes)
+        else {
+            return;
+        };
+        match response.status.code() {
+            100..200 => {}
+            200 => {
+                stage.report.count("registrations made or refreshed, with a login");
+                stage.touch(&mut self.cover);
+                self.cover.prove(self.asked_at);
+                (self.is_bound, self.tries) = (true, 0);
+                self.next_at = Some(stage.now + self.expires / 2);
+            }
+            401 if self.tries < TRIES_MAX => self.register(stage.now, Some(&response)),
+            503 if self.tries < TRIES_MAX => self.next_at = Some(stage.now + AGAIN_AFTER),
+            code => self.fail(stage, code),
+        }
+    }
+
+    fn fail(&mut self, stage: &mut Stage<'_>, code: u16) {
+        let what = format!("{} got {code} to REGISTER", self.agent.name);
+        stage.complain(&self.cover, Rule::NoService, what);
+        self.has_failed = true;
+    }
+
+    fn act(&mut self, stage: &mut Stage<'_>) {
+        if !self.agent.wake(stage.now).is_empty() {
+            self.fail(stage, 408);
+        }
+        if self.next_at.take_if(|at| *at <= stage.now).is_some() {
+            self.asked_at = stage.now;
+            self.cover.survey(stage.now, stage.truth, Activity::Beginning);
+            self.register(stage.now, None);
+        }
+        stage.send_all(&mut self.agent);
+    }
+
+    fn wake_at(&self) -> Option<Duration> {
+        self.next_at.into_iter().chain(self.agent.wake_at()).min()
+    }
+}

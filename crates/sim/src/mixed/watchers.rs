@@ -1,0 +1,188 @@
+//! The workload of subscriptions: a program PUTs one version of a resource after the other, and a
+//! box that watches it has to be told the newest one.
+
+use std::time::Duration;
+
+use applications::notifier::Notifier;
+use applications::packages::UPDATE;
+use call::{Heard, Told};
+use interface::host::Deployed;
+use interface::{Body, json};
+use sip_message::{Bytes, HeaderName, Method, StatusCode};
+use user_agent::{Dialog, Received, UserAgent};
+
+use super::actor::{Actor, Cast, Deed, Seat, Stage};
+use super::faults::Script;
+use super::judge::{Activity, Cover, Rule};
+use super::layout::{DOMAIN, EDGE, Place};
+
+/// A PUT without a good answer is repeated after this time, at the next site.
+const AGAIN_AFTER: Duration = Duration::from_secs(2);
+/// A PUT is taken, and the box is told, within this time.
+const WITHIN: Duration = Duration::from_secs(40);
+
+pub(super) fn cast(cast: &mut Cast<'_>) {
+    let (packages, domains) = (vec![UPDATE.to_owned()], vec![DOMAIN.to_owned()]);
+    let notifier = Notifier { open: packages.clone(), packages, domains, ..Notifier::default() };
+    cast.setup.chain.push(Deployed::of(notifier));
+    cast.add(Watched::new);
+}
+
+struct Watched {
+    seat: Seat,
+    agent: UserAgent,
+    dialog: Dialog,
+    subscription: Cover,
+    resource: Cover,
+    subscribes_at: Option<Duration>,
+    /// When the program sets a new version, the latest first.
+    puts: Vec<Duration>,
+    /// The newest version that was sent, that was taken, and that the box was told.
+    sent: u64,
+    taken: u64,
+    told: u64,
+    /// The site that the program asks next, and when it repeats its PUT.
+    site: usize,
+    again_at: Option<Duration>,
+    /// When the PUT has to be taken, or the box told.
+    due_at: Option<Duration>,
+    has_failed: bool,
+}
+
+impl Watched {
+    fn new(cast: &mut Cast<'_>, seat: Seat) -> Self {
+        let mut agent = UserAgent::new("box", seat.phone(0), EDGE);
+        let (from, to) = (format!("sip:box@{}", seat.phone(0)), format!("sip:firmware@{DOMAIN}"));
+        cast.setup.peers.push(seat.phone(0).ip());
+        let mut puts = vec![cast.moment(), cast.moment(), cast.moment(), cast.script.closing];
+        puts.sort_by(|a, b| b.cmp(a));
+        let at = if cast.rng.chance(700) { Script::early(cast.rng) } else { cast.moment() };
+        Self {
+            seat,
+            dialog: Dialog::outgoing(&mut agent, &from, &to),
+            agent,
+            subscription: Cover::new(seat.side),
+            resource: Cover::new(seat.side),
+            subscribes_at: Some(at),
+            puts,
+            sent: 0,
+            taken: 0,
+            told: 0,
+            site: cast.rng.below(2) as usize,
+            again_at: None,
+            due_at: None,
+            has_failed: false,
+        }
+    }
+
+    fn fail(&mut self, stage: &mut Stage<'_>, rule: Rule, what: String) {
+        self.subscription.depend_on(&self.resource);
+        if !std::mem::replace(&mut self.has_failed, true) {
+            stage.complain(&self.subscription, rule, what);
+        }
+    }
+
+    fn put(&mut self, stage: &mut Stage<'_>) {
+        let body = Body::new("text/plain", self.sent.to_string());
+        let told = Told {
+            ticket: (self.seat.number as u64) << 32 | self.sent,
+            application: interface::RESOURCES.into(),
+            key: format!("{UPDATE}:firmware"),
+            idempotency_key: String::new(),
+            body: json!({ "part": "state", "body": body, "expires_s": null }).to_string().into(),
+        };
+        // Like the admin API, the program gives nothing to a site that does not serve. It waits for
+        // each answer, so no old PUT is left behind at a paused site.
+        let (truth, sites) = (stage.truth, stage.truth.layout.sites);
+        let serves = |site: &usize| {
+            truth.out_for(stage.now, *site, self.seat.side).is_none()
+                && truth.are_joined(Place::Outside, Place::Site(*site))
+        };
+        match (0..sites).map(|step| (self.site + step) % sites).find(serves) {
+            Some(site) => stage.deeds.push(Deed::Tell(site, Box::new(told))),
+            None => self.due_at = Some(stage.now + WITHIN),
+        }
+        (self.site, self.again_at) = (self.site + 1, Some(stage.now + AGAIN_AFTER));
+    }
+
+    fn is_behind(&self) -> bool {
+        self.taken < self.sent || self.subscribes_at.is_none() && self.told < self.taken
+    }
+}
+
+impl Actor for Watched {
+    fn hear(&mut self, stage: &mut Stage<'_>, _: usize, bytes: &Bytes) {
+        match self.agent.receive(stage.now, bytes) {
+            Received::Response { response, .. } if response.status.code() >= 300 => {
+                let what = format!("the box got {} to SUBSCRIBE", response.status.code());
+                self.fail(stage, Rule::NoService, what);
+            }
+            Received::Request(notify) => {
+                let answer = self.agent.answer(&notify, StatusCode::OK);
+                self.agent.respond(stage.now, &notify, &answer);
+                let version = String::from_utf8_lossy(&notify.body).parse().unwrap_or(0);
+                if version < self.told {
+                    let what = format!("the box was told version {version} after {}", self.told);
+                    self.fail(stage, Rule::StaleState, what);
+                } else if version > std::mem::replace(&mut self.told, version) {
+                    stage.report.count("new states that a watcher was told");
+                }
+            }
+            Received::Response { .. } | Received::Again { .. } | Received::Unreadable(_) => {}
+        }
+        stage.touch(&mut self.subscription);
+    }
+
+    fn answered(&mut self, stage: &mut Stage<'_>, ticket: u64, heard: &Heard) {
+        if matches!(heard, Heard::Taken { .. }) && u64::from(ticket as u32) == self.sent {
+            stage.report.count("PUTs taken");
+            stage.touch(&mut self.resource);
+            (self.taken, self.again_at, self.due_at) = (self.sent, None, None);
+        }
+    }
+
+    fn act(&mut self, stage: &mut Stage<'_>) {
+        let now = stage.now;
+        if !self.agent.wake(now).is_empty() {
+            self.fail(stage, Rule::NoService, "the box got no answer to SUBSCRIBE".into());
+        }
+        if self.subscribes_at.take_if(|at| *at <= now).is_some() {
+            let mut request = self.dialog.request(&mut self.agent, Method::Subscribe);
+            request.headers.push(HeaderName::Event, UPDATE);
+            self.subscription.begin(now, stage.truth);
+            self.agent.ask(now, &request);
+        }
+        stage.send_all(&mut self.agent);
+        if self.has_failed {
+            return;
+        }
+        if self.taken == self.sent && self.puts.pop_if(|at| *at <= now).is_some() {
+            self.sent += 1;
+            self.put(stage);
+        } else if self.again_at.is_some_and(|at| at <= now) {
+            self.put(stage);
+        }
+        if !self.is_behind() {
+            self.due_at = None;
+        } else if *self.due_at.get_or_insert(now + WITHIN) <= now {
+            let Self { sent, taken, told, .. } = *self;
+            let rule = if taken < sent { Rule::NoService } else { Rule::StaleState };
+            self.fail(stage, rule, format!("version {sent} was put, {taken} taken, {told} told"));
+        }
+    }
+
+    fn wake_at(&self) -> Option<Duration> {
+        let put_at = self.puts.last().copied().filter(|_| self.taken == self.sent);
+        let all = [put_at, self.subscribes_at, self.again_at, self.due_at, self.agent.wake_at()];
+        all.into_iter().flatten().min().filter(|_| !self.has_failed)
+    }
+
+    fn covers(&mut self, each: &mut dyn FnMut(&mut Cover, Activity)) {
+        let is_subscribing = self.agent.waiting().next().is_some();
+        each(
+            &mut self.subscription,
+            if is_subscribing { Activity::Beginning } else { Activity::Steady },
+        );
+        each(&mut self.resource, Activity::Steady);
+    }
+}

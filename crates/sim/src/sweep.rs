@@ -1,0 +1,119 @@
+//! The mixed world on the command line: many seeds, one seed again, and the planted bugs.
+
+use std::ops::Range;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use sim::mixed::{Bug, FALSE_ALARMS, Outcome, Report, Weather, run};
+
+use crate::WORKERS;
+
+/// The name of the scenario with [`Weather::Flapping`].
+pub(crate) const FLAPPING: &str = "flapping";
+/// Seeds in which a planted bug must show.
+const PROOF_SEEDS: u64 = 2_000;
+
+/// The planted bug of this name.
+pub(crate) fn bug(name: &str) -> Option<Bug> {
+    Bug::ALL.iter().find(|(_, its, _)| *its == name).map(|(bug, ..)| *bug)
+}
+
+pub(crate) fn replay(seed: u64, weather: Weather, bug: Option<Bug>) -> bool {
+    let outcome = run(seed, weather, bug, true);
+    for line in outcome.trace.lines() {
+        println!("{line}");
+    }
+    println!("seed {seed} of mixed ({}): trace {:016x}", outcome.about, outcome.trace.hash());
+    for complaint in &outcome.complaints {
+        println!("VIOLATION {complaint}");
+    }
+    outcome.complaints.is_empty()
+}
+
+/// Runs seeds side by side, until `each` says `false`.
+fn run_all(seeds: Range<u64>, each: impl Fn(u64) -> bool + Sync) {
+    let next = AtomicU64::new(seeds.start);
+    let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|seed| *seed < seeds.end);
+    std::thread::scope(|scope| {
+        for _ in 0..WORKERS {
+            scope.spawn(|| {
+                while let Some(seed) = take() {
+                    if !each(seed) {
+                        next.store(seeds.end, Ordering::Relaxed);
+                    }
+                }
+            });
+        }
+    });
+}
+
+pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>) -> bool {
+    let started = Instant::now();
+    let which = match weather {
+        Weather::Stories => "--world mixed",
+        Weather::Flapping => "--scenario flapping",
+    };
+    let sums = Mutex::new((Report::default(), 0, 0));
+    run_all(seeds.clone(), |seed| {
+        let Outcome { about, complaints, report, .. } = run(seed, weather, bug, false);
+        if let Some(first) = complaints.first() {
+            println!(
+                "seed {seed} ({about}): VIOLATION {first}\n  replay: cargo xtask sim {which} \
+                 --replay {seed}"
+            );
+        }
+        let mut sums = sums.lock().expect("nothing panics while this is held");
+        sums.0 += report;
+        sums.1 += u64::from(!complaints.is_empty());
+        sums.2 += complaints.len();
+        true
+    });
+    let (report, violations, complaints) = sums.into_inner().expect("every worker is done");
+    let hours = report.lasted.as_secs_f64() / 3_600.0;
+    println!(
+        "{report}sim mixed: {} seeds from {}, {violations} violations; {hours:.1} h of virtual time \
+         in {:.1} s",
+        seeds.end - seeds.start,
+        seeds.start,
+        started.elapsed().as_secs_f64()
+    );
+    if weather == Weather::Flapping {
+        let alarms = report.counted(FALSE_ALARMS);
+        println!(
+            "{FLAPPING}: {hours:.1} h, {alarms} false alarms, {complaints} protected calls lost"
+        );
+    }
+    violations == 0
+}
+
+/// Puts each bug back in turn, and says whether each was found.
+pub(crate) fn prove() -> bool {
+    let mut is_fine = true;
+    for &(bug, name, known) in Bug::ALL {
+        match find(known..known + 1, bug).or_else(|| find(0..PROOF_SEEDS, bug)) {
+            Some((seed, complaint)) => println!(
+                "{name}: found by seed {seed} of mixed: {complaint}\n  replay: cargo xtask sim \
+                 --world mixed --replay {seed} --mutation {name}"
+            ),
+            None => {
+                is_fine = false;
+                println!("{name}: NOT FOUND in {PROOF_SEEDS} seeds of mixed");
+            }
+        }
+    }
+    is_fine
+}
+
+/// The first of these seeds that has a complaint with the bug, and none without it.
+fn find(seeds: Range<u64>, bug: Bug) -> Option<(u64, String)> {
+    let found = Mutex::new(Vec::new());
+    run_all(seeds, |seed| {
+        let complaints = |bug| run(seed, Weather::Stories, bug, false).complaints;
+        let first = complaints(Some(bug)).first().map(ToString::to_string);
+        let Some(first) = first.filter(|_| complaints(None).is_empty()) else { return true };
+        found.lock().expect("nothing panics while this is held").push((seed, first));
+        false
+    });
+    found.into_inner().expect("every worker is done").into_iter().min()
+}
