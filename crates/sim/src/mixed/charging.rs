@@ -63,9 +63,9 @@ impl Application for Meter {
             Event::Answered(NEXT) => call.timer("unit", UNIT),
             Event::Timer("unit") => {
                 call.state().1 += 1;
-                let unit = format!("unit {}", call.state().1);
+                let unit = format!("unit{}", call.state().1);
                 let body = entry(call, &unit);
-                call.tell("unit", SERVICE, body)?;
+                call.tell(&unit, SERVICE, body)?;
                 call.timer("unit", UNIT)
             }
             Event::Ended(CALLER, _) => {

@@ -39,7 +39,9 @@ pub enum Rule {
     TimerLost,
     /// A service heard one charge under two ids, or none.
     WrongCharge,
-    /// A watcher was not told the newest state, or an older one after it.
+    /// A watcher was not told the newest state.
+    NotTold,
+    /// A watcher was told an older state after a newer one.
     StaleState,
 }
 
@@ -56,7 +58,7 @@ pub enum Excuse {
     /// Its phones reached only a balancer that was cut off from a site which still served others.
     Parted,
     /// Its site was away, and nobody may order its calls to wake: behind a foreign load balancer,
-    /// or with two balancers of which one is silent and no witness. Only timers are excused.
+    /// or with two balancers of which one is silent and no witness. Only timers and pushes are excused.
     NobodyWakes,
     /// It needs a service, and a site that served its phones could not reach the services.
     NoServices,
@@ -78,7 +80,7 @@ impl Excuse {
             Self::NoSite => {
                 !matches!(rule, Rule::ConnectedTwice | Rule::TimerTwice | Rule::OutOfOrder)
             }
-            Self::NobodyWakes => matches!(rule, Rule::NotRefreshed | Rule::TimerLost),
+            Self::NobodyWakes => matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold),
             Self::NoServices => {
                 matches!(rule, Rule::TimerLost | Rule::WrongCharge | Rule::NoService)
             }

@@ -51,10 +51,12 @@ impl Users {
         cast.setup.users.extend([(caller, Vec::new()), (callee, Vec::new())]);
         let at = if cast.rng.chance(500) { Script::early(cast.rng) } else { cast.moment() };
         let every = Duration::from_secs(cast.rng.pick(&[60, 3_600]));
-        let binding = |line: &Line| {
-            Binding::new(&line.agent.name, line.agent.local, seat, (at.min(talk.begins_at), every))
+        // Two sites that make one user's record within a round trip keep only one of the two.
+        let times = [0, 1].map(|second| at.min(talk.begins_at) + Duration::from_secs(second));
+        let binding = |(line, at): (&Line, Duration)| {
+            Binding::new(&line.agent.name, line.agent.local, seat, (at, every))
         };
-        let bindings = talk.lines[1..].iter().map(binding).collect();
+        let bindings = talk.lines[1..].iter().zip(times).map(binding).collect();
         Self { talk, bindings }
     }
 }

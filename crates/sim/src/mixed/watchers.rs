@@ -166,7 +166,7 @@ impl Actor for Watched {
             self.due_at = None;
         } else if *self.due_at.get_or_insert(now + WITHIN) <= now {
             let Self { sent, taken, told, .. } = *self;
-            let rule = if taken < sent { Rule::NoService } else { Rule::StaleState };
+            let rule = if taken < sent { Rule::NoService } else { Rule::NotTold };
             self.fail(stage, rule, format!("version {sent} was put, {taken} taken, {told} told"));
         }
     }
