@@ -286,6 +286,7 @@ impl Stepper<'_> {
             login,
             reliable: Vec::new(),
             fallback,
+            tried: None,
             cancelled_by: None,
             way_back,
             insecure_at: (!may_leave).then_some(now),

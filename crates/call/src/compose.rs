@@ -185,15 +185,21 @@ impl Known<'_> {
     }
 }
 
-impl Stepper<'_> {
+impl crate::Call {
     /// An ordinal for a branch: of no tag or leg, and of no transaction that still runs.
     pub(crate) fn fresh_branch(&mut self) -> u16 {
         loop {
-            let ordinal = self.call.crossing.fresh_ordinal();
-            if self.call.local.askings.iter().all(|asking| asking.branch() != ordinal) {
+            let ordinal = self.crossing.fresh_ordinal();
+            if self.local.askings.iter().all(|asking| asking.branch() != ordinal) {
                 return ordinal;
             }
         }
+    }
+}
+
+impl Stepper<'_> {
+    pub(crate) fn fresh_branch(&mut self) -> u16 {
+        self.call.fresh_branch()
     }
 
     /// Answers without a transaction: a repetition of the request is refused again, alike.
@@ -494,7 +500,7 @@ pub(crate) fn destination(uri: &Uri) -> Option<Destination> {
         }
         Host::Name(name) => {
             let choice = Choice { transport, by_srv: uri.port().is_none() };
-            Destination::Host { name, port, attempt: 0, choice }
+            Destination::Host { name, port, attempt: 0, choice, at: None }
         }
     })
 }

@@ -80,11 +80,12 @@ pub use census::{Answered, Parties, Phase, Statuses};
 pub use codec::{DecodeError, Encoded, SCHEMA};
 pub use input_output::{Changed, Effect, Input, Step};
 pub use named_dialog::{forget_names, is_for_a_dialog, named_call};
+pub use next_hop::address::{Chosen, Resolver, Unsent, Wanted};
 pub use outside::{
     Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told, Watch, Whom,
     record_of_call,
 };
-pub use peer::{Choice, Connection, Destination, Flow, Peer, Transport};
+pub use peer::{Choice, Connection, Destination, Flow, Peer, Place, Transport};
 pub use phones::{KeepAlive, PhoneSetting};
 pub use reach::Nat;
 pub use resource::{News, check_part, resource_key};

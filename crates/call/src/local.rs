@@ -7,7 +7,7 @@ use bytes::Bytes;
 use sip_message::{Method, Request};
 use vocab::{Instant, SiteId};
 
-use crate::next_hop::Fallback;
+use crate::next_hop::{Fallback, Tried};
 use crate::reliable::state::{Heard, Sending};
 use crate::transaction::invite_client::State;
 use crate::transaction::{
@@ -112,6 +112,8 @@ pub(crate) struct Asking {
     pub(crate) reliable: Vec<Heard>,
     /// Who is tried next, until anybody is heard. Of an INVITE that begins a leg.
     pub(crate) fallback: Option<Fallback>,
+    /// Of a request for a name, until it has a final response.
+    pub(crate) tried: Option<Box<Tried>>,
     /// The CANCEL of the other leg that is to be passed on, while ours has to wait.
     pub(crate) cancelled_by: Option<Bytes>,
     /// Of a request on a connection: how its peer is found if that is gone.
@@ -238,6 +240,7 @@ impl Local {
         for asking in self.askings.iter_mut().filter(|asking| !asking.is_pending()) {
             asking.give_up_at = None;
             asking.way_back = None;
+            asking.tried = None;
             match &mut asking.machine {
                 ClientMachine::Invite(machine) => machine.request.bytes = Bytes::new(),
                 ClientMachine::Other(machine) => machine.request.bytes = Bytes::new(),
@@ -401,8 +404,8 @@ impl Asking {
         }
     }
 
-    /// What belongs to the transaction goes to whoever answers it, however its name is resolved
-    /// later: "the ACK MUST be sent to the same address, port, and transport to which the original
+    /// What belongs to the transaction goes where the request went, by the way of its answer:
+    /// "the ACK MUST be sent to the same address, port, and transport to which the original
     /// request was sent" (§17.1.1.2).
     pub(crate) fn answered_by(&mut self, source: Peer) {
         let to = &mut self.request_mut().to;
@@ -414,6 +417,14 @@ impl Asking {
                 *peer = source
             }
             Destination::Peer(_) => {}
+            // A server may answer from another port than the one that it listens on.
+            Destination::Host { at: Some(at), .. }
+                if !source.transport.is_stream()
+                    && !source.addr.ip().is_unspecified()
+                    && *at != source.into() =>
+            {
+                *to = Destination::Peer(Peer { transport: at.transport, addr: at.addr, ..source });
+            }
             Destination::Host { .. } => *to = Destination::Peer(source),
         }
     }

@@ -2,20 +2,22 @@
 //!
 //! A next hop that is a name may stand for several addresses. "If a failure occurs …, the client
 //! SHOULD create a new request, which is identical to the previous, but has a different value of
-//! the Via branch ID …. That request is sent to the next element in the list". Only the crate
-//! `node` knows that list. When no address is left, `node` answers the request itself with a 503,
-//! which has no To tag because nobody was reached (RFC 3261 §8.1.3.1).
+//! the Via branch ID …. That request is sent to the next element in the list". Only the
+//! engine knows that list ([`address`]). When no address is left, the engine answers the request
+//! itself with a 503, which has no To tag because nobody was reached (RFC 3261 §8.1.3.1).
+
+pub(crate) mod address;
 
 use bytes::Bytes;
 use sip_message::{HeaderName, Response, StatusCode};
 use vocab::Instant;
 
-use crate::Destination;
 use crate::b2bua::Launch;
 use crate::call::to_tag;
 use crate::compose::Outgoing;
 use crate::local::{Cancel, ClientMachine, Purpose};
 use crate::step::{Known, Stepper, kept_request};
+use crate::{Destination, Place};
 
 /// Addresses of one next hop that are tried for a call.
 const ATTEMPTS_MAX: u8 = 4;
@@ -31,12 +33,25 @@ pub(crate) struct Fallback {
     pub(crate) choice: crate::Choice,
 }
 
+/// Where a request for a name has been sent, by this transaction and by those that it follows.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Tried {
+    /// One address for each attempt. One for the present attempt, before that has left, is a wish.
+    pub(crate) addresses: Vec<Place>,
+    /// When the request was first sent to the last of them.
+    pub(crate) since: Instant,
+    /// The name had a further address then.
+    pub(crate) has_more: bool,
+    /// The last of them has answered or refused.
+    pub(crate) has_answered: bool,
+}
+
 impl Fallback {
     /// Behind a request that is sent to `to` and begins a leg.
     pub(crate) fn behind(to: &Destination, at: Instant) -> Option<Self> {
         match to {
             Destination::Peer(_) => None,
-            Destination::Host { name, port, attempt, choice } => {
+            Destination::Host { name, port, attempt, choice, at: _ } => {
                 let attempt = attempt + 1;
                 (attempt < ATTEMPTS_MAX).then(|| Self {
                     at,
@@ -53,7 +68,8 @@ impl Fallback {
 impl Fallback {
     pub(crate) fn to(&self) -> Destination {
         let Self { at: _, name, port, attempt, choice } = self;
-        Destination::Host { name: name.clone(), port: *port, attempt: *attempt, choice: *choice }
+        let (name, port, attempt, choice) = (name.clone(), *port, *attempt, *choice);
+        Destination::Host { name, port, attempt, choice, at: None }
     }
 }
 
@@ -127,7 +143,7 @@ impl Stepper<'_> {
     fn call_next_hop(&mut self, index: usize, fallback: Fallback) -> bool {
         let asking = &self.call.local.askings[index];
         let (leg, fork, purpose, cseq) = (asking.leg, asking.fork, asking.purpose, asking.cseq);
-        let request = kept_request(&asking.request().bytes);
+        let (request, tried) = (kept_request(&asking.request().bytes), asking.tried.clone());
         let Some(mut request) = request.filter(|_| asking.cancel == Cancel::No) else {
             return false;
         };
@@ -136,6 +152,9 @@ impl Stepper<'_> {
         request.headers.push_front(HeaderName::Via, self.known().via(branch));
         let outgoing = Outgoing { request, to: fallback.to() };
         self.launch(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog: false });
+        if let Some(asking) = self.call.local.askings.last_mut() {
+            asking.tried = tried;
+        }
         true
     }
 }

@@ -14,12 +14,34 @@ pub struct Choice {
     pub by_srv: bool,
 }
 
+/// A transport and an address, without the connection that may lead there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    /// The transport.
+    pub transport: Transport,
+    /// The address.
+    pub addr: SocketAddr,
+}
+
+impl From<Peer> for Place {
+    /// An IPv4 address that a dual-stack socket wrote as an IPv6 one is an IPv4 address.
+    fn from(Peer { transport, addr, .. }: Peer) -> Self {
+        Self { transport, addr: SocketAddr::new(addr.ip().to_canonical(), addr.port()) }
+    }
+}
+
+impl From<Place> for Peer {
+    fn from(Place { transport, addr }: Place) -> Self {
+        Self { transport, addr, flow: None }
+    }
+}
+
 /// Where a message is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Destination {
     /// A peer whose address is known.
     Peer(Peer),
-    /// A name that the shell resolves.
+    /// A name that the engine resolves.
     Host {
         /// The name: of a host, or of a group of next hops.
         name: Bytes,
@@ -30,6 +52,8 @@ pub enum Destination {
         attempt: u8,
         /// How transport and port are found.
         choice: Choice,
+        /// The address that was chosen for it: [`crate::Call::choose_addresses`].
+        at: Option<Place>,
     },
 }
 
@@ -37,7 +61,7 @@ impl Destination {
     /// A name, by its best address.
     #[must_use]
     pub fn host(name: Bytes, port: u16) -> Self {
-        Self::Host { name, port, attempt: 0, choice: Choice::default() }
+        Self::Host { name, port, attempt: 0, choice: Choice::default(), at: None }
     }
 }
 

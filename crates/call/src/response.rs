@@ -68,7 +68,9 @@ impl Stepper<'_> {
             }
             return;
         };
-        if !crate::way_back::absorbs(self, index, response, source) {
+        if !crate::way_back::absorbs(self, index, response, source)
+            && !crate::next_hop::address::absorbs(self, index, response)
+        {
             self.call.local.askings[index].answered_by(source);
             take(self, index, response);
         }

@@ -18,7 +18,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::Destination;
 use engine::{Engine, Input};
 use joined_cores::{
     ALICE, BOB, Output, PARTITION, Site, b2bua, engine_config, replica_config, setting,
@@ -85,7 +84,7 @@ fn carry<T>(
     let (happened, mut sent) = (happens(site), Vec::new());
     while let Some(output) = site.poll_output() {
         match output {
-            Output::Engine(_, engine::Output::Transmit { to: Destination::Peer(to), bytes }) => {
+            Output::Engine(_, engine::Output::Transmit { to, bytes, .. }) => {
                 sent.push((to.addr, bytes));
             }
             output => site.carry(output),

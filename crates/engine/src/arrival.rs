@@ -43,6 +43,8 @@ pub(crate) enum Content {
     Replied(Replied),
     /// An event from a program.
     Told(Told),
+    /// The name is found that a request of the call has waited for. `raw` is that request.
+    Found,
 }
 
 /// One message on its way to its call.
@@ -106,6 +108,12 @@ impl Arrival {
         Self::new(Content::Replied(replied), raw, Kind::Response, identity)
     }
 
+    /// The news that a request which waited for its name can be sent.
+    pub(crate) fn of_unsent(request: Bytes, secret: &TokenSecret) -> Self {
+        let identity = secret.authenticate(&[b"found", &request]);
+        Self::new(Content::Found, request, Kind::Response, identity)
+    }
+
     /// No event is a repetition to the engine, because each needs its own answer.
     pub(crate) fn of_told(told: Told, origin: Origin, secret: &TokenSecret) -> Self {
         let identity = secret.authenticate(&[b"told", &told.ticket.to_be_bytes()]);
@@ -127,7 +135,7 @@ impl Arrival {
     pub(crate) fn sip(&self) -> Option<(&Message, Peer)> {
         match &self.content {
             Content::Sip(message, source) => Some((message, *source)),
-            Content::Replied(_) | Content::Told(_) => None,
+            Content::Replied(_) | Content::Told(_) | Content::Found => None,
         }
     }
 
@@ -141,7 +149,7 @@ impl Arrival {
     pub(crate) fn told(&self) -> Option<&Told> {
         match &self.content {
             Content::Told(told) => Some(told),
-            Content::Sip(..) | Content::Replied(_) => None,
+            Content::Sip(..) | Content::Replied(_) | Content::Found => None,
         }
     }
 
@@ -150,8 +158,9 @@ impl Arrival {
         identity.is_some_and(|identity| identity.is_emergency)
     }
 
+    /// Whether it answers something that the call has asked for at this site.
     pub(crate) fn is_reply(&self) -> bool {
-        matches!(self.content, Content::Replied(_))
+        matches!(self.content, Content::Replied(_) | Content::Found)
     }
 
     /// Whether it is an event that names its record by a name, and begins it if no site has it.

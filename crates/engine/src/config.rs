@@ -24,6 +24,8 @@ pub struct Config {
     /// Edges to which phones are redirected (302) when their call lives at that site; to any other
     /// site its messages are forwarded.
     pub redirects: BTreeMap<SiteId, call::Edge>,
+    /// The names that stand for several next hops, or for one that is watched.
+    pub next_hops: Vec<crate::next_hops::Group>,
     /// Who may begin what; `None` lets everybody.
     pub admission: Option<admission::Config>,
     /// Every bound.

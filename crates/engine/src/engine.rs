@@ -1,6 +1,7 @@
 //! The [`Engine`] itself: hands each input to the part that it is for, and gives out the outputs.
 
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ use crate::ingress::{self, Ingress};
 use crate::input_output::{Input, Output, Reason};
 use crate::lookups::Lookups;
 use crate::news::{self, Newsstand};
+use crate::next_hops::Hops;
 use crate::overload::{Overload, Verdict};
 use crate::planted::Planted;
 use crate::reader::Answer;
@@ -35,7 +37,7 @@ use crate::tellers::Tellers;
 use crate::tier::Tier;
 use crate::turn::{State, Turn};
 use crate::turns::Turns;
-use crate::{forward, receipt};
+use crate::{forward, receipt, sending};
 
 /// Time between two searches of the cache for calls that have gone on at other engines.
 const CACHE_PRUNE_EVERY: Duration = Duration::from_secs(10);
@@ -75,6 +77,11 @@ pub struct Engine {
     pub(crate) subscriptions: Registrations,
     pub(crate) overload: Overload,
     pub(crate) newsstand: Newsstand,
+    pub(crate) hops: Hops,
+    /// The 503s to requests that could not be sent, until their calls hear them.
+    pub(crate) own_answers: VecDeque<Bytes>,
+    /// When the input came that is being worked.
+    pub(crate) now: Instant,
     pub(crate) takes: Takes,
     pub(crate) on_step: Option<OnStep>,
     pub(crate) planted: Option<Planted>,
@@ -102,6 +109,9 @@ impl Engine {
             subscriptions: Registrations::new(config.limits.subscriptions_per_s),
             overload: Overload::new(&config),
             newsstand: Newsstand::default(),
+            hops: sending::hops(&config, Default::default()),
+            own_answers: VecDeque::new(),
+            now: Instant(0),
             takes: Takes::All,
             on_step: None,
             planted: None,
@@ -117,6 +127,11 @@ impl Engine {
 
     /// Takes one input in.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
+        self.now = now;
+        if self.hops.wake_at() <= now {
+            // The first request must find the addresses of the groups.
+            sending::serve(self, now);
+        }
         self.bounds.prune(now, &mut self.stats);
         if now.since(self.cache_pruned_at) >= CACHE_PRUNE_EVERY {
             // A call that came due just now may be on its way to this very engine.
@@ -127,11 +142,15 @@ impl Engine {
             Input::Datagram { source, bytes, offered_by } => {
                 let origin = offered_by.map_or(Origin::Outside, Origin::Offered);
                 let mark = receipt::wanted(source, &bytes);
-                if offered_by.is_none() && self.sheds(now, (source, mark), &bytes) {
+                if self.hops.hear(now, source, &bytes) {
+                    self.overload.repeats = false;
+                    receipt::give(&mut self.tier, source, mark);
+                } else if offered_by.is_none() && self.sheds(now, (source, mark), &bytes) {
                     return;
+                } else {
+                    self.overload.repeats = false;
+                    self.on_datagram(now, (source, mark), bytes, origin);
                 }
-                self.overload.repeats = false;
-                self.on_datagram(now, (source, mark), bytes, origin);
             }
             Input::Waited(time) => self.overload.waited = time,
             Input::Repeats => self.overload.repeats = true,
@@ -159,16 +178,22 @@ impl Engine {
                     entrance.hear_directory(now, (name, user), &self.config.setting.secret);
                 }
             }
+            Input::Found { query, servers } => sending::on_found(self, now, &query, servers),
+            Input::Refused(address) => sending::on_refused(self, now, address),
+            Input::Registered { trunk, at } => self.hops.note_registrar(trunk, at),
             Input::Clock(wall) => self.config.setting.wall = (now, wall),
             Input::Drain(true) => self.takes = Takes::Nothing,
             Input::Drain(false) => self.takes = Takes::All,
             Input::TakeOnlyEmergencies => self.takes = Takes::Emergencies,
-            Input::Changed(config) => self.change(*config),
+            Input::Changed(config) => self.change(now, *config),
             Input::Wake => self.on_wake(now),
         }
         self.serve_lookups(now);
         while entering::go_on(self, now) {
             self.serve_lookups(now);
+        }
+        if sending::is_due(self, now) {
+            sending::serve(self, now);
         }
     }
 
@@ -186,6 +211,7 @@ impl Engine {
             let (at, reason) = self.turns.next_wake().min((self.lookups.wake_at(), Reason::Read));
             let entrance = self.entrance.as_ref().map_or(Instant::NEVER, Entrance::wake_at);
             let (at, reason) = (at, reason).min((entrance, Reason::Admission));
+            let (at, reason) = (at, reason).min((self.hops.wake_at(), Reason::NextHop));
             Output::WakeAt(at, reason)
         })
     }
@@ -198,6 +224,7 @@ impl Engine {
             cached: self.cache.len() as u64,
             inputs: self.turns.inputs_len() as u64,
             inputs_bytes: self.turns.bytes() as u64,
+            next_hops: self.hops.counts(),
             ..self.stats
         }
     }
@@ -209,8 +236,11 @@ impl Engine {
         &self.refusals
     }
 
-    fn change(&mut self, Config { mut setting, admission, limits, .. }: Config) {
+    fn change(&mut self, now: Instant, config: Config) {
+        let Config { mut setting, admission, limits, next_hops, .. } = config;
         let old = &mut self.config;
+        self.hops.change(now, next_hops.clone());
+        old.next_hops = next_hops;
         // The engine has learnt these while it ran.
         (setting.wall, setting.schema_max) = (old.setting.wall, old.setting.schema_max);
         setting.watch = old.setting.watch.take();
@@ -261,14 +291,14 @@ impl Engine {
             Verdict::Ends => receipt::give(tier, source, mark),
             Verdict::Refused(method, to, bytes) => {
                 self.refusals.count(method, StatusCode::SERVICE_UNAVAILABLE.code());
-                tier.push(Output::Transmit { to: Destination::Peer(to), bytes });
+                tier.push(Output::Transmit { to, name: None, bytes });
             }
         }
         stats.datagrams += 1;
         true
     }
 
-    fn on_datagram(
+    pub(crate) fn on_datagram(
         &mut self,
         now: Instant,
         (source, mark): (Peer, Option<Mark>),
@@ -305,7 +335,7 @@ impl Engine {
             }
             Ingress::Through(to, bytes) => {
                 self.stats.forwarded_responses += 1;
-                self.tier.push(Output::Transmit { to, bytes });
+                sending::send(self, to, bytes);
             }
             Ingress::Stray => self.stats.strays += 1,
             Ingress::Nothing => {}
@@ -593,7 +623,7 @@ impl Engine {
 
     pub(crate) fn send(&mut self, to: Destination, bytes: Bytes) {
         self.refusals.note(&bytes);
-        self.tier.push(Output::Transmit { to, bytes });
+        sending::send(self, to, bytes);
     }
 
     /// Gives back a lock under which nothing was put.

@@ -1,16 +1,19 @@
 //! The inputs and outputs of an engine, as closed enums: whoever drives an engine handles all of
 //! them.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use admission::{Name, User};
 use bytes::Bytes;
-use call::{Account, Destination, Heard, Notice, Peer, Question, Replied, Told};
+use call::{Account, Heard, Notice, Peer, Question, Replied, Told};
 use tier_protocol::{Command, EngineMessage, GateMessage, PartitionView, Reply};
 use vocab::{
     CallKey, Epoch, Instant, Label, Mark, PartitionId, ReplicaId, SiteId, ViewNumber, WallTime,
 };
+
+use crate::next_hops::{Picture, Query, Server};
 
 /// What reaches an engine.
 #[derive(Clone, Debug)]
@@ -70,6 +73,22 @@ pub enum Input {
     Nudge(Label),
     /// The answer to an [`Output::WhoIs`]: the user, or that there is none.
     Is(Name, Option<Arc<User>>),
+    /// The answer to an [`Output::LookUp`]. Each has to get one.
+    Found {
+        /// The name.
+        query: Query,
+        /// Those of its servers that SIP can be sent to, by rank; none if it was not found.
+        servers: Vec<Server>,
+    },
+    /// The network says that nobody listens for UDP at this address.
+    Refused(SocketAddr),
+    /// Where a trunk is registered, as the answer to its inquiry says. Its calls go there first.
+    Registered {
+        /// The name of the trunk.
+        trunk: Bytes,
+        /// The server that has the registration, if any has.
+        at: Option<SocketAddr>,
+    },
     /// What the wall clock shows at this moment.
     Clock(WallTime),
     /// Takes no calls that begin while `true`.
@@ -90,10 +109,21 @@ pub enum Output {
     /// Send this datagram.
     Transmit {
         /// Where to.
-        to: Destination,
+        to: Peer,
+        /// The host name by which `to` was found. A new TLS connection has to prove it.
+        name: Option<Bytes>,
         /// The payload.
         bytes: Bytes,
     },
+    /// Look up the servers of a host name (RFC 3263), for an [`Input::Found`].
+    LookUp {
+        /// The name.
+        query: Query,
+        /// It had SRV records the last time.
+        had_srv: bool,
+    },
+    /// The addresses of the groups of next hops, or what is known of them, have changed.
+    NextHops(Box<Picture>),
     /// Write down that a call ended. The same record may come again, here or elsewhere.
     Account {
         /// The record.
@@ -167,4 +197,6 @@ pub enum Reason {
     Read,
     /// An answer that the admission stage waits for.
     Admission,
+    /// A next hop that is to be asked whether it lives, or a name that is to be looked up again.
+    NextHop,
 }

@@ -2,8 +2,8 @@
 //! state, and then sends what follows from it.
 //!
 //! An [`Engine`] works on calls that the replicas keep. It is a value without socket, clock or
-//! thread, and knows neither host names nor connections: the crate `node` carries datagrams and
-//! messages. After each [`Engine::handle_input`], the caller drains [`Engine::poll_output`] until
+//! thread, and knows no connections: the crate `node` carries datagrams and messages, and looks
+//! host names up. After each [`Engine::handle_input`], the caller drains [`Engine::poll_output`] until
 //! [`Output::WakeAt`].
 //!
 //! ```text
@@ -34,6 +34,7 @@ mod ingress;
 mod input_output;
 mod lookups;
 mod news;
+pub mod next_hops;
 mod order;
 mod outside;
 mod overload;
@@ -45,6 +46,7 @@ mod reading;
 mod receipt;
 mod registrations;
 mod seek;
+mod sending;
 mod site_inbox;
 mod sites;
 mod standby;
@@ -66,4 +68,3 @@ pub use input_output::{Input, Output, Reason};
 pub use planted::Planted;
 pub use standby::Standby;
 pub use stats::{Answers, Refusal, Refusals, Stats};
-pub use unreachable::{refused, unreachable};

@@ -57,7 +57,10 @@ impl Engine {
     ) {
         // What was decoded before is not trusted.
         let _decoded_before = self.cache.take(key, record.header.stamp);
-        let torn = step::tear_down(key, record, now, &self.config.setting);
+        let mut unsent = Vec::new();
+        let choosing = (&mut self.hops as _, &mut unsent);
+        let torn = step::tear_down(key, record, now, &self.config.setting, choosing);
+        crate::sending::put_off(self, key, &unsent);
         let (effects, form) = match torn {
             Ok(torn) => torn,
             Err(failure) => {

@@ -274,7 +274,7 @@ impl Engine {
         }
         let (message, source) = match &arrival.content {
             Content::Sip(message, source) => (message, *source),
-            Content::Replied(_) => return,
+            Content::Replied(_) | Content::Found => return,
             Content::Told(told) => {
                 self.stats.forwarded_out += 1;
                 return self.tier.out.extend(self.tellers.forward(told, self.config.engine, site));

@@ -48,6 +48,9 @@ impl Standby {
             | Input::Told(_)
             | Input::Is(..)
             | Input::Nudge(_)
+            | Input::Found { .. }
+            | Input::Refused(_)
+            | Input::Registered { .. }
             | Input::Wake => false,
         };
         if lasts {
@@ -71,6 +74,7 @@ impl Standby {
             tier,
             sites,
             takes,
+            hops: crate::sending::hops(&config, stats.next_hops),
             stats,
             refusals,
             on_step: Some(on_step),

@@ -12,6 +12,8 @@ pub use refusals::{Refusal, Refusals};
 pub struct Stats {
     /// Those of the admission stage.
     pub admission: admission::Stats,
+    /// Those of next hops.
+    pub next_hops: crate::next_hops::Counts,
     /// How callers were answered.
     pub answers: Answers,
     /// Gauge: turns at the moment.

@@ -7,7 +7,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use call::{Call, Changed, DecodeError, Destination, Effect, Encoded, Question, Replied, Setting};
+use call::{
+    Call, Changed, DecodeError, Destination, Effect, Encoded, Question, Replied, Resolver, Setting,
+    Unsent,
+};
 use interface::host::said;
 use sip_message::{Message, Request};
 use tier_protocol::quarantine::shortened;
@@ -65,6 +68,8 @@ pub(crate) struct Outcome {
     pub(crate) effects: Vec<Effect>,
     /// Effects of the put before, which may not have left.
     pub(crate) unreleased: Vec<Effect>,
+    /// Requests of this step that have no address.
+    pub(crate) unsent: Vec<Unsent>,
     pub(crate) changed: Changed,
     pub(crate) next: Next,
     /// Messages, by rising index, that were left out: they wait for what came before them.
@@ -77,6 +82,7 @@ impl Outcome {
         Self {
             effects: Vec::new(),
             unreleased: Vec::new(),
+            unsent: Vec::new(),
             changed: Changed::Local,
             next: Next::Over,
             ahead: Vec::new(),
@@ -130,9 +136,13 @@ pub(crate) enum Failure {
 
 /// Does the work of one turn. `resume`: the effects of the put before are stored again with those
 /// of this one, as they may not have left.
-pub(crate) fn work(job: &Job<'_>, resume: bool) -> Result<Outcome, Failure> {
+pub(crate) fn work(
+    job: &Job<'_>,
+    resume: bool,
+    hops: &mut dyn Resolver,
+) -> Result<Outcome, Failure> {
     let at = Cell::new(None);
-    let worked = catch_unwind(AssertUnwindSafe(|| job.run(&at, resume)));
+    let worked = catch_unwind(AssertUnwindSafe(|| job.run(&at, resume, hops)));
     worked.unwrap_or_else(|panic| {
         Err(Failure::Panicked { over: at.get(), what: shortened(said(&*panic)) })
     })
@@ -144,10 +154,12 @@ pub(crate) fn tear_down(
     record: &Record,
     now: Instant,
     setting: &Setting,
+    (hops, unsent): (&mut dyn Resolver, &mut Vec<Unsent>),
 ) -> Result<(Vec<Effect>, Option<Form>), Failure> {
     let torn = catch_unwind(AssertUnwindSafe(|| {
         let (mut call, _) = decode(key, record, now)?;
-        let step = call.tear_down(now, setting);
+        let mut step = call.tear_down(now, setting);
+        call.choose_addresses((now, setting), hops, &mut step.effects, unsent);
         let room = &mut BytesMut::new();
         let form = (!call.is_over()).then(|| form(Box::new(call), now, &step.effects, room));
         Ok((step.effects, form))
@@ -251,7 +263,12 @@ impl<'a> Start<'a> {
 }
 
 impl Job<'_> {
-    fn run(&self, at: &Cell<Option<usize>>, resume: bool) -> Result<Outcome, Failure> {
+    fn run(
+        &self,
+        at: &Cell<Option<usize>>,
+        resume: bool,
+        hops: &mut dyn Resolver,
+    ) -> Result<Outcome, Failure> {
         if !resume && self.has_lapsed() {
             return Ok(Outcome::of_lapse());
         }
@@ -264,7 +281,7 @@ impl Job<'_> {
             }
             changed = changed.max(step.changed);
         };
-        let (mut call, unreleased) = self.begin(at, &mut take)?;
+        let (mut call, mut unreleased) = self.begin(at, &mut take)?;
         let done = usize::from(matches!(self.start, Start::Ghost));
         let kept;
         let before = match self.start {
@@ -292,6 +309,12 @@ impl Job<'_> {
         if let Some(news) = self.news {
             take(call.step_since(before, self.now, call::Input::News(news), self.setting));
         }
+        if resume {
+            effects.extend(unreleased.extract_if(.., |effect| call.lacks_address(effect)));
+        }
+        let mut unsent = Vec::new();
+        let step = (self.now, self.setting);
+        let changed = changed.max(call.choose_addresses(step, hops, &mut effects, &mut unsent));
         let answered = call.answered_since(&statuses, self.now);
         // Effects of a state that is already stored need no put, unless others have to leave with
         // them: then both are kept until all have left.
@@ -302,9 +325,11 @@ impl Job<'_> {
             && (!resume || self.arrivals.is_empty());
         let next = match same && !call.is_over() {
             true => Next::Same(call),
-            false => self.next(call, &effects, resume.then_some(&unreleased[..]), gained),
+            false => {
+                self.next(call, (&effects, &unsent), resume.then_some(&unreleased[..]), gained)
+            }
         };
-        Ok(Outcome { effects, unreleased, changed, next, ahead: left, answered })
+        Ok(Outcome { effects, unreleased, unsent, changed, next, ahead: left, answered })
     }
 
     /// Whether the header alone says that the call is over now. That is so in the last turn of
@@ -361,16 +386,20 @@ impl Job<'_> {
         gained: &mut Vec<(Label, u64)>,
     ) -> Result<call::Step, Failure> {
         let arrival = &self.arrivals[index];
+        let Some(input) = input(arrival) else {
+            let effects = call.unsent(&arrival.raw).into_iter().collect();
+            return Ok(call::Step { effects, changed: Changed::Nothing });
+        };
         if is_for_another(call, arrival, self.setting) {
             return Err(Failure::ForAnother { index });
         }
         if arrival.quotas.is_empty() || arrival.request().is_none_or(|it| call.has_seen(it)) {
-            return Ok(call.step_since(before, self.now, input(arrival), self.setting));
+            return Ok(call.step_since(before, self.now, input, self.setting));
         }
         let held = self.start.header().map_or(0, |header| header.labels.len());
         self.bounds.judge(arrival, held, gained).map_err(|by| Failure::Hindered { index, by })?;
         let callers = call.callers();
-        let step = call.step_since(before, self.now, input(arrival), self.setting);
+        let step = call.step_since(before, self.now, input, self.setting);
         if call.callers() > callers {
             gained.extend(arrival.quotas.iter().map(|quota| (quota.label, arrival.identity)));
         }
@@ -380,8 +409,9 @@ impl Job<'_> {
     /// What a passed deadline or a nudge brings. A reply that is here counts before the deadline of
     /// its question does, and is taken out of `left`.
     fn due_inputs(&self, left: &mut Vec<usize>) -> Vec<call::Input<'_>> {
-        let replies = left.extract_if(.., |index| self.due && self.arrivals[*index].is_reply());
-        let replies = replies.map(|index| input(&self.arrivals[index]));
+        let is_reply = |index: usize| matches!(self.arrivals[index].content, Content::Replied(_));
+        let replies = left.extract_if(.., |index| self.due && is_reply(*index));
+        let replies = replies.filter_map(|index| input(&self.arrivals[index]));
         let nudged = self.nudged.then_some(call::Input::Nudged);
         replies.chain(self.due.then_some(call::Input::Due)).chain(nudged).collect()
     }
@@ -391,14 +421,20 @@ impl Job<'_> {
     fn next(
         &self,
         call: Box<Call>,
-        effects: &[Effect],
+        (effects, unsent): (&[Effect], &[Unsent]),
         resumed: Option<&[Effect]>,
         gained: Vec<(Label, u64)>,
     ) -> Next {
         if call.is_over() {
             return Next::Over;
         }
-        let all = resumed.map(|resumed| [resumed, effects].concat());
+        // An engine that resumes the put has to look the names of the unsent up itself.
+        let all = (resumed.is_some() || !unsent.is_empty()).then(|| {
+            let unsent = unsent.iter().cloned();
+            let mut all = [resumed.unwrap_or_default(), effects].concat();
+            all.extend(unsent.map(|Unsent { to, bytes, .. }| Effect::Transmit { to, bytes }));
+            all
+        });
         let unreleased = all.as_deref().unwrap_or(effects);
         let form = form(call, self.now, unreleased, &mut self.room.borrow_mut());
         Next::Lives(Box::new(Form { gained, ..form }))
@@ -488,8 +524,9 @@ fn is_for_another(call: &Call, arrival: &Arrival, setting: &Setting) -> bool {
     !arrival.has_token && !arrival.is_second && arrival.request().is_some_and(is_misled)
 }
 
-fn input(arrival: &Arrival) -> call::Input<'_> {
-    match &arrival.content {
+/// `None` for what is no step: a name that was found only lets a request leave.
+fn input(arrival: &Arrival) -> Option<call::Input<'_>> {
+    Some(match &arrival.content {
         Content::Sip(Message::Request(request), source) if arrival.is_aimed => {
             call::Input::Aimed { request, source: *source, to: arrival.aimed_at.as_deref() }
         }
@@ -501,5 +538,6 @@ fn input(arrival: &Arrival) -> call::Input<'_> {
         }
         Content::Replied(replied) => call::Input::Replied(replied),
         Content::Told(told) => call::Input::Told(told),
-    }
+        Content::Found => return None,
+    })
 }

@@ -2,8 +2,8 @@
 //!
 //! RFC 3261 §8.1.3.1: "If a fatal transport error is reported by the transport layer …, the
 //! condition MUST be treated as a 503 (Service Unavailable) status code." An engine keeps no call
-//! between turns, so only a message can reach the transaction. `node` knows what can be sent: it
-//! makes this 503, and gives it to the engine as if the next hop had answered.
+//! between turns, so only a message can reach the transaction. So the engine makes this 503,
+//! and takes it in as if the next hop had answered.
 
 use bytes::Bytes;
 use sip_message::{
@@ -12,15 +12,13 @@ use sip_message::{
 
 /// The 503 to `datagram`, a message of ours that has nowhere to go. It has no To tag: there is
 /// nobody else to ask. `None` for an ACK and a response, which nobody answers.
-#[must_use]
-pub fn unreachable(datagram: &Bytes) -> Option<Bytes> {
+pub(crate) fn unreachable(datagram: &Bytes) -> Option<Bytes> {
     answer(datagram).map(|(_, response)| response.print())
 }
 
 /// The 503 to `datagram` of a host that it was sent to and where nobody listens. It has a To tag,
 /// as if that host had given it: the next one can be asked.
-#[must_use]
-pub fn refused(datagram: &Bytes) -> Option<Bytes> {
+pub(crate) fn refused(datagram: &Bytes) -> Option<Bytes> {
     let (request, mut response) = answer(datagram)?;
     let mut to = request.headers.to().ok()?;
     if to.tag().is_none() {

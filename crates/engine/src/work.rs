@@ -265,10 +265,11 @@ impl Engine {
                 key, now, setting, bounds, start, due, nudged, news, restores, arrivals, room,
             };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
-            let worked = step::work(&job, resume);
+            let worked = step::work(&job, resume, &mut self.hops);
             self.on_step.iter().for_each(|tell| tell(None));
             match worked {
                 Ok(outcome) => {
+                    crate::sending::put_off(self, key, &outcome.unsent);
                     let ahead = order::take_out(&mut turn.arrivals, &outcome.ahead);
                     self.conclude(now, turn, &work, outcome, restores);
                     return self.put_off(now, key, ahead);
@@ -338,7 +339,7 @@ impl Engine {
         outcome: Outcome,
         restores: bool,
     ) {
-        let Outcome { mut effects, mut unreleased, changed, next, ahead: _, answered } = outcome;
+        let Outcome { mut effects, mut unreleased, unsent, changed, next, answered, .. } = outcome;
         let Work { key, grant, start, due, resume } = *work;
         if matches!((&next, grant.base), (Next::Same(_), _) | (Next::Over, None)) {
             let says = !effects.is_empty() || receipt::all(&turn.arrivals).next().is_some();
@@ -358,7 +359,7 @@ impl Engine {
         self.stats.due += u64::from(due);
         self.stats.nudged += u64::from(grant.cause == Cause::Nudged);
         let stamp = raised(self.next_stamp(work), &next);
-        let unsent = !effects.is_empty();
+        let unsent = !effects.is_empty() || !unsent.is_empty();
         let (what, call, became) = match (next, grant.base) {
             (Next::Over, None) => return self.release_unchanged(key, grant, effects),
             (Next::Same(call), _) => {

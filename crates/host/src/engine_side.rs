@@ -84,7 +84,8 @@ impl<E: EngineCore> EngineSide<E> {
             peers: Vec::new(),
             routed: BTreeSet::new(),
             planted: None,
-            wake_at: Instant::NEVER,
+            // An engine watches its next hops before it has had any input.
+            wake_at: now,
         }
     }
 

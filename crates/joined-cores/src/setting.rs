@@ -53,6 +53,7 @@ pub fn engine_config(engine: EngineId, view: PartitionView, setting: Setting) ->
         backup: None,
         views: vec![view],
         setting,
+        next_hops: Vec::new(),
         admission: None,
         redirects: BTreeMap::new(),
         limits: engine::Limits::default(),

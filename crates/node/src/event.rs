@@ -1,5 +1,6 @@
 //! The events that reach the owner of the cores, except datagrams: one channel of limited length.
 
+use engine::next_hops::{Query, Server};
 use tier_protocol::frame::{SiteFrame, TierFrame};
 use tokio::sync::{mpsc, oneshot};
 use vocab::SiteId;
@@ -8,7 +9,6 @@ use crate::admin::Ask;
 use crate::coordination::Told;
 use crate::database;
 use crate::link::{Carried, LinkId, LinkMessage};
-use crate::place::{Query, Server};
 use crate::queue;
 
 /// Events that may wait for the owner. Links stop reading, and so their peers stop sending, when

@@ -29,7 +29,6 @@ use crate::coordination::{Coordination, EtcdSetting};
 use crate::database::{self, Database};
 use crate::engine_core::EngineCore;
 use crate::event::{self, Event};
-use crate::hops::{Asker, Hops};
 use crate::keep_file::KeepFile;
 use crate::link::{LINK_BYTES_MAX, LinkId, Links};
 use crate::names::Names;
@@ -500,17 +499,9 @@ fn engine_shell(
     });
     let names =
         Names::new(sender.clone(), setting::family(sip), &sip.dns_servers).with_sctp(sip.dns_sctp);
-    let asker = Asker {
-        secret: setting::secret(config),
-        site: setting::here(config),
-        engine: id,
-        edge: sip.advertise.clone(),
-    };
-    let hops = Hops::new(clock.now(), asker, setting::hops(config));
     let ports = Ports::open(config, sender.clone()).map_err(io::Error::other);
     let ports = ports.named(|| "the configuration cannot be used".into())?;
-    let mut shell =
-        EngineShell::new(callbacks, id, transport, (names, hops, ports), ledger.transpose()?);
+    let mut shell = EngineShell::new(callbacks, id, transport, (names, ports), ledger.transpose()?);
     shell.capture =
         crate::capture::Capture::start(config).named(|| "[capture] cannot be started".into())?;
     shell.trunks = crate::trunks::Trunks::start(config);

@@ -11,6 +11,7 @@ use applications::registrar::Registrar;
 use bytes::Bytes;
 use call::media::{MediaSetting, RouteSound};
 use call::{Edge, Nat, SessionTimers, Setting, SipTimers};
+use engine::next_hops::{Group, Hop, Query};
 use host::{PARTITION, SiteConfig};
 use replica::SpillAfter;
 use servlet::{Application, NextHop};
@@ -25,9 +26,7 @@ use crate::config::file::{self, Activation, Balancer, BalancerSite, Crossing, Li
 use crate::config::spill::{Never, Rest};
 use crate::config::witness::{Target, Witness};
 use crate::config::{self, Config};
-use crate::hops::{Group, Hop};
 use crate::names::Family;
-use crate::place::Query;
 
 /// Port of SIP over UDP where none is named (RFC 3261 §19.1.2).
 const SIP_PORT: u16 = 5060;
@@ -234,6 +233,7 @@ pub(crate) fn engine(
         views: if config.role.has_tier() { vec![view] } else { Vec::new() },
         setting,
         admission: crate::config::admission::resolved(config),
+        next_hops: hops(config),
         redirects: redirects(config),
         limits,
     }
@@ -373,7 +373,7 @@ fn next_hop(hop: &config::next_hops::NextHop) -> NextHop {
 }
 
 /// Every group of next hops: those that have a name, and the lists of the routes.
-pub(crate) fn hops(config: &Config) -> Vec<Group> {
+fn hops(config: &Config) -> Vec<Group> {
     let to_hop = |text: &str, weight| {
         let plain = |(name, port)| Query {
             name: host(name).to_string().into(),

@@ -33,7 +33,6 @@ use crate::clock::Clock;
 use crate::config::Config;
 use crate::engine_core::EngineCore;
 use crate::event::Event;
-use crate::hops::Hops;
 use crate::keep_file::KeepFile;
 use crate::link::LinkMessage;
 use crate::names::Names;
@@ -85,7 +84,8 @@ pub(crate) struct EngineShell {
     pub(crate) id: EngineId,
     pub(crate) transport: SipTransport,
     pub(crate) names: Names,
-    pub(crate) hops: Hops,
+    /// The next hops, as the engine last told them.
+    pub(crate) hops: Vec<engine::next_hops::Seen>,
     pub(crate) trunks: Trunks,
     /// Who is told asserted identities; `None` without admission, where everybody is.
     pub(crate) trusted: Option<admission::Peers>,
@@ -95,8 +95,6 @@ pub(crate) struct EngineShell {
     /// Who gets a copy of each SIP message.
     pub(crate) capture: Option<Capture>,
     pub(crate) transmitted: u64,
-    /// Requests that had nowhere to go.
-    pub(crate) unreachable: u64,
     pub(crate) refusals: RefusalLog,
 }
 
@@ -105,7 +103,7 @@ impl EngineShell {
         callbacks: Callbacks,
         id: EngineId,
         transport: SipTransport,
-        (names, hops, ports): (Names, Hops, Ports),
+        (names, ports): (Names, Ports),
         ledger: Option<Ledger>,
     ) -> Self {
         Self {
@@ -113,14 +111,13 @@ impl EngineShell {
             id,
             transport,
             names,
-            hops,
+            hops: Vec::new(),
             ports,
             ledger,
             trusted: None,
             capture: None,
             trunks: Trunks::default(),
             transmitted: 0,
-            unreachable: 0,
             refusals: RefusalLog::default(),
         }
     }
@@ -207,7 +204,7 @@ impl Site {
     /// Takes datagrams that wait; says how many.
     pub(crate) fn receive(&mut self, now: Instant) -> usize {
         let Some(shell) = &mut self.engine else { return 0 };
-        give(&mut self.host, now, shell.take_refusals(now));
+        shell.transport.refusals(|at| give(&mut self.host, now, [engine::Input::Refused(at)]));
         let is_on = !crate::setting::backlog_max(&self.config).is_zero();
         let mut count = 0;
         for _ in 0..backlog::Backlog::reads_max(is_on) {
@@ -224,23 +221,13 @@ impl Site {
     fn read(&mut self, now: Instant) -> usize {
         let Some(shell) = &mut self.engine else { return 0 };
         let (came_at, backlog) = (self.backlog.came_at(now), &mut self.backlog);
-        let EngineShell { transport, hops, capture, .. } = shell;
-        let mut taken = Vec::new();
-        let count = transport.receive(now, &mut self.host, |input| {
+        let EngineShell { transport, capture, .. } = shell;
+        transport.receive(now, &mut self.host, |input| {
             if let engine::Input::Datagram { source, bytes, .. } = &input {
                 capture.iter().for_each(|capture| capture.came(*source, bytes));
-                if hops.hear(now, *source, bytes) {
-                    let mark = source.connection().map(|_| (*source, vocab::Mark::of(bytes)));
-                    return taken.extend(mark);
-                }
             }
             backlog.push(input, came_at);
-        });
-        // The engine never sees the answers of next hops to our questions, so it cannot say this.
-        for (source, mark) in taken {
-            transport.taken(now, self.host.balancers(), source, mark);
-        }
-        count
+        })
     }
 
     /// When a core wants to be woken.
@@ -250,9 +237,8 @@ impl Site {
             .and_then(|shell| shell.transport.own_edge())
             .filter(|_| self.is_transport_watched);
         let edge = edge.map_or(Instant::NEVER, |edge| edge.wake_at());
-        let engine = engine.map_or(Instant::NEVER, |shell| shell.hops.wake_at());
         let trunks = self.engine.as_ref().map_or(Instant::NEVER, |shell| shell.trunks.wake_at());
-        engine.min(edge).min(self.host.wake_at()).min(trunks).min(self.meter.wake_at())
+        edge.min(self.host.wake_at()).min(trunks).min(self.meter.wake_at())
     }
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
@@ -264,12 +250,7 @@ impl Site {
         }
         self.host.handle_input(now, Input::Wake);
         if let Some(shell) = &mut self.engine {
-            let may_have_moved = shell.hops.wake_at() <= now;
-            shell.watch_hops(now);
-            if may_have_moved {
-                shell.trunks.note_addresses(now, &shell.hops);
-            }
-            let inquiries = shell.trunks.wake(now, self.host.is_serving());
+            let inquiries = shell.trunks.wake(now, self.host.is_serving(), &shell.hops);
             give(&mut self.host, now, inquiries);
         }
         self.run(now);
@@ -323,8 +304,10 @@ impl Site {
     fn serve_engine(&mut self, now: Instant, output: engine::Output) {
         let (Some(shell), host) = (&mut self.engine, &mut self.host) else { return };
         match output {
-            engine::Output::Transmit { to, bytes } => {
-                give(host, now, shell.send(now, to, bytes));
+            engine::Output::LookUp { query, had_srv } => shell.names.look_up(query, had_srv),
+            engine::Output::NextHops(picture) => shell.note_hops(now, *picture),
+            engine::Output::Transmit { to, name, bytes } => {
+                shell.transmit(now, to, name, bytes);
                 shell.transport.frame(now, host.balancers());
             }
             engine::Output::Account { account, epoch } => {
@@ -332,7 +315,9 @@ impl Site {
                     ledger.write(&account, epoch, now);
                 }
             }
-            engine::Output::Heard { ticket, heard } if shell.trunks.hears(now, ticket, &heard) => {}
+            engine::Output::Heard { ticket, heard } if shell.trunks.hears(now, ticket, &heard) => {
+                give(host, now, shell.trunks.registered(ticket));
+            }
             engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
             engine::Output::WhoIs(name) => give(host, now, shell.ports.directory.who_is(name)),
             engine::Output::Notice(notice) if shell.trunks.counts(now, &notice) => {}
@@ -390,9 +375,8 @@ impl Site {
                 give(host, now, [engine::Input::Replied { key, replied }]);
             }
             Event::Nudge(label) => give(host, now, [engine::Input::Nudge(label)]),
-            Event::Resolved { name, found } => {
-                let heard = self.engine.as_mut().map(|shell| shell.found(now, &name, found));
-                give(host, now, heard.into_iter().flatten());
+            Event::Resolved { name: query, found: servers } => {
+                give(host, now, [engine::Input::Found { query, servers }]);
             }
             Event::Changed(config, done) => {
                 self.change(now, *config);

@@ -77,7 +77,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
             edge.report(&mut status);
         }
         engine_counters(shell, core, &mut status.counters);
-        next_hops::counters(shell, &mut status.counters);
+        next_hops::counters(core, &mut status.counters);
         status.refusals = by_method(&core.refusals());
         status.answers = Some(numbers::answers(&core.stats().answers));
         shell.capture.iter().for_each(|capture| capture.count(&mut status.counters));
@@ -329,7 +329,6 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
     admission_counters(shell, core, map);
     counters!(map, "engine", stats, told, told_refused, dropped_replies, lookups, lookups_unread);
     map.insert("udp_send_dropped".into(), shell.transport.dropped());
-    map.insert("names_dropped".into(), shell.names.dropped());
     map.insert("refusal_lines_left_out".into(), shell.refusals.all_left_out());
     accounting_counters(shell, map);
 }

@@ -9,11 +9,11 @@ use std::time::Duration;
 use admin_api::{TrunkState, TrunkStatus};
 use call::trunk::{Standing, inquiry};
 use call::{Heard, Notice, NoticeKind};
+use engine::next_hops::Seen;
 use vocab::Instant;
 
 use crate::carrier::Carrier;
 use crate::config::Config;
-use crate::hops::Hops;
 use crate::log_budget::LogBudget;
 
 const EVERY: Duration = Duration::from_secs(1);
@@ -81,11 +81,7 @@ impl Trunks {
     }
 
     /// Takes the addresses that the next hops of the trunks have now.
-    pub(crate) fn note_addresses(&self, now: Instant, hops: &Hops) {
-        if self.all.is_empty() {
-            return;
-        }
-        let picture = hops.picture(now);
+    pub(crate) fn note_addresses(&self, now: Instant, picture: &[Seen]) {
         for trunk in &self.all {
             let its = picture.iter().filter(|seen| seen.group == trunk.name);
             trunk.carrier.note(now, its.filter_map(|seen| Some(seen.address?.ip())));
@@ -93,11 +89,17 @@ impl Trunks {
     }
 
     /// The inquiries that are due. An engine that does not serve would not ask the other sites.
-    pub(crate) fn wake(&mut self, now: Instant, is_serving: bool) -> Vec<engine::Input> {
+    pub(crate) fn wake(
+        &mut self,
+        now: Instant,
+        is_serving: bool,
+        hops: &[Seen],
+    ) -> Vec<engine::Input> {
         if now < self.wake_at() {
             return Vec::new();
         }
         self.ask_at = now + EVERY;
+        self.note_addresses(now, hops);
         let all = self.all.iter_mut().zip(FIRST_TICKET + self.tickets_used..);
         let asked =
             all.filter(|(trunk, _)| trunk.registers && is_serving).map(|(trunk, ticket)| {
@@ -130,6 +132,14 @@ impl Trunks {
             Heard::Invalid | Heard::Full | Heard::NotNow => {}
         }
         true
+    }
+
+    /// Tells the engine what the last answer to an inquiry said of the trunk's server.
+    pub(crate) fn registered(&self, ticket: u64) -> Option<engine::Input> {
+        let index = usize::try_from(ticket.checked_sub(FIRST_TICKET + self.tickets_used)?).ok()?;
+        let trunk = self.all.get(index)?;
+        let at = trunk.standing.as_ref()?.0.registrar.as_ref().and_then(|at| at.parse().ok());
+        Some(engine::Input::Registered { trunk: trunk.name.clone().into(), at })
     }
 
     /// Counts a notice about a challenge. Says whether it was one.

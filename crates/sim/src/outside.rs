@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use balancer::{Balancer, Policy};
-use call::Destination;
 use sip_message::{Bytes, Limits, Message, Method, parse_datagram};
 use vocab::{CallKey, Instant, SiteId};
 
@@ -58,14 +57,6 @@ pub(crate) fn addr_of(call: usize, party: Party) -> SocketAddr {
     match party {
         Party::Caller => caller_addr(call),
         Party::Callee => callee_addr(call),
-    }
-}
-
-/// The simulated world has no names.
-pub(crate) fn resolve(to: &Destination) -> Option<SocketAddr> {
-    match to {
-        Destination::Peer(peer) => Some(peer.addr),
-        Destination::Host { .. } => None,
     }
 }
 

@@ -204,6 +204,7 @@ impl EngineProcess {
             backup: sizes.other(here),
             views: Vec::new(),
             setting,
+            next_hops: Vec::new(),
             admission: None,
             redirects: BTreeMap::new(),
             limits: engine::Limits::default(),

@@ -28,7 +28,7 @@ use crate::homes::Homes;
 use crate::lines;
 use crate::links::{Links, Party};
 use crate::network::Network;
-use crate::outside::{Datagram, Outside, resolve};
+use crate::outside::{Datagram, Outside};
 use crate::planted::Planted;
 use crate::process::{EngineProcess, StatePlace};
 use crate::queue::Queue;
@@ -317,9 +317,9 @@ impl World {
             let Some(process) = self.engines[place].as_mut() else { return };
             let (id, clock) = (process.id, process.clock);
             match process.engine.poll_output() {
-                engine::Output::Transmit { to, bytes } => {
+                engine::Output::Transmit { to, name: _, bytes } => {
                     self.watch.transmitted(self.now, id, &bytes);
-                    let Some(to) = resolve(&to) else { continue };
+                    let to = to.addr;
                     let frame = EdgeFrame::Outbound { to, bytes }.encode(&secret());
                     self.send(here, EDGE_INNER, &frame);
                 }
@@ -333,6 +333,8 @@ impl World {
                 | engine::Output::Ask(_)
                 | engine::Output::Heard { .. }
                 | engine::Output::WhoIs(_)
+                | engine::Output::LookUp { .. }
+                | engine::Output::NextHops(_)
                 | engine::Output::Notice(_) => {}
                 engine::Output::Command { to, partition: _, command } => {
                     self.watch.commanded(self.now, (site, id), &command);

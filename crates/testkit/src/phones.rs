@@ -6,7 +6,6 @@ mod subscribing;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use call::Destination;
 use interface::Body;
 use sip_message::{
     Bytes, HeaderName, Limits, Message as Sip, Method, Request, Response, StatusCode,
@@ -22,6 +21,8 @@ pub(crate) const EDGE: SocketAddr =
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1)), 5060);
 /// The domain of users that a scenario names without one.
 pub(crate) const DOMAIN: &str = "example.com";
+/// The address of every host name. The phone that is called there gets an address of its own.
+pub(crate) const NAMED: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 254));
 
 /// A SIP message that a phone received.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -265,7 +266,7 @@ impl Phones {
     pub(crate) fn deliver(
         &mut self,
         now: Duration,
-        to: &Destination,
+        to: SocketAddr,
         bytes: &Bytes,
     ) -> Option<&mut Line> {
         let message = parse_datagram(bytes, &Limits::default()).ok()?;
@@ -276,7 +277,7 @@ impl Phones {
             if request.method == Method::Cancel || request.headers.to_tag().ok()?.is_some() {
                 return None;
             }
-            let at = if let Destination::Peer(peer) = to { Some(peer.addr) } else { None };
+            let at = Some(to).filter(|to| to.ip() != NAMED);
             let agent = self.agent(false, at);
             let dialog = Dialog::incoming(&request, &agent.tag());
             let phone = name_of(&String::from_utf8_lossy(request.uri.as_bytes())).to_owned();

@@ -4,6 +4,7 @@
 //! its sender would repeat it a little later, so that a kill hardly moves the times of a scenario.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use applications::redirect::Redirect;
 use applications::registrar::{self, Registrar};
 use applications::ring::Ring;
 use call::media::{self, MediaSetting};
-use call::{Destination, Heard, Notice, NoticeKind, Question, Replied, Setting, Whom};
+use call::{Heard, Notice, NoticeKind, Question, Replied, Setting, Whom};
 use engine::{Input, Output};
 use interface::REGISTRATIONS;
 use interface::host::Deployed;
@@ -21,7 +22,7 @@ use tier_protocol::{PutFlags, Veto};
 use vocab::{CallKey, SiteId, WallTime};
 
 use crate::ladder::{Ladder, brief, printable};
-use crate::phones::{DOMAIN, Phones, Standing, headline};
+use crate::phones::{DOMAIN, NAMED, Phones, Standing, headline};
 use crate::relay::{Relay, Seat, Sounds};
 use crate::services::{Handler, Services};
 use crate::sites::{Death, Kill, START, Seen, Sites, Victim};
@@ -228,7 +229,7 @@ impl<'a> World<'a> {
                     self.plan(self.now, Arrival { from, what: Some(what), input });
                 } else {
                     self.ladder.note(self.now, &from, format!("-> {what}, past Rehome"));
-                    self.transmit(&to.into(), &bytes);
+                    self.transmit(to, &bytes);
                 }
             }
         }
@@ -274,7 +275,11 @@ impl<'a> World<'a> {
 
     fn on_output(&mut self, output: Output) {
         match output {
-            Output::Transmit { to, bytes } => self.transmit(&to, &bytes),
+            Output::Transmit { to, bytes, .. } => self.transmit(to.addr, &bytes),
+            Output::LookUp { query, .. } => {
+                let input = Input::Found { servers: vec![query.at(NAMED)], query };
+                self.plan(self.now, Arrival { from: "DNS".into(), what: None, input });
+            }
             Output::Account { account, .. } => {
                 let id = |it: &call::Account| (it.key, it.salt, it.leg);
                 if self.accounts.iter().all(|known| id(known) != id(&account)) {
@@ -300,7 +305,7 @@ impl<'a> World<'a> {
         }
     }
 
-    fn transmit(&mut self, to: &Destination, bytes: &Bytes) {
+    fn transmit(&mut self, to: SocketAddr, bytes: &Bytes) {
         let Some(line) = self.phones.deliver(self.now, to, bytes) else { return };
         line.record = line.record.or(self.sites.last_put);
         self.ladder.note(self.now, &line.phone, format!("<- {}", headline(bytes)));

@@ -14,7 +14,7 @@ use super::outbox;
 use crate::local::{
     Acked, Asking, Cancel, ClientMachine, Local, Purpose, Recent, ServerMachine, Serving,
 };
-use crate::next_hop::Fallback;
+use crate::next_hop::{Fallback, Tried};
 use crate::reliable::state::{Heard, Sending};
 use crate::transaction::client::State as ClientState;
 use crate::transaction::invite_client::State as InviteClientState;
@@ -27,7 +27,7 @@ use crate::transaction::{
 };
 use crate::trunk::state::Login;
 use crate::way_back::WayBack;
-use crate::{Destination, Effect};
+use crate::{Destination, Effect, Place};
 
 /// The transactions, and effects that were decided and are not released.
 pub(super) fn write(local: &Local, unreleased: &[Effect], out: &mut Writer<'_>) {
@@ -100,7 +100,17 @@ message! {
         insecure_at: Option<Instant> = 25,
         reliable: Vec<Heard> = 32,
         login: Option<Box<Login>> = 40,
-        newer: Bytes = 72 as Rest,
+        tried: Option<Box<Tried>> = 72,
+        newer: Bytes = 73 as Rest,
+    }
+}
+
+message! {
+    impl struct Tried {
+        addresses: Vec<Place> = 1,
+        since: Instant = 2,
+        has_more: bool = 3,
+        has_answered: bool = 4,
     }
 }
 
@@ -320,7 +330,7 @@ impl Message for Fallback {
     fn read_fields(from: &Reader<'_>) -> Result<Self, DecodeError> {
         read_each!(from, to: Destination = 1, at: Instant = 2);
         match to {
-            Destination::Host { name, port, attempt, choice } => {
+            Destination::Host { name, port, attempt, choice, at: _ } => {
                 Ok(Self { at, name, port, attempt, choice })
             }
             Destination::Peer(_) => Err(DecodeError::Missing { what: "name of the next hop" }),

@@ -13,7 +13,7 @@ use wire::{
 };
 
 use crate::local::{Local, stored};
-use crate::{Account, Choice, Connection, Destination, Effect, Flow, Peer, Transport};
+use crate::{Account, Choice, Connection, Destination, Effect, Flow, Peer, Place, Transport};
 
 /// A message as it is written.
 pub(super) struct Unreleased {
@@ -164,7 +164,7 @@ impl Form<EndReason> for End {
 /// A destination: an address of 4 or 16 bytes in field 1, or a name in field 2.
 impl Message for Destination {
     const NAME: &'static str = "destination";
-    const LAST: u32 = 26;
+    const LAST: u32 = 27;
 
     fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
         match self {
@@ -180,11 +180,11 @@ impl Message for Destination {
                     connection: u64 = 25
                 );
             }
-            Self::Host { name, port, attempt, choice: Choice { transport, by_srv } } => {
+            Self::Host { name, port, attempt, choice: Choice { transport, by_srv }, at } => {
                 write_each!(
                     base, out,
                     name: Bytes = 2, port: u16 = 3, attempt: u8 = 5,
-                    transport: Option<Transport> = 24, by_srv: bool = 26
+                    transport: Option<Transport> = 24, by_srv: bool = 26, at: Option<Place> = 27
                 );
             }
         }
@@ -195,10 +195,12 @@ impl Message for Destination {
             from,
             ip: Bytes = 1, name: Bytes = 2, port: u16 = 3, flow: Option<Flow> = 4 as ByEdge,
             attempt: u8 = 5,
-            transport: Option<Transport> = 24, connection: u64 = 25, by_srv: bool = 26
+            transport: Option<Transport> = 24, connection: u64 = 25, by_srv: bool = 26,
+            at: Option<Place> = 27
         );
         if ip.is_empty() {
-            return Ok(Self::Host { name, port, attempt, choice: Choice { transport, by_srv } });
+            let choice = Choice { transport, by_srv };
+            return Ok(Self::Host { name, port, attempt, choice, at });
         }
         let ip = read_ip(&ip).ok_or(DecodeError::Missing { what: "address" })?;
         let flow = flow.map(|flow| Flow { connection: Connection::new(connection), ..flow });
@@ -208,6 +210,23 @@ impl Message for Destination {
 }
 
 within!(Destination);
+
+impl Message for Place {
+    const NAME: &'static str = "address of a name";
+    const LAST: u32 = 2;
+
+    fn write_fields(&self, base: u32, out: &mut Writer<'_>) {
+        let (addr, transport) = (&Some(self.addr), &self.transport);
+        write_each!(base, out, addr: Option<SocketAddr> = 1 as Address, transport: Transport = 2);
+    }
+
+    fn read_fields(from: &Reader<'_>) -> Result<Self, DecodeError> {
+        read_each!(from, addr: Option<SocketAddr> = 1 as Address, transport: Transport = 2);
+        Ok(Self { transport, addr: addr.ok_or(DecodeError::Missing { what: "address" })? })
+    }
+}
+
+within!(Place);
 
 /// An address in one field: 4 or 16 bytes, and two of the port.
 pub(super) struct Address;

@@ -150,7 +150,10 @@ fn routes_are_honoured_loose_and_strict() {
         let sent = world.sends(Method::Ack, &answered);
         let name = Bytes::from_static(b"p1.example.com");
         let choice = crate::Choice { transport: None, by_srv: true };
-        assert_eq!(sent[0].to, Destination::Host { name, port: 5060, attempt: 0, choice });
+        assert_eq!(
+            sent[0].to,
+            Destination::Host { name, port: 5060, attempt: 0, choice, at: None }
+        );
         let acked = requests(&sent).remove(0);
         assert_eq!(acked.uri.to_string(), uri);
         let printed: Vec<String> = acked

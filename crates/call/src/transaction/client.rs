@@ -11,6 +11,7 @@
 //!
 //! A timeout is the call's to interpret; RFC 4320 forbids to turn it into a 408 towards a peer.
 
+use bytes::Bytes;
 use sip_message::Response;
 use vocab::Instant;
 
@@ -78,6 +79,21 @@ impl Client {
         };
         let outcome = Outcome::send(&request.to, &request.bytes).and_changed();
         (Self { key, request, reliability, state }, outcome)
+    }
+
+    /// Becomes the transaction of the same request under another branch (RFC 3263 §4.3). Timer F
+    /// runs on, because whoever waits for the answer does not wait any longer for it.
+    pub(crate) fn begin_anew(
+        &mut self,
+        branch: u16,
+        bytes: Bytes,
+        now: Instant,
+        timers: &SipTimers,
+    ) {
+        (self.key.branch, self.request.bytes) = (branch, bytes);
+        if let State::Trying { repeat, .. } = &mut self.state {
+            *repeat = Repeat::first(self.reliability, now, timers.t1);
+        }
     }
 
     /// One step. Pure and total.

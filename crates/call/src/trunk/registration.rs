@@ -19,6 +19,7 @@ use super::{APPLICATION, Register, Trunk, named};
 use crate::b2bua::Launch;
 use crate::compose::Outgoing;
 use crate::local::Purpose;
+use crate::next_hop::Tried;
 use crate::setting::SCHEMA_FLOWS;
 use crate::step::Stepper;
 use crate::{Destination, Effect, Heard, Told};
@@ -79,6 +80,10 @@ struct Registrant<'s, 'a> {
     state: Box<Registration>,
 }
 
+fn has_tag(response: &Response) -> bool {
+    response.headers.to_tag().is_ok_and(|tag| tag.is_some())
+}
+
 /// Works the registration of a record. It ends if its trunk no longer asks for one.
 fn keep<T>(step: &mut Stepper<'_>, work: impl FnOnce(&mut Registrant<'_, '_>) -> T) -> Option<T> {
     let state = step.call.crossing.registration.take()?;
@@ -116,7 +121,7 @@ pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
 
 /// The record has come to this site. The carrier may know only a way to the site that is gone.
 pub(crate) fn take_over(step: &mut Stepper<'_>) {
-    keep(step, |registrant| registrant.register(0));
+    keep(step, |registrant| registrant.refresh());
 }
 
 /// Does what is due.
@@ -126,7 +131,7 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
         Some(_) if registrant.state.due_at <= now => {
             registrant.try_next("the carrier does not answer")
         }
-        None if registrant.state.due_at <= now => registrant.register(0),
+        None if registrant.state.due_at <= now => registrant.refresh(),
         None if registrant.state.pings.next_at.is_some_and(|at| at <= now) => registrant.ping(),
         Some(_) | None => {}
     });
@@ -168,7 +173,7 @@ impl Registrant<'_, '_> {
         self.state.cseq += u32::from(attempt == 0);
         (self.state.attempt, self.state.due_at) = (Some(attempt), self.step.now + patience);
         self.state.pings = Pings::default();
-        self.step.call.local.askings.clear();
+        let before = std::mem::take(&mut self.step.call.local.askings).pop();
         let (branch, cseq) = (self.step.fresh_branch(), self.state.cseq);
         let mut to = Destination::host(self.trunk.name.clone().into(), 5060);
         if let Destination::Host { attempt: which, .. } = &mut to {
@@ -179,6 +184,20 @@ impl Registrant<'_, '_> {
         self.step.launch(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog });
         if let Some(asking) = self.step.call.local.askings.last_mut() {
             asking.login = Some(Login::to(&self.trunk.name));
+            asking.tried = before.and_then(|before| before.tried).filter(|_| attempt > 0);
+        }
+    }
+
+    /// Registers at the server that has the registration, because the trunk's calls go there, and
+    /// other engines would hear of a move only with their next inquiry.
+    fn refresh(&mut self) {
+        self.register(0);
+        let is_registered = self.state.until.is_some_and(|until| until > self.step.now);
+        if let Some(Destination::Peer(way)) = self.state.way
+            && let Some(asking) = self.step.call.local.askings.last_mut().filter(|_| is_registered)
+        {
+            let (addresses, since) = (vec![way.into()], self.step.now);
+            asking.tried = Some(Box::new(Tried { addresses, since, ..Tried::default() }));
         }
     }
 
@@ -200,7 +219,8 @@ impl Registrant<'_, '_> {
         let reason = String::from_utf8_lossy(&response.reason).replace(char::is_control, " ");
         let problem = format!("{} {reason:.100}", status.code());
         let is_ours = self.step.heard.is_none_or(|heard| heard.addr.ip().is_unspecified());
-        if is_ours && status == StatusCode::SERVICE_UNAVAILABLE {
+        // The engine's own 503 has a To tag if it speaks for one address only.
+        if is_ours && status == StatusCode::SERVICE_UNAVAILABLE && !has_tag(response) {
             let earlier = Some(self.state.problem.clone()).filter(|_| self.state.attempt > Some(0));
             let problem = earlier.unwrap_or("no address of the carrier can be reached".into());
             self.fail(&problem, PAUSES_UNREACHED_S);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::{Account, Destination, Setting};
+use call::{Account, Setting};
 use engine::{Config, Engine, Input, Limits, Stats};
 use joined_cores::{Output, Site, engine_config, replica_config};
 use replica::Replica;
@@ -47,6 +47,8 @@ pub(crate) struct World {
     /// What was written down of calls that ended.
     pub(crate) accounts: Vec<(Account, Epoch)>,
     pub(crate) questions: Vec<call::Question>,
+    /// The names that engines want looked up.
+    pub(crate) look_ups: Vec<(EngineId, engine::next_hops::Query)>,
     /// The answers to events, with their tickets.
     pub(crate) heard: Vec<(u64, call::Heard)>,
     pub(crate) notices: Vec<call::NoticeKind>,
@@ -122,6 +124,7 @@ impl World {
             bounced: Vec::new(),
             accounts: Vec::new(),
             questions: Vec::new(),
+            look_ups: Vec::new(),
             heard: Vec::new(),
             notices: Vec::new(),
             to_gate: Vec::new(),
@@ -301,7 +304,9 @@ impl World {
 
     fn of_engine(&mut self, id: EngineId, output: engine::Output) {
         match output {
-            engine::Output::Transmit { to, bytes } => self.note_sent(to, &bytes),
+            engine::Output::Transmit { to, bytes, .. } => self.note_sent(to, &bytes),
+            engine::Output::LookUp { query, .. } => self.look_ups.push((id, query)),
+            engine::Output::NextHops(_) => {}
             engine::Output::Gate(message) => self.messages.push(message),
             engine::Output::Taken { source, mark } => self.taken.push((source, mark)),
             engine::Output::Bounce { bytes, to, .. } => self.bounced.push((to, bytes)),
@@ -384,11 +389,7 @@ impl World {
         }
     }
 
-    fn note_sent(&mut self, to: Destination, bytes: &Bytes) {
-        let to = match to {
-            Destination::Peer(peer) => peer,
-            Destination::Host { name, .. } => panic!("the scripts use no names: {name:?}"),
-        };
+    fn note_sent(&mut self, to: call::Peer, bytes: &Bytes) {
         match parse_datagram(bytes, &sip_message::Limits::default()) {
             Ok(message) if to.transport.is_stream() => self.streamed.push((to, message)),
             Ok(message) => self.sent.push((to.addr, message)),
@@ -402,17 +403,19 @@ impl World {
 pub(crate) type Commands = Vec<(ReplicaId, Command)>;
 
 /// Takes all outputs of an engine. Returns its commands, and the datagrams that it sends.
-pub(crate) fn drain(engine: &mut Engine) -> (Commands, Vec<(Destination, Bytes)>) {
+pub(crate) fn drain(engine: &mut Engine) -> (Commands, Vec<(call::Peer, Bytes)>) {
     let (mut commands, mut sent) = (Vec::new(), Vec::new());
     loop {
         match engine.poll_output() {
             engine::Output::WakeAt(..) => return (commands, sent),
-            engine::Output::Transmit { to, bytes } => sent.push((to, bytes)),
+            engine::Output::Transmit { to, bytes, .. } => sent.push((to, bytes)),
             engine::Output::Command { to, command, .. } => commands.push((to, command)),
             engine::Output::Account { .. }
             | engine::Output::Ask(_)
             | engine::Output::Heard { .. }
             | engine::Output::WhoIs(_)
+            | engine::Output::LookUp { .. }
+            | engine::Output::NextHops(_)
             | engine::Output::Notice(_)
             | engine::Output::Gate(_)
             | engine::Output::Taken { .. }

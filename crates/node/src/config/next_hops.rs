@@ -6,11 +6,11 @@
 use std::net::SocketAddr;
 
 use applications::b2bua::Domain;
+use engine::next_hops::Query;
 use serde::Deserialize;
 
 use super::check::{Findings, split_host_port};
 use super::file::{B2bua, Config};
-use crate::place::Query;
 
 /// Next hops of one group, or of one list.
 const HOPS_MAX: usize = 16;

@@ -59,6 +59,7 @@ fn outside_bytes(input: &Input) -> Option<usize> {
         Input::Datagram { bytes, .. } => Some(bytes.len()),
         // It stays in front of its datagram.
         Input::Repeats => Some(0),
+        Input::Refused(_) => Some(0),
         Input::Told(told) => Some(told.body.len()),
         Input::Replied { replied, .. } => {
             Some(replied.result.as_ref().map_or_else(String::len, |body| body.len()))
@@ -147,7 +148,7 @@ impl Mailbox {
     /// Drives the engine of this number until it is dismissed.
     pub(super) fn serve(&self, number: u64, engine: Engine, clock: Clock, lease: Duration) {
         let mut clocked = Clocked::new(engine);
-        let (mut wake_at, mut batch_until) = (Instant::NEVER, Instant::default());
+        let (mut wake_at, mut batch_until) = (Instant::default(), Instant::default());
         while let Some((input, waited)) = self.next_input(number, clock, wake_at) {
             let now = clock.now();
             if let Input::Datagram { .. } = input {

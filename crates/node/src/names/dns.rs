@@ -7,14 +7,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use call::Place;
+use engine::next_hops::{Query, Server};
 use futures_util::future::join_all;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolverConfig};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{RData, RecordType};
 use vocab::Transport;
-
-use crate::place::{Place, Query, Server};
 
 /// The transports with their NAPTR service and their SRV prefix, in the order in which they are
 /// tried for a name without NAPTR records.

@@ -3,11 +3,11 @@
 use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 
+use engine::next_hops::Query;
 use vocab::Transport;
 
 use super::Notes;
 use crate::config::{Config, next_hops, trunk};
-use crate::place::Query;
 use crate::streams::sctp;
 
 /// `false` if a key needs SCTP and the kernel lacks it; the first such key is then noted.

@@ -23,9 +23,6 @@ impl Site {
                 signer.change(&config);
             }
             shell.trunks.change(&config);
-            shell.hops.change(now, setting::hops(&config));
-            // The first message must find the addresses of the new next hops and trunks.
-            shell.watch_hops(now);
             shell.trunks.note_addresses(now, &shell.hops);
             let view = setting::view(&config, self.start);
             let engine = setting::engine(&config, shell.id, self.start, view);

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 
 use admin_api::{HopState, NextHop};
+use engine::next_hops::{Seen, Standing};
 use vocab::Instant;
 
 use super::ms;
-use crate::hops::{Hops, Seen, Standing};
-use crate::site::EngineShell;
+use crate::engine_core::EngineCore;
 
 /// Every next hop that stands in a group or in a list.
-pub(super) fn of(hops: &Hops, now: Instant) -> Vec<NextHop> {
-    hops.picture(now).into_iter().map(one).collect()
+pub(super) fn of(hops: &[Seen], now: Instant) -> Vec<NextHop> {
+    hops.iter().map(|seen| one(seen.clone(), now)).collect()
 }
 
-fn one(seen: Seen) -> NextHop {
-    let state = match (seen.address, seen.standing) {
+fn one(seen: Seen, now: Instant) -> NextHop {
+    let state = match (seen.address, seen.standing.map(|(standing, _)| standing)) {
         (None, _) => HopState::NotFound,
         (Some(_), None) => HopState::Unwatched,
         (Some(_), Some(Standing::Unknown)) => HopState::Unknown,
@@ -27,13 +27,16 @@ fn one(seen: Seen) -> NextHop {
         true => format!("{address};transport={}", seen.transport),
         false => address.to_string(),
     });
-    NextHop { group: seen.group, hop: seen.hop, address, state, for_ms: ms(seen.since) }
+    let for_ms = seen.standing.map_or(0, |(_, since)| ms(now.since(since)));
+    NextHop { group: seen.group, hop: seen.hop, address, state, for_ms }
 }
 
-pub(super) fn counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
-    let counts = shell.hops.counts;
+pub(super) fn counters(core: &EngineCore, map: &mut BTreeMap<String, u64>) {
+    let counts = core.stats().next_hops;
     map.insert("hops_went_on".into(), counts.went_on);
     map.insert("hops_refused".into(), counts.refused);
-    map.insert("hops_forgotten".into(), counts.forgotten);
-    map.insert("hops_unreachable".into(), shell.unreachable);
+    // A released metric. No address is forgotten, because its transaction stores it.
+    map.insert("hops_forgotten".into(), 0);
+    map.insert("names_dropped".into(), counts.names_dropped);
+    map.insert("hops_unreachable".into(), counts.unreachable);
 }

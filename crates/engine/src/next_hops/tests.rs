@@ -1,5 +1,8 @@
 //! The order in which next hops are tried, and when one counts as alive.
 
+use call::{Chosen, Destination, Resolver, Wanted};
+use sip_message::{Limits, Message, Method, parse_datagram};
+
 use super::*;
 
 const GROUP: &str = "carrier";
@@ -53,13 +56,25 @@ struct World {
     answers: BTreeMap<Place, u16>,
     /// OPTIONS that were sent.
     asked: Vec<Place>,
+    /// What the transactions of each call would store: where they went, and when.
+    tried: BTreeMap<u32, Vec<(Place, Instant)>>,
+    /// The name that calls are sent to.
+    to: Query,
 }
 
 impl World {
     fn new(groups: Vec<Group>) -> Self {
         let now = Instant(1) + SECOND * 100;
-        let (answers, asked) = (BTreeMap::new(), Vec::new());
-        Self { hops: Hops::new(now, asker(), groups), now, answers, asked }
+        let hops = Hops::new(asker(), groups, Counts::default());
+        let (answers, asked, tried) = Default::default();
+        Self { hops, now, answers, asked, tried, to: query(GROUP) }
+    }
+
+    /// Calls go to a host with these addresses.
+    fn call_host(&mut self, name: &str, found: Vec<Server>) {
+        self.to = query(name);
+        assert_eq!(self.hops.names.find(self.now, &self.to), None);
+        self.hops.note_found(self.now, &self.to, found);
     }
 
     /// Lets time pass; OPTIONS are answered at once by those that do.
@@ -67,7 +82,7 @@ impl World {
         let until = self.now + time;
         while self.hops.wake_at() <= until {
             self.now = self.hops.wake_at().max(self.now);
-            for (to, bytes) in self.hops.wake(self.now, |_| None) {
+            for (to, bytes) in self.hops.wake(self.now) {
                 self.asked.push(to);
                 if let Some(status) = self.answers.get(&to) {
                     let answer = answer_to(&bytes, *status);
@@ -79,17 +94,26 @@ impl World {
         self.now = until;
     }
 
-    fn send(&mut self, bytes: &Bytes, attempt: u8) -> Way {
-        let wanted = Wanted { query: &query(GROUP), attempt };
-        self.hops.choose(self.now, wanted, bytes, &[])
+    fn choose(&mut self, call: u32, attempt: u8) -> Chosen {
+        let (Query { name, port, choice }, bytes) = (self.to.clone(), message("INVITE", call, ""));
+        let to = Destination::Host { name, port, attempt, choice, at: None };
+        let before = self.tried.entry(call).or_default();
+        let tried: Vec<Place> = before.iter().map(|(place, _)| *place).collect();
+        let silent_since = before.last().map(|(_, since)| *since);
+        let wanted = Wanted { tried: &tried, silent_since, ..Wanted::of(&to, &bytes).unwrap() };
+        let chosen = self.hops.choose(self.now, &wanted);
+        if let Chosen::At { place, .. } = chosen {
+            before.push((place, self.now));
+        }
+        chosen
     }
 
     /// The address of one attempt of an INVITE.
     fn invite(&mut self, call: u32, attempt: u8) -> Option<Place> {
-        match self.send(&message("INVITE", call, ""), attempt) {
-            Way::To(to) if to.len() == 1 => Some(to[0]),
-            Way::Nowhere => None,
-            other => panic!("{other:?}"),
+        match self.choose(call, attempt) {
+            Chosen::At { place, .. } => Some(place),
+            Chosen::Nowhere => None,
+            Chosen::Later => panic!("the name is known"),
         }
     }
 
@@ -110,36 +134,31 @@ fn attempts_take_the_next_hops_in_order_and_then_there_is_none() {
     world.pass(SECOND);
     let tried: Vec<_> = (0..4).map(|attempt| world.invite(1, attempt)).collect();
     assert_eq!(tried, [Some(at(1)), Some(at(2)), Some(at(3)), None]);
-    // A call acknowledges the refusal that it was given here.
-    assert_eq!(world.send(&message("ACK", 1, ""), 3), Way::To(Vec::new()));
     assert!(world.asked.is_empty(), "`watch_s = 0` sends no OPTIONS");
 }
 
 #[test]
-fn what_belongs_to_an_attempt_goes_where_it_went() {
-    let mut world = World::new(vec![group(&[None, None], 2)]);
-    world.answers = [(at(2), 200)].into();
+fn attempts_of_an_older_engine_are_counted_though_their_addresses_are_not_stored() {
+    let mut world = World::new(vec![group(&[None, None], 0)]);
     world.pass(SECOND);
-    assert_eq!(world.invite(1, 0), Some(at(1)));
-    world.pass(SECOND * 10);
-    assert_eq!(world.standing(1), Standing::Silent);
-    assert_eq!(world.invite(2, 0), Some(at(2)), "another call avoids the silent one");
-    for method in ["INVITE", "CANCEL", "ACK"] {
-        assert_eq!(world.send(&message(method, 1, ""), 0), Way::To(vec![at(1)]), "{method}");
-    }
-    assert_eq!(world.invite(1, 1), Some(at(2)), "and so does the next attempt");
+    assert_eq!(world.invite(2, 1), Some(at(2)));
+    assert_eq!(world.invite(2, 2), None);
 }
 
 #[test]
-fn an_end_whose_invite_another_engine_sent_reaches_every_next_hop() {
-    let mut world = World::new(vec![group(&[None, None], 0)]);
-    world.pass(SECOND);
-    for method in ["CANCEL", "ACK"] {
-        assert_eq!(world.send(&message(method, 1, ""), 0), Way::To(vec![at(1), at(2)]));
+fn calls_go_first_where_their_trunk_is_registered_whatever_its_weight_and_health() {
+    let mut world = World::new(vec![group(&[Some(1), Some(0), Some(1)], 2)]);
+    world.answers = [(at(1), 200), (at(3), 200)].into();
+    world.pass(SECOND * 10);
+    assert_eq!(world.standing(2), Standing::Silent);
+    // The server answers from another port.
+    world.hops.note_registrar(GROUP.into(), Some((at(2).addr.ip(), 40_000).into()));
+    for call in 0..20 {
+        assert_eq!(world.invite(call, 0), Some(at(2)));
+        assert!(world.invite(call, 1).is_some_and(|next| next != at(2)));
     }
-    // The second attempt of a call whose first another engine made, to the first next hop.
-    assert_eq!(world.invite(2, 1), Some(at(2)));
-    assert_eq!(world.invite(2, 2), None);
+    world.hops.note_registrar(GROUP.into(), None);
+    assert_ne!(world.invite(20, 0), Some(at(2)));
 }
 
 #[test]
@@ -164,7 +183,8 @@ fn a_next_hop_is_silent_after_two_missed_options_and_lives_with_the_next_answer(
     world.answers.insert(at(1), 200);
     world.pass(SECOND * 2);
     assert_eq!(world.invite(3, 0), Some(at(1)));
-    let told = world.hops.take_news().into_iter().filter(|news| news.address == at(1));
+    let told =
+        world.hops.take_picture().unwrap().news.into_iter().filter(|news| news.address == at(1));
     let told: Vec<Standing> = told.map(|news| news.standing).collect();
     let expect = [Standing::Alive, Standing::Silent, Standing::Unwilling, Standing::Alive];
     assert_eq!(told, expect, "each change is told once");
@@ -184,14 +204,13 @@ fn a_refusal_frees_the_calls_that_can_go_elsewhere() {
     let mut world = World::new(vec![group(&[None, None], 2)]);
     world.answers = [(at(1), 200), (at(2), 200)].into();
     world.pass(SECOND);
-    let (first, second) = (message("INVITE", 1, ""), message("INVITE", 2, ""));
-    assert_eq!(world.send(&first, 0), Way::To(vec![at(1)]));
+    let second = message("INVITE", 2, "");
+    assert_eq!(world.invite(1, 0), Some(at(1)));
     assert!(
         !world.hops.hear(world.now, at(1).into(), b"SIP/2.0 100 Trying\r\n\r\n"),
         "it is a call's"
     );
-    assert_eq!(world.send(&second, 0), Way::To(vec![at(1)]));
-    assert_eq!(world.send(&second, 0), Way::To(vec![at(1)]));
+    assert_eq!(world.invite(2, 0), Some(at(1)));
     // A dual-stack socket names an IPv4 host like this.
     let mapped = SocketAddr::new("::ffff:192.0.2.1".parse().unwrap(), 5060);
     assert_eq!(
@@ -200,30 +219,25 @@ fn a_refusal_frees_the_calls_that_can_go_elsewhere() {
         "the first was heard"
     );
     assert_eq!(world.standing(1), Standing::Silent);
-    assert_eq!(world.send(&second, 1), Way::To(vec![at(2)]));
+    assert_eq!(world.invite(2, 1), Some(at(2)));
     assert_eq!(world.hops.refuse(world.now, at(2)), Vec::<Bytes>::new(), "there is no third");
     assert_eq!((world.hops.counts.refused, world.hops.counts.went_on), (1, 1));
 }
 
 #[test]
 fn one_that_said_nothing_to_a_call_is_tried_last_by_others_and_one_that_said_503_is_not() {
-    let mut hops = Hops::new(Instant(1), asker(), Vec::new());
-    let name = query("two.example");
-    let found = [1, 2].map(|last| server([192, 0, 2, last]));
-    let mut now = Instant(1) + SECOND;
-    let invite = |hops: &mut Hops, now, call, attempt| {
-        let wanted = Wanted { query: &name, attempt };
-        hops.choose(now, wanted, &message("INVITE", call, ""), &found)
-    };
-    assert_eq!(invite(&mut hops, now, 1, 0), Way::To(vec![at(1)]));
-    assert!(!hops.hear(now + SECOND / 2, at(1).into(), b"SIP/2.0 503 Full\r\n\r\n"));
-    now = now + SECOND;
-    assert_eq!(invite(&mut hops, now, 1, 1), Way::To(vec![at(2)]));
-    assert_eq!(invite(&mut hops, now, 2, 0), Way::To(vec![at(1)]));
-    now = now + SECOND;
-    assert_eq!(invite(&mut hops, now, 2, 1), Way::To(vec![at(2)]));
-    assert_eq!(invite(&mut hops, now, 3, 0), Way::To(vec![at(2)]));
-    assert_eq!(invite(&mut hops, now + DOUBTED_FOR, 4, 0), Way::To(vec![at(1)]));
+    let mut world = World::new(Vec::new());
+    world.call_host("two.example", [1, 2].map(|last| server([192, 0, 2, last])).into());
+    assert_eq!(world.invite(1, 0), Some(at(1)));
+    assert!(!world.hops.hear(world.now + SECOND / 2, at(1).into(), b"SIP/2.0 503 Full\r\n\r\n"));
+    world.pass(SECOND);
+    assert_eq!(world.invite(1, 1), Some(at(2)));
+    assert_eq!(world.invite(2, 0), Some(at(1)));
+    world.pass(SECOND);
+    assert_eq!(world.invite(2, 1), Some(at(2)));
+    assert_eq!(world.invite(3, 0), Some(at(2)));
+    world.pass(DOUBTED_FOR);
+    assert_eq!(world.invite(4, 0), Some(at(1)));
 }
 
 #[test]
@@ -261,33 +275,30 @@ fn hosts_of_a_group_are_looked_up_and_every_address_is_one_more_to_try() {
     let hops = vec![hop("a.example"), hop("b.example")];
     let group = Group { name: GROUP.into(), hops, watch_every: Some(SECOND * 2) };
     let mut world = World::new(vec![group]);
-    assert_eq!(world.hops.wake(world.now, |_| None), []);
-    assert_eq!(world.send(&message("INVITE", 1, ""), 0), Way::Later);
-    world.hops.note_found(world.now);
-    let found = |query: &Query| match &query.name[..] {
-        b"a.example" => Some(vec![server([192, 0, 2, 1]), server([192, 0, 2, 2])]),
-        _ => Some(Vec::new()),
-    };
-    let asked = world.hops.wake(world.now, found);
+    assert_eq!(world.hops.wake(world.now), []);
+    assert_eq!(world.choose(1, 0), Chosen::Later);
+    assert_eq!(world.hops.take_asks(), ["a.example", "b.example"].map(|it| (query(it), false)));
+    let found = vec![server([192, 0, 2, 1]), server([192, 0, 2, 2])];
+    world.hops.note_found(world.now, &query("a.example"), found);
+    world.hops.note_found(world.now, &query("b.example"), Vec::new());
+    let asked = world.hops.wake(world.now);
     assert_eq!(asked.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [at(1), at(2)]);
     assert!(asked[0].1.starts_with(b"OPTIONS sip:a.example:5060 SIP/2.0\r\n"));
     let tried: Vec<_> = (0..3).map(|attempt| world.invite(1, attempt)).collect();
     assert_eq!(tried, [Some(at(1)), Some(at(2)), None]);
-    let picture = world.hops.picture(world.now);
+    let picture = world.hops.picture();
     let seen: Vec<_> = picture.iter().map(|seen| (seen.hop.as_str(), seen.address)).collect();
     let (a, b) = ("a.example:5060", "b.example:5060");
     assert_eq!(seen, [(a, Some(at(1).addr)), (a, Some(at(2).addr)), (b, None)]);
-    // Its host is gone from the DNS.
-    world.hops.note_found(world.now);
-    world.hops.wake(world.now, |_| Some(Vec::new()));
-    assert_eq!(world.send(&message("INVITE", 2, ""), 0), Way::Nowhere);
-    assert!(world.hops.watches.is_empty());
+    world.hops.note_found(world.now, &query("a.example"), vec![server([192, 0, 2, 3])]);
+    assert_eq!(world.invite(2, 0), Some(at(3)));
+    assert!(world.hops.watches.keys().eq([&at(3)]), "the addresses before are watched no more");
 }
 
 #[test]
 fn an_options_is_one_that_its_receiver_can_read() {
     let mut world = World::new(vec![group(&[None], 2)]);
-    let (_, bytes) = world.hops.wake(world.now, |_| None).remove(0);
+    let (_, bytes) = world.hops.wake(world.now).remove(0);
     let Ok(Message::Request(request)) = parse_datagram(&bytes, &Limits::default()) else {
         panic!("{bytes:?}");
     };
@@ -306,13 +317,11 @@ fn memory_of_requests_and_addresses_is_bounded() {
         assert_eq!(world.invite(call, 0), Some(at(1)));
     }
     assert_eq!(world.hops.refuse(world.now, at(1)).len(), UNHEARD_MAX);
-    let found = |n: u32| vec![server(n.to_be_bytes()), server([192, 0, 2, 1])];
-    let many = u32::try_from(2 * MARKS_MAX).unwrap();
-    for n in 1..many {
-        let wanted = Wanted { query: &query("x.example"), attempt: 0 };
-        let way =
-            world.hops.choose(world.now, wanted, &message("INVITE", 1_000 + n, ""), &found(n));
-        assert_eq!(way, Way::To(vec![found(n)[0].place]));
+    world.call_host("x.example", vec![server([192, 0, 2, 1])]);
+    for n in 1..u32::try_from(2 * MARKS_MAX).unwrap() {
+        let found = vec![server(n.to_be_bytes()), server([192, 0, 2, 1])];
+        world.hops.note_found(world.now, &query("x.example"), found);
+        assert_eq!(world.invite(1_000 + n, 0), Some(server(n.to_be_bytes()).place));
     }
     assert!(world.hops.marks.len() <= MARKS_MAX);
 }
@@ -331,33 +340,9 @@ fn of(texts: [&str; 2]) -> World {
 #[test]
 fn a_secure_call_takes_only_members_with_tls() {
     let mut world = of(["192.0.2.1", "192.0.2.2:5060;transport=tls"]);
-    let query = &Query::read("carrier;transport=tls").unwrap();
-    let ways = [0, 1].map(|attempt| {
-        world.hops.choose(world.now, Wanted { query, attempt }, &message("INVITE", 1, ""), &[])
-    });
-    assert_eq!(ways, [Way::To(vec![over(Transport::Tls, 2)]), Way::Nowhere]);
-}
-
-#[test]
-fn a_register_moves_on_when_its_address_takes_no_connection_or_is_silent() {
-    let branch = format!("z9hG4bK{}", "x".repeat(vocab::token::TOKEN_CHARS));
-    let register: Bytes =
-        String::from_utf8_lossy(&message("REGISTER", 1, "")).replace("z9hG4bK1", &branch).into();
-    let [first, second] = [1, 2].map(|last| over(Transport::Tcp, last));
-    for is_refused in [true, false] {
-        let mut world = of(["192.0.2.1;transport=tcp", "192.0.2.2;transport=tcp"]);
-        for _ in 0..2 {
-            assert_eq!(world.send(&register, 0), Way::To(vec![first]));
-            world.pass(SECOND);
-        }
-        match is_refused {
-            true => assert!(world.hops.hear(world.now, first.into(), &answer_to(&register, 503))),
-            false => world.pass(SECOND),
-        }
-        assert_eq!(world.send(&register, 0), Way::To(vec![second]));
-        let is_hidden = world.hops.hear(world.now, second.into(), &answer_to(&register, 503));
-        assert!(!is_hidden, "the refusal of the last address reaches the call");
-    }
+    world.to = Query::read("carrier;transport=tls").unwrap();
+    let tried = [0, 1].map(|attempt| world.invite(1, attempt));
+    assert_eq!(tried, [Some(over(Transport::Tls, 2)), None]);
 }
 
 #[test]
@@ -376,7 +361,7 @@ fn srv_weights_share_the_calls_of_one_priority() {
 }
 
 #[test]
-fn a_call_that_rings_is_cancelled_where_it_went_after_its_group_has_changed_or_gone() {
+fn a_group_that_is_gone_is_kept_for_a_while_but_not_watched() {
     let mut world = World::new(vec![group(&[None], 1)]);
     world.pass(SECOND);
     assert_eq!(world.invite(1, 0), Some(at(1)));
@@ -385,10 +370,10 @@ fn a_call_that_rings_is_cancelled_where_it_went_after_its_group_has_changed_or_g
     for groups in [vec![other], Vec::new()] {
         world.hops.change(world.now, groups);
         world.pass(SECOND);
-        assert_eq!(world.send(&message("CANCEL", 1, ""), 0), Way::To(vec![at(1)]));
+        world.tried.clear();
         assert_eq!(world.invite(2, 0), Some(at(2)));
     }
-    assert!(world.hops.watches.is_empty() && world.hops.picture(world.now).is_empty());
+    assert!(world.hops.watches.is_empty() && world.hops.picture().is_empty());
     world.pass(RETIRED_FOR);
-    assert!(!world.hops.is_group(&GROUP.into()));
+    assert!(!world.hops.groups.contains_key(GROUP.as_bytes()));
 }

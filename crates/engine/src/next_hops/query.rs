@@ -1,55 +1,40 @@
-//! Parses a next hop (host, port and transport), and defines the pairs of transport and address to
-//! which a next hop resolves (RFC 3263).
+//! Parses a next hop (host, port and transport), and defines the servers to which it resolves
+//! (RFC 3263).
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use call::{Choice, Peer, Transport};
+use call::{Choice, Place, Transport};
 use sip_message::{Host, Uri};
-
-/// A transport and an address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
-    pub(crate) transport: Transport,
-    pub(crate) addr: SocketAddr,
-}
-
-impl From<Peer> for Place {
-    /// An IPv4 address that a dual-stack socket wrote as an IPv6 one is an IPv4 address.
-    fn from(Peer { transport, addr, .. }: Peer) -> Self {
-        Self { transport, addr: SocketAddr::new(addr.ip().to_canonical(), addr.port()) }
-    }
-}
-
-impl From<Place> for Peer {
-    fn from(Place { transport, addr }: Place) -> Self {
-        Self { transport, addr, flow: None }
-    }
-}
 
 /// One of the places behind a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Server {
-    pub(crate) place: Place,
+pub struct Server {
+    /// Its transport and address.
+    pub place: Place,
     /// The position of its transport and its SRV priority: lower ones are tried first.
-    pub(crate) rank: (u16, u16),
+    pub rank: (u16, u16),
     /// Its share among those of its rank; `None` without an SRV record.
-    pub(crate) weight: Option<u32>,
+    pub weight: Option<u32>,
 }
 
 /// A host, with what its URI says of port and transport.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Query {
-    pub(crate) name: Bytes,
-    pub(crate) port: u16,
-    pub(crate) choice: Choice,
+pub struct Query {
+    /// A host name, an address, or the name of a group.
+    pub name: Bytes,
+    /// The port, unless an SRV record gives one.
+    pub port: u16,
+    /// How transport and port are found.
+    pub choice: Choice,
 }
 
 impl Query {
     /// Reads `host`, `host:port`, or either with `;transport=udp`, `tcp`, `tls` or `sctp`. A single
     /// word is not read, because it is the name of a group.
-    pub(crate) fn read(text: &str) -> Option<Self> {
+    #[must_use]
+    pub fn read(text: &str) -> Option<Self> {
         let (place, transport) = match text.split_once(";transport=") {
             Some((place, name)) => (place, Some(Transport::parse(name.as_bytes())?)),
             None => (text, None),
@@ -68,12 +53,14 @@ impl Query {
     }
 
     /// The host, if it is an address.
-    pub(crate) fn ip(&self) -> Option<IpAddr> {
+    #[must_use]
+    pub fn ip(&self) -> Option<IpAddr> {
         str::from_utf8(&self.name).ok()?.trim_matches(['[', ']']).parse().ok()
     }
 
     /// The server at an address of the host.
-    pub(crate) fn at(&self, ip: IpAddr) -> Server {
+    #[must_use]
+    pub fn at(&self, ip: IpAddr) -> Server {
         let transport = self.choice.transport.unwrap_or_default();
         let place = Place { transport, addr: SocketAddr::new(ip.to_canonical(), self.port) };
         Server { place, rank: (0, 0), weight: None }

@@ -10,11 +10,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use call::Place;
 use vocab::token::TOKEN_CHARS;
 use vocab::{CallKey, Instant, Token, TokenKind};
 
 use super::{Asker, News};
-use crate::place::Place;
 
 /// An OPTIONS is sent again after this: T1 of RFC 3261.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
@@ -29,7 +29,7 @@ const VIA_WITHIN: usize = 512;
 
 /// How a next hop is judged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub enum Standing {
     /// It has not been asked for long enough; it is tried like those that live.
     Unknown,
     /// It answers.
@@ -84,8 +84,8 @@ impl Watch {
         self.standing
     }
 
-    pub(super) fn since(&self, now: Instant) -> Duration {
-        now.since(self.since)
+    pub(super) fn since(&self) -> Instant {
+        self.since
     }
 
     pub(super) fn wake_at(&self) -> Instant {
