@@ -17,6 +17,7 @@ use crate::config::{EngineConfig, SiteConfig};
 use crate::input_output::{LinkEvent, Output};
 use crate::pending::Pending;
 use crate::planted::Planted;
+use crate::trunks::Trunks;
 use crate::uplinks::{News, Uplinks};
 
 /// What a host takes for an engine: the real one, one on a thread of its own, or one that a test
@@ -60,6 +61,7 @@ pub(crate) struct EngineSide<E> {
     pub(crate) peers: Vec<(SiteId, bool)>,
     /// Homes that pings have named, of which the replicas have yet to hear.
     pub(crate) routed: BTreeSet<SiteId>,
+    pub(crate) trunks: Trunks,
     pub(crate) planted: Option<Planted>,
     wake_at: Instant,
 }
@@ -83,6 +85,7 @@ impl<E: EngineCore> EngineSide<E> {
             configured: site.peers.keys().copied().collect(),
             peers: Vec::new(),
             routed: BTreeSet::new(),
+            trunks: Trunks::default(),
             planted: None,
             // An engine watches its next hops before it has had any input.
             wake_at: now,
@@ -109,7 +112,8 @@ impl<E: EngineCore> EngineSide<E> {
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
-        self.wake_at.min(self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at))
+        let own = self.wake_at.min(self.trunks.wake_at(self.is_serving));
+        own.min(self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at))
     }
 
     pub(crate) fn wake(&mut self, now: Instant, pending: &mut Pending) {
@@ -118,6 +122,7 @@ impl<E: EngineCore> EngineSide<E> {
         if self.wake_at <= now || self.core.has_outputs() {
             pending.for_engine(engine::Input::Wake);
         }
+        self.trunks.wake(now, self.is_serving, pending);
     }
 
     pub(crate) fn run(&mut self, now: Instant, input: engine::Input) {
@@ -162,6 +167,10 @@ impl<E: EngineCore> EngineSide<E> {
             // Nothing is offered to an engine without balancers.
             engine::Output::Bounce { source, bytes, to } => {
                 return self.balancers.as_ref()?.bounce(now, source, to, bytes).map(edge);
+            }
+            engine::Output::Heard { ticket, heard } if self.trunks.has_asked(ticket) => {
+                self.trunks.withholds_registrar = self.planted == Some(Planted::RegistrarIgnored);
+                self.trunks.hear(now, ticket, &heard, pending);
             }
             engine::Output::WakeAt(at, _) => (self.wake_at, self.is_busy) = (at, false),
             output => return Some(Output::Engine(output)),

@@ -73,6 +73,7 @@ impl<E: EngineCore> Host<E> {
             (Input::Tier(LinkId::State(link), event), Some(side), _) => {
                 side.take_link(now, link, event, pending);
             }
+            (Input::Trunks(trunks), Some(side), _) => side.trunks.change(now, trunks, pending),
             (Input::Drain, Some(side), _) => side.drain(pending),
             (Input::Tier(LinkId::Engine(link), event), _, Some(tier)) => {
                 tier.take_accepted(link, event, pending);
@@ -109,6 +110,7 @@ impl<E: EngineCore> Host<E> {
                 | Input::Store(_)
                 | Input::Database(_)
                 | Input::Reborn(_)
+                | Input::Trunks(_)
                 | Input::Drain,
                 ..,
             ) => {}
@@ -235,6 +237,12 @@ impl<E: EngineCore> Host<E> {
     /// The engine, for what is no input.
     pub fn engine_mut(&mut self) -> Option<&mut E> {
         self.engine.as_mut().map(|side| &mut side.core)
+    }
+
+    /// How the registrations of trunks stand. Addresses and counts of challenges are left empty.
+    #[must_use]
+    pub fn trunks(&self, now: Instant) -> Vec<admin_api::TrunkStatus> {
+        self.engine.as_ref().map(|side| side.trunks.status(now)).unwrap_or_default()
     }
 
     /// The balancers in front of the engine.

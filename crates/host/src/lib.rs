@@ -13,7 +13,7 @@
 //!   let wake_at = loop {
 //!       match host.poll_output() {
 //!           Output::WakeAt(at) => break at,
-//!           Output::Engine(engine::Output::Transmit { to, bytes }) => /* `Balancers::frame` */,
+//!           Output::Engine(engine::Output::Transmit { .. }) => /* `Balancers::frame` */,
 //!           output => /* carry it out */,
 //!       }
 //!   };
@@ -34,6 +34,7 @@ mod planted;
 mod progress;
 mod site_links;
 mod tier;
+mod trunks;
 mod uplinks;
 
 pub use balancers::Balancers;
@@ -46,6 +47,7 @@ pub use orders::{Ordered, Refusal};
 pub use planted::Planted;
 pub use progress::{Whole, by_number, census, of_site, state_of};
 pub use tier::Tier;
+pub use trunks::Trunk;
 
 /// The target of every log line. Operators' filters, such as `node=debug`, name the program's crate.
 const LOG: &str = "node::site";

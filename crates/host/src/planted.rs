@@ -6,4 +6,6 @@
 pub enum Planted {
     /// An engine believes a gate whose process is no longer the gatekeeper.
     DeposedGatekeeperBelieved,
+    /// The engine is not told which server has the registration of a trunk.
+    RegistrarIgnored,
 }

@@ -15,13 +15,11 @@ pub(crate) struct SipTransport {
     udp: Udp,
     /// `None` behind balancers.
     edge: Option<Box<OwnEdge>>,
-    /// Messages that wait for [`Self::frame`].
-    unframed: Vec<(Peer, Option<Bytes>, Bytes)>,
 }
 
 impl SipTransport {
     pub(crate) fn new(udp: Udp, edge: Option<OwnEdge>) -> Self {
-        Self { udp, edge: edge.map(Box::new), unframed: Vec::new() }
+        Self { udp, edge: edge.map(Box::new) }
     }
 
     pub(crate) async fn ready(&self) {
@@ -92,19 +90,19 @@ impl SipTransport {
     }
 
     /// Sends a SIP message outside. `name` is the host name that its address was found by.
-    pub(crate) fn transmit(&mut self, now: Instant, to: Peer, name: Option<Bytes>, bytes: Bytes) {
-        match &mut self.edge {
-            Some(edge) => edge.transmit(now, &mut self.udp, to, name, bytes),
-            None => self.unframed.push((to, name, bytes)),
-        }
-    }
-
-    /// Sends what was transmitted through the balancers.
-    pub(crate) fn frame(&mut self, now: Instant, balancers: Option<&Balancers>) {
-        for (to, name, bytes) in self.unframed.drain(..) {
-            if let Some((to, frame)) = balancers.and_then(|all| all.frame(now, to, name, bytes)) {
-                self.udp.send(to, frame);
-            }
+    pub(crate) fn transmit(
+        &mut self,
+        now: Instant,
+        balancers: Option<&Balancers>,
+        to: Peer,
+        name: Option<Bytes>,
+        bytes: Bytes,
+    ) {
+        if let Some(edge) = &mut self.edge {
+            edge.transmit(now, &mut self.udp, to, name, bytes);
+        } else if let Some((to, frame)) = balancers.and_then(|all| all.frame(now, to, name, bytes))
+        {
+            self.udp.send(to, frame);
         }
     }
 

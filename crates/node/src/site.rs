@@ -173,6 +173,7 @@ impl Site {
     /// When a state process that is alone cannot open its queue.
     pub(crate) fn begin(&mut self) -> std::io::Result<()> {
         let now = self.clock.now();
+        self.tell_trunks(now);
         self.run(now);
         self.flush(now);
         self.stores.as_mut().and_then(|stores| stores.not_opened.take()).map_or(Ok(()), Err)
@@ -248,16 +249,18 @@ impl Site {
             give(&mut self.host, now, group);
             self.run(now);
         }
+        self.tell_trunks(now);
         self.host.handle_input(now, Input::Wake);
-        if let Some(shell) = &mut self.engine {
-            let inquiries = shell.trunks.wake(now, self.host.is_serving(), &shell.hops);
-            give(&mut self.host, now, inquiries);
-        }
         self.run(now);
         // After the gate has spoken: a site closes a link that begins without its greeting.
         self.measure(now);
         self.flush(now);
         self.backlog.note_turn(now, self.clock.now());
+    }
+
+    fn tell_trunks(&mut self, now: Instant) {
+        let trunks = self.engine.as_mut().and_then(|shell| shell.trunks.wake(now, &shell.hops));
+        trunks.into_iter().for_each(|input| self.host.handle_input(now, input));
     }
 
     /// Carries out the outputs of the host until it has none.
@@ -307,16 +310,12 @@ impl Site {
             engine::Output::LookUp { query, had_srv } => shell.names.look_up(query, had_srv),
             engine::Output::NextHops(picture) => shell.note_hops(now, *picture),
             engine::Output::Transmit { to, name, bytes } => {
-                shell.transmit(now, to, name, bytes);
-                shell.transport.frame(now, host.balancers());
+                shell.transmit(now, host.balancers(), to, name, bytes);
             }
             engine::Output::Account { account, epoch } => {
                 if let Some(ledger) = &shell.ledger {
                     ledger.write(&account, epoch, now);
                 }
-            }
-            engine::Output::Heard { ticket, heard } if shell.trunks.hears(now, ticket, &heard) => {
-                give(host, now, shell.trunks.registered(ticket));
             }
             engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
             engine::Output::WhoIs(name) => give(host, now, shell.ports.directory.who_is(name)),
@@ -409,7 +408,6 @@ impl Site {
             .flat_map(|it| &mut it.keep_file)
             .for_each(KeepFile::flush);
         if let Some(shell) = &mut self.engine {
-            shell.transport.frame(now, self.host.balancers());
             shell.transport.flush(now);
         }
         self.core().into_iter().for_each(EngineCore::flush);

@@ -66,7 +66,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         shell.ports.directory.count(&mut status.counters);
         shell.ports.stir_shaken.count(&mut status.counters);
         status.next_hops = next_hops::of(&shell.hops, now);
-        status.trunks = shell.trunks.status(now);
+        status.trunks = shell.trunks.complete(site.host.trunks(now));
         status.ports = shell.ports.status();
         shell.ports.diameter().for_each(|port| port.count(&mut status.counters));
         if let Some(media) = &shell.ports.media {

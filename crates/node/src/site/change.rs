@@ -23,12 +23,12 @@ impl Site {
                 signer.change(&config);
             }
             shell.trunks.change(&config);
-            shell.trunks.note_addresses(now, &shell.hops);
             let view = setting::view(&config, self.start);
             let engine = setting::engine(&config, shell.id, self.start, view);
             shell.trusted = engine.admission.as_ref().map(|rules| rules.peers.clone());
             give(&mut self.host, now, [engine::Input::Changed(Box::new(engine))]);
         }
+        self.tell_trunks(now);
         self.config = config;
     }
 }

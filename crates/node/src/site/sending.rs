@@ -4,12 +4,20 @@
 use bytes::Bytes;
 use call::Peer;
 use engine::next_hops::{Picture, Standing};
+use host::Balancers;
 use vocab::Instant;
 
 use super::EngineShell;
 
 impl EngineShell {
-    pub(super) fn transmit(&mut self, now: Instant, to: Peer, name: Option<Bytes>, bytes: Bytes) {
+    pub(super) fn transmit(
+        &mut self,
+        now: Instant,
+        balancers: Option<&Balancers>,
+        to: Peer,
+        name: Option<Bytes>,
+        bytes: Bytes,
+    ) {
         let bytes = match &self.trusted {
             Some(peers) => peers.shown_to(to.addr, bytes),
             None => bytes,
@@ -21,7 +29,7 @@ impl EngineShell {
         self.refusals.note(now, to.addr, &bytes);
         self.capture.iter().for_each(|capture| capture.leaves(to, &bytes));
         self.transmitted += 1;
-        self.transport.transmit(now, to, name, bytes);
+        self.transport.transmit(now, balancers, to, name, bytes);
     }
 
     /// Keeps how the next hops stand, and says in the log which are judged anew.

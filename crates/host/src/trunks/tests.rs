@@ -1,0 +1,61 @@
+//! When trunks are asked for, and what the engine is told of the answers.
+
+use super::*;
+use crate::pending::CoreInput;
+
+const NOW: Instant = Instant(1_000_000_000);
+
+fn trunk(edition: u64) -> Vec<Trunk> {
+    vec![Trunk { name: "carrier".into(), registers: true, edition }]
+}
+
+/// The ticket of the inquiry at that second, and whether it asks for a new registration.
+fn ask(trunks: &mut Trunks, second: u32) -> (u64, bool) {
+    let mut pending = Pending::default();
+    trunks.wake(NOW + EVERY * second, true, &mut pending);
+    let Some(CoreInput::Engine(engine::Input::Told(told))) = pending.messages.pop_front() else {
+        panic!("no inquiry");
+    };
+    (told.ticket, told.body == "true")
+}
+
+/// What the engine is told of an answer that names this registrar.
+fn answer(trunks: &mut Trunks, ticket: u64, registrar: Option<&str>) -> Option<Option<String>> {
+    let standing = Standing { registrar: registrar.map(Into::into), ..Standing::default() };
+    let heard =
+        Heard::Taken { call: serde_json::to_string(&standing).unwrap(), is_repeated: false };
+    let mut pending = Pending::default();
+    assert!(trunks.has_asked(ticket));
+    trunks.hear(NOW, ticket, &heard, &mut pending);
+    let CoreInput::Engine(engine::Input::Registered { at, .. }) = pending.messages.pop_front()?
+    else {
+        panic!("something else");
+    };
+    Some(at.map(|at| at.to_string()))
+}
+
+#[test]
+fn a_changed_trunk_registers_anew_but_at_most_three_times_unanswered() {
+    let mut trunks = Trunks::default();
+    trunks.change(NOW, trunk(1), &mut Pending::default());
+    assert_eq!((trunks.wake_at(false), trunks.wake_at(true)), (Instant::NEVER, NOW));
+    assert_eq!([0, 1, 2, 3].map(|second| ask(&mut trunks, second).1), [true, true, true, false]);
+    trunks.change(NOW, trunk(1), &mut Pending::default());
+    assert!(!ask(&mut trunks, 4).1);
+    trunks.change(NOW, trunk(2), &mut Pending::default());
+    let (ticket, is_anew) = ask(&mut trunks, 5);
+    answer(&mut trunks, ticket, None);
+    assert!(is_anew && !ask(&mut trunks, 6).1);
+}
+
+#[test]
+fn the_engine_hears_where_a_trunk_is_registered_but_not_from_an_answer_to_an_earlier_list() {
+    let (mut trunks, server) = (Trunks::default(), "192.0.2.2:5060");
+    trunks.change(NOW, trunk(1), &mut Pending::default());
+    let (ticket, _) = ask(&mut trunks, 0);
+    assert_eq!(answer(&mut trunks, ticket, Some(server)), Some(Some(server.into())));
+    assert_eq!(answer(&mut trunks, ticket, None), Some(None));
+    trunks.change(NOW, trunk(2), &mut Pending::default());
+    assert_eq!(answer(&mut trunks, ticket, Some(server)), None);
+    assert!(!trunks.has_asked(1), "that is a program's");
+}
