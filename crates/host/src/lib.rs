@@ -32,6 +32,7 @@ mod pending;
 mod pings;
 mod planted;
 mod progress;
+pub mod relays;
 mod site_links;
 mod tier;
 mod trunks;

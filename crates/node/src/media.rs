@@ -22,10 +22,11 @@ use std::time::Duration;
 use admin_api::{PortStatus, StatusReply};
 use call::media::order::{Order, Task};
 use call::{Question, Replied, Whom};
+use host::relays::{Found, PAUSE};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
-use vocab::{Label, LabelKind};
 
+use crate::clock::Clock;
 use crate::config::Config;
 use crate::event::Event;
 use crate::failure::Failure;
@@ -68,8 +69,15 @@ impl Media {
         let all = section.relays.iter().map(Relay::new).collect::<Result<_, _>>()?;
         let sounds = Sounds::new(section, config.opened_storage()?);
         let taps = crate::tap_link::open(config, events);
+        let known = section.relays.iter().map(|it| host::relays::Relay {
+            name: it.name.clone(),
+            control: it.control,
+            site: it.site,
+        });
+        let clock = Clock::start();
+        let health = host::relays::Relays::new(clock.now(), config.site.id, known.collect()).into();
         let media = Arc::new(Self {
-            relays: Relays { here: config.site.id, all, sounds, taps },
+            relays: Relays { clock, health, all, sounds, taps },
             lanes: LANES.map(|(_, max)| Arc::new(Flights::new(max))),
             runtime: Handle::current(),
             events: events.clone(),
@@ -86,11 +94,16 @@ impl Media {
     async fn watch(self: Arc<Self>, index: usize, dead_after: Duration) {
         let relay = &self.relays.all[index];
         let mut watch = Watch::new(relay.ng.clone(), dead_after);
-        let label = Label::new(LabelKind::Relay, &relay.config.name);
         loop {
-            relay.watch_for_news(&mut watch).await;
-            if self.events.send(Event::Nudge(label)).await.is_err() {
-                return;
+            let found = watch.probe().await;
+            let nudged = self.relays.health().note(self.relays.clock.now(), index, found);
+            if found != Found::Nothing {
+                relay.probes.send_replace(());
+            }
+            match nudged {
+                Some(label) if self.events.send(Event::Nudge(label)).await.is_err() => return,
+                Some(_) => {}
+                None => tokio::time::sleep(PAUSE).await,
             }
         }
     }
@@ -158,7 +171,7 @@ impl Media {
 
     /// Adds the relays, and what became of orders.
     pub(crate) fn report(&self, status: &mut StatusReply) {
-        status.relays = self.relays.all.iter().map(Relay::status).collect();
+        status.relays = self.relays.health().status(self.relays.clock.now());
         for ((name, _), lane) in LANES.into_iter().zip(&self.lanes) {
             status.ports.push(PortStatus {
                 kind: "media".into(),

@@ -1,26 +1,25 @@
-//! Chooses the relay for a new session, and carries out each order of a call at the session's relay
-//! or at that relay's tap.
+//! Carries out each order of a call at the relay that [`host::relays`] names, or at that relay's
+//! tap.
 
 use std::collections::BTreeMap;
-use std::hash::Hasher;
-use std::sync::atomic::Ordering;
+use std::sync::{Mutex, MutexGuard};
 
 use call::QuestionId;
 use call::media::order::{Done, Order, Task};
-use siphasher::sip::SipHasher13;
+use host::relays::{Outcome, PAUSE, Patience, gone};
 
 use super::lone;
-use super::relay::{NUDGE_EVERY, Relay};
+use super::relay::Relay;
 use super::session::{Said, Session};
 use super::sounds::Sounds;
-use super::watch::{Found, PAUSE};
+use crate::clock::Clock;
 use crate::failure::Failure;
 use crate::ng::Error;
 use crate::tap_link::Client;
 
 pub(super) struct Relays {
-    /// The site of this engine.
-    pub(super) here: u16,
+    pub(super) clock: Clock,
+    pub(super) health: Mutex<host::relays::Relays>,
     pub(super) all: Vec<Relay>,
     pub(super) sounds: Sounds,
     /// By the names of their relays.
@@ -28,99 +27,64 @@ pub(super) struct Relays {
 }
 
 impl Relays {
-    pub(super) async fn carry(&self, id: QuestionId, order: &Order) -> Result<Done, Failure> {
-        let gone = Done { is_gone: true, relay: order.relay.clone(), ..Done::default() };
-        let done = match self.all.iter().find(|relay| relay.config.name == order.relay) {
-            Some(relay) => self.at(relay, id, order).await?,
-            None if order.relay.is_empty() => self.at_any(id, order).await?,
-            // It was taken out of the configuration.
-            None => None,
-        };
-        Ok(done.unwrap_or(gone))
+    pub(super) fn health(&self) -> MutexGuard<'_, host::relays::Relays> {
+        crate::callbacks::lock(&self.health)
     }
 
-    /// Carries out an order that names no relay. `None` if none takes it.
-    async fn at_any(&self, id: QuestionId, order: &Order) -> Result<Option<Done>, Error> {
-        for relay in self.ranked(order.call()) {
-            match self.at(relay, id, order).await {
-                Ok(None) => {}
-                Ok(done) => {
-                    relay.sessions.fetch_add(1, Ordering::Relaxed);
-                    return Ok(done);
-                }
-                Err(error @ Error::Silent(_)) => return Err(error),
-                Err(refusal) => {
-                    // Half a session may be there, and no call knows of it.
-                    drop(Session::of(&relay.ng, order).delete().await);
-                    if !refusal.is_full() {
-                        return Err(refusal);
-                    }
-                    relay.full.fetch_add(1, Ordering::Relaxed);
-                }
+    pub(super) async fn carry(&self, id: QuestionId, order: &Order) -> Result<Done, Failure> {
+        let mut errand = self.health().errand(order);
+        while let Some(index) = errand.relay() {
+            let result = self.at(index, id, order).await;
+            let outcome = match &result {
+                Ok(Some(_)) => Outcome::Done,
+                Ok(None) => Outcome::Gone,
+                Err(Error::Silent(_)) => Outcome::Silent,
+                Err(refusal) if refusal.is_full() => Outcome::Full,
+                Err(_) => Outcome::Refused,
+            };
+            let verdict = self.health().judge(&mut errand, outcome);
+            if verdict.deletes {
+                drop(Session::of(&self.all[index].ng, order).delete().await);
+            }
+            if !verdict.goes_on {
+                return Ok(result?.unwrap_or_else(|| gone(order)));
             }
         }
-        Ok(None)
-    }
-
-    /// The relays at edges and at this site come first. Among them the name of the call decides
-    /// (rendezvous hashing), so that each engine that carries a first order chooses the same one,
-    /// and a recording finds its beginning at the tap when its phone gets another session.
-    fn ranked(&self, call: &str) -> Vec<&Relay> {
-        let mut ranked: Vec<_> = self.all.iter().collect();
-        ranked.sort_by_cached_key(|relay| {
-            let mut lot = SipHasher13::new();
-            lot.write(call.as_bytes());
-            lot.write(relay.config.name.as_bytes());
-            (relay.config.site.is_some_and(|site| site != self.here), lot.finish())
-        });
-        ranked
+        Ok(gone(order))
     }
 
     /// `None` if the relay is dead, dies meanwhile, or lacks the session.
-    async fn at(
-        &self,
-        relay: &Relay,
-        id: QuestionId,
-        order: &Order,
-    ) -> Result<Option<Done>, Error> {
-        let mut probes = relay.standing.subscribe();
+    async fn at(&self, index: usize, id: QuestionId, order: &Order) -> Result<Option<Done>, Error> {
+        let relay = &self.all[index];
+        let mut probes = relay.probes.subscribe();
+        let is_given_up = || self.health().is_given_up(self.clock.now(), index);
+        let patience = self.health().patience(index, &order.task);
         let work = self.work(relay, id, order);
-        let result = if order.task == Task::Delete && relay.is_dead() {
-            // A relay that only stands still reads the command later.
-            let Ok(result) = tokio::time::timeout(PAUSE, work).await else { return Ok(None) };
-            result
-        } else if matches!(order.task, Task::Keep { .. }) {
-            // A tap outlives its relay.
-            work.await
-        } else {
-            let death =
-                async { while !self.is_given_up(relay) && probes.changed().await.is_ok() {} };
-            tokio::select! {
-                biased;
-                () = death => return Ok(None),
-                result = work => result,
+        let result = match patience {
+            Patience::Brief => match tokio::time::timeout(PAUSE, work).await {
+                Ok(result) => result,
+                Err(_) => return Ok(None),
+            },
+            Patience::Whole => work.await,
+            Patience::WhileItLives => {
+                let death = async { while !is_given_up() && probes.changed().await.is_ok() {} };
+                tokio::select! {
+                    biased;
+                    () = death => return Ok(None),
+                    result = work => result,
+                }
             }
         };
         match result {
             Ok(done) => Ok(Some(Done { relay: relay.config.name.clone(), ..done })),
             Err(error) if error.is_unknown_session() => Ok(None),
-            Err(silence @ Error::Silent(_)) if !matches!(order.task, Task::Keep { .. }) => {
+            Err(silence @ Error::Silent(_)) if patience != Patience::Whole => {
                 // An order may meet a closed port just before the next probe does.
-                drop(relay.standing.subscribe().changed().await);
-                if self.is_given_up(relay) { Ok(None) } else { Err(silence) }
+                drop(relay.probes.subscribe().changed().await);
+                if is_given_up() { Ok(None) } else { Err(silence) }
             }
             Err(error) => Err(error),
         }
-    }
-
-    /// When all relays fall silent, the fault may be this engine's, and calls have nowhere to go.
-    /// So they keep their sessions for a while.
-    fn is_given_up(&self, relay: &Relay) -> bool {
-        let standing = *relay.standing.borrow();
-        standing.is_dead()
-            && (standing.found == Found::Closed
-                || standing.since.elapsed() >= NUDGE_EVERY
-                || !self.all.iter().all(Relay::is_dead))
     }
 
     async fn work(&self, relay: &Relay, id: QuestionId, order: &Order) -> Result<Done, Error> {

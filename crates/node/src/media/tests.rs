@@ -11,6 +11,8 @@ use admin_api::RelayStatus;
 use call::QuestionId;
 use call::media::order::{Done, Party, Profile};
 
+use vocab::{Label, LabelKind};
+
 use super::*;
 use crate::config::tests::node_config;
 use crate::rtp::Endpoint;

@@ -8,27 +8,14 @@
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
+use host::relays::{Found, PAUSE};
+
 use crate::ng::{self, Ng};
 
-/// Between a reply and the next probe.
-pub(super) const PAUSE: Duration = Duration::from_millis(100);
 /// Between the copies of a probe.
 const REPEAT_AFTER: Duration = Duration::from_millis(50);
 /// A new mark is left after this, well before the relay forgets the old one.
 const MARK_EVERY: Duration = Duration::from_secs(5);
-
-/// What one probe found.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Found {
-    Alive,
-    /// It answers, but has forgotten the mark.
-    Restarted,
-    Silent,
-    /// Its host says that nothing listens.
-    Closed,
-    /// This process could not ask, for lack of a socket for example.
-    Nothing,
-}
 
 pub(super) struct Watch {
     ng: Ng,

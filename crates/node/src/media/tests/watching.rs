@@ -1,6 +1,7 @@
 //! Choosing relays, and noticing what happens to them.
 
 use admin_api::HopState;
+use host::relays::Found;
 
 use super::*;
 
@@ -42,12 +43,12 @@ async fn a_restart_between_two_probes_is_noticed() {
     let mut relay = Rtpengine::start(scratch.path(), "r");
     let mut watch = Watch::new(crate::ng::Ng::new(relay.control), SOON);
     for _ in 0..2 {
-        assert_eq!([watch.probe().await, watch.probe().await], [watch::Found::Alive; 2]);
+        assert_eq!([watch.probe().await, watch.probe().await], [Found::Alive; 2]);
         relay.start_again();
-        assert_eq!(watch.probe().await, watch::Found::Restarted);
+        assert_eq!(watch.probe().await, Found::Restarted);
     }
     relay.kill();
-    assert_eq!(watch.probe().await, watch::Found::Closed);
+    assert_eq!(watch.probe().await, Found::Closed);
 }
 
 #[tokio::test]
@@ -58,12 +59,12 @@ async fn the_time_for_which_the_engine_stood_still_is_not_held_against_a_relay()
     let mut watch = Watch::new(crate::ng::Ng::new(relay.control), dead_after);
     relay.signal("-STOP");
     let stall = async {
-        tokio::time::sleep(watch::PAUSE).await;
+        tokio::time::sleep(PAUSE).await;
         std::thread::sleep(dead_after);
-        tokio::time::sleep(watch::PAUSE).await;
+        tokio::time::sleep(PAUSE).await;
         relay.signal("-CONT");
     };
-    assert_eq!(tokio::join!(watch.probe(), stall).0, watch::Found::Alive);
+    assert_eq!(tokio::join!(watch.probe(), stall).0, Found::Alive);
 }
 
 #[tokio::test]
@@ -77,7 +78,7 @@ async fn calls_keep_their_sessions_through_a_short_silence_of_the_only_relay() {
     desk.until("silence", |desk| desk.relay(0).state == HopState::Silent).await;
     nudge(&mut desk, "r").await;
     let back = async {
-        tokio::time::sleep(watch::PAUSE).await;
+        tokio::time::sleep(PAUSE).await;
         relay.signal("-CONT");
     };
     assert!(!tokio::join!(desk.is_gone("r/s"), back).0);

@@ -1,0 +1,67 @@
+//! When calls are nudged, when a relay is given up, and where a new session goes.
+
+use call::media::order::Party;
+
+use super::*;
+
+const NOW: Instant = Instant(1_000_000_000);
+
+/// At site 1, with a relay at each of these sites.
+fn relays(sites: &[u16]) -> Relays {
+    let control = ([192, 0, 2, 1], 2223).into();
+    let relay = |site: &u16| Relay { name: format!("r{site}"), control, site: Some(*site) };
+    Relays::new(NOW, 1, sites.iter().map(relay).collect())
+}
+
+fn order(relay: &str) -> Order {
+    let (relay, session) = (relay.into(), "call".into());
+    Order { relay, session, party: Party::A, task: Task::Check, renews_dtls: false }
+}
+
+#[test]
+fn calls_are_nudged_at_each_change_and_now_and_then_while_their_relay_is_dead() {
+    let mut relays = relays(&[1]);
+    for (second, found, is_nudged) in [
+        (0, Found::Alive, false),
+        (1, Found::Restarted, true),
+        (2, Found::Alive, false),
+        (3, Found::Silent, true),
+        (4, Found::Nothing, false),
+        (8, Found::Closed, false),
+        (9, Found::Closed, true),
+        (10, Found::Alive, true),
+        (20, Found::Alive, false),
+    ] {
+        let label = relays.note(NOW + Duration::from_secs(second), 0, found);
+        assert_eq!(label, is_nudged.then(|| Label::new(LabelKind::Relay, "r1")), "{second}");
+    }
+    assert_eq!(relays.status(NOW)[0].losses, 2);
+}
+
+#[test]
+fn the_silence_of_all_relays_is_not_believed_at_once() {
+    let mut relays = relays(&[1, 2]);
+    relays.note(NOW, 0, Found::Silent);
+    assert!(relays.is_given_up(NOW, 0));
+    relays.note(NOW, 1, Found::Silent);
+    assert!(!relays.is_given_up(NOW, 0) && relays.is_given_up(NOW + NUDGE_EVERY, 0));
+    relays.note(NOW, 0, Found::Closed);
+    assert!(relays.is_given_up(NOW, 0));
+}
+
+#[test]
+fn a_new_session_goes_on_from_the_near_relay_and_one_that_exists_goes_nowhere_else() {
+    let mut relays = relays(&[2, 1]);
+    let mut errand = relays.errand(&order(""));
+    assert_eq!(errand.relay(), Some(1));
+    assert_eq!(relays.judge(&mut errand, Outcome::Full), Verdict { deletes: true, goes_on: true });
+    assert_eq!(errand.relay(), Some(0));
+    assert!(!relays.judge(&mut errand, Outcome::Done).goes_on);
+    let counts: Vec<_> = relays.status(NOW).iter().map(|it| (it.sessions, it.full)).collect();
+    assert_eq!(counts, [(1, 0), (0, 1)]);
+
+    let mut errand = relays.errand(&order("r2"));
+    assert_eq!(errand.relay(), Some(0));
+    assert!(relays.judge(&mut errand, Outcome::Gone).goes_on);
+    assert_eq!((errand.relay(), relays.errand(&order("r3")).relay()), (None, None));
+}
