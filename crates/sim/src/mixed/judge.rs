@@ -80,7 +80,9 @@ impl Excuse {
             Self::NoSite => {
                 !matches!(rule, Rule::ConnectedTwice | Rule::TimerTwice | Rule::OutOfOrder)
             }
-            Self::NobodyWakes => matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold),
+            Self::NobodyWakes => {
+                matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold)
+            }
             Self::NoServices => {
                 matches!(rule, Rule::TimerLost | Rule::WrongCharge | Rule::NoService)
             }

@@ -143,7 +143,7 @@ fn obey_engine(
 ) -> Option<engine::Input> {
     let here = Place::Site(site);
     match output {
-        engine::Output::Transmit { to: call::Destination::Peer(to), bytes } => {
+        engine::Output::Transmit { to, bytes, .. } => {
             transmit(net, (site, host), to, bytes);
         }
         engine::Output::WhoIs(name) => {
