@@ -6,11 +6,11 @@
 //! | module | what it does |
 //! |---|---|
 //! | `layout`, `faults` | draw the deployment and the faults |
-//! | `world`, `sites`, `links`, `fronts` | are the network, the machines and the disks |
-//! | `calls`, `users`, `charging`, `trunk`, `watchers` | are the workloads: actors that complain |
+//! | `world`, `sites`, `links`, `fronts`, `streams` | are the network, the machines and the disks |
+//! | `calls`, `users`, `charging`, `watchers` | are the workloads: actors that complain |
 //! | `truth`, `judge` | say which complaint is excused |
 //!
-//! Deliberately absent: an operator, sites of several processes, connections, and sound.
+//! Deliberately absent: an operator, sites of several processes, TLS, and phones behind NAT.
 
 mod actor;
 mod calls;
@@ -26,6 +26,7 @@ mod planted;
 mod report;
 mod setup;
 mod sites;
+mod streams;
 mod talk;
 mod truth;
 mod users;

@@ -45,6 +45,7 @@ pub(super) enum Deed {
         from: SocketAddr,
         to: SocketAddr,
         bytes: Bytes,
+        is_stream: bool,
     },
     /// A request to the admin API of a site. The upper half of its ticket is the actor's number.
     Tell(usize, Box<Told>),
@@ -71,9 +72,9 @@ impl Stage<'_> {
     }
 
     pub(super) fn send_all(&mut self, agent: &mut user_agent::UserAgent) {
-        let from = agent.local;
+        let (from, is_stream) = (agent.local, agent.transport != "udp");
         let all = agent.take_outputs().into_iter();
-        self.deeds.extend(all.map(|(to, bytes)| Deed::Send { from, to, bytes }));
+        self.deeds.extend(all.map(|(to, bytes)| Deed::Send { from, to, bytes, is_stream }));
     }
 
     pub(super) fn complain(&mut self, cover: &Cover, rule: Rule, what: String) {

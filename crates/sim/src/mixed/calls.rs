@@ -1,8 +1,8 @@
 //! The workload of calls between two peers, which the routing table connects. Some of their phones
-//! speak PRACK, and some callers end with a transfer.
+//! speak PRACK, and some callers use TCP or end with a transfer.
 
 use super::actor::{Cast, Seat};
-use super::layout::EDGE;
+use super::layout::{EDGE, Front};
 use super::talk::Talk;
 
 pub(super) fn cast(cast: &mut Cast<'_>, calls: usize) {
@@ -13,6 +13,11 @@ pub(super) fn cast(cast: &mut Cast<'_>, calls: usize) {
                 line.manner.is_reliable = cast.rng.chance(300);
             }
             talk.refers_to = cast.rng.chance(200).then(|| format!("sip:elsewhere@{EDGE}"));
+            if cast.layout.front != Front::Foreign && cast.rng.chance(200) {
+                talk.lines[0].agent.transport = "tcp";
+                talk.cover.has_connection = true;
+                talk.kind = "calls connected: from a phone over TCP";
+            }
             talk
         });
     }

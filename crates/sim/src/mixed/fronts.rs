@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use balancer::{Balancer, Input, Output, Policy, Witness, witness};
 use sip_message::{Bytes, Limits, parse_datagram};
-use vocab::SiteId;
+use vocab::{SiteId, Transport};
 
 use super::layout::{
     EDGE, Front, Layout, Place, WITNESS, engine_address, inner_address, outer_address, place_at,
@@ -15,6 +15,7 @@ use super::layout::{
 };
 use super::net::{Datagram, Mail, Net};
 use super::setup::secret;
+use super::streams::Streams;
 
 /// The program waits so long for the answer to an order.
 const ORDER_WITHIN: Duration = Duration::from_secs(3);
@@ -24,6 +25,7 @@ const CHECKS_MAX: u8 = 4;
 #[derive(Default)]
 pub(super) struct Fronts {
     balancers: [Option<Balancer>; 2],
+    streams: [Streams; 2],
     /// The policy on each balancer's disk.
     kept: [Option<Policy>; 2],
     /// The sites whose calls some balancer routes elsewhere.
@@ -44,12 +46,14 @@ impl Fronts {
         let now = net.clock(place);
         match place {
             Place::Balancer(at) if net.layout.front != Front::Foreign => {
-                let mut balancer = Balancer::new(now, balancer_config(&net.layout));
+                let mut config = balancer_config(&net.layout);
+                config.edge.life = net.rng.next();
+                let mut balancer = Balancer::new(now, config);
                 net.bug.iter().for_each(|bug| bug.in_balancer(&mut balancer));
                 if let Some(policy) = self.kept[at].clone() {
                     balancer.handle_input(now, Input::SetPolicy(policy));
                 }
-                self.balancers[at] = Some(balancer);
+                (self.balancers[at], self.streams[at]) = (Some(balancer), Streams::default());
             }
             Place::Witness => self.witness = Some(Witness::new(now, witness_config(net))),
             _ => self.foreign.by_call.clear(),
@@ -73,6 +77,12 @@ impl Fronts {
             }
             (Place::Balancer(at), Mail::Balancer(input)) => {
                 self.run_balancer(net, at, *input, None)
+            }
+            (Place::Balancer(at), Mail::Stream(message)) => {
+                let Some(balancer) = &mut self.balancers[at] else { return };
+                for input in self.streams[at].accept(balancer, message) {
+                    self.run_balancer(net, at, input, None);
+                }
             }
             (Place::Balancer(at), Mail::Wake) => self.run_balancer(net, at, Input::Wake, None),
             (_, Mail::Datagram(Datagram { bytes, .. })) => {
@@ -119,7 +129,7 @@ impl Fronts {
                     send(net, here, Datagram { from: EDGE, to, bytes, speaker: None });
                 }
                 Output::Activate { home, at: site } => order(net, at, home, site_of(site)),
-                Output::Socket(..) => {}
+                Output::Socket(id, order) => self.streams[at].obey(net, (here, speaker), id, order),
                 Output::WakeAt(wake_at, _) => break net.wake_at(here, wake_at),
             }
         }
@@ -217,6 +227,8 @@ fn balancer_config(layout: &Layout) -> balancer::Config {
     policy.weights = all().map(|site| (site_id(site), layout.weight(site))).collect();
     let engines = all().map(|site| (site_id(site), vec![engine_address(site)])).collect();
     let mut config = balancer::Config::new(engines, secret(), policy);
+    let listener = edge::Listener { transport: Transport::Tcp, host: None, port: EDGE.port() };
+    config.edge.listeners.push(listener);
     config.health.auto_failover = true;
     config.health.dead_after = Duration::from_millis(2_800);
     config.health.orderable = all().map(site_id).collect();

@@ -62,22 +62,25 @@ pub enum Excuse {
     NobodyWakes,
     /// It needs a service, and a site that served its phones could not reach the services.
     NoServices,
+    /// A phone's connection broke with its balancer, or with the way there.
+    ConnectionBroke,
 }
 
 impl Excuse {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::UnderWay,
         Self::SoleCopy,
         Self::NoSite,
         Self::Parted,
         Self::NobodyWakes,
         Self::NoServices,
+        Self::ConnectionBroke,
     ];
 
     fn covers(self, rule: Rule) -> bool {
         match self {
             Self::UnderWay | Self::SoleCopy | Self::Parted => true,
-            Self::NoSite => {
+            Self::NoSite | Self::ConnectionBroke => {
                 !matches!(rule, Rule::ConnectedTwice | Rule::TimerTwice | Rule::OutOfOrder)
             }
             Self::NobodyWakes => {
@@ -110,6 +113,8 @@ pub(super) struct Cover {
     side: usize,
     /// It fails when its site cannot reach the services.
     pub(super) needs_services: bool,
+    /// One of its phones speaks TCP.
+    pub(super) has_connection: bool,
     copies: Copies,
     /// The site that spoke last.
     pub(super) speaker: Option<usize>,
@@ -130,6 +135,7 @@ impl Cover {
         Self {
             side,
             needs_services: false,
+            has_connection: false,
             copies: Copies::Unborn,
             speaker: None,
             moves: 0,
@@ -223,6 +229,11 @@ impl Cover {
         let is_mute =
             |site| out_for(site).is_none() && !truth.are_joined(Place::Site(site), Place::Outside);
         self.note(now, Excuse::NoServices, self.needs_services && (0..layout.sites).any(is_mute));
+        let edge = Place::Balancer(side);
+        let is_broken = truth.is_dead(edge)
+            || !truth.are_joined(edge, Place::Outside)
+            || truth.edge(now, side) != side;
+        self.note(now, Excuse::ConnectionBroke, self.has_connection && is_broken);
         let has_third_party = layout.has_witness && truth.runs(Place::Witness);
         let is_unsure = match layout.front {
             Front::One => false,

@@ -30,6 +30,8 @@ pub(super) struct Datagram {
 #[derive(Debug)]
 pub(super) enum Mail {
     Datagram(Datagram),
+    /// A message over a phone's connection.
+    Stream(Datagram),
     Host(Box<host::Input>),
     Balancer(Box<balancer::Input>),
     /// The time has come at which the process wants to be woken.
@@ -134,7 +136,10 @@ impl Net {
     /// Carries something over the network, unless the way is cut. What takes one way keeps its order.
     pub(super) fn carry(&mut self, from: Place, to: Place, mail: Mail) {
         let is_outer = from == Place::Outside || to == Place::Outside;
-        let is_lost = is_outer && self.layout.loss > 0 && self.rng.chance(self.layout.loss);
+        let is_lost = is_outer
+            && !matches!(mail, Mail::Stream(_))
+            && self.layout.loss > 0
+            && self.rng.chance(self.layout.loss);
         if self.truth.flows(from, to) && !is_lost {
             self.at(self.now + self.layout.delay(from, to), Event::Arrive(to, None, mail));
         }

@@ -4,7 +4,7 @@
 //! setting or on the wire, and so show that its phones do complain.
 
 use balancer::Balancer;
-use call::Setting;
+use call::{Peer, Setting};
 use host::Host;
 
 /// A bug that was there once, or might have been.
@@ -24,6 +24,8 @@ pub enum Bug {
     PrackIsLost,
     /// No REFER leaves.
     ReferIsLost,
+    /// The second site sends nothing over connections.
+    BackupWritesNoStream,
 }
 
 impl Bug {
@@ -37,6 +39,7 @@ impl Bug {
         (Self::CancelIsLost, "cancel-is-lost", 0),
         (Self::PrackIsLost, "prack-is-lost", 0),
         (Self::ReferIsLost, "refer-is-lost", 0),
+        (Self::BackupWritesNoStream, "backup-writes-no-stream", 0),
     ];
 
     pub(super) fn in_setting(self, site: usize, setting: &mut Setting) {
@@ -54,10 +57,11 @@ impl Bug {
     pub(super) fn in_balancer(self, _balancer: &mut Balancer) {}
 
     /// Whether a site fails to send this message.
-    pub(super) fn swallows(self, message: &[u8]) -> bool {
+    pub(super) fn swallows(self, site: usize, to: Peer, message: &[u8]) -> bool {
         match self {
             Self::CancelIsLost => message.starts_with(b"CANCEL "),
             Self::PrackIsLost => message.starts_with(b"PRACK "),
+            Self::BackupWritesNoStream => site == 1 && to.transport.is_stream(),
             Self::ReferIsLost => message.starts_with(b"REFER "),
             _ => false,
         }

@@ -72,7 +72,7 @@ impl Sites {
             Mail::Wake => host.handle_input(now, Input::Wake),
             Mail::Dial(to) => return self.links.connect(net, site, to),
             Mail::Activate { by, home } => activate(net, host, (site, by), home),
-            Mail::Balancer(_) | Mail::Question(..) | Mail::Heard(..) => {}
+            Mail::Stream(_) | Mail::Balancer(_) | Mail::Question(..) | Mail::Heard(..) => {}
         }
         self.drain(net, site);
     }
@@ -176,7 +176,7 @@ fn is_for_directory(question: &Question) -> bool {
 
 fn transmit(net: &mut Net, (site, host): (usize, &Host), to: Peer, bytes: Bytes) {
     let here = Place::Site(site);
-    if net.bug.is_some_and(|bug| bug.swallows(&bytes)) {
+    if net.bug.is_some_and(|bug| bug.swallows(site, to, &bytes)) {
         return;
     }
     let Some(balancers) = host.balancers() else {

@@ -185,7 +185,8 @@ impl World {
 
     fn arrive_outside(&mut self, mail: Mail) {
         match mail {
-            Mail::Datagram(Datagram { to, bytes, speaker, .. }) => {
+            Mail::Datagram(Datagram { to, bytes, speaker, .. })
+            | Mail::Stream(Datagram { to, bytes, speaker, .. }) => {
                 let Some((actor, phone)) = phone_at(to) else { return };
                 let site = speaker.map_or(0, |site| site + 1);
                 self.net.note(format_args!("#{actor}.{phone} < site {site}: {}", gist(&bytes)));
@@ -247,11 +248,12 @@ impl World {
 
 fn carry_out(net: &mut Net, (actor, edge): (usize, Place), deed: Deed) {
     match deed {
-        Deed::Send { from, to, bytes } => {
+        Deed::Send { from, to, bytes, is_stream } => {
             let phone = phone_at(from).map_or(0, |(_, phone)| phone);
             net.note(format_args!("#{actor}.{phone} > {edge}: {}", gist(&bytes)));
             let datagram = Datagram { from, to, bytes, speaker: None };
-            net.carry(Place::Outside, edge, Mail::Datagram(datagram));
+            let mail = if is_stream { Mail::Stream } else { Mail::Datagram };
+            net.carry(Place::Outside, edge, mail(datagram));
         }
         Deed::Tell(site, told) => {
             net.note(format_args!("#{actor} > site {}: event {}", site + 1, told.ticket as u32));

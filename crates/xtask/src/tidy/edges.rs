@@ -76,6 +76,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "host",
             "admin-api",
             "admission",
+            "edge",
             "interface",
             "joined-cores",
             "user-agent",
