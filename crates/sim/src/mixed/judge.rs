@@ -64,10 +64,12 @@ pub enum Excuse {
     NoServices,
     /// A phone's connection broke with its balancer, or with the way there.
     ConnectionBroke,
+    /// Two sites ran without hearing each other, so each told only its own watchers.
+    Apart,
 }
 
 impl Excuse {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::UnderWay,
         Self::SoleCopy,
         Self::NoSite,
@@ -75,6 +77,7 @@ impl Excuse {
         Self::NobodyWakes,
         Self::NoServices,
         Self::ConnectionBroke,
+        Self::Apart,
     ];
 
     fn covers(self, rule: Rule) -> bool {
@@ -86,6 +89,7 @@ impl Excuse {
             Self::NobodyWakes => {
                 matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold)
             }
+            Self::Apart => rule == Rule::NotTold,
             Self::NoServices => {
                 matches!(rule, Rule::TimerLost | Rule::WrongCharge | Rule::NoService)
             }
@@ -234,6 +238,7 @@ impl Cover {
             || !truth.are_joined(edge, Place::Outside)
             || truth.edge(now, side) != side;
         self.note(now, Excuse::ConnectionBroke, self.has_connection && is_broken);
+        self.note(now, Excuse::Apart, truth.has_cut_between_sites());
         let has_third_party = layout.has_witness && truth.runs(Place::Witness);
         let is_unsure = match layout.front {
             Front::One => false,

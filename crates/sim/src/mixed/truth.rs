@@ -159,6 +159,12 @@ impl Truth {
         self.flows(a, b) && self.flows(b, a)
     }
 
+    /// Whether two sites that run do not hear each other.
+    pub(super) fn has_cut_between_sites(&self) -> bool {
+        let running = || (0..self.layout.sites).map(Place::Site).filter(|site| self.runs(*site));
+        running().any(|a| running().any(|b| !self.flows(a, b)))
+    }
+
     /// Whether both run and hear each other.
     pub(super) fn talk(&self, a: Place, b: Place) -> bool {
         self.runs(a) && self.runs(b) && self.are_joined(a, b)

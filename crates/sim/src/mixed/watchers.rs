@@ -126,6 +126,7 @@ impl Actor for Watched {
                     self.fail(stage, Rule::StaleState, what);
                 } else if version > std::mem::replace(&mut self.told, version) {
                     stage.report.count("new states that a watcher was told");
+                    self.subscription.prove(stage.now.saturating_sub(AGAIN_AFTER));
                 }
             }
             Received::Response { .. } | Received::Again { .. } | Received::Unreadable(_) => {}
@@ -136,6 +137,7 @@ impl Actor for Watched {
     fn answered(&mut self, stage: &mut Stage<'_>, ticket: u64, heard: &Heard) {
         if matches!(heard, Heard::Taken { .. }) && u64::from(ticket as u32) == self.sent {
             stage.report.count("PUTs taken");
+            self.resource.prove(stage.now);
             stage.touch(&mut self.resource);
             (self.taken, self.again_at, self.due_at) = (self.sent, None, None);
         }
