@@ -90,7 +90,7 @@ pub fn run(seed: u64, weather: Weather, bug: Option<Bug>, keeps_lines: bool) -> 
     }
     let Cast { setup, actors, .. } = cast;
     let net = net::Net::new(rng, layout, bug, Trace::new(keeps_lines));
-    let mut outcome = world::World::new(net, setup, actors, &script).run();
+    let mut outcome = world::Simulation::new(net, setup, actors, &script).run();
     for name in layout.names().into_iter().chain([script.story]) {
         outcome.report.runs.insert(name, 1);
     }

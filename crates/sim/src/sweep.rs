@@ -72,8 +72,8 @@ pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>) -> b
     let (report, violations, complaints) = sums.into_inner().expect("every worker is done");
     let hours = report.lasted.as_secs_f64() / 3_600.0;
     println!(
-        "{report}sim mixed: {} seeds from {}, {violations} violations; {hours:.1} h of virtual time \
-         in {:.1} s",
+        "{report}sim mixed: {} seeds from {}, {violations} violations; {hours:.1} h of virtual \
+         time in {:.1} s",
         seeds.end - seeds.start,
         seeds.start,
         started.elapsed().as_secs_f64()

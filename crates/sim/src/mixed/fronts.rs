@@ -93,7 +93,7 @@ impl Fronts {
         }
     }
 
-    /// What happens twice a second: balancers ask their peers, and the foreign one checks the sites.
+    /// Twice a second, balancers ask their peers, and the foreign one checks the sites.
     pub(super) fn survey(&mut self, net: &mut Net, is_serving: impl Fn(usize) -> bool) {
         if net.layout.front == Front::Foreign {
             for (site, failed) in

@@ -58,7 +58,8 @@ pub enum Excuse {
     /// Its phones reached only a balancer that was cut off from a site which still served others.
     Parted,
     /// Its site was away, and nobody may order its calls to wake: behind a foreign load balancer,
-    /// or with two balancers of which one is silent and no witness. Only timers and pushes are excused.
+    /// or with two balancers of which one is silent and no witness. This excuses only timers and
+    /// pushes.
     NobodyWakes,
     /// It needs a service, and a site that served its phones could not reach the services.
     NoServices,

@@ -133,7 +133,7 @@ impl Net {
         self.at(self.now + after, Event::Arrive(to, Some(self.lives[to.index()]), mail));
     }
 
-    /// Carries something over the network, unless the way is cut. What takes one way keeps its order.
+    /// Carries something over the network, unless the way is cut. Each way keeps the order.
     pub(super) fn carry(&mut self, from: Place, to: Place, mail: Mail) {
         let is_outer = from == Place::Outside || to == Place::Outside;
         let is_lost = is_outer

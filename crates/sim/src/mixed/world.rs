@@ -1,5 +1,5 @@
-//! The loop of the mixed world: it takes events in the order of time, plays the faults, and lets the
-//! judge follow.
+//! The loop of the mixed world: it takes events in the order of time, plays the faults, and lets
+//! the judge follow.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const SURVEY_EVERY: Duration = Duration::from_millis(100);
 /// The bytes of a message that a trace shows besides its first line.
 const SHOWN: [&str; 4] = ["CSeq:", "Session-Expires:", "Reason:", "Warning:"];
 
-pub(super) struct World {
+pub(super) struct Simulation {
     net: Net,
     sites: Sites,
     fronts: Fronts,
@@ -36,7 +36,7 @@ pub(super) struct World {
     complaints: Vec<Complaint>,
 }
 
-impl World {
+impl Simulation {
     pub(super) fn new(
         mut net: Net,
         setup: Setup,
