@@ -25,6 +25,8 @@ pub struct SiteHealth {
     pub state: HealthState,
     /// For how long it has stood.
     pub for_ms: u64,
+    /// Its call traffic is dropped until it has merged with the site that has its calls.
+    pub fenced: bool,
     /// Who says what of the site.
     pub observers: Vec<Observation>,
     /// What was done about it, or should be; absent when there is nothing to do.

@@ -56,7 +56,7 @@ pub use region::RegionStatus;
 pub use registration::{RegisteredPhone, RegistrationsReply};
 pub use relay::RelayStatus;
 pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus};
-pub use route::{Health, RouteOrder, RouteReply};
+pub use route::{Health, RouteFailover, RouteFence, RouteOrder, RouteReply};
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{
     Answers, AtRisk, BalancerStatus, Crossing, CrossingLag, DatabaseStatus, EdgeEngine,

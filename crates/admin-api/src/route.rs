@@ -34,6 +34,37 @@ pub struct RouteReply {
     /// The regions, and where each goes now.
     #[serde(default)]
     pub regions: Vec<crate::RegionStatus>,
+    /// What balancers have done about deaths, and not undone yet.
+    #[serde(default)]
+    pub failover: RouteFailover,
+}
+
+/// What balancers have done about deaths, and not undone yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RouteFailover {
+    /// Grows with each change that leaves the routes, and so their version, as they are.
+    pub revision: u64,
+    /// Home -> the site that `auto_failover` has given its calls and its share to.
+    pub takeovers: BTreeMap<u16, u16>,
+    /// `serves` as it will be when the takeovers are undone; empty without one.
+    pub manual_serves: BTreeMap<u16, u16>,
+    /// The same for `weights`.
+    pub manual_weights: BTreeMap<u16, u32>,
+    /// The sites whose call traffic is dropped until they have merged.
+    pub fences: BTreeMap<u16, RouteFence>,
+    /// Dead sites that an operator has routed to themselves: they are not taken over.
+    pub overruled: Vec<u16>,
+}
+
+/// A site was given up, and may still run calls that now live at another one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RouteFence {
+    /// The site that it must merge with.
+    pub by: u16,
+    /// Tells this fence from earlier ones.
+    pub id: u64,
 }
 
 /// Body of `POST /v1/route`. What is absent stays as it is.

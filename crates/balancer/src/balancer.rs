@@ -11,10 +11,13 @@
 //! Deliberately absent: any table that must be right. Whatever depends on an earlier message is
 //! found in the token of a later one, or computed from what a CANCEL and a retransmission repeat.
 //! One table ([`Copies`]) recognises retransmissions, and may forget them; so may another
-//! ([`Waiting`]) that saves phones a retransmission when their site is given up.
+//! ([`Waiting`]) that saves phones a retransmission when their site is given up, and a third
+//! ([`Pins`]) that keeps an INVITE with a site that stalls.
 
 mod connections;
+mod observers;
 mod regions;
+mod routes;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -27,21 +30,20 @@ use edge::{Edge, Remote, SocketOrder};
 use vocab::{CallKey, Connection, Instant, SiteId, Token, TokenKind, TokenSecret};
 
 use crate::copies::Copies;
-use crate::edge_frame::{EdgeFrame, MESSAGE_BYTES_MAX, Report};
-use crate::engines::Engines;
-use crate::health::{self, Judge, Observer, SiteHealth};
-use crate::pins::Pins;
+use crate::edge_frame::{EdgeFrame, MESSAGE_BYTES_MAX};
+use crate::engines::{Engines, Pong};
+use crate::health::{self, Judge, SiteHealth};
+use crate::pins::{Pin, Pins};
+use crate::planted::Planted;
 use crate::policy::Policy;
 use crate::probe;
 use crate::regions::{Region, of_request};
 use crate::stats::{Drops, Stats};
 use crate::stream_frame::StreamFrame;
+use crate::timers::Timers;
 use crate::waiting::Waiting;
 
-/// A site's judgement of another is worth something for so long; it comes with each pong.
-const PEER_MESSAGE_VALID_FOR: Duration = Duration::from_secs(2);
-/// Witnesses that are listened to, the first ones that speak.
-const WITNESSES_MAX: usize = 16;
+pub use routes::RouteRefusal;
 
 /// What a balancer is told at its start.
 #[derive(Clone, Debug)]
@@ -82,13 +84,22 @@ impl Config {
             secret,
             policy,
             regions: Vec::new(),
-            ping_every: Duration::from_millis(100),
-            down_after: Duration::from_millis(350),
+            ping_every: Timers::DEFAULT.ping_every,
+            down_after: Timers::DEFAULT.down_after,
             route_memory: Duration::from_secs(32),
             not_sip_per_second_max: 200,
             health: health::Config::default(),
             edge: edge::Config::default(),
         }
+    }
+
+    /// The same with the timers of [`Timers::of`].
+    #[must_use]
+    pub fn with_failover_after(self, failover_after: Duration) -> Self {
+        let Timers { ping_every, down_after, dead_after, healthy_after, .. } =
+            Timers::of(failover_after);
+        let health = health::Config { dead_after, healthy_after, ..self.health };
+        Self { ping_every, down_after, health, ..self }
     }
 }
 
@@ -116,8 +127,11 @@ pub enum Input {
     },
     /// For the edge: the event of a socket, or the order to leave.
     Edge(edge::Input),
-    /// The operator's order. Ignored unless its version is higher than that in force.
+    /// A whole policy, such as that of the last [`Output::Keep`] before a restart. Ignored unless
+    /// it is newer than the one in force.
     SetPolicy(Policy),
+    /// The policy of another balancer, which is taken if it ranks above this one's.
+    Peer(Policy),
     /// The regions of a configuration that was read again.
     SetRegions(Vec<Region>),
     /// What became of [`Output::Activate`]: calls it is about, or why not.
@@ -155,6 +169,8 @@ pub enum Output {
         /// The response.
         bytes: Bytes,
     },
+    /// This policy is in force: write it down before the next outputs, for a restart.
+    Keep(Policy),
     /// Do this with a connection.
     Socket(Connection, SocketOrder),
     /// Order `at` to wake the calls that it keeps for `home`, which is dead. Only with
@@ -204,6 +220,9 @@ pub struct Balancer {
     edge: Edge,
     edge_at: Instant,
     pins: Pins,
+    /// Of the policy's version and of the regions.
+    changes: u64,
+    planted: Option<Planted>,
     outputs: VecDeque<Output>,
     outside_in: u64,
     repeated: u64,
@@ -213,6 +232,8 @@ pub struct Balancer {
     refused: u64,
     probes: u64,
     rerouted: u64,
+    detoured: u64,
+    pinned: u64,
     /// By the name of a region: its requests that went home, and those that went elsewhere.
     by_region: BTreeMap<String, [u64; 2]>,
     drops: Drops,
@@ -268,6 +289,8 @@ impl Balancer {
             edge: Edge::new(config.edge.clone()),
             edge_at: Instant::NEVER,
             pins: Pins::default(),
+            changes: 0,
+            planted: None,
             outputs: VecDeque::new(),
             outside_in: 0,
             repeated: 0,
@@ -277,12 +300,21 @@ impl Balancer {
             refused: 0,
             probes: 0,
             rerouted: 0,
+            detoured: 0,
+            pinned: 0,
             by_region: BTreeMap::new(),
             drops: Drops::default(),
             config,
         };
         balancer.wake(now);
         balancer
+    }
+
+    /// Puts a bug back, for the simulator's proof of itself.
+    #[doc(hidden)]
+    pub fn plant(&mut self, planted: Planted) {
+        self.planted = Some(planted);
+        self.judge.plant(planted);
     }
 
     /// Takes one input.
@@ -292,10 +324,22 @@ impl Balancer {
             Input::Edge(input) => self.edge.handle_input(now, input),
             Input::Engine { from, bytes } => self.take_frame(now, from, &bytes),
             Input::EngineUnreachable { addr } => self.engines.note_unreachable(now, addr),
-            Input::SetPolicy(policy) => self.set_policy(now, policy),
+            Input::SetPolicy(policy) if policy.is_newer_than(&self.policy) => {
+                self.set_policy(now, policy);
+                self.send_waiting(now);
+            }
+            Input::SetPolicy(_) => {}
+            Input::Peer(theirs) => {
+                if let Some(policy) = self.policy.following(theirs) {
+                    self.set_policy(now, policy);
+                    self.send_waiting(now);
+                }
+            }
             Input::SetRegions(regions) => self.set_regions(now, regions),
             Input::Activation { home, answer } => {
                 self.judge(now, health::Input::Activation { home, answer });
+                self.edge.hurry(now);
+                self.send_waiting(now);
             }
             Input::Wake => self.wake(now),
         }
@@ -348,6 +392,9 @@ impl Balancer {
             refused: self.refused,
             probes: self.probes,
             rerouted: self.rerouted,
+            detoured: self.detoured,
+            pinned: self.pinned,
+            takeovers: self.judge.takeovers(),
             drops: self.drops,
             sites: self.engines.stats(),
         }
@@ -363,54 +410,12 @@ impl Balancer {
             if now.since(self.ping_at) >= self.config.ping_every {
                 self.resumed_at = Some(now);
             }
-            // A site that is back gets the repetitions of the phones.
-            drop(self.waiting.take(now, |home| self.engines.is_healthy(self.policy.serves(home))));
             self.ping_at = now + self.config.ping_every;
-            for (site, addr) in self.engines.addrs() {
-                // The nonce is the moment of sending: the answer proves the engine alive since.
-                let ping = EdgeFrame::Ping { nonce: now.0, routed: self.lost_to(site) };
-                let bytes = ping.encode(&self.config.secret);
-                self.outputs.push_back(Output::ToEngine { addr, bytes });
-            }
-            self.observe_engines(now);
+            self.ping(now);
+            self.send_waiting(now);
         }
         if now >= self.judge_at {
             self.judge(now, health::Input::Wake);
-        }
-    }
-
-    /// The homes that `site` stands in for. A home that this balancer hears keeps its deadlines
-    /// itself. One of which it knows no engine is always routed elsewhere, which says nothing.
-    fn lost_to(&self, site: SiteId) -> Vec<SiteId> {
-        let mut homes = self.policy.routed_to(site);
-        homes.retain(|home| {
-            self.engines.addrs().any(|(of, _)| of == *home) && !self.engines.is_healthy(*home)
-        });
-        homes
-    }
-
-    fn set_policy(&mut self, now: Instant, policy: Policy) {
-        if policy.version > self.policy.version {
-            self.put_in_force(now, policy.clone());
-            self.judge(now, health::Input::Policy(policy));
-        }
-    }
-
-    fn put_in_force(&mut self, now: Instant, policy: Policy) {
-        let before = std::mem::replace(&mut self.policy, policy);
-        let forget_at = now + self.config.route_memory;
-        self.before =
-            Some(Before { policy: before, regions: self.config.regions.clone(), forget_at });
-        self.pins = Pins::default();
-        self.edge.hurry(now);
-        let is_served = |home| self.engines.is_healthy(self.policy.serves(home));
-        for datagram in self.waiting.take(now, is_served) {
-            let (source, bytes) = (datagram.source, datagram.bytes);
-            let scan = Scan::of(&bytes);
-            let call = self.call_of(&scan, scan.token(&self.config.secret), &bytes);
-            self.rerouted += 1;
-            let message = Message { source, bytes: bytes.clone(), call, copy: 0 };
-            self.send_to_site(self.policy.serves(datagram.home), None, message);
         }
     }
 
@@ -461,17 +466,6 @@ impl Balancer {
         }
     }
 
-    /// To the site that serves the calls of `home`.
-    fn send_home(&mut self, now: Instant, home: SiteId, message: Message) {
-        let site = self.policy.serves(home);
-        // The edge repeats what came over a connection.
-        let may_wait = self.config.health.auto_failover && !message.source.transport.is_stream();
-        if may_wait && !self.engines.is_healthy(site) {
-            self.waiting.keep(now, home, message.source, &message.bytes);
-        }
-        self.send_to_site(site, None, message);
-    }
-
     /// What decides which engine of a site gets a message.
     fn call_of(&self, scan: &Scan<'_>, token: Option<Token>, bytes: &Bytes) -> CallKey {
         let secret = &self.config.secret;
@@ -482,7 +476,7 @@ impl Balancer {
 
     /// To the site that is probed, whoever serves its calls.
     fn send_probe(&mut self, site: SiteId, message: Message) {
-        match self.engines.is_healthy(site) {
+        match self.engines.answers(site) {
             true => {
                 self.probes += 1;
                 self.send_to_site(site, None, message);
@@ -495,14 +489,13 @@ impl Balancer {
     fn begin(&mut self, now: Instant, message: Message, scan: &Scan<'_>) {
         let source = message.source;
         let over = source.transport;
-        if over.is_stream()
-            && let Some((site, offered_by)) = self.pins.get(now, message.call)
-        {
-            return self.send_to_site(site, offered_by, message);
-        }
         let ip = source.addr.ip();
         let region = of_request(&self.config.regions, ip, scan);
         let sites = self.sites_under(&self.policy, region, ip, scan);
+        self.pins.expire(now);
+        if let Some(pin) = self.pin_of(now, &message, scan.kind, sites.first().copied()) {
+            return self.send_pinned(pin, message);
+        }
         // Its first copy may have begun a call there, through this balancer's earlier life.
         if sites.first().is_some_and(|&site| self.engines.is_first_pong_due(now, site)) {
             self.drops.no_engine += 1;
@@ -537,8 +530,8 @@ impl Balancer {
             Some(_) | None => (chosen, None),
         };
         // Only an INVITE does harm when it begins twice.
-        if over.is_stream() && matches!(scan.kind, Kind::Request { method: b"INVITE", .. }) {
-            self.pins.set(now, message.call, (site, offered_by));
+        if matches!(scan.kind, Kind::Request { method: b"INVITE", .. }) {
+            self.pins.set(now, message.call, Pin { site, offered_by, changes: self.changes });
         }
         self.send_to_site(site, offered_by, message);
     }
@@ -552,6 +545,8 @@ impl Balancer {
         let registers = matches!(scan.kind, Kind::Request { method: b"REGISTER", .. });
         let is_too_soon = (registers && is_stream && self.engines.may_be_stalled(now))
             || self.engines.may_answer_yet(now)
+            // A fenced site that answers serves again as soon as the other one is judged dead.
+            || self.engines.sites().any(|site| self.policy.is_fenced(site) && self.engines.answers(site))
             || self.resumed_at.is_some_and(|at| now.since(at) < self.config.down_after);
         let answer = refusal::answer(Refusal::NoEngine, source.addr, &message.bytes, scan);
         match answer.filter(|_| !is_too_soon) {
@@ -609,15 +604,26 @@ impl Balancer {
             return;
         };
         match frame {
-            EdgeFrame::Pong { nonce, engine, serving, knows_flows, peers } => {
-                let site =
-                    self.engines.note_pong(now, from, Instant(nonce), engine, serving, knows_flows);
+            EdgeFrame::Pong {
+                nonce,
+                engine,
+                serving,
+                knows_flows,
+                reads_verdicts,
+                peers,
+                report,
+            } => {
+                let pong = Pong { engine, serving, knows_flows, reads_verdicts };
+                let site = self.engines.note_pong(now, from, Instant(nonce), pong);
                 // A site that returns, or an engine that has lost its state tier, hears nobody.
                 if let Some(site) = site.filter(|_| serving) {
-                    self.take_peers(now, site, peers);
+                    self.take_site_report(now, site, peers, report);
                 }
             }
             EdgeFrame::Report(report) => self.take_report(now, report),
+            EdgeFrame::Outbound { ref bytes, .. }
+            | EdgeFrame::Stream(StreamFrame::Outbound(edge::Outgoing { ref bytes, .. }))
+                if self.is_fenced_off(from, bytes) => {}
             EdgeFrame::Outbound { to, bytes } => {
                 self.engines.note_from(from);
                 match self.edge.wants(&bytes) {
@@ -637,73 +643,6 @@ impl Balancer {
         }
     }
 
-    /// A site tells which others it hears.
-    fn take_peers(&mut self, now: Instant, of: SiteId, peers: Vec<(SiteId, bool)>) {
-        for (site, answers) in peers.into_iter().filter(|(site, _)| *site != of) {
-            self.observe(now, Observer::Peer(of), site, answers, PEER_MESSAGE_VALID_FOR);
-        }
-    }
-
-    fn take_report(&mut self, now: Instant, report: Report) {
-        let Report { witness, life, number, valid_for, sites } = report;
-        let newest = (life, number);
-        match self.reports.get(&witness) {
-            Some(before) if *before >= newest => {
-                self.drops.old_reports += 1;
-                return;
-            }
-            None if self.reports.len() >= WITNESSES_MAX => {
-                self.drops.old_reports += 1;
-                return;
-            }
-            Some(_) | None => {}
-        }
-        self.reports.insert(witness.clone(), newest);
-        for (site, answers) in sites {
-            let observer = Observer::Witness(witness.clone());
-            self.observe(now, observer, site, answers, valid_for);
-        }
-    }
-
-    fn observe(
-        &mut self,
-        now: Instant,
-        observer: Observer,
-        site: SiteId,
-        answers: bool,
-        valid_for: Duration,
-    ) {
-        let input = health::Input::Observed { observer, site, answers, valid_for };
-        self.judge(now, input);
-    }
-
-    /// Tells the judge, and carries out what it says.
-    fn judge(&mut self, now: Instant, input: health::Input) {
-        self.judge.handle_input(now, input);
-        loop {
-            match self.judge.poll_output() {
-                health::Output::SetPolicy(policy) => self.put_in_force(now, policy),
-                health::Output::Activate { home, at } => {
-                    self.outputs.push_back(Output::Activate { home, at });
-                }
-                health::Output::WakeAt(at) => {
-                    self.judge_at = at;
-                    return;
-                }
-            }
-        }
-    }
-
-    /// This balancer's own judgement of each site whose engines it knows.
-    fn observe_engines(&mut self, now: Instant) {
-        let valid_for = 3 * self.config.ping_every;
-        let known: Vec<SiteId> = self.engines.sites().collect();
-        for site in known {
-            let answers = self.engines.is_healthy(site);
-            self.observe(now, Observer::Balancer, site, answers, valid_for);
-        }
-    }
-
     /// Goes to the site that the policy in force chose, without an offer: no message bounces twice.
     fn take_bounce(&mut self, source: Remote, to: SiteId, bytes: Bytes) {
         self.bounced += 1;
@@ -711,14 +650,13 @@ impl Balancer {
         let call = self.call_of(&scan, None, &bytes);
         let message =
             Message { source, bytes: bytes.clone(), call, copy: self.copies.before(&bytes) };
-        if self.engines.is_healthy(to) {
-            self.send_to_site(to, None, message);
-            return;
-        }
         let region = of_request(&self.config.regions, source.addr.ip(), &scan);
         let sites = self.sites_under(&self.policy, region, source.addr.ip(), &scan);
-        match sites.into_iter().find(|&site| self.engines.is_healthy(site)) {
-            Some(site) => self.send_to_site(site, None, message),
+        match [to].into_iter().chain(sites).find(|&site| self.engines.is_healthy(site)) {
+            Some(site) => {
+                self.pins.redirect(call, site);
+                self.send_to_site(site, None, message);
+            }
             None => self.drops.no_engine += 1,
         }
     }

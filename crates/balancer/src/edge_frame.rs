@@ -18,6 +18,7 @@ use bytes::{BufMut, Bytes};
 use vocab::{EngineId, SiteId, TokenSecret};
 
 use crate::stream_frame::StreamFrame;
+use crate::verdict::{SiteReport, SitesSeen, Verdict};
 
 /// Bytes before the payload. The buffers of the inner sockets need this much more than a message.
 pub const HEADER_BYTES: usize = COVERED + 8;
@@ -55,6 +56,11 @@ const FLAG_FLOWS: u8 = 4;
 /// Of a frame with a message from outside: the same message came before. An older release neither
 /// writes nor reads it.
 const FLAG_REPEATED: u8 = 8;
+/// Of a ping: the balancer reads a [`SiteReport`]. Of a pong: the engine reads [`SitesSeen`]. Either
+/// ends the payload, and the site field holds its length.
+const FLAG_VERDICTS: u8 = 16;
+/// Of a ping: [`Verdict::is_missed`].
+const FLAG_MISSED: u8 = 32;
 
 /// One datagram between a balancer and an engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +89,8 @@ pub enum EdgeFrame {
         /// Other sites that the balancer has lost, and whose calls it sends to the engine's site.
         /// An older release neither writes nor reads them.
         routed: Vec<SiteId>,
+        /// `None` from an older release, which must get no `report`.
+        verdict: Option<Verdict>,
     },
     /// Engine to balancer.
     Pong {
@@ -94,9 +102,13 @@ pub enum EdgeFrame {
         serving: bool,
         /// Whether it takes messages of connections; an older release does not.
         knows_flows: bool,
+        /// Whether it reads [`Verdict::sites`]; an older release does not.
+        reads_verdicts: bool,
         /// Other sites, and whether their messages arrive at this site. Sites of which the engine
         /// knows nothing are left out.
         peers: Vec<(SiteId, bool)>,
+        /// `None` from a site whose engine or gate is of an older release.
+        report: Option<SiteReport>,
     },
     /// Engine to balancer: an offered message of no call that this site knows.
     Bounce {
@@ -162,18 +174,25 @@ impl EdgeFrame {
                 (header(INBOUND, flags, site, Some(*source)), bytes)
             }
             Self::Outbound { to, bytes } => (header(OUTBOUND, 0, SiteId(0), Some(*to)), bytes),
-            Self::Ping { nonce, routed } => {
+            Self::Ping { nonce, routed, verdict } => {
                 fields.put_u64(*nonce);
                 routed.iter().take(SITES_MAX).for_each(|home| fields.put_u16(home.0));
-                (header(PING, 0, SiteId(0), None), &fields)
+                let sites = verdict.as_ref().and_then(|verdict| verdict.sites.as_ref());
+                let length = put_tail(sites, SitesSeen::put, &mut fields);
+                let flags = verdict.as_ref().map_or(0, |verdict| {
+                    FLAG_VERDICTS | (u8::from(verdict.is_missed) * FLAG_MISSED)
+                });
+                (header(PING, flags, length, None), &fields)
             }
-            Self::Pong { nonce, engine, serving, knows_flows, peers } => {
+            Self::Pong { nonce, engine, serving, knows_flows, reads_verdicts, peers, report } => {
                 fields.put_u64(*nonce);
                 fields.put_u64(engine.0);
                 put_sites(peers, &mut fields);
-                let flags =
-                    (u8::from(*serving) * FLAG_SERVING) | (u8::from(*knows_flows) * FLAG_FLOWS);
-                (header(PONG, flags, SiteId(0), None), &fields)
+                let length = put_tail(report.as_ref(), SiteReport::put, &mut fields);
+                let flags = (u8::from(*serving) * FLAG_SERVING)
+                    | (u8::from(*knows_flows) * FLAG_FLOWS)
+                    | (u8::from(*reads_verdicts) * FLAG_VERDICTS);
+                (header(PONG, flags, length, None), &fields)
             }
             Self::Bounce { source, to, bytes } => (header(BOUNCE, 0, *to, Some(*source)), bytes),
             Self::Stream(frame) => {
@@ -248,24 +267,8 @@ impl EdgeFrame {
             }
             OUTBOUND => Ok(Self::Outbound { to: peer()?, bytes: message() }),
             BOUNCE => Ok(Self::Bounce { source: peer()?, to: site, bytes: message() }),
-            PING => {
-                let nonce = u64_at(payload, 0).ok_or(FrameError::Unknown)?;
-                let homes = payload[8..].as_chunks::<2>().0.iter().take(SITES_MAX);
-                let routed = homes.map(|home| SiteId(u16::from_be_bytes(*home))).collect();
-                Ok(Self::Ping { nonce, routed })
-            }
-            PONG => {
-                let nonce = u64_at(payload, 0).ok_or(FrameError::Unknown)?;
-                let engine = EngineId(u64_at(payload, 8).ok_or(FrameError::Unknown)?);
-                let peers = sites_in(payload.get(PONG_BYTES..).unwrap_or_default());
-                Ok(Self::Pong {
-                    nonce,
-                    engine,
-                    serving: flags & FLAG_SERVING != 0,
-                    knows_flows: flags & FLAG_FLOWS != 0,
-                    peers,
-                })
-            }
+            PING => ping(flags, site, payload).ok_or(FrameError::Unknown),
+            PONG => pong(flags, site, payload).ok_or(FrameError::Unknown),
             STREAM => {
                 let mut bytes = message();
                 let fields = bytes.split_to(usize::from(site.0).min(payload.len()));
@@ -277,6 +280,48 @@ impl EdgeFrame {
             _ => Err(FrameError::Unknown),
         }
     }
+}
+
+fn ping(flags: u8, length: SiteId, payload: &[u8]) -> Option<EdgeFrame> {
+    let (payload, sites) = split_tail(payload, length, SitesSeen::read)?;
+    let nonce = u64_at(payload, 0)?;
+    let homes = payload[8..].as_chunks::<2>().0.iter().take(SITES_MAX);
+    let routed = homes.map(|home| SiteId(u16::from_be_bytes(*home))).collect();
+    let verdict = Verdict { is_missed: flags & FLAG_MISSED != 0, sites };
+    Some(EdgeFrame::Ping {
+        nonce,
+        routed,
+        verdict: (flags & FLAG_VERDICTS != 0).then_some(verdict),
+    })
+}
+
+fn pong(flags: u8, length: SiteId, payload: &[u8]) -> Option<EdgeFrame> {
+    let (payload, report) = split_tail(payload, length, SiteReport::read)?;
+    Some(EdgeFrame::Pong {
+        nonce: u64_at(payload, 0)?,
+        engine: EngineId(u64_at(payload, 8)?),
+        serving: flags & FLAG_SERVING != 0,
+        knows_flows: flags & FLAG_FLOWS != 0,
+        reads_verdicts: flags & FLAG_VERDICTS != 0,
+        peers: sites_in(payload.get(PONG_BYTES..)?),
+        report,
+    })
+}
+
+/// Appends what ends a ping or a pong, and returns its length for the site field.
+fn put_tail<T>(tail: Option<&T>, put: fn(&T, &mut Vec<u8>), out: &mut Vec<u8>) -> SiteId {
+    let before = out.len();
+    tail.into_iter().for_each(|tail| put(tail, out));
+    SiteId(u16::try_from(out.len() - before).expect("its lists are bounded"))
+}
+
+fn split_tail<T>(
+    payload: &[u8],
+    length: SiteId,
+    read: fn(&[u8]) -> Option<T>,
+) -> Option<(&[u8], Option<T>)> {
+    let (head, tail) = payload.split_at(payload.len().checked_sub(length.0.into())?);
+    Some((head, if tail.is_empty() { None } else { Some(read(tail)?) }))
 }
 
 fn header(kind: u8, flags: u8, site: SiteId, peer: Option<SocketAddr>) -> [u8; COVERED] {

@@ -13,7 +13,7 @@
 //! So every balancer chooses the same one, and when an engine comes or goes, only its own calls
 //! move.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -46,10 +46,31 @@ struct Engine {
     state: State,
     id: Option<EngineId>,
     knows_flows: bool,
+    reads_verdicts: bool,
+    /// It is down because its pongs have ceased, and not because its port is closed.
+    is_silent: bool,
     /// Answers to pings before this moment say nothing: the port was unreachable then.
     ignore_before: Instant,
     to_engine: u64,
     from_engine: u64,
+}
+
+/// What a pong says of its engine.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pong {
+    pub(crate) engine: EngineId,
+    pub(crate) serving: bool,
+    pub(crate) knows_flows: bool,
+    pub(crate) reads_verdicts: bool,
+}
+
+/// What decides the ping of one engine.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pinged {
+    pub(crate) site: SiteId,
+    pub(crate) addr: SocketAddr,
+    pub(crate) is_missed: bool,
+    pub(crate) reads_verdicts: bool,
 }
 
 impl Engine {
@@ -65,6 +86,7 @@ pub(crate) struct Engines {
     /// Positions in the table, by site.
     by_site: BTreeMap<SiteId, Vec<usize>>,
     by_addr: BTreeMap<SocketAddr, usize>,
+    fenced: BTreeSet<SiteId>,
     down_after: Duration,
     started_at: Instant,
     /// When any of them last said that it serves connections.
@@ -81,6 +103,7 @@ impl Engines {
             table: Vec::new(),
             by_site: BTreeMap::new(),
             by_addr: BTreeMap::new(),
+            fenced: BTreeSet::new(),
             down_after,
             started_at: now,
             served_at: None,
@@ -94,6 +117,8 @@ impl Engines {
                     state: State::Unknown,
                     id: None,
                     knows_flows: false,
+                    reads_verdicts: false,
+                    is_silent: false,
                     ignore_before: Instant(0),
                     to_engine: 0,
                     from_engine: 0,
@@ -136,15 +161,46 @@ impl Engines {
         Some(engine.addr)
     }
 
+    /// The engine of `site` that worked `call` before its engines fell silent.
+    pub(crate) fn pick_silent(&mut self, site: SiteId, call: CallKey) -> Option<SocketAddr> {
+        let silent = self.table.iter_mut().filter(|it| it.site == site && it.is_silent);
+        let engine = silent.min_by_key(|it| rank(it.addr, call))?;
+        engine.to_engine += 1;
+        Some(engine.addr)
+    }
+
+    /// Whether `site` is unfenced and has an engine that is silent, and so may only be stalled.
+    pub(crate) fn is_silent(&self, site: SiteId) -> bool {
+        !self.fenced.contains(&site) && self.of(site).any(|engine| engine.is_silent)
+    }
+
+    pub(crate) fn set_fenced(&mut self, sites: BTreeSet<SiteId>) {
+        self.fenced = sites;
+    }
+
+    /// Whether the engine at `addr` is one of a fenced site.
+    pub(crate) fn is_fenced(&self, addr: SocketAddr) -> bool {
+        let site_of = |at: &usize| &self.table[*at].site;
+        !self.fenced.is_empty()
+            && self.by_addr.get(&addr).is_some_and(|at| self.fenced.contains(site_of(at)))
+    }
+
+    /// Whether an engine of `site` says that it serves, fenced or not.
+    pub(crate) fn answers(&self, site: SiteId) -> bool {
+        self.of(site).any(|engine| engine.takes(Transport::Udp))
+    }
+
     pub(crate) fn is_healthy(&self, site: SiteId) -> bool {
         self.takes(site, Transport::Udp)
     }
 
-    /// Whether a healthy engine of `site` takes messages of this transport.
+    /// Whether `site` is unfenced, and a healthy engine of it takes messages of this transport.
     pub(crate) fn takes(&self, site: SiteId, over: Transport) -> bool {
-        self.by_site
-            .get(&site)
-            .is_some_and(|here| here.iter().any(|&at| self.table[at].takes(over)))
+        !self.fenced.contains(&site) && self.of(site).any(|engine| engine.takes(over))
+    }
+
+    fn of(&self, site: SiteId) -> impl Iterator<Item = &Engine> {
+        self.by_site.get(&site).into_iter().flatten().map(|at| &self.table[*at])
     }
 
     /// Counts a datagram from `addr`; false when no engine of ours has this address.
@@ -165,10 +221,9 @@ impl Engines {
         now: Instant,
         addr: SocketAddr,
         pinged_at: Instant,
-        id: EngineId,
-        serving: bool,
-        knows_flows: bool,
+        pong: Pong,
     ) -> Option<SiteId> {
+        let Pong { engine: id, serving, knows_flows, reads_verdicts } = pong;
         let position = *self.by_addr.get(&addr)?;
         let engine = &mut self.table[position];
         let late = pinged_at > now
@@ -178,6 +233,7 @@ impl Engines {
             return None;
         }
         (engine.id, engine.knows_flows) = (Some(id), knows_flows);
+        (engine.reads_verdicts, engine.is_silent) = (reads_verdicts, false);
         engine.state = match engine.state {
             State::Up { proven_at } | State::NotServing { proven_at } if proven_at > pinged_at => {
                 return None;
@@ -218,6 +274,7 @@ impl Engines {
     pub(crate) fn note_unreachable(&mut self, now: Instant, addr: SocketAddr) {
         if let Some(&position) = self.by_addr.get(&addr) {
             self.table[position].state = State::Down;
+            self.table[position].is_silent = false;
             self.table[position].ignore_before = now;
         }
     }
@@ -229,7 +286,7 @@ impl Engines {
                 State::Up { proven_at } | State::NotServing { proven_at }
                     if now >= proven_at + self.down_after =>
                 {
-                    engine.state = State::Down;
+                    (engine.state, engine.is_silent) = (State::Down, true);
                 }
                 State::Unknown | State::Up { .. } | State::NotServing { .. } | State::Down => {}
             }
@@ -249,8 +306,13 @@ impl Engines {
             .min()
     }
 
-    pub(crate) fn addrs(&self) -> impl Iterator<Item = (SiteId, SocketAddr)> + '_ {
-        self.table.iter().map(|engine| (engine.site, engine.addr))
+    pub(crate) fn pinged(&self) -> impl Iterator<Item = Pinged> + '_ {
+        self.table.iter().map(|engine| {
+            let is_missed = engine.state == State::Down;
+            // An older release may have been started at the address of an engine that is down.
+            let reads_verdicts = engine.reads_verdicts && !is_missed;
+            Pinged { site: engine.site, addr: engine.addr, is_missed, reads_verdicts }
+        })
     }
 
     pub(crate) fn sites(&self) -> impl Iterator<Item = SiteId> + '_ {

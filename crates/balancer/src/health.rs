@@ -13,26 +13,22 @@
 //! other observer, of any kind. One observer that hears the site proves that it lives. So a cut
 //! link between two sites is no death: the balancer still hears the engines of both.
 //!
-//! Deliberately absent: the way back, which is an operator's decision, and any death after the
-//! first one that the balancer acted upon (decision 15).
+//! What follows from a death is in `takeover`.
 
 mod advice;
 mod evidence;
+mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use vocab::{Instant, SiteId};
 
-use crate::Policy;
+use crate::{Planted, Policy, RouteOrder, SiteReport, Timers};
 pub use advice::{Advice, Step};
 use evidence::{Evidence, Observers};
 pub use evidence::{Kind, Observed, Observer};
-
-/// Time between two tries to order the activation.
-const ORDER_AGAIN_AFTER: Duration = Duration::from_secs(5);
-/// Tries after which the operator is told to order it.
-const ORDERS_MAX: u32 = 12;
+use takeover::History;
 
 /// What the judge is told at its start.
 #[derive(Clone, Debug)]
@@ -45,7 +41,7 @@ pub struct Config {
     pub dead_after: Duration,
     /// A site that was dead and that all hear for so long is healthy.
     pub healthy_after: Duration,
-    /// Act upon a death, once. Without it, only tell what should be done.
+    /// Act upon a death, and undo that when the site is back. Without it, only tell what should be done.
     pub auto_failover: bool,
 }
 
@@ -54,8 +50,8 @@ impl Default for Config {
         Self {
             backups: BTreeMap::new(),
             orderable: BTreeSet::new(),
-            dead_after: Duration::from_secs(5),
-            healthy_after: Duration::from_secs(30),
+            dead_after: Timers::DEFAULT.dead_after,
+            healthy_after: Timers::DEFAULT.healthy_after,
             auto_failover: false,
         }
     }
@@ -75,8 +71,21 @@ pub enum Input {
         /// How long this is worth anything without being said again.
         valid_for: Duration,
     },
+    /// A site that serves has answered a ping.
+    Reported {
+        /// The site.
+        site: SiteId,
+        /// Other sites, and whether it hears each.
+        peers: Vec<(SiteId, bool)>,
+        /// How long that is worth anything without being said again.
+        valid_for: Duration,
+        /// How it stands itself; `None` from an older release.
+        report: Option<SiteReport>,
+    },
     /// The policy in force is another.
     Policy(Policy),
+    /// An operator changes the policy.
+    Order(RouteOrder),
     /// What became of [`Output::Activate`]: calls it is about, or why not.
     Activation {
         /// The dead site.
@@ -137,31 +146,9 @@ struct Site {
     state: State,
     since: Instant,
     observers: Observers,
-}
-
-/// The one death that was acted upon.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct FailOver {
-    home: SiteId,
-    to: SiteId,
-    /// The shares before.
-    weights: BTreeMap<SiteId, u32>,
-    order: Order,
-}
-
-/// The order to wake its calls.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Order {
-    /// Nobody knows whom to order.
-    Impossible,
-    /// Waits for the answer.
-    Asked { tries: u32 },
-    /// Waits to be given again.
-    Again { tries: u32, at: Instant, why: String },
-    /// It was taken.
-    Taken { calls: u64 },
-    /// It was given up.
-    Failed { why: String },
+    /// What it last said of itself.
+    report: Option<SiteReport>,
+    history: History,
 }
 
 /// A site as it is judged.
@@ -173,6 +160,8 @@ pub struct SiteHealth {
     pub standing: Standing,
     /// For how long.
     pub since: Duration,
+    /// Its call traffic is dropped until it has merged with the site that has its calls.
+    pub is_fenced: bool,
     /// Who says what.
     pub observers: Vec<Observed>,
     /// What is done about it, or should be.
@@ -184,12 +173,14 @@ pub struct SiteHealth {
 pub struct Judge {
     config: Config,
     sites: BTreeMap<SiteId, Site>,
+    ids: Vec<SiteId>,
     policy: Policy,
     /// The shares in new calls at the start, which are those of the configuration.
     first_weights: BTreeMap<SiteId, u32>,
     /// Sites whose calls were routed away, until they have them and their new calls again.
     away: BTreeSet<SiteId>,
-    acted: Option<FailOver>,
+    takeovers: u64,
+    planted: Option<Planted>,
     outputs: VecDeque<Output>,
     /// The moment of the last input.
     judged_at: Instant,
@@ -208,19 +199,24 @@ impl Judge {
             state: State::Suspected(Agreed::default()),
             since: now,
             observers: Observers::default(),
+            report: None,
+            history: History::default(),
         };
-        let sites = sites.into_iter().map(|site| (site, begun())).collect();
+        let ids: Vec<SiteId> = sites.into_iter().collect();
+        let sites = ids.iter().map(|site| (*site, begun())).collect();
         let mut judge = Self {
             config,
             sites,
-            policy: Policy::default(),
+            ids,
             first_weights: policy.weights.clone(),
+            policy,
             away: BTreeSet::new(),
-            acted: None,
+            takeovers: 0,
+            planted: None,
             outputs: VecDeque::new(),
             judged_at: now,
         };
-        judge.follow(policy);
+        judge.note_away();
         judge
     }
 
@@ -228,14 +224,21 @@ impl Judge {
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         match input {
             Input::Observed { observer, site, answers, valid_for } => {
-                if let Some(site) = self.sites.get_mut(&site) {
-                    // A report that has run out meanwhile breaks the agreement, even if it is now
-                    // renewed: a balancer that stood still has not missed the site all that time.
-                    site.judge(now, &self.config);
-                    site.observers.note(now, observer, answers, valid_for);
+                self.observe(now, observer, site, answers, valid_for);
+            }
+            Input::Reported { site: of, peers, valid_for, report } => {
+                for (site, answers) in peers {
+                    self.observe(now, Observer::Peer(of), site, answers, valid_for);
+                }
+                if let Some(site) = self.sites.get_mut(&of) {
+                    site.report = report;
                 }
             }
-            Input::Policy(policy) => self.follow(policy),
+            Input::Policy(policy) => {
+                self.policy = policy;
+                self.note_away();
+            }
+            Input::Order(order) => self.obey(order),
             Input::Activation { home, answer } => self.note_answer(now, home, answer),
             Input::Wake => {}
         }
@@ -251,19 +254,11 @@ impl Judge {
         if let Some(output) = self.outputs.pop_front() {
             return output;
         }
-        let again = match self.acted.as_ref().map(|acted| &acted.order) {
-            Some(Order::Again { at, .. }) => Some(*at),
-            Some(
-                Order::Impossible
-                | Order::Asked { .. }
-                | Order::Taken { .. }
-                | Order::Failed { .. },
-            )
-            | None => None,
-        };
-        let at = self.judged_at;
-        let sites = self.sites.values().filter_map(|site| site.wake_at(at, &self.config));
-        Output::WakeAt(sites.chain(again).min().unwrap_or(Instant::NEVER))
+        let sites = self
+            .sites
+            .values()
+            .flat_map(|site| [site.wake_at(self.judged_at, &self.config), site.history.wake_at()]);
+        Output::WakeAt(sites.flatten().min().unwrap_or(Instant::NEVER))
     }
 
     /// Every site as it is judged.
@@ -273,8 +268,9 @@ impl Judge {
             site: id,
             standing: site.standing(),
             since: now.since(site.since),
+            is_fenced: self.policy.is_fenced(id),
             observers: site.observers.picture(now),
-            advice: advice::of(self, id),
+            advice: advice::of(self, now, id),
         };
         self.sites.iter().map(of).collect()
     }
@@ -283,71 +279,45 @@ impl Judge {
         self.sites.get(&site).map(Site::standing)
     }
 
-    fn follow(&mut self, policy: Policy) {
-        self.policy = policy;
+    /// How often a site was given up.
+    pub(crate) fn takeovers(&self) -> u64 {
+        self.takeovers
+    }
+
+    pub(crate) fn plant(&mut self, planted: Planted) {
+        self.planted = Some(planted);
+    }
+
+    fn observe(
+        &mut self,
+        now: Instant,
+        observer: Observer,
+        site: SiteId,
+        answers: bool,
+        valid_for: Duration,
+    ) {
+        if let Some(site) = self.sites.get_mut(&site) {
+            // A report that has run out meanwhile breaks the agreement, even if it is now renewed:
+            // a balancer that stood still has not missed the site all that time.
+            site.judge(now, &self.config);
+            site.observers.note(now, observer, answers, valid_for);
+        }
+    }
+
+    fn obey(&mut self, order: RouteOrder) {
+        let homes = order.serves.iter().filter(|(home, by)| home == by).map(|(home, _)| *home);
+        let dead: Vec<SiteId> =
+            homes.filter(|home| self.standing(*home) == Some(Standing::Dead)).collect();
+        self.policy.obey(order);
+        self.policy.failover.overruled.extend(dead);
+        self.note_away();
+        self.outputs.push_back(Output::SetPolicy(self.policy.clone()));
+    }
+
+    fn note_away(&mut self) {
         let routed = self.policy.serves.iter().filter(|(home, by)| home != by);
         let all = routed.map(|(home, _)| home).chain(&self.away).copied();
         self.away = all.filter(|home| !advice::is_back(self, *home)).collect();
-    }
-
-    fn act(&mut self, now: Instant) {
-        if let Some(acted) = &self.acted
-            && self.standing(acted.home) == Some(Standing::Healthy)
-            && self.policy.serves(acted.home) == acted.home
-        {
-            // The operator sent its calls home: the next death is a new one.
-            self.acted = None;
-        }
-        match &self.acted {
-            Some(_) => self.order_again(now),
-            None if self.config.auto_failover => self.fail_over(),
-            None => {}
-        }
-    }
-
-    /// Never a second site beside the first, never one whose calls the operator has sent away,
-    /// never to a site that is not healthy itself.
-    fn fail_over(&mut self) {
-        let dead = self.sites.iter().find_map(|(&home, site)| {
-            let is_dead = site.standing() == Standing::Dead && self.policy.serves(home) == home;
-            let to = self.config.backups.get(&home).copied().filter(|_| is_dead)?;
-            (self.standing(to) == Some(Standing::Healthy)).then_some((home, to))
-        });
-        let Some((home, to)) = dead else { return };
-        let weights = self.policy.weights.clone();
-        self.follow(without(&self.policy, home, to));
-        self.outputs.push_back(Output::SetPolicy(self.policy.clone()));
-        let order = match self.config.orderable.contains(&to) {
-            true => {
-                self.outputs.push_back(Output::Activate { home, at: to });
-                Order::Asked { tries: 1 }
-            }
-            false => Order::Impossible,
-        };
-        self.acted = Some(FailOver { home, to, weights, order });
-    }
-
-    fn order_again(&mut self, now: Instant) {
-        let Some(acted) = &mut self.acted else { return };
-        let Order::Again { tries, at, why } = &acted.order else { return };
-        let is_dead =
-            self.sites.get(&acted.home).is_some_and(|site| site.standing() == Standing::Dead);
-        if !is_dead {
-            acted.order = Order::Failed { why: why.clone() };
-        } else if *at <= now {
-            acted.order = Order::Asked { tries: tries + 1 };
-            self.outputs.push_back(Output::Activate { home: acted.home, at: acted.to });
-        }
-    }
-
-    fn note_answer(&mut self, now: Instant, home: SiteId, answer: Result<u64, String>) {
-        let Some(acted) = self.acted.as_mut().filter(|acted| acted.home == home) else { return };
-        let Order::Asked { tries } = acted.order else { return };
-        acted.order = match answer {
-            Ok(calls) => Order::Taken { calls },
-            Err(why) if tries >= ORDERS_MAX => Order::Failed { why },
-            Err(why) => Order::Again { tries, at: now + ORDER_AGAIN_AFTER, why },
-        };
     }
 }
 
@@ -437,17 +407,6 @@ impl Agreed {
 
 fn is_over(since: Option<Instant>, span: Duration, now: Instant) -> bool {
     since.is_some_and(|since| now >= since + span)
-}
-
-/// The policy in which `to` has all that `home` had.
-fn without(policy: &Policy, home: SiteId, to: SiteId) -> Policy {
-    let Policy { version, mut serves, mut weights } = policy.clone();
-    serves.insert(home, to);
-    serves.values_mut().filter(|by| **by == home).for_each(|by| *by = to);
-    let share = weights.insert(home, 0).unwrap_or(0);
-    let whole = weights.get(&to).copied().unwrap_or(0).saturating_add(share);
-    weights.insert(to, whole.max(1));
-    Policy { version: version + 1, serves, weights }
 }
 
 #[cfg(test)]

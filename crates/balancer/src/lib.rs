@@ -18,19 +18,26 @@ pub mod edge_frame;
 mod engines;
 pub mod health;
 mod pins;
+mod planted;
 mod policy;
 mod probe;
 mod regions;
 mod stats;
 mod stream_frame;
+mod timers;
+mod verdict;
 mod waiting;
 pub mod witness;
 
-pub use balancer::{Balancer, Config, Input, Output, Reason};
+pub use balancer::{Balancer, Config, Input, Output, Reason, RouteRefusal};
 pub use edge_frame::{EdgeFrame, FrameError, Report};
 pub use health::SiteHealth;
-pub use policy::Policy;
+#[doc(hidden)]
+pub use planted::Planted;
+pub use policy::{Failover, Fence, Policy, RouteOrder, Routes};
 pub use regions::{Pattern, Region};
 pub use stats::{Detour, Drops, EngineStats, Health, RegionStats, SiteStats, Stats};
 pub use stream_frame::StreamFrame;
+pub use timers::{FAILOVER_AFTER, Timers};
+pub use verdict::{SiteReport, SitesSeen, Verdict};
 pub use witness::Witness;

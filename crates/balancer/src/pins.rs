@@ -1,41 +1,58 @@
-//! Remembers which site got the first request of a call that arrived on a connection.
+//! Remembers which site got the INVITE of a call.
 //!
-//! The edge repeats that request. If the site is only stalled and not dead, a repetition at another
-//! site would begin a second call. So for a while, repetitions and the CANCEL go to the same site.
+//! If that site is only stalled and not dead, a repetition at another site would begin a second
+//! call, and a CANCEL there would get 481 while the callee rings on (RFC 3261 §9.2, §17.2.3).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use vocab::{CallKey, Instant, SiteId};
 
-/// Covers the repetitions up to the one after 3.5 s. A site that is silent for longer is taken to
-/// have lost the request, as over UDP.
-const PINNED_FOR: Duration = Duration::from_secs(7);
-/// Beyond it the oldest pin goes early.
+/// An INVITE is repeated for 64*T1 at most.
+const PINNED_FOR: Duration = Duration::from_secs(32);
+/// Beyond it the oldest pin goes early. A repetition without a pin goes where a new call would.
 const PINS_MAX: usize = 65_536;
 
-/// A site, and the one that gets the request if it was only offered there.
-pub(crate) type Place = (SiteId, Option<SiteId>);
+/// Where an INVITE was sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Pin {
+    pub(crate) site: SiteId,
+    /// The site that gets the request if it was only offered to `site`.
+    pub(crate) offered_by: Option<SiteId>,
+    /// The number of changes of policy and regions at that time.
+    pub(crate) changes: u64,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Pins {
-    places: BTreeMap<CallKey, Place>,
+    pins: BTreeMap<CallKey, Pin>,
     by_age: VecDeque<(Instant, CallKey)>,
 }
 
 impl Pins {
-    pub(crate) fn get(&mut self, now: Instant, call: CallKey) -> Option<Place> {
+    pub(crate) fn expire(&mut self, now: Instant) {
         while let Some(&(at, oldest)) = self.by_age.front()
             && (now.since(at) >= PINNED_FOR || self.by_age.len() >= PINS_MAX)
         {
-            self.places.remove(&oldest);
+            self.pins.remove(&oldest);
             self.by_age.pop_front();
         }
-        self.places.get(&call).copied()
     }
 
-    pub(crate) fn set(&mut self, now: Instant, call: CallKey, place: Place) {
-        self.places.insert(call, place);
-        self.by_age.push_back((now, call));
+    pub(crate) fn get(&self, call: CallKey) -> Option<Pin> {
+        self.pins.get(&call).copied()
+    }
+
+    pub(crate) fn set(&mut self, now: Instant, call: CallKey, pin: Pin) {
+        if self.pins.insert(call, pin).is_none() {
+            self.by_age.push_back((now, call));
+        }
+    }
+
+    /// The site that was offered the INVITE has given it back, and `site` has it now.
+    pub(crate) fn redirect(&mut self, call: CallKey, site: SiteId) {
+        if let Some(pin) = self.pins.get_mut(&call) {
+            (pin.site, pin.offered_by) = (site, None);
+        }
     }
 }

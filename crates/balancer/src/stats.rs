@@ -31,6 +31,12 @@ pub struct Stats {
     pub probes: u64,
     /// Datagrams that had found no engine, and were sent when the route changed.
     pub rerouted: u64,
+    /// Messages that went to another site than the policy names, as that one cannot be reached.
+    pub detoured: u64,
+    /// INVITEs and CANCELs that stayed with a silent site, as it has got their call.
+    pub pinned: u64,
+    /// Sites that `auto_failover` has given up.
+    pub takeovers: u64,
     /// What was dropped, by cause.
     pub drops: Drops,
     /// By rising site.
@@ -54,6 +60,8 @@ pub struct Drops {
     pub probes: u64,
     /// Reports of witnesses that are not newer than one that came before, or of too many witnesses.
     pub old_reports: u64,
+    /// Messages of a site that was given up, and has not merged yet.
+    pub fenced: u64,
     /// On the inner socket: not from a configured engine, or not a frame of ours.
     pub bad_frames: u64,
 }

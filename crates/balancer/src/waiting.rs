@@ -21,6 +21,8 @@ const KEPT_FOR: Duration = Duration::from_secs(8);
 #[derive(Debug)]
 pub(crate) struct Datagram {
     pub(crate) home: SiteId,
+    /// The site that it was for, if that was silent.
+    pub(crate) missed: Option<SiteId>,
     pub(crate) source: Remote,
     pub(crate) bytes: Bytes,
     came_at: Instant,
@@ -34,13 +36,19 @@ pub(crate) struct Waiting {
 }
 
 impl Waiting {
-    pub(crate) fn keep(&mut self, now: Instant, home: SiteId, source: Remote, bytes: &[u8]) {
+    pub(crate) fn keep(
+        &mut self,
+        now: Instant,
+        (home, missed): (SiteId, Option<SiteId>),
+        source: Remote,
+        bytes: &[u8],
+    ) {
         let has_room = self.datagrams.len() < DATAGRAMS_MAX && bytes.len() <= BYTES_MAX;
         if has_room && !self.known.contains(bytes) {
             // A copy, as the datagram may be a slice of a much larger buffer.
             let bytes = Bytes::copy_from_slice(bytes);
             self.known.insert(bytes.clone());
-            self.datagrams.push_back(Datagram { home, source, bytes, came_at: now });
+            self.datagrams.push_back(Datagram { home, missed, source, bytes, came_at: now });
         }
     }
 

@@ -18,6 +18,7 @@ use vocab::{Instant, SiteId, TokenSecret};
 
 use crate::edge_frame::{EdgeFrame, Report};
 use crate::probe::{Probe, Proof};
+use crate::timers::Timers;
 
 /// RFC 3261 §17.1.2.1: the interval of the first repetition, and its longest.
 const T1: Duration = Duration::from_millis(500);
@@ -42,6 +43,15 @@ pub struct Config {
     pub timeout: Duration,
     /// The deployment's secret.
     pub secret: TokenSecret,
+}
+
+impl Config {
+    /// The same with the timers of [`Timers::of`].
+    #[must_use]
+    pub fn with_failover_after(self, failover_after: Duration) -> Self {
+        let timers = Timers::of(failover_after);
+        Self { interval: timers.probe_every, timeout: timers.probe_timeout, ..self }
+    }
 }
 
 /// What comes in.
@@ -227,7 +237,9 @@ impl Witness {
                     let probe = Probe::new(secret, target.site, to, *listen, from);
                     let bytes = Bytes::from(probe.text.clone());
                     self.outputs.push_back(Output::Send { to, bytes });
-                    let (asked_at, repeat_at, pause) = (now, now + T1, T1);
+                    // Even a short timeout leaves room for a repetition, at the next address.
+                    let pause = T1.min(*timeout / 2);
+                    let (asked_at, repeat_at) = (now, now + pause);
                     target.state = State::Asking(Asking { probe, asked_at, repeat_at, pause });
                 }
                 State::Asking(asking) if asking.asked_at + *timeout <= now => {

@@ -55,7 +55,7 @@ impl Engine {
                     .extend(self.tellers.answer_here(ticket, tellers::heard(hearing, call)));
             }
             Telling::Announce { editions } => news::pass_on(&mut self.tier, None, &editions, &[]),
-            Telling::Heard { .. } => self.stats.strays += 1,
+            Telling::Heard { .. } | Telling::Send { .. } => self.stats.strays += 1,
         }
     }
 

@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use balancer::{EdgeFrame, StreamFrame};
+use balancer::{EdgeFrame, SitesSeen, StreamFrame, Verdict};
 use bytes::Bytes;
 use edge::Outgoing;
 use vocab::{Instant, Mark, Peer, SiteId, TokenSecret};
@@ -19,20 +19,96 @@ const HEARD_WITHIN: Duration = Duration::from_secs(1);
 /// What an engine knows of its balancers.
 pub struct Balancers {
     pub(crate) secret: TokenSecret,
-    pub(crate) all: Vec<BalancerSeen>,
+    all: Vec<BalancerSeen>,
     ours: Bytes,
     pub(crate) bad_frames: u64,
+    /// When this process last went on after standing still, in which time it could hear nobody.
+    pub(crate) awake_at: Instant,
 }
 
-pub(crate) struct BalancerSeen {
-    pub(crate) address: SocketAddr,
-    pub(crate) heard_at: Option<Instant>,
+struct BalancerSeen {
+    address: SocketAddr,
+    heard_at: Option<Instant>,
+    /// When it last pinged without saying that it misses this engine.
+    in_touch_at: Option<Instant>,
+    /// Its last verdict about the sites, and when that came.
+    verdict: Option<(SitesSeen, Instant)>,
+}
+
+fn is_within(at: Option<Instant>, span: Duration, now: Instant) -> bool {
+    at.is_some_and(|at| now.since(at) <= span)
+}
+
+impl BalancerSeen {
+    fn said_within(&self, span: Duration, now: Instant) -> Option<&SitesSeen> {
+        self.verdict.as_ref().filter(|(_, at)| now.since(*at) <= span).map(|(seen, _)| seen)
+    }
 }
 
 impl Balancers {
     pub(crate) fn new(EdgeConfig { secret, balancers, ours }: EdgeConfig) -> Self {
-        let all = balancers.into_iter().map(|address| BalancerSeen { address, heard_at: None });
-        Self { secret, all: all.collect(), ours, bad_frames: 0 }
+        let seen =
+            |address| BalancerSeen { address, heard_at: None, in_touch_at: None, verdict: None };
+        let all = balancers.into_iter().map(seen).collect();
+        Self { secret, all, ours, bad_frames: 0, awake_at: Instant(0) }
+    }
+
+    /// Returns whether the ping came from a balancer of the configuration.
+    pub(crate) fn note_ping(
+        &mut self,
+        now: Instant,
+        from: SocketAddr,
+        verdict: Option<&Verdict>,
+    ) -> bool {
+        let Some(seen) = self.all.iter_mut().find(|seen| seen.address == from) else {
+            self.bad_frames += 1;
+            return false;
+        };
+        seen.heard_at = Some(now);
+        if verdict.is_none_or(|verdict| !verdict.is_missed) {
+            seen.in_touch_at = Some(now);
+        }
+        if let Some(sites) = verdict.and_then(|verdict| verdict.sites.clone()) {
+            seen.verdict = Some((sites, now));
+        }
+        true
+    }
+
+    /// How long the least patient balancer waits for a silent site; `None` until one has said so.
+    pub(crate) fn dead_after(&self) -> Option<Duration> {
+        self.all.iter().filter_map(|seen| Some(seen.verdict.as_ref()?.0.dead_after)).min()
+    }
+
+    pub(crate) fn is_fenced(&self, now: Instant, site: SiteId) -> bool {
+        let fresh = self.all.iter().filter_map(|seen| seen.said_within(HEARD_WITHIN, now));
+        fresh.flat_map(|seen| &seen.fences).any(|(fenced, _)| *fenced == site)
+    }
+
+    /// Whether the balancers have just said that phones may hear `site`.
+    pub(crate) fn lets_speak(&self, now: Instant, site: SiteId) -> bool {
+        self.all.iter().any(|seen| seen.said_within(HEARD_WITHIN, now).is_some())
+            && !self.is_fenced(now, site)
+    }
+
+    /// Whether no balancer has been in touch for as long as one waits before it takes a detour.
+    pub(crate) fn is_cut_off(&self, now: Instant) -> bool {
+        self.dead_after().is_some_and(|span| {
+            now.since(self.awake_at) > span
+                && !self.all.iter().any(|seen| is_within(seen.in_touch_at, span, now))
+        })
+    }
+
+    /// Whether a balancer other than `asker` is silent, and which sites the others hear.
+    pub(crate) fn others(&self, now: Instant, asker: SocketAddr) -> (bool, Vec<SiteId>) {
+        let span = self.dead_after().unwrap_or(HEARD_WITHIN);
+        let (mut is_any_silent, mut heard) = (false, Vec::new());
+        for seen in self.all.iter().filter(|seen| seen.address != asker) {
+            is_any_silent |= !is_within(seen.in_touch_at, span, now);
+            heard.extend(seen.said_within(span, now).into_iter().flat_map(|it| &it.heard));
+        }
+        heard.sort_unstable();
+        heard.dedup();
+        (is_any_silent, heard)
     }
 
     /// Datagrams that were not a balancer's frames.
@@ -82,8 +158,12 @@ impl Balancers {
     }
 
     fn address(&self, now: Instant, peer: Peer, frame: &EdgeFrame) -> Option<(SocketAddr, Bytes)> {
-        let heard = |seen: &&BalancerSeen| {
-            seen.heard_at.is_some_and(|heard_at| now.since(heard_at) <= HEARD_WITHIN)
+        let is_in_touch = |seen: &BalancerSeen| is_within(seen.in_touch_at, HEARD_WITHIN, now);
+        // A balancer that pings and gets no pong may get no SIP either.
+        let has_choice = self.all.iter().any(is_in_touch);
+        let heard = |seen: &&BalancerSeen| match has_choice {
+            true => is_in_touch(seen),
+            false => is_within(seen.heard_at, HEARD_WITHIN, now),
         };
         let is_its = |seen: &&BalancerSeen| peer.flow.is_some_and(|way| way.edge == seen.address);
         let its = self.all.iter().filter(heard).find(is_its);

@@ -8,13 +8,14 @@ use call::Heard;
 use engine::Engine;
 use site_gate::GateInput;
 use tier_protocol::frame::TierFrame;
-use tier_protocol::{GateMessage, SiteState};
+use tier_protocol::{Condition, Fenced, GateMessage, SiteState};
 use vocab::{EngineId, Instant, SiteId};
 
 use crate::LOG;
 use crate::balancers::Balancers;
 use crate::config::{EngineConfig, SiteConfig};
 use crate::input_output::{LinkEvent, Output};
+use crate::pause::Hold;
 use crate::pending::Pending;
 use crate::planted::Planted;
 use crate::trunks::Trunks;
@@ -62,6 +63,16 @@ pub(crate) struct EngineSide<E> {
     /// Homes that pings have named, of which the replicas have yet to hear.
     pub(crate) routed: BTreeSet<SiteId>,
     pub(crate) trunks: Trunks,
+    /// The same of silent sites that a balancer hears, and of fences.
+    pub(crate) verdicts: (Vec<SiteId>, Vec<Fenced>),
+    pub(crate) here: SiteId,
+    pub(crate) backup_to: Option<SiteId>,
+    /// What the gate last said; `None` of an older release.
+    pub(crate) condition: Option<Condition>,
+    pub(crate) is_refilling: bool,
+    pub(crate) hold: Hold,
+    /// Messages that left through another site, and that were sent for another one.
+    pub(crate) detoured: [u64; 2],
     pub(crate) planted: Option<Planted>,
     wake_at: Instant,
 }
@@ -86,6 +97,13 @@ impl<E: EngineCore> EngineSide<E> {
             peers: Vec::new(),
             routed: BTreeSet::new(),
             trunks: Trunks::default(),
+            verdicts: Default::default(),
+            here: site.here,
+            backup_to: site.backup_to,
+            condition: None,
+            is_refilling: false,
+            hold: Hold::default(),
+            detoured: [0; 2],
             planted: None,
             // An engine watches its next hops before it has had any input.
             wake_at: now,
@@ -93,10 +111,12 @@ impl<E: EngineCore> EngineSide<E> {
     }
 
     /// Takes what the driver has for the engine.
-    pub(crate) fn take(&self, input: engine::Input, pending: &mut Pending) {
+    pub(crate) fn take(&mut self, input: engine::Input, pending: &mut Pending) {
+        let Some(input) = self.hold.admit(input) else { return };
         match input {
-            // An engine that has not heard the gate would not ask the other sites for the call.
-            engine::Input::Told(told) if !self.is_serving => {
+            // An engine that has not heard the gate would not ask the other sites for the call,
+            // and a fenced one may have an old copy of it.
+            engine::Input::Told(told) if !self.is_serving || self.hold.is_fenced() => {
                 let heard = engine::Output::Heard { ticket: told.ticket, heard: Heard::NotNow };
                 pending.say(Output::Engine(heard));
             }
@@ -111,8 +131,14 @@ impl<E: EngineCore> EngineSide<E> {
         }
     }
 
+    /// An inquiry about a trunk may make it register, which is as good as a deadline.
+    fn may_inquire(&self) -> bool {
+        self.is_serving && !self.hold.is_active()
+    }
+
     pub(crate) fn wake_at(&self) -> Instant {
-        let own = self.wake_at.min(self.trunks.wake_at(self.is_serving));
+        let own =
+            self.wake_at.min(self.trunks.wake_at(self.may_inquire())).min(self.hold.wake_at());
         own.min(self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at))
     }
 
@@ -122,13 +148,31 @@ impl<E: EngineCore> EngineSide<E> {
         if self.wake_at <= now || self.core.has_outputs() {
             pending.for_engine(engine::Input::Wake);
         }
-        self.trunks.wake(now, self.is_serving, pending);
+        self.trunks.wake(now, self.may_inquire(), pending);
     }
 
-    pub(crate) fn run(&mut self, now: Instant, input: engine::Input) {
-        if let engine::Input::Gate(GateMessage::Sites { here, alive, .. }) = &input {
-            self.is_serving = *here == SiteState::Serving;
-            self.note_alive(alive);
+    pub(crate) fn run(&mut self, now: Instant, input: engine::Input, pending: &mut Pending) {
+        match &input {
+            engine::Input::Gate(GateMessage::Sites {
+                here,
+                alive,
+                is_refilling,
+                condition,
+                ..
+            }) => {
+                self.is_serving = *here == SiteState::Serving;
+                (self.is_refilling, self.condition) = (*is_refilling, condition.clone());
+                self.note_alive(alive);
+                if condition.as_ref().is_some_and(|it| it.is_merging) {
+                    self.hold.begin(now);
+                }
+            }
+            engine::Input::Gate(GateMessage::Forwarded { from, message })
+                if self.send_for(now, *from, message, pending) =>
+            {
+                return;
+            }
+            _ => {}
         }
         self.core.handle_input(now, input);
         self.is_busy = true;
@@ -171,6 +215,10 @@ impl<E: EngineCore> EngineSide<E> {
             engine::Output::Heard { ticket, heard } if self.trunks.has_asked(ticket) => {
                 self.trunks.withholds_registrar = self.planted == Some(Planted::RegistrarIgnored);
                 self.trunks.hear(now, ticket, &heard, pending);
+            }
+            engine::Output::Transmit { to, name, bytes } => {
+                self.send_by_detour(now, (to, &name, &bytes), pending);
+                return Some(Output::Engine(engine::Output::Transmit { to, name, bytes }));
             }
             engine::Output::WakeAt(at, _) => (self.wake_at, self.is_busy) = (at, false),
             output => return Some(Output::Engine(output)),
@@ -228,6 +276,7 @@ impl<E: EngineCore> EngineSide<E> {
                 | TierFrame::Replica { .. }
                 | TierFrame::Peer(_)
                 | TierFrame::Routed { .. }
+                | TierFrame::Verdict { .. }
                 | TierFrame::Load { .. }
                 | TierFrame::Ping
                 | TierFrame::Pong

@@ -26,7 +26,8 @@ pub struct Host<E = Engine> {
     pub(crate) tier: Option<Tier>,
     pub(crate) pending: Pending,
     /// The moment of the last input, at which the cores work.
-    now: Instant,
+    pub(crate) now: Instant,
+    pub(crate) planted: Option<Planted>,
     was_serving: bool,
 }
 
@@ -49,18 +50,19 @@ impl<E: EngineCore> Host<E> {
         }
         let engine =
             engine.map(|engine| EngineSide::new(now, &site, engine, tier.is_some(), &mut pending));
-        Self { site, start, engine, tier, pending, now, was_serving: false }
+        Self { site, start, engine, tier, pending, now, planted: None, was_serving: false }
     }
 
     /// Switches a bug on, for the simulator's proof of itself.
     #[doc(hidden)]
     pub fn plant(&mut self, planted: Planted) {
+        self.planted = Some(planted);
         self.engine.iter_mut().for_each(|side| side.planted = Some(planted));
     }
 
     /// Takes one input. What it causes happens in [`Self::poll_output`].
     pub fn handle_input(&mut self, now: Instant, input: Input) {
-        self.now = now;
+        self.note_time(now);
         let pending = &mut self.pending;
         match (input, &mut self.engine, &mut self.tier) {
             (Input::Engine(input), Some(side), _) => side.take(input, pending),
@@ -68,7 +70,8 @@ impl<E: EngineCore> Host<E> {
                 let mut came = Vec::new();
                 self.unframe(now, from, &bytes, |input| came.push(input));
                 self.pass_routes_on();
-                came.into_iter().for_each(|input| self.pending.for_engine(input));
+                self.hold(now);
+                came.into_iter().for_each(|input| self.handle_input(now, Input::Engine(input)));
             }
             (Input::Tier(LinkId::State(link), event), Some(side), _) => {
                 side.take_link(now, link, event, pending);
@@ -76,7 +79,7 @@ impl<E: EngineCore> Host<E> {
             (Input::Trunks(trunks), Some(side), _) => side.trunks.change(now, trunks, pending),
             (Input::Drain, Some(side), _) => side.drain(pending),
             (Input::Tier(LinkId::Engine(link), event), _, Some(tier)) => {
-                tier.take_accepted(link, event, pending);
+                tier.take_accepted(now, link, event, pending);
             }
             (Input::Tier(LinkId::Peer(replica), event), _, Some(tier)) => {
                 tier.take_peer_link(replica, event, pending);
@@ -126,6 +129,7 @@ impl<E: EngineCore> Host<E> {
         bytes: &Bytes,
         take: impl FnMut(engine::Input),
     ) {
+        self.note_time(now);
         if let Some(side) = &mut self.engine {
             side.unframe(now, from, bytes, take, &mut self.pending);
         }
@@ -136,6 +140,7 @@ impl<E: EngineCore> Host<E> {
             side.wake(now, &mut self.pending);
         }
         self.pass_routes_on();
+        self.hold(now);
         if let Some(tier) = &self.tier {
             tier.wake(now, &mut self.pending);
         }
@@ -168,7 +173,7 @@ impl<E: EngineCore> Host<E> {
                 }
             }
             match (pending.messages.pop_front(), &mut self.engine, &mut self.tier) {
-                (Some(CoreInput::Engine(input)), Some(side), _) => side.run(now, input),
+                (Some(CoreInput::Engine(input)), Some(side), _) => side.run(now, input, pending),
                 (Some(CoreInput::Replica(input)), _, Some(tier)) => {
                     tier.run_replica(now, input, pending);
                 }
@@ -219,6 +224,13 @@ impl<E: EngineCore> Host<E> {
             tracing::info!(target: LOG, site = self.site.here.0, role, start = self.start, "ready");
         }
         self.was_serving = is_serving;
+    }
+
+    /// Messages that left through another site, and messages that were sent for another one.
+    #[must_use]
+    pub fn detour_counters(&self) -> [(&'static str, u64); 2] {
+        let [out, for_others] = self.engine.as_ref().map_or([0; 2], |side| side.detoured);
+        [("sent_through_peer", out), ("sent_for_peer", for_others)]
     }
 
     /// Whether the engine reaches a replica.

@@ -21,12 +21,14 @@
 
 mod balancers;
 mod config;
+mod detour;
 mod engine_side;
 mod host;
 mod input_output;
 mod loads;
 mod orders;
 mod partitions;
+mod pause;
 mod peers;
 mod pending;
 mod pings;

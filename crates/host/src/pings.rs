@@ -3,14 +3,16 @@
 
 use std::net::SocketAddr;
 
-use balancer::{EdgeFrame, StreamFrame};
+use balancer::{EdgeFrame, Fence, SiteReport, SitesSeen, StreamFrame};
 use bytes::Bytes;
 use edge::Remote;
+use tier_protocol::Fenced;
 use vocab::Instant;
 
 use crate::engine_side::EngineSide;
 use crate::input_output::Output;
 use crate::pending::Pending;
+use crate::planted::Planted;
 
 impl<E> EngineSide<E> {
     /// Gives the SIP of a frame to `take`, or answers a ping.
@@ -36,17 +38,13 @@ impl<E> EngineSide<E> {
             Ok(EdgeFrame::Stream(StreamFrame::Inbound(source, offered_by, bytes))) => {
                 inbound(source.by(from), offered_by, bytes);
             }
-            Ok(EdgeFrame::Ping { nonce, routed }) => {
-                let Some(seen) = balancers.all.iter_mut().find(|seen| seen.address == from) else {
-                    balancers.bad_frames += 1;
+            Ok(EdgeFrame::Ping { nonce, routed, verdict }) => {
+                if !balancers.note_ping(now, from, verdict.as_ref()) {
                     return;
-                };
-                seen.heard_at = Some(now);
+                }
                 self.routed.extend(routed);
-                let (engine, peers) = (self.id, self.peers.clone());
-                let serving = self.is_serving && !self.is_draining;
-                let pong = EdgeFrame::Pong { nonce, engine, serving, knows_flows: true, peers };
-                pending.say(Output::Edge { to: from, bytes: pong.encode(&balancers.secret) });
+                verdict.iter().flat_map(|it| &it.sites).for_each(|seen| self.note_verdict(seen));
+                self.answer_ping(now, from, (nonce, verdict.is_some()), pending);
             }
             Ok(
                 EdgeFrame::Outbound { .. }
@@ -57,5 +55,50 @@ impl<E> EngineSide<E> {
             )
             | Err(_) => balancers.bad_frames += 1,
         }
+    }
+
+    /// Notes what the state tier must hear of a ping. That is nothing while all is well.
+    fn note_verdict(&mut self, seen: &SitesSeen) {
+        let (heard, fences) = &mut self.verdicts;
+        for site in seen.heard.iter().filter(|site| self.peers.contains(&(**site, false))) {
+            if !heard.contains(site) && self.planted != Some(Planted::HeardHomeIgnored) {
+                heard.push(*site);
+            }
+        }
+        for (site, Fence { by, id }) in seen.fences.iter().copied() {
+            if !fences.contains(&Fenced { site, by, id }) {
+                fences.push(Fenced { site, by, id });
+            }
+        }
+    }
+
+    fn answer_ping(
+        &self,
+        now: Instant,
+        to: SocketAddr,
+        (nonce, reads_reports): (u64, bool),
+        pending: &mut Pending,
+    ) {
+        let Some(balancers) = &self.balancers else { return };
+        let report = self.condition.as_ref().filter(|_| reads_reports).map(|condition| {
+            let (misses_balancer, heard_by_others) = balancers.others(now, to);
+            SiteReport {
+                is_whole: !self.is_refilling && !condition.evacuates,
+                is_return_paused: condition.is_return_paused,
+                misses_balancer,
+                heard_by_others,
+                merged: condition.merged.clone(),
+            }
+        });
+        let pong = EdgeFrame::Pong {
+            nonce,
+            engine: self.id,
+            serving: self.is_serving && !self.is_draining && !self.hold.is_stale(),
+            knows_flows: true,
+            reads_verdicts: true,
+            peers: self.peers.clone(),
+            report,
+        };
+        pending.say(Output::Edge { to, bytes: pong.encode(&balancers.secret) });
     }
 }

@@ -8,4 +8,8 @@ pub enum Planted {
     DeposedGatekeeperBelieved,
     /// The engine is not told which server has the registration of a trunk.
     RegistrarIgnored,
+    /// A process that stood still, or whose site is fenced, fires its deadlines at once.
+    NoAskAfterPause,
+    /// Replicas are not told which silent sites a balancer hears.
+    HeardHomeIgnored,
 }

@@ -8,8 +8,8 @@ use replica::{PeerNews, Replica, SiteInput};
 use site_gate::{ActivationMode, Gate, GateInput, GateOutput};
 use tier_protocol::frame::TierFrame;
 use tier_protocol::{
-    Command, GateBound, PROTOCOL_VERSION, PartitionView, Record, Reply, SiteMap, SiteMessage,
-    SiteState,
+    Command, Fenced, GateBound, PROTOCOL_VERSION, PartitionView, Record, Reply, SiteMap,
+    SiteMessage, SiteState,
 };
 use vocab::{CallKey, EngineId, Instant, PartitionId, ReplicaId, SiteId};
 
@@ -18,6 +18,7 @@ use crate::config::{PARTITION, SiteConfig, TierConfig};
 use crate::input_output::{LinkEvent, LinkId, Output, QueueNews, QueueOrder};
 use crate::loads::Loads;
 use crate::partitions::{conflicts, dropped_text};
+use crate::pause::GRACE;
 use crate::peers::Peers;
 use crate::pending::{CoreInput, Pending};
 use crate::site_links::SiteLinks;
@@ -44,6 +45,8 @@ pub struct Tier {
     backup_to: Option<SiteId>,
     /// When the calls of each other site wake here.
     pub(crate) activation: BTreeMap<SiteId, ActivationMode>,
+    /// After a pause of this length, other sites may have missed this one; `None` without any.
+    missed_after: Option<std::time::Duration>,
     /// The replica takes no input until it has a successor.
     is_expelled: bool,
     /// The engine of this very process, to which messages go by function call.
@@ -77,6 +80,8 @@ impl Tier {
             partition: replica.partition,
             backup_to: site.backup_to,
             activation: gate.activation.clone(),
+            missed_after: (!gate.peers.is_empty())
+                .then(|| gate.silent_after.saturating_sub(gate.heartbeat_every)),
             replica: Replica::new(now, replica),
             gate: Gate::new(now, gate),
             openings: 0,
@@ -371,6 +376,33 @@ impl Tier {
     pub(crate) fn take_routed(&self, mut homes: Vec<SiteId>, pending: &mut Pending) {
         homes.retain(|home| self.gate.wakes_unordered(*home));
         pending.for_replica(replica::Input::Routed { homes });
+    }
+
+    /// What an engine has passed on of the pings of balancers.
+    pub(crate) fn take_verdict(
+        &self,
+        now: Instant,
+        heard: Vec<SiteId>,
+        fences: Vec<Fenced>,
+        holds: bool,
+        pending: &mut Pending,
+    ) {
+        if holds {
+            pending.for_replica(replica::Input::Hold { until: now + GRACE });
+        }
+        if !heard.is_empty() {
+            pending.for_replica(replica::Input::Heard { homes: heard });
+        }
+        fences.into_iter().for_each(|fenced| pending.for_gate(GateInput::Fenced(fenced)));
+    }
+
+    /// This process has not run from `since` to `now`. The replica hears of it before all else.
+    pub(crate) fn note_pause(&self, now: Instant, since: Instant, pending: &mut Pending) {
+        if self.missed_after.is_some_and(|after| now.since(since) >= after) {
+            pending.messages.push_front(CoreInput::Gate(GateInput::Resumed { since }));
+            let hold = replica::Input::Hold { until: now + GRACE };
+            pending.messages.push_front(CoreInput::Replica(hold));
+        }
     }
 
     /// Whether it is one process of several.

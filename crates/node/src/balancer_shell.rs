@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 
 use admin_api::{RouteOrder, RouteReply, SiteHealth, SitesReply};
 use balancer::health::Standing;
-use balancer::{Balancer, Input, Output, Policy};
+use balancer::{Balancer, Input, Output, Policy, RouteRefusal};
 use engine::Refusals;
+use tokio::sync::mpsc;
 use vocab::{Instant, SiteId};
 
 use crate::admin::{Answer, Ask, Body, Refusal};
@@ -14,7 +15,7 @@ use crate::clock::Clock;
 use crate::event::Event;
 use crate::order::Orders;
 use crate::refusals::RefusalLog;
-use crate::route_file::{Route, RouteFile};
+use crate::route_file::{self, Route, RouteFile};
 use crate::runbook::Runbook;
 use crate::status;
 use crate::streams::Sockets;
@@ -29,10 +30,12 @@ pub(crate) struct BalancerShell {
     orders: Orders,
     runbook: Runbook,
     route_file: Option<RouteFile>,
+    /// The policies of other balancers, which each turn looks at.
+    peers: Option<mpsc::Receiver<Policy>>,
     wake_at: Instant,
     /// What was logged last: of each site, and of the policy.
     told: BTreeMap<SiteId, Standing>,
-    told_version: u64,
+    told_policy: Policy,
     refusals: Refusals,
     refusal_log: RefusalLog,
 }
@@ -44,7 +47,7 @@ impl BalancerShell {
         (outer, inner, sockets): (Udp, Udp, Sockets),
         (orders, runbook): (Orders, Runbook),
     ) -> Self {
-        let told_version = core.policy().version;
+        let told_policy = core.policy().clone();
         let (wake_at, told) = (Instant(0), BTreeMap::new());
         let (refusals, refusal_log) = (Refusals::default(), RefusalLog::default());
         Self {
@@ -56,9 +59,10 @@ impl BalancerShell {
             orders,
             runbook,
             route_file: None,
+            peers: None,
             wake_at,
             told,
-            told_version,
+            told_policy,
             refusals,
             refusal_log,
         }
@@ -68,15 +72,37 @@ impl BalancerShell {
     pub(crate) fn keep_policy_in(&mut self, file: RouteFile) {
         if let Some(policy) = file.read() {
             self.core.handle_input(self.clock.now(), Input::SetPolicy(policy));
-            self.told_version = self.core.policy().version;
+            self.told_policy = self.core.policy().clone();
         }
         self.route_file = Some(file);
     }
 
-    fn keep_policy(&mut self) {
-        self.told_version = self.core.policy().version;
+    pub(crate) fn follow(&mut self, peers: mpsc::Receiver<Policy>) {
+        self.peers = Some(peers);
+    }
+
+    /// Writes a new policy down, and says in the log what has changed.
+    fn keep_policy(&mut self, policy: Policy) {
+        if policy == self.told_policy {
+            return;
+        }
         if let Some(file) = &self.route_file {
-            file.keep(self.core.policy());
+            file.keep(&policy);
+        }
+        let before = std::mem::replace(&mut self.told_policy, policy);
+        let (version, now, then) =
+            (self.told_policy.version, &self.told_policy.failover, &before.failover);
+        if now.takeovers.keys().any(|home| !then.takeovers.contains_key(home)) {
+            tracing::warn!(version, "the routing policy was changed, as a site is dead");
+        } else if version != before.version {
+            tracing::info!(version, "the routing policy changed");
+        }
+        for (site, fence) in now.fences.iter().filter(|(it, _)| !then.fences.contains_key(it)) {
+            let (site, merges_with) = (site.0, fence.by.0);
+            tracing::warn!(site, merges_with, "the site is fenced: its call traffic is dropped");
+        }
+        for site in then.fences.keys().filter(|site| !now.fences.contains_key(site)) {
+            tracing::info!(site = site.0, "the site is fenced no more");
         }
     }
 
@@ -113,6 +139,9 @@ impl BalancerShell {
     pub(crate) fn turn(&mut self, now: Instant) {
         let is_woken = self.wake_at <= now;
         if is_woken {
+            while let Some(policy) = self.peers.as_mut().and_then(|peers| peers.try_recv().ok()) {
+                self.core.handle_input(now, Input::Peer(policy));
+            }
             self.core.handle_input(now, Input::Wake);
         }
         loop {
@@ -124,6 +153,7 @@ impl BalancerShell {
                     self.refusal_log.note(now, to, &bytes);
                     self.outer.send(to, bytes);
                 }
+                Output::Keep(policy) => self.keep_policy(policy),
                 Output::Socket(id, order) => self.sockets.obey(id, order),
                 Output::Activate { home, at } => {
                     tracing::warn!(home = home.0, at = at.0, "its calls are ordered to wake");
@@ -163,11 +193,6 @@ impl BalancerShell {
                 Standing::Recovering => tracing::info!(site, advice, "the site answers again"),
                 Standing::Healthy => tracing::info!(site, advice, run, "the site is healthy"),
             }
-        }
-        let version = self.core.policy().version;
-        if version != self.told_version {
-            self.keep_policy();
-            tracing::warn!(version, "the routing policy was changed, as a site is dead");
         }
     }
 
@@ -271,32 +296,27 @@ impl BalancerShell {
     }
 
     fn route(&self, now: Instant) -> RouteReply {
-        let Route { version, serves, weights } = self.core.policy().into();
+        let Route { version, serves, weights, failover } = self.core.policy().into();
         let regions = status::regions::of(&self.core);
-        RouteReply { version, serves, weights, regions, health: self.health(now) }
+        RouteReply { version, serves, weights, regions, failover, health: self.health(now) }
     }
 
     fn set_route(&mut self, now: Instant, order: RouteOrder) -> Answer {
-        let before = self.core.policy();
-        let sites: Vec<u16> = self.core.stats().sites.iter().map(|site| site.site.0).collect();
-        let named = order.serves.values().chain(order.weights.iter().flat_map(|all| all.keys()));
-        if let Some(unknown) = named.into_iter().find(|site| !sites.contains(site)) {
-            return Err(Refusal::bad(format!("site {unknown} is not one of this balancer's")));
-        }
-        let mut serves = before.serves.clone();
-        serves.extend(order.serves.iter().map(|(home, by)| (SiteId(*home), SiteId(*by))));
-        let weights = match order.weights {
-            Some(all) => all.into_iter().map(|(site, weight)| (SiteId(site), weight)).collect(),
-            None => before.weights.clone(),
+        let order = balancer::RouteOrder {
+            version: order.version,
+            serves: route_file::sites(order.serves),
+            weights: order.weights.map(route_file::shares),
         };
-        let version = order.version.unwrap_or(before.version + 1);
-        if version <= before.version {
-            let what = format!("version {version} is not above {}", before.version);
-            return Err(Refusal::conflict(what));
-        }
-        self.core.handle_input(now, Input::SetPolicy(Policy { version, serves, weights }));
-        tracing::info!(version, "the routing policy changed");
-        self.keep_policy();
+        self.core.set_route(now, order).map_err(|refusal| match refusal {
+            RouteRefusal::UnknownSite(site) => {
+                Refusal::bad(format!("site {} is not one of this balancer's", site.0))
+            }
+            RouteRefusal::OldVersion { version, in_force } => {
+                Refusal::conflict(format!("version {version} is not above {in_force}"))
+            }
+        })?;
+        // The policy is on the disk before the order is answered.
+        self.turn(now);
         Body::json(&self.route(now))
     }
 }

@@ -13,6 +13,7 @@ pub mod capture;
 pub mod check;
 pub mod closed;
 pub mod database;
+mod failover;
 pub mod file;
 pub mod listeners;
 pub mod media;
@@ -205,6 +206,7 @@ fn parse_part(
     if !config.user.is_empty() {
         config.users.get_or_insert_default();
     }
+    failover::derive(&mut config, &table);
     let lines = mistake::Lines::of_table(name, text, table);
     let mut findings = check::Findings::new(&lines).after(mistakes, unsure);
     resolve::secret(&mut config, &mut findings);
@@ -220,6 +222,7 @@ fn parse_part(
     config.packages = notifier::install(&config, compiled, &mut findings);
     config.menus = menu::install(&config, &mut findings);
     check::check(&config, &mut findings);
+    failover::check(&config, &mut findings);
     capture::check(&config, &mut findings);
     regions::check(&config, &mut findings);
     snmp::check(&config, &mut findings);

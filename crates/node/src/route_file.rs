@@ -2,7 +2,7 @@
 //!
 //! The file also holds the policy that the configuration had when the file was written. If the
 //! operator has changed the configured policy since, the file is ignored. The file is written on
-//! the balancer's own thread before an order is answered. That blocks the thread for one sync,
+//! the balancer's own thread before the policy has any effect. That blocks the thread for one sync,
 //! which is acceptable because the policy rarely changes.
 
 use std::collections::BTreeMap;
@@ -11,36 +11,63 @@ use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use balancer::Policy;
+use admin_api::{RouteFailover, RouteFence};
+use balancer::{Failover, Fence, Policy, Routes};
 use serde::{Deserialize, Serialize};
 use vocab::SiteId;
 
-/// A policy as the file and `GET /v1/route` have it. Of two policies the greater one counts.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// A policy as the file and `GET /v1/route` have it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Route {
     pub(crate) version: u64,
     pub(crate) serves: BTreeMap<u16, u16>,
     pub(crate) weights: BTreeMap<u16, u32>,
+    #[serde(default)]
+    pub(crate) failover: RouteFailover,
 }
 
 impl From<&Policy> for Route {
-    fn from(policy: &Policy) -> Self {
-        Self {
-            version: policy.version,
-            serves: policy.serves.iter().map(|(home, by)| (home.0, by.0)).collect(),
-            weights: policy.weights.iter().map(|(site, share)| (site.0, *share)).collect(),
-        }
+    fn from(Policy { version, serves, weights, failover }: &Policy) -> Self {
+        let sites = |all: &BTreeMap<SiteId, SiteId>| all.iter().map(|(a, b)| (a.0, b.0)).collect();
+        let shares = |all: &BTreeMap<SiteId, u32>| all.iter().map(|(a, b)| (a.0, *b)).collect();
+        let fence = |(site, it): (&SiteId, &Fence)| (site.0, RouteFence { by: it.by.0, id: it.id });
+        let manual = failover.manual.clone().unwrap_or_default();
+        let failover = RouteFailover {
+            revision: failover.revision,
+            takeovers: sites(&failover.takeovers),
+            manual_serves: sites(&manual.serves),
+            manual_weights: shares(&manual.weights),
+            fences: failover.fences.iter().map(fence).collect(),
+            overruled: failover.overruled.iter().map(|site| site.0).collect(),
+        };
+        Self { version: *version, serves: sites(serves), weights: shares(weights), failover }
     }
 }
 
 impl From<Route> for Policy {
-    fn from(Route { version, serves, weights }: Route) -> Self {
-        Self {
-            version,
-            serves: serves.into_iter().map(|(home, by)| (SiteId(home), SiteId(by))).collect(),
-            weights: weights.into_iter().map(|(site, share)| (SiteId(site), share)).collect(),
-        }
+    fn from(Route { version, serves, weights, failover: it }: Route) -> Self {
+        let fence =
+            |(site, it): (u16, RouteFence)| (SiteId(site), Fence { by: SiteId(it.by), id: it.id });
+        let manual = Routes { serves: sites(it.manual_serves), weights: shares(it.manual_weights) };
+        let failover = Failover {
+            revision: it.revision,
+            manual: (!it.takeovers.is_empty()).then_some(manual),
+            takeovers: sites(it.takeovers),
+            fences: it.fences.into_iter().map(fence).collect(),
+            overruled: it.overruled.into_iter().map(SiteId).collect(),
+        };
+        Self { version, serves: sites(serves), weights: shares(weights), failover }
     }
+}
+
+/// Routes as the balancer has them.
+pub(crate) fn sites(all: BTreeMap<u16, u16>) -> BTreeMap<SiteId, SiteId> {
+    all.into_iter().map(|(home, by)| (SiteId(home), SiteId(by))).collect()
+}
+
+/// Shares in new calls as the balancer has them.
+pub(crate) fn shares(all: BTreeMap<u16, u32>) -> BTreeMap<SiteId, u32> {
+    all.into_iter().map(|(site, share)| (SiteId(site), share)).collect()
 }
 
 #[derive(Serialize, Deserialize)]
@@ -68,7 +95,7 @@ impl RouteFile {
         let read = || io::Result::Ok(serde_json::from_slice::<Content>(&fs::read(&self.path)?)?);
         match read() {
             Ok(Content { configured, in_force }) if configured == self.configured => {
-                let Route { version, serves, weights } = &in_force;
+                let Route { version, serves, weights, failover: _ } = &in_force;
                 tracing::info!(%file, version, ?serves, ?weights, "the routing policy is restored");
                 return Some(in_force.into());
             }

@@ -363,7 +363,7 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     if let Some(folder) = &config.site.data_dir {
         shell.keep_policy_in(RouteFile::new(folder, balancer.listen, &setting::policy(balancer)));
     }
-    crate::other_balancers::follow(balancer, &sender);
+    shell.follow(crate::other_balancers::follow(balancer));
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
     run(&mut shell, clock, events, life, Gathering::of(&config)).await;
     Ok(())

@@ -60,6 +60,8 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.engine = Some(engine(shell, core, site.host.is_tier_up()));
         let bad_frames = site.host.balancers().map_or(0, Balancers::bad_frames);
         status.counters.insert("edge_bad_frames".into(), bad_frames);
+        let counters = site.host.pause_counters().into_iter().chain(site.host.detour_counters());
+        status.counters.extend(counters.map(|(name, count)| (name.into(), count)));
         status.applications = applications::of(site, shell);
         status.counters.extend(site.notices.counters_of_phones());
         status.directory = shell.ports.directory.status();
@@ -428,6 +430,8 @@ fn gate_counters(gate: &site_gate::GateStats, map: &mut BTreeMap<String, u64>) {
         forwarded_in,
         forwards_dropped,
         pulls,
+        merges,
+        merges_unanswered,
         pulls_timed_out,
         pulls_put_off,
         keyset_fetched,
@@ -493,6 +497,7 @@ pub(crate) fn of_balancer(
     let map = &mut status.counters;
     counters!(map, "balancer", stats, outside_in, repeated, outside_out);
     counters!(map, "balancer", stats, offered, bounced, refused, probes, rerouted);
+    counters!(map, "balancer", stats, detoured, pinned, takeovers);
     counters!(
         map,
         "balancer",
@@ -504,6 +509,7 @@ pub(crate) fn of_balancer(
         too_long,
         bad_frames,
         old_reports,
+        fenced,
     );
     map.insert("balancer_probes_dropped".into(), stats.drops.probes);
     status

@@ -23,6 +23,10 @@ pub(crate) struct Context {
     pub(crate) sites: BTreeMap<SiteId, SiteStatus>,
     /// When a balancer last said of each home that it is routed to this site.
     pub(crate) routed_at: BTreeMap<SiteId, Instant>,
+    /// When a balancer last said of each home that it hears it.
+    pub(crate) heard_at: BTreeMap<SiteId, Instant>,
+    /// Until then no call is handed by time alone.
+    pub(crate) held_until: Instant,
     pub(crate) counts: Counts,
     pub(crate) planted: Option<Planted>,
     pub(crate) out: VecDeque<Output>,
@@ -36,6 +40,8 @@ impl Context {
             now,
             sites: BTreeMap::new(),
             routed_at: BTreeMap::new(),
+            heard_at: BTreeMap::new(),
+            held_until: Instant(0),
             counts: Counts::default(),
             planted: None,
             out: VecDeque::new(),
@@ -44,6 +50,18 @@ impl Context {
 
     pub(crate) fn note_routed(&mut self, homes: &[SiteId]) {
         self.routed_at.extend(homes.iter().map(|home| (*home, self.now)));
+    }
+
+    pub(crate) fn note_heard(&mut self, homes: &[SiteId]) {
+        self.heard_at.extend(homes.iter().map(|home| (*home, self.now)));
+    }
+
+    pub(crate) fn hold(&mut self, until: Instant) {
+        self.held_until = self.held_until.max(until);
+    }
+
+    pub(crate) fn is_held(&self) -> bool {
+        self.now < self.held_until
     }
 
     /// The view that the replica serves in.

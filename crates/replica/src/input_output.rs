@@ -29,6 +29,18 @@ pub enum Input {
         /// Other sites, whose calls may wake here without an order.
         homes: Vec<SiteId>,
     },
+    /// A balancer's ping has said that it hears these sites. It counts for a second, in which
+    /// none of their calls wakes here by a deadline.
+    Heard {
+        /// Other sites.
+        homes: Vec<SiteId>,
+    },
+    /// No call is handed to an engine by time alone before this moment, because some calls may
+    /// have woken at another site.
+    Hold {
+        /// It replaces no later one.
+        until: Instant,
+    },
     /// A command from an engine.
     Command {
         /// The sender.

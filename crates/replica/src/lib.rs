@@ -150,6 +150,8 @@ impl Replica {
                 self.partition.engine_down(engine);
             }
             Input::Routed { homes } => self.partition.cx_mut().note_routed(&homes),
+            Input::Heard { homes } => self.partition.cx_mut().note_heard(&homes),
+            Input::Hold { until } => self.partition.cx_mut().hold(until),
             Input::Command { engine, command } => {
                 let view = command.view();
                 self.owed = self.owed.max(Owed::after(&command));

@@ -186,6 +186,7 @@ impl World {
             | SiteInput::BatchStored { .. }
             | SiteInput::BatchRefused { .. }
             | SiteInput::LinkDown { .. }
+            | SiteInput::MovedAsk { .. }
             | SiteInput::KeysetAsk { .. }
             | SiteInput::Pull { .. }
             | SiteInput::Read { .. }

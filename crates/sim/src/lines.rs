@@ -118,6 +118,7 @@ pub(crate) fn site(message: &SiteMessage) -> Option<String> {
             let keys: Vec<String> = calls.iter().map(|call| short(call.key)).collect();
             format!("Superseded {keys:?}")
         }
+        SiteMessage::Merge { message } => format!("Merge {message:?}"),
         SiteMessage::KeysetAsk { cursor } => format!("KeysetAsk after {:?}", cursor.map(short)),
         SiteMessage::KeysetPage { entries, next, ask_later } => {
             let more = next.is_some();

@@ -195,6 +195,7 @@ impl Outside {
                 | balancer::Output::Refuse { to, bytes } => {
                     self.send(now, agenda, (EDGE, to), &bytes);
                 }
+                balancer::Output::Keep(_) => {}
                 balancer::Output::Socket(..) => unreachable!("simulated phones speak UDP"),
                 balancer::Output::Activate { .. } => {
                     unreachable!("no simulated balancer may act upon a death")

@@ -236,6 +236,7 @@ pub(crate) fn no_other_site() -> GateMessage {
         waiting: Vec::new(),
         schema: call::SCHEMA,
         is_refilling: false,
+        condition: None,
     }
 }
 

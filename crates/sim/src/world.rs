@@ -283,11 +283,19 @@ impl World {
                 );
             }
             // Routes concern the calls of applications, of which these worlds have none.
-            Ok(EdgeFrame::Ping { nonce, routed: _ }) => {
+            Ok(EdgeFrame::Ping { nonce, routed: _, verdict: _ }) => {
                 let serving = self.watch.is_serving(engine);
                 let peers = Vec::new();
-                let pong = EdgeFrame::Pong { nonce, engine, serving, knows_flows: true, peers }
-                    .encode(&secret());
+                let pong = EdgeFrame::Pong {
+                    nonce,
+                    engine,
+                    serving,
+                    knows_flows: true,
+                    reads_verdicts: false,
+                    peers,
+                    report: None,
+                }
+                .encode(&secret());
                 self.send(self.sizes.edge_addr(place), EDGE_INNER, &pong);
             }
             Ok(

@@ -23,7 +23,7 @@ impl Gate {
         let engine = match message.telling.as_deref() {
             // The program waits at the engine that forwarded its event.
             Some(Telling::Heard { engine, .. }) => self.engines.next(0, |linked| linked == *engine),
-            Some(Telling::Told { .. } | Telling::Announce { .. }) | None => {
+            Some(Telling::Told { .. } | Telling::Announce { .. } | Telling::Send { .. }) | None => {
                 self.engines.next(0, |_| true)
             }
         };

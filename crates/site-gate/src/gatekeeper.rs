@@ -73,6 +73,8 @@ impl Gate {
             | GateInput::FromReplica { .. }
             | GateInput::Order(_)
             | GateInput::Steer(_)
+            | GateInput::Resumed { .. }
+            | GateInput::Fenced(_)
             | GateInput::QueueLoaded(_)
             | GateInput::QueueMayHaveLost
             | GateInput::QueueAppended { .. }

@@ -132,6 +132,13 @@ pub struct QueuedBatch {
 /// What happens to a gate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GateInput {
+    /// The process stood still for so long that other sites may have woken this one's calls.
+    Resumed {
+        /// When it last ran.
+        since: Instant,
+    },
+    /// A balancer's ping has named this fence.
+    Fenced(tier_protocol::Fenced),
     /// The link to a site is up, in either direction of dialling.
     LinkUp {
         /// The other end.
@@ -292,6 +299,10 @@ pub enum Reason {
 /// A gate's numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GateStats {
+    /// Merges with another site, after a pause or a fence.
+    pub merges: u64,
+    /// Merges after a pause that were given up, as the other site did not answer.
+    pub merges_unanswered: u64,
     /// Batches that wait on the queue.
     pub inbox_waiting: u64,
     /// Batches with engines.

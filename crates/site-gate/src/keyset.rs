@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tier_protocol::{KeysetEntry, SiteMessage, SiteState};
+use tier_protocol::{KeysetEntry, KeysetKind, MergeMessage, SiteMessage, SiteState, Superseded};
 use vocab::{CallKey, Instant, PartitionId, SiteId};
 
 use crate::Planted;
@@ -32,6 +32,8 @@ enum Fetch {
 #[derive(Debug)]
 struct Asked {
     site: SiteId,
+    /// The site's number for its question, if it merges and does not return.
+    merge: Option<u64>,
     until: Instant,
     pages: BTreeMap<PartitionId, (Vec<KeysetEntry>, Option<CallKey>)>,
 }
@@ -43,7 +45,7 @@ pub(super) struct Keyset {
     /// From this instant on, a silent site keeps nobody from making a record that it may hold.
     awaited_until: Instant,
     fetches: BTreeMap<SiteId, Fetch>,
-    /// At most one a site: a newer question takes the older one's place.
+    /// At most one of each kind a site: a newer question takes the older one's place.
     asked: BTreeMap<u64, Asked>,
     asks: u64,
 }
@@ -208,12 +210,28 @@ impl Gate {
         if !self.is_loaded || self.inbox.has_from(site) {
             return self.put_off_page(site);
         }
-        self.keyset.asks += 1;
-        let ask = self.keyset.asks;
-        self.keyset.asked.retain(|_, asked| asked.site != site);
-        let until = now + self.config.pull_wait / 2;
-        self.keyset.asked.insert(ask, Asked { site, until, pages: BTreeMap::new() });
+        let ask = self.note_asked(now, site, None);
         self.tell_primaries(&SiteInput::KeysetAsk { site, cursor, ask });
+    }
+
+    /// A site that merges asks for a page of those of its calls that live here.
+    pub(super) fn moved_asked(
+        &mut self,
+        now: Instant,
+        site: SiteId,
+        merge: u64,
+        cursor: Option<CallKey>,
+    ) {
+        let ask = self.note_asked(now, site, Some(merge));
+        self.tell_primaries(&SiteInput::MovedAsk { site, cursor, ask });
+    }
+
+    fn note_asked(&mut self, now: Instant, site: SiteId, merge: Option<u64>) -> u64 {
+        self.keyset.asks += 1;
+        self.keyset.asked.retain(|_, it| (it.site, it.merge.is_some()) != (site, merge.is_some()));
+        let (until, pages) = (now + self.config.pull_wait / 2, BTreeMap::new());
+        self.keyset.asked.insert(self.keyset.asks, Asked { site, merge, until, pages });
+        self.keyset.asks
     }
 
     fn put_off_page(&mut self, site: SiteId) {
@@ -240,18 +258,22 @@ impl Gate {
         }
         if let Some(asked) = self.keyset.asked.remove(&ask) {
             let (entries, next) = merge(asked.pages, self.config.keyset_page_max);
-            self.say_as_gatekeeper(To::Site(asked.site), Held::Page { entries, next });
+            let Some(ask) = asked.merge else {
+                return self.say_as_gatekeeper(To::Site(asked.site), Held::Page { entries, next });
+            };
+            // A partition of an older release lists its dormant copies, too.
+            let moved = entries.iter().filter(|entry| entry.kind == KeysetKind::Moved);
+            let calls = moved.map(|it| Superseded { key: it.key, epoch: it.epoch }).collect();
+            self.tell_merge(asked.site, MergeMessage::Page { ask, next, calls });
         }
     }
 
     /// Partitions that stay silent put a page off.
     pub(super) fn end_asked_pages(&mut self, now: Instant) {
-        let late = |asked: &Asked| (asked.until <= now).then_some(asked.site);
-        let sites: Vec<SiteId> = self.keyset.asked.values().filter_map(late).collect();
-        if sites.is_empty() {
-            return;
-        }
-        self.keyset.asked.retain(|_, asked| asked.until > now);
+        let late = self.keyset.asked.extract_if(.., |_, asked| asked.until <= now);
+        // A site that merges asks again by itself.
+        let sites: Vec<SiteId> =
+            late.filter(|(_, it)| it.merge.is_none()).map(|(_, it)| it.site).collect();
         for site in sites {
             self.put_off_page(site);
         }

@@ -20,6 +20,7 @@ mod gatekeeper;
 mod inbox;
 mod input_output;
 mod keyset;
+mod merge;
 mod orders;
 mod peers;
 mod planted;
@@ -34,8 +35,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use tier_protocol::{
-    EngineMessage, GateBound, GateMessage, GatekeeperView, Progress, SiteInput, SiteMessage,
-    SiteState, SiteStatus, SlotSet, Steering,
+    Condition, EngineMessage, GateBound, GateMessage, GatekeeperView, Progress, SiteInput,
+    SiteMessage, SiteState, SiteStatus, SlotSet, Steering,
 };
 use vocab::{CallKey, EngineId, Instant, PartitionId, ReplicaId, SiteId, Slot, ViewNumber};
 
@@ -49,6 +50,7 @@ pub use planted::Planted;
 use confirm::Confirming;
 use inbox::Inbox;
 use keyset::Keyset;
+use merge::Merges;
 use orders::Finished;
 use peers::{Greeting, Peers};
 use pulls::Pulls;
@@ -63,6 +65,7 @@ struct Announced {
     waiting: Vec<SiteId>,
     has_inbox: bool,
     is_refilling: bool,
+    condition: Condition,
     steering: Steering,
     schemas: Vec<(SiteId, u32)>,
 }
@@ -98,6 +101,7 @@ pub struct Gate {
     pulls: Pulls,
     keyset: Keyset,
     refill: Refill,
+    merges: Merges,
     confirming: Confirming,
     steering: Steering,
     /// Standing orders that were carried out.
@@ -142,6 +146,7 @@ impl Gate {
             pulls: Pulls::default(),
             keyset: Keyset::new(now, &config, knows),
             refill: Refill::default(),
+            merges: Merges::default(),
             confirming: Confirming::default(),
             steering: Steering::default(),
             finished: Finished::default(),
@@ -193,6 +198,7 @@ impl Gate {
         self.end_asked_pages(now);
         self.end_confirming(now);
         self.return_home(now);
+        self.merge(now);
         self.tell_settled();
         self.end_void_orders();
         self.tell_changes();
@@ -209,6 +215,8 @@ impl Gate {
             GateInput::ReplicaDown { replica } => self.replica_down(now, replica),
             GateInput::Order(order) => self.order(now, order),
             GateInput::Steer(steer) => self.steer(now, steer),
+            GateInput::Resumed { since } => self.resumed(now, since),
+            GateInput::Fenced(fenced) => self.note_fence(now, fenced),
             // Its own messages.
             GateInput::Steered { .. } => {}
             GateInput::LinkUp { site } => self.link_up(now, site),
@@ -323,6 +331,7 @@ impl Gate {
                     self.tell_replica(partition, SiteInput::Superseded(vec![call]));
                 }
             }
+            SiteMessage::Merge { message } => self.hear_merge(now, site, message),
             SiteMessage::KeysetAsk { cursor } => self.keyset_asked(now, site, cursor),
             SiteMessage::KeysetPage { entries, next, ask_later } => {
                 self.keyset_page(now, site, &entries, next, ask_later);
@@ -419,13 +428,18 @@ impl Gate {
 
     /// Tells partitions and engines what they may have to know, when it changed.
     fn tell_changes(&mut self) {
-        let alive = self.peers.alive(self.now, self.config.silent_after);
+        let mut alive = self.peers.alive(self.now, self.config.silent_after);
+        for status in &mut alive {
+            // No phone would hear a call that is given to a fenced site.
+            status.course.evacuates |= self.merges.is_fenced(status.site);
+        }
         let announced = Announced {
             here: Some(self.state),
             alive,
             waiting: self.inbox.senders(),
             has_inbox: self.has_inbox(),
             is_refilling: self.is_refilling(),
+            condition: self.condition(),
             steering: self.steering.clone(),
             schemas: self.schemas.iter().map(|(site, schema)| (*site, *schema)).collect(),
         };
@@ -433,7 +447,9 @@ impl Gate {
             return;
         }
         let Announced { has_inbox, is_refilling, .. } = self.announced;
-        if (Announced { has_inbox, is_refilling, ..announced.clone() }) != self.announced {
+        let condition = self.announced.condition.clone();
+        if (Announced { has_inbox, is_refilling, condition, ..announced.clone() }) != self.announced
+        {
             let (here, steering) = (self.state, self.steering.clone());
             let (alive, waiting) = (announced.alive.clone(), announced.waiting.clone());
             let (view, schemas) = (self.view, announced.schemas.clone());
@@ -448,7 +464,10 @@ impl Gate {
 
     fn announce_to_engine(&mut self, engine: EngineId) {
         let alive = self.peers.alive(self.now, self.config.silent_after);
-        let wakes = self.config.peers.iter().filter(|site| self.wakes_unordered(**site));
+        // A message need not wait until an order that stands has come to its call.
+        let is_ordered = |site| self.steering.standing.activating.contains(site);
+        let wakes =
+            self.config.peers.iter().filter(|it| self.wakes_unordered(**it) || is_ordered(it));
         let message = GateMessage::Sites {
             here: self.state,
             start: self.config.start,
@@ -458,6 +477,7 @@ impl Gate {
             waiting: self.inbox.senders(),
             schema: self.schema_everywhere(),
             is_refilling: self.is_refilling(),
+            condition: Some(self.condition()),
         };
         self.tell_engine(engine, message);
     }
@@ -481,6 +501,7 @@ impl Gate {
         note(self.peers.silent_at(self.now, self.config.silent_after), Reason::Heartbeat);
         note(self.pulls.first_end(), Reason::Wait);
         note(self.confirming.wake_at(), Reason::Wait);
+        note(self.merges.wake_at(self.now), Reason::Wait);
         note(self.inbox.wake_at(self.now), Reason::Wait);
         note(self.keyset.wake_at(self.now, self.state, self.returns()), Reason::Wait);
         next

@@ -147,6 +147,7 @@ impl Gate {
             return;
         }
         self.keyset.forget(now, site);
+        self.merges.forget(site);
         self.pull_link_down(site);
         self.confirming.forget(site);
         self.tell_primaries(&SiteInput::LinkDown { view: self.view, site });
@@ -160,6 +161,7 @@ impl Gate {
             site,
             SiteMessage::Hello { site: here, start, state, dictionary, course, schema, refills },
         );
+        self.tell_fences(site);
     }
 
     /// Notes which dictionary and schema all engines read, because any engine may get a batch or a

@@ -3,6 +3,7 @@
 mod confirm;
 mod gatekeeper;
 mod inbox;
+mod merge;
 mod returning;
 mod schemas;
 mod steer;

@@ -14,8 +14,8 @@ use std::marker::PhantomData;
 use bytes::{BufMut, Bytes, BytesMut};
 use vocab::{EngineId, PartitionId, ReplicaId, SiteId, ViewNumber};
 use wire::{
-    DecodeError, Form, Message, Needed, Numbers, Parts, Plain, Reader, Value, Variants, Writer,
-    message,
+    DecodeError, Form, List, Message, Needed, Numbers, Parts, Plain, Reader, Value, Variants,
+    Writer, message,
 };
 
 use crate::census::Load;
@@ -96,6 +96,16 @@ message! {
         Routed = 10 with 1 {
             /// Other sites.
             homes: Vec<SiteId> = 2 as Numbers,
+        },
+        /// From an engine: what balancers have just said of the sites, and whether deadlines must
+        /// wait. An older release takes it for [`Self::Ping`].
+        Verdict = 10 with 5 {
+            /// Sites that a balancer hears, and this site does not.
+            heard: Vec<SiteId> = 6 as Numbers,
+            /// The sites that are fenced.
+            fences: Vec<crate::Fenced> = 7 as List,
+            /// This site is fenced or merges: no deadline may fire for a moment.
+            holds: bool = 8,
         },
         /// From an engine: what its process carries. An older release takes it for [`Self::Ping`].
         Load = 10 with 3 {

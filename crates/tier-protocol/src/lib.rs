@@ -9,6 +9,7 @@ mod census;
 pub mod command;
 pub mod dictionary;
 pub mod frame;
+pub mod merge;
 pub mod partition;
 pub mod peer;
 pub mod quarantine;
@@ -27,6 +28,7 @@ pub use batch::{BatchError, Entry};
 pub use census::{Census, Load, Phase, Share};
 pub use command::{Command, PutFlags, Veto};
 pub use frame::{Decoder, Frame, FrameError, SiteFrame, TierFrame};
+pub use merge::{Condition, Fenced, MergeMessage};
 pub use partition::{
     GateBound, GatekeeperView, Progress, Return, SiteInput, SiteOrder, SiteStatus, Standing,
     Steering,

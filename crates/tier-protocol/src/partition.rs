@@ -264,6 +264,16 @@ message! {
         },
         /// Calls that live elsewhere under a higher epoch: this replica yields.
         Superseded(calls: Vec<Superseded> = 7 as List) = 5,
+        /// A site that merges asks for those of its calls that live here. An older release takes it
+        /// for [`Self::KeysetAsk`].
+        MovedAsk = 6 with 30 {
+            /// The site that merges.
+            site: SiteId = 5,
+            /// The gate's number for the ask; comes back.
+            ask: u64 = 6,
+            /// Last key of the page before.
+            cursor: Option<CallKey> = 8,
+        },
         /// A returning site asks for its calls.
         KeysetAsk = 6 {
             /// The returning site.

@@ -14,6 +14,7 @@ use wire::{
 };
 
 use crate::census::Load;
+use crate::merge::{Condition, MergeMessage};
 use crate::record::Record;
 use crate::sweep::SweepMessage;
 use crate::telling::Telling;
@@ -238,6 +239,12 @@ message! {
             /// The sum of its processes.
             load: Load = 23,
         },
+        /// One message of a merge. An older release takes it for [`Self::Superseded`] without any
+        /// call.
+        Merge = 5 with 30 {
+            /// The message.
+            message: MergeMessage = 31,
+        },
         /// Calls that the receiver of this message must yield.
         Superseded(calls: Vec<Superseded> = 9 as List) = 5,
         /// Asks for the calls of the asker that the receiver holds, after `cursor`.
@@ -365,6 +372,8 @@ message! {
             /// This site has not finished its return: it lacks the keyset of some site, or has
             /// calls left to fetch. An older release never says so.
             is_refilling: bool = 17,
+            /// `None` from an older release, which does not merge on demand.
+            condition: Option<Condition> = 20,
         },
         /// Answer to `EngineMessage::Pull`, after all asked sites answered or fell silent.
         Pulled = 2 {

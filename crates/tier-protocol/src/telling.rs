@@ -39,6 +39,15 @@ message! {
             /// The versions.
             editions: Vec<Edition> = 56 as List,
         },
+        /// No event, but a SIP message that its site cannot send, as no balancer hears that site.
+        /// It goes to the `source` of the forwarded message. An older release takes it for an event
+        /// that no application hears.
+        Send = 1 with 59 {
+            /// The host name by which the address was found; empty if there is none.
+            name: Bytes = 60,
+            /// The message.
+            bytes: Bytes = 61,
+        },
         /// The event, for any engine of the site.
         Told = 1 {
             /// The engine at which the program waits.

@@ -44,6 +44,7 @@ impl Balancer {
             return;
         }
         self.by_region.retain(|name, _| regions.iter().any(|region| region.name == *name));
+        self.changes += 1;
         self.before = Some(Before {
             policy: self.policy.clone(),
             regions: std::mem::replace(&mut self.config.regions, regions),

@@ -1,13 +1,17 @@
 //! Where datagrams go: by token, by policy, by health.
 
 mod connections;
+mod fence;
 mod patience;
 mod regions;
 mod weather;
 
 use vocab::{CallKey, EngineId, Token, TokenKind};
 
+use super::observers::WITNESSES_MAX;
 use super::*;
+use crate::edge_frame::Report;
+use crate::health::Observer;
 use crate::stats::Health;
 
 const SITE1: SiteId = SiteId(1);
@@ -24,6 +28,12 @@ struct World {
     older: Option<SiteId>,
     /// What every engine says of other sites.
     hears: Vec<(SiteId, bool)>,
+    /// What every engine says of its own site.
+    report: Option<crate::SiteReport>,
+    /// Of the last ping.
+    verdict: Option<crate::Verdict>,
+    /// The last policy that was to be written down.
+    kept: Option<Policy>,
     /// Orders to wake calls of the first at the second.
     ordered: Vec<(SiteId, SiteId)>,
     /// The homes in the last ping to each site.
@@ -43,7 +53,7 @@ fn caller() -> SocketAddr {
 }
 
 fn policy(version: u64, serves: [(SiteId, SiteId); 2], weights: [(SiteId, u32); 2]) -> Policy {
-    Policy { version, serves: serves.into(), weights: weights.into() }
+    Policy::new(version, serves.into(), weights.into())
 }
 
 fn all_to(version: u64, site: SiteId) -> Policy {
@@ -81,6 +91,9 @@ impl World {
             not_serving: Vec::new(),
             older: None,
             hears: Vec::new(),
+            report: None,
+            verdict: None,
+            kept: None,
             ordered: Vec::new(),
             routed: BTreeMap::new(),
         };
@@ -95,7 +108,8 @@ impl World {
             match self.balancer.poll_output() {
                 Output::ToEngine { addr, bytes } => {
                     match EdgeFrame::decode(&bytes, &secret()).expect("a frame of ours") {
-                        EdgeFrame::Ping { nonce, routed } => {
+                        EdgeFrame::Ping { nonce, routed, verdict } => {
+                            self.verdict = verdict;
                             self.routed.insert(site_of(addr), routed);
                             self.answer_ping(addr, nonce);
                         }
@@ -112,6 +126,7 @@ impl World {
                     }
                 }
                 Output::Socket(..) => {}
+                Output::Keep(policy) => self.kept = Some(policy),
                 Output::ToOutside { to, bytes } | Output::Refuse { to, bytes } => {
                     let text = String::from_utf8_lossy(&bytes).into_owned();
                     sent.push((Sent::Out(to, text), to));
@@ -135,7 +150,9 @@ impl World {
             nonce,
             engine: EngineId(addr.port().into()),
             serving,
+            reads_verdicts: true,
             peers: self.hears.clone(),
+            report: self.report.clone(),
         };
         let bytes = pong.encode(&secret());
         self.balancer.handle_input(self.now, Input::Engine { from: addr, bytes });
@@ -353,7 +370,9 @@ fn a_late_or_early_pong_proves_nothing() {
             engine: EngineId(1),
             serving: true,
             knows_flows: false,
+            reads_verdicts: false,
             peers: Vec::new(),
+            report: None,
         };
         let bytes = pong.encode(&secret());
         assert!(world.input(Input::Engine { from: engine(SITE1, 0), bytes }).is_empty());

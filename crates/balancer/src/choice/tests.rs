@@ -78,7 +78,7 @@ fn the_choice_is_golden() {
 #[test]
 fn all_phones_of_a_user_register_at_one_site_and_users_are_spread() {
     let weights = [(SiteId(1), 1), (SiteId(2), 1)].into();
-    let policy = Policy { version: 1, serves: [].into(), weights };
+    let policy = Policy::new(1, [].into(), weights);
     let site = |method: &str, to: &str, phone: u8| {
         let text = format!("{method} sip:home.test SIP/2.0\r\nt: {to}\r\ni: {phone}\r\n\r\n");
         sites_of_request(&policy, [192, 0, 2, phone].into(), &Scan::of(text.as_bytes()))[0]

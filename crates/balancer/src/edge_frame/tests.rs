@@ -18,6 +18,20 @@ fn frames() -> Vec<EdgeFrame> {
     let to =
         edge::Remote { transport: vocab::Transport::Wss, addr: addr("192.0.2.1:9"), connection };
     let (name, ours) = (Some("a.example".into()), "us.example:5060".into());
+    let missed = Verdict { is_missed: true, sites: None };
+    let sites = SitesSeen {
+        dead_after: Duration::from_millis(800),
+        heard: vec![SiteId(2), SiteId(300)],
+        fences: vec![(SiteId(1), crate::Fence { by: SiteId(2), id: u64::MAX })],
+    };
+    let heard = Verdict { is_missed: false, sites: Some(sites) };
+    let report = SiteReport {
+        is_whole: true,
+        is_return_paused: false,
+        misses_balancer: true,
+        heard_by_others: vec![SiteId(1)],
+        merged: vec![3, u64::MAX],
+    };
     vec![
         EdgeFrame::Stream(StreamFrame::Inbound(to, None, bytes.clone())),
         EdgeFrame::Stream(StreamFrame::Inbound(to, Some(SiteId(2)), bytes.clone())),
@@ -40,14 +54,17 @@ fn frames() -> Vec<EdgeFrame> {
             bytes: bytes.clone(),
         },
         EdgeFrame::Outbound { to: addr("192.0.2.1:1"), bytes: Bytes::new() },
-        EdgeFrame::Ping { nonce: u64::MAX, routed: Vec::new() },
-        EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)] },
+        EdgeFrame::Ping { nonce: u64::MAX, routed: Vec::new(), verdict: None },
+        EdgeFrame::Ping { nonce: 2, routed: Vec::new(), verdict: Some(missed) },
+        EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)], verdict: Some(heard) },
         EdgeFrame::Pong {
             knows_flows: true,
             nonce: 7,
             engine: EngineId(9),
             serving: true,
             peers: vec![(SiteId(2), true), (SiteId(65_535), false)],
+            reads_verdicts: true,
+            report: Some(report),
         },
         EdgeFrame::Pong {
             nonce: 7,
@@ -55,6 +72,8 @@ fn frames() -> Vec<EdgeFrame> {
             serving: false,
             knows_flows: false,
             peers: Vec::new(),
+            reads_verdicts: false,
+            report: None,
         },
         EdgeFrame::Report(Report {
             witness: "w1".into(),
@@ -103,8 +122,15 @@ fn a_pong_of_the_release_before_tells_of_no_site() {
     let payload = [7_u64.to_be_bytes(), 9_u64.to_be_bytes()].concat();
     let read = EdgeFrame::decode(&framed(PONG, &payload), &secret());
     let peers = Vec::new();
-    let pong =
-        EdgeFrame::Pong { nonce: 7, engine: EngineId(9), serving: true, knows_flows: false, peers };
+    let pong = EdgeFrame::Pong {
+        nonce: 7,
+        engine: EngineId(9),
+        serving: true,
+        knows_flows: false,
+        reads_verdicts: false,
+        peers,
+        report: None,
+    };
     assert_eq!(read, Ok(pong));
 }
 

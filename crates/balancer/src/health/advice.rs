@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use vocab::SiteId;
+use vocab::{Instant, SiteId};
 
-use super::{FailOver, Judge, Order, Standing, without};
-use crate::Policy;
+use super::takeover::{Detour, Order};
+use super::{Judge, Standing};
+use crate::Routes;
 
 /// What is done about a site, or should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,18 +38,15 @@ pub enum Step {
     },
 }
 
-pub(super) fn of(judge: &Judge, site: SiteId) -> Option<Advice> {
+pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
     let standing = judge.standing(site)?;
     let served_by = judge.policy.serves(site);
-    if let Some(acted) = judge.acted.as_ref().filter(|acted| acted.home == site)
-        && served_by == acted.to
-        && standing == Standing::Dead
-    {
-        return Some(done(acted));
+    if let Some((to, order)) = &judge.sites.get(&site)?.history.order {
+        return Some(done(site, *to, order));
     }
     let (number, by) = (site.0, served_by.0);
     match standing {
-        Standing::Dead if served_by == site => Some(fail_over(judge, site)),
+        Standing::Dead if served_by == site => Some(fail_over(judge, now, site)),
         Standing::Dead => {
             let backup = judge.config.backups.get(&site);
             Some(Advice {
@@ -56,6 +54,13 @@ pub(super) fn of(judge: &Judge, site: SiteId) -> Option<Advice> {
                 steps: backup.map(|&at| Step::Activate { home: site, at }).into_iter().collect(),
             })
         }
+        _ if judge.policy.is_fenced(site) => Some(Advice {
+            what: format!(
+                "site {number} is fenced, and its calls are served by site {by}: phones hear \
+                 nothing of it until it has merged with that site"
+            ),
+            steps: Vec::new(),
+        }),
         Standing::Recovering if served_by != site => Some(Advice {
             what: format!(
                 "site {number} answers again, and its calls are served by site {by}: wait until it \
@@ -64,11 +69,19 @@ pub(super) fn of(judge: &Judge, site: SiteId) -> Option<Advice> {
             steps: Vec::new(),
         }),
         Standing::Healthy if judge.away.contains(&site) => Some(fail_back(judge, site, served_by)),
-        Standing::Healthy | Standing::Suspected | Standing::Recovering => None,
+        Standing::Healthy => None,
+        Standing::Suspected | Standing::Recovering => {
+            let to = judge.detour(now, site).filter(|_| served_by == site)?.0;
+            let what = format!(
+                "this balancer cannot reach site {number}, and site {to} can: its messages pass \
+                 through site {to}"
+            );
+            Some(Advice { what, steps: Vec::new() })
+        }
     }
 }
 
-fn fail_over(judge: &Judge, site: SiteId) -> Advice {
+fn fail_over(judge: &Judge, now: Instant, site: SiteId) -> Advice {
     let number = site.0;
     let Some(&to) = judge.config.backups.get(&site) else {
         let what = format!(
@@ -78,25 +91,30 @@ fn fail_over(judge: &Judge, site: SiteId) -> Advice {
         return Advice { what, steps: Vec::new() };
     };
     let mut what = format!("site {number} is dead");
-    if judge.standing(to) != Some(Standing::Healthy) {
+    if judge.heard_for(now, to).is_none() {
         what += &format!(", and site {}, which keeps its copies, is not healthy", to.0);
-    } else if let Some(acted) = judge.acted.as_ref().filter(|_| judge.config.auto_failover) {
-        let FailOver { home, .. } = acted;
-        what += &match *home == site {
-            true => ", and its calls were sent back to it by order".to_owned(),
-            false => format!(", after site {}: no second one is given up by itself", home.0),
-        };
+    } else if judge.policy.failover.overruled.contains(&site) {
+        what += ", and its calls were sent back to it by order";
+    } else if judge.detour_of(now, site) == Some((to, Detour::InDoubt)) {
+        what += &format!(
+            ", or only cut off together with another balancer, which no witness can tell. Its \
+             messages go to site {} and wake their calls; quiet calls sleep until you have made \
+             sure that it is dead, and give these orders",
+            to.0
+        );
     }
-    let Policy { mut serves, weights, .. } = without(&judge.policy, site, to);
+    let (serves, weights) = (judge.policy.serves.clone(), judge.policy.weights.clone());
+    let mut routes = Routes { serves, weights };
+    routes.shift(site, to);
+    let Routes { mut serves, weights } = routes;
     serves.retain(|home, by| judge.policy.serves(*home) != *by);
     let steps = vec![Step::Route { serves, weights }, Step::Activate { home: site, at: to }];
     Advice { what, steps }
 }
 
-fn done(acted: &FailOver) -> Advice {
-    let FailOver { home, to, weights: _, order } = acted;
+fn done(home: SiteId, to: SiteId, order: &Order) -> Advice {
     let moved = format!("site {} is dead; its calls were sent to site {}", home.0, to.0);
-    let activate = || vec![Step::Activate { home: *home, at: *to }];
+    let activate = || vec![Step::Activate { home, at: to }];
     let (more, steps) = match order {
         Order::Impossible => {
             ("they wake with their first message, or by order".to_owned(), activate())
@@ -113,6 +131,12 @@ fn fail_back(judge: &Judge, home: SiteId, by: SiteId) -> Advice {
     let site = home.0;
     let what = match by == home {
         true => format!("site {site} is healthy and has its calls back, but it gets no new ones"),
+        false if is_taken_over(judge, home) && judge.is_way_home_open(home) => format!(
+            "site {site} is healthy and its calls are served by site {}: they go back by \
+             themselves when it has been in touch for {} s",
+            by.0,
+            judge.way_home_after(home).as_secs()
+        ),
         false => format!(
             "site {site} is healthy and its calls are served by site {}: send them back, and new \
              calls as before",
@@ -125,13 +149,13 @@ fn fail_back(judge: &Judge, home: SiteId, by: SiteId) -> Advice {
 
 /// The shares in new calls once `home` is back. A site that is still away gets none.
 fn weights_with(judge: &Judge, home: SiteId) -> BTreeMap<SiteId, u32> {
-    let acted = judge.acted.as_ref().filter(|acted| acted.home == home);
-    let weights = acted.map_or(&judge.first_weights, |acted| &acted.weights).clone();
+    let manual = judge.policy.failover.manual.as_ref().filter(|_| is_taken_over(judge, home));
+    let weights = manual.map_or(&judge.first_weights, |manual| &manual.weights).clone();
     let away = judge.policy.serves.iter().filter(|(other, by)| **other != home && other != by);
-    let mut usual = Policy { weights, ..Policy::default() };
+    let mut usual = Routes { weights, ..Routes::default() };
     for (other, by) in away {
         if has_share(&usual.weights, *other) {
-            usual = without(&usual, *other, *by);
+            usual.shift(*other, *by);
         }
     }
     usual.weights
@@ -141,6 +165,10 @@ fn weights_with(judge: &Judge, home: SiteId) -> BTreeMap<SiteId, u32> {
 pub(super) fn is_back(judge: &Judge, home: SiteId) -> bool {
     judge.policy.serves(home) == home
         && (has_share(&judge.policy.weights, home) || !has_share(&weights_with(judge, home), home))
+}
+
+fn is_taken_over(judge: &Judge, home: SiteId) -> bool {
+    judge.policy.failover.takeovers.contains_key(&home)
 }
 
 fn has_share(weights: &BTreeMap<SiteId, u32>, site: SiteId) -> bool {

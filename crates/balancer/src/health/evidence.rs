@@ -117,6 +117,18 @@ impl Observers {
         }
     }
 
+    /// Whether `observer` hears the site, and for how long it has said so; `None` while it is silent.
+    pub(super) fn said(&self, now: Instant, observer: &Observer) -> Option<(bool, Duration)> {
+        let said = self.0.get(observer).filter(|said| said.valid_until > now)?;
+        Some((said.answers, now.since(said.since)))
+    }
+
+    /// Those that speak, and miss the site.
+    pub(super) fn missing(&self, now: Instant) -> impl Iterator<Item = &Observer> {
+        let missing = self.0.iter().filter(move |(_, it)| it.valid_until > now && !it.answers);
+        missing.map(|(observer, _)| observer)
+    }
+
     /// When the first of those that speak will have been silent for too long. One that has fallen
     /// silent is past it.
     pub(super) fn next_silence(&self, now: Instant) -> Option<Instant> {

@@ -1,5 +1,7 @@
 //! A flapping link does not make a site's state flap, one observer cannot declare a site dead, and
-//! a death is acted upon once.
+//! a death is acted upon.
+
+mod takeover;
 
 use super::*;
 
@@ -190,7 +192,7 @@ fn a_flapping_link_does_not_flap_the_state() {
         world.pass(SECOND);
     }
     assert_eq!(world.standings, [Standing::Dead, Standing::Recovering]);
-    assert_eq!(world.acts.len(), 2, "one policy, one order: {:?}", world.acts);
+    assert_eq!(world.judge.policy.version, 2, "{:?}", world.acts);
     world.pass(6 * SECOND);
     assert_eq!(world.standing(S1), Standing::Dead);
 }
@@ -260,19 +262,19 @@ fn two_witnesses_are_not_enough_without_the_balancer() {
 }
 
 #[test]
-fn a_death_is_acted_upon_once() {
+fn a_death_moves_the_route_fences_the_site_and_orders_its_calls_to_wake() {
     let mut world = World::new(true);
     world.kill(S1);
     world.pass(8 * SECOND);
-    let serves = [(S1, S2), (S2, S2)].into();
-    let policy = Policy { version: 2, serves, weights: [(S1, 0), (S2, 2)].into() };
-    let order = Output::Activate { home: S1, at: S2 };
-    assert_eq!(world.acts, [Output::SetPolicy(policy), order]);
+    let [Output::SetPolicy(policy), order] = &world.acts[..] else { panic!("{:?}", world.acts) };
+    assert_eq!((policy.version, policy.serves(S1), policy.is_fenced(S1)), (2, S2, true));
+    assert_eq!(policy.weights, [(S1, 0), (S2, 2)].into());
+    assert_eq!(*order, Output::Activate { home: S1, at: S2 });
     world.input(Input::Activation { home: S1, answer: Ok(7) });
     let advice = world.advice(S1).expect("it is told");
     assert!(advice.what.ends_with("waking them was ordered (7 calls)"), "{}", advice.what);
     assert!(advice.steps.is_empty());
-    // It comes back, dies again, comes back: its calls are the operator's.
+    // A site of an older release does not say that it is refilled, so an operator must.
     for _ in 0..3 {
         world.revive(S1);
         world.pass(40 * SECOND);
@@ -283,7 +285,7 @@ fn a_death_is_acted_upon_once() {
         world.pass(10 * SECOND);
         assert_eq!(world.standing(S1), Standing::Dead);
     }
-    assert_eq!(world.acts.len(), 2, "{:?}", world.acts);
+    assert_eq!(world.judge.policy.version, 2);
 }
 
 #[test]
@@ -306,8 +308,8 @@ fn calls_that_were_sent_back_to_a_dead_site_stay_there() {
     let mut world = World::new(true);
     world.kill(S1);
     world.pass(8 * SECOND);
+    world.input(Input::Order(RouteOrder { serves: [(S1, S1)].into(), ..Default::default() }));
     world.acts.clear();
-    world.input(Input::Policy(Policy { version: 3, ..own(&[S1, S2]) }));
     world.pass(60 * SECOND);
     assert_eq!(world.acts, []);
     let advice = world.advice(S1).expect("it is dead all the same");
@@ -318,11 +320,12 @@ fn calls_that_were_sent_back_to_a_dead_site_stay_there() {
 fn calls_that_were_sent_away_by_order_are_left_there() {
     let mut world = World::new(true);
     let serves = [(S1, S2), (S2, S2)].into();
-    world.input(Input::Policy(Policy { version: 2, serves, weights: [(S2, 1)].into() }));
+    world.input(Input::Policy(Policy::new(2, serves, [(S2, 1)].into())));
     world.kill(S1);
     world.pass(60 * SECOND);
     assert_eq!(world.standing(S1), Standing::Dead);
-    assert_eq!(world.acts, []);
+    let [Output::SetPolicy(policy)] = &world.acts[..] else { panic!("{:?}", world.acts) };
+    assert_eq!((policy.version, policy.is_fenced(S1)), (2, true));
 }
 
 #[test]
@@ -330,7 +333,7 @@ fn each_step_by_hand_is_recommended_until_it_is_taken() {
     let mut world = World::new(false);
     let set = |world: &mut World, by, weights: [u32; 2]| {
         let weights = [S1, S2].into_iter().zip(weights).collect();
-        world.input(Input::Policy(Policy { version: 2, serves: [(S1, by)].into(), weights }));
+        world.input(Input::Policy(Policy::new(2, [(S1, by)].into(), weights)));
         world.advice(S1).map(|advice| advice.steps)
     };
     assert_eq!(set(&mut world, S1, [0, 1]), None, "new calls go elsewhere for maintenance");
@@ -349,7 +352,7 @@ fn each_step_by_hand_is_recommended_until_it_is_taken() {
 fn the_way_home_gives_no_new_calls_to_a_site_that_is_still_away() {
     let mut world = World::of(&[S1, S2, S3], [(S1, S3), (S2, S3)].into(), false);
     let (serves, weights) = ([(S1, S3), (S2, S3)].into(), [(S3, 1)].into());
-    world.input(Input::Policy(Policy { version: 2, serves, weights }));
+    world.input(Input::Policy(Policy::new(2, serves, weights)));
     let advice = world.advice(S1).expect("it is healthy");
     assert_eq!(advice.steps, [route(&[(S1, S1)], &[1, 0, 2])]);
 }
@@ -370,7 +373,7 @@ fn the_last_living_site_is_never_given_up() {
 }
 
 #[test]
-fn one_after_the_other_the_first_alone_is_given_up() {
+fn one_site_after_the_other_is_given_up() {
     let mut world = World::of(&[S1, S2, S3], [(S1, S2), (S2, S3), (S3, S1)].into(), true);
     world.kill(S1);
     world.pass(8 * SECOND);
@@ -378,10 +381,10 @@ fn one_after_the_other_the_first_alone_is_given_up() {
     world.kill(S2);
     world.pass(60 * SECOND);
     assert_eq!(world.standing(S2), Standing::Dead);
-    assert_eq!(world.acts.len(), 2, "{:?}", world.acts);
-    let advice = world.advice(S2).expect("it is told");
-    assert_eq!(advice.what, "site 2 is dead, after site 1: no second one is given up by itself");
-    assert_eq!(advice.steps.first(), Some(&route(&[(S1, S3), (S2, S3)], &[0, 0, 3])));
+    assert_eq!(world.acts.last(), Some(&Output::Activate { home: S2, at: S3 }));
+    let policy = &world.judge.policy;
+    assert_eq!([S1, S2].map(|home| policy.serves(home)), [S3, S3]);
+    assert_eq!([S1, S2].map(|home| policy.failover.fences[&home].by), [S3, S3]);
 }
 
 #[test]

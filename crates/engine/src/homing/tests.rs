@@ -64,6 +64,7 @@ fn sites(alive: &[SiteId], wakes: &[SiteId]) -> Sites {
         waiting: Vec::new(),
         schema: call::SCHEMA,
         is_refilling: false,
+        condition: None,
     });
     sites
 }

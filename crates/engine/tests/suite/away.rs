@@ -177,6 +177,7 @@ fn a_returning_home_pulls_the_call_of_a_forwarded_message() {
             waiting: Vec::new(),
             schema: call::SCHEMA,
             is_refilling: false,
+            condition: None,
         },
     );
     let mut alice = call.alice.clone();

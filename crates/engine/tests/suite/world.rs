@@ -447,6 +447,7 @@ pub(crate) fn sites(here: SiteState, alive: &[u16], wakes: &[u16], inbox: u64) -
         waiting: Vec::new(),
         schema: call::SCHEMA,
         is_refilling: false,
+        condition: None,
     }
 }
 

@@ -1,5 +1,7 @@
 //! What a host decides between its links and its cores.
 
+mod failover;
+
 use std::collections::{BTreeMap, VecDeque};
 
 use balancer::EdgeFrame;
@@ -76,6 +78,7 @@ fn tell_state(host: &mut Host<Played>, replica: u64, here: SiteState) {
         waiting,
         schema: 0,
         is_refilling: false,
+        condition: None,
     };
     say(host, replica, TierFrame::Gate(sites));
 }
@@ -96,7 +99,7 @@ fn linked() -> Host<Played> {
 
 /// Whether the answer to a ping from this port says that the engine serves.
 fn pong(host: &mut Host<Played>, port: u16) -> Option<bool> {
-    let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new() }.encode(&secret());
+    let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict: None }.encode(&secret());
     give(host, Input::Edge { from: at(port), bytes }).into_iter().find_map(|output| {
         let Output::Edge { bytes, .. } = output else { return None };
         let EdgeFrame::Pong { serving, .. } = EdgeFrame::decode(&bytes, &secret()).ok()? else {

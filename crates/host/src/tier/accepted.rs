@@ -5,7 +5,7 @@ use replica::PeerNews;
 use site_gate::GateInput;
 use tier_protocol::PROTOCOL_VERSION;
 use tier_protocol::frame::TierFrame;
-use vocab::{EngineId, ReplicaId};
+use vocab::{EngineId, Instant, ReplicaId};
 
 use super::{Tier, map_frames};
 use crate::LOG;
@@ -22,6 +22,7 @@ pub(crate) enum Dialler {
 impl Tier {
     pub(crate) fn take_accepted(
         &mut self,
+        now: Instant,
         link: u64,
         event: LinkEvent<TierFrame>,
         pending: &mut Pending,
@@ -30,13 +31,13 @@ impl Tier {
             LinkEvent::Up { .. } => {
                 self.accepted.insert(link, None);
             }
-            LinkEvent::Frame(frame) => self.take_frame(link, frame, pending),
+            LinkEvent::Frame(frame) => self.take_frame(now, link, frame, pending),
             LinkEvent::Down => self.lose(link, pending),
             LinkEvent::Refused => debug_assert!(false, "nobody dialled"),
         }
     }
 
-    fn take_frame(&mut self, link: u64, frame: TierFrame, pending: &mut Pending) {
+    fn take_frame(&mut self, now: Instant, link: u64, frame: TierFrame, pending: &mut Pending) {
         let Some(from) = self.accepted.get(&link) else { return };
         match (*from, frame) {
             (Some(_), TierFrame::Ping) => {
@@ -74,6 +75,9 @@ impl Tier {
             }
             (Some(Dialler::Engine(_)), TierFrame::Routed { homes }) => {
                 self.take_routed(homes, pending);
+            }
+            (Some(Dialler::Engine(_)), TierFrame::Verdict { heard, fences, holds }) => {
+                self.take_verdict(now, heard, fences, holds, pending);
             }
             (Some(Dialler::Engine(engine)), TierFrame::Engine(message)) => {
                 pending.for_gate(GateInput::FromEngine { engine, message });

@@ -139,6 +139,14 @@ fn health(page: &mut Page, balancer: &BalancerStatus) {
             page.sample("site_health", &labels, u64::from(health.state == state));
         }
     }
+    page.family(
+        "site_fenced",
+        "gauge",
+        "Whether a site's call traffic is dropped until it merges.",
+    );
+    for (site, health) in &balancer.health {
+        page.sample("site_fenced", &format!(r#"{{site="{site}"}}"#), u64::from(health.fenced));
+    }
     page.family("site_answers", "gauge", "Whether a site answers an observer that speaks.");
     for (site, health) in &balancer.health {
         for one in health.observers.iter().filter(|one| !one.silent) {

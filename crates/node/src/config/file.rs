@@ -212,6 +212,8 @@ pub struct Site {
     pub secret: Option<Secret>,
     /// A file that holds them.
     pub secret_file: Option<PathBuf>,
+    /// A dead site is given up within this time: it derives the timers that the file does not set.
+    pub failover_after_ms: Option<u64>,
 }
 
 /// 64 hexadecimal digits that are never printed.
@@ -670,7 +672,7 @@ pub struct Balancer {
     /// A site that was dead, and that all observers hear for so long, is healthy.
     #[serde(default = "healthy_after_ms")]
     pub healthy_after_ms: u64,
-    /// When a site is dead, send its calls to the one that keeps its copies, once. Else it is told.
+    /// When a site is dead, send its calls to the one that keeps its copies. Else it is told.
     #[serde(default)]
     pub auto_failover: bool,
     /// The sites.

@@ -65,7 +65,9 @@ fn outside_bytes(input: &Input) -> Option<usize> {
             Some(replied.result.as_ref().map_or_else(String::len, |body| body.len()))
         }
         Input::Gate(GateMessage::Forwarded { message, .. }) => match message.telling.as_deref() {
-            Some(Telling::Told { body, .. }) => Some(body.len()),
+            Some(Telling::Told { body, .. } | Telling::Send { bytes: body, .. }) => {
+                Some(body.len())
+            }
             Some(Telling::Announce { editions }) => Some(size_of_val(&editions[..])),
             Some(Telling::Heard { .. }) | None => Some(message.bytes.len()),
         },

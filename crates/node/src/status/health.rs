@@ -23,6 +23,7 @@ fn of(one: &balancer::SiteHealth) -> SiteHealth {
     SiteHealth {
         state,
         for_ms: ms(one.since),
+        fenced: one.is_fenced,
         observers: one.observers.iter().map(observation).collect(),
         advice: one.advice.as_ref().map(|advice| advice.what.clone()),
         // The runbook, which knows the addresses, writes the steps and their commands.

@@ -14,6 +14,7 @@ fn a_balancer_tells_why_it_dropped() {
         bad_frames: 6,
         probes: 7,
         old_reports: 8,
+        fenced: 9,
     };
     let stats = balancer::Stats {
         policy_version: 1,
@@ -27,12 +28,15 @@ fn a_balancer_tells_why_it_dropped() {
         refused: 0,
         probes: 0,
         rerouted: 0,
+        detoured: 0,
+        pinned: 0,
+        takeovers: 0,
         drops,
         sites: Vec::new(),
     };
     let status = of_balancer(&stats, &[], Duration::ZERO);
     let told: u64 = status.counters.values().sum();
-    assert_eq!(told, 36, "each cause once: {:?}", status.counters);
+    assert_eq!(told, 45, "each cause once: {:?}", status.counters);
     let page = metrics::print(&status, None);
     assert!(page.contains("rehome_events_total{name=\"balancer_too_long\"} 5\n"), "{page}");
 }
@@ -108,7 +112,8 @@ fn how_a_site_is_judged_is_a_sample_for_each_state() {
     ];
     let (standing, since) = (Standing::Suspected, Duration::from_secs(2));
     let site = vocab::SiteId(1);
-    let picture = [balancer::SiteHealth { site, standing, since, observers, advice: None }];
+    let picture =
+        [balancer::SiteHealth { site, standing, since, is_fenced: false, observers, advice: None }];
     let status = StatusReply {
         balancer: Some(BalancerStatus {
             health: health::by_site(&picture),

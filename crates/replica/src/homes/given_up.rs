@@ -52,7 +52,7 @@ impl WokenSince {
 impl Homes {
     /// Whether calls that sleep here for the site wake when their last deadline has passed.
     pub(crate) fn is_given_up(&self, cx: &Context, calls: &Calls, home: SiteId) -> bool {
-        if cx.sites.contains_key(&home) {
+        if cx.sites.contains_key(&home) || Self::is_heard_by_balancer(cx, home) {
             return false;
         }
         let woken = self.woken_since.of(home);

@@ -12,13 +12,15 @@ use crate::input_output::{GateBound, SiteStatus};
 
 /// One page of the calls that a returning site may miss: those that sleep here for it, and those
 /// that live here and are its own, or were taken over from it. And where the next page begins.
+/// A site that merges has lost nothing, and is not told of those that sleep.
 pub(crate) fn keyset(
     cx: &Context,
     calls: &Calls,
     site: SiteId,
     cursor: Option<CallKey>,
+    with_dormant: bool,
 ) -> (Vec<KeysetEntry>, Option<CallKey>) {
-    let mut asleep = calls.dormant_after(site, cursor).peekable();
+    let mut asleep = calls.dormant_after(site, cursor).take_while(|_| with_dormant).peekable();
     let mut moved = calls.moved_after(site, cursor).peekable();
     let mut entries = Vec::new();
     while entries.len() < cx.config.limits.keyset_page_max {

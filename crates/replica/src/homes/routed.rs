@@ -18,6 +18,9 @@ use crate::values::Line;
 
 /// A route counts for so long after a ping that named it.
 const ROUTED_FOR: Duration = Duration::from_secs(2);
+/// A home counts as heard for so long after a ping that said so. The deadlines of a dead one wait
+/// no longer than for its verdict.
+const HEARD_FOR: Duration = Duration::from_secs(1);
 /// Time until a call that has not woken for its alarm is looked at again.
 const RINGS_EVERY: Duration = Duration::from_millis(500);
 
@@ -26,9 +29,15 @@ impl Homes {
     /// batches is still on the queue, with a newer state or the end of a call.
     pub(crate) fn stands_in_for(&self, cx: &Context, home: SiteId) -> bool {
         cx.routed_at.get(&home).is_some_and(|at| cx.now < *at + ROUTED_FOR)
+            && !Self::is_heard_by_balancer(cx, home)
             && self.is_site_serving()
             && !cx.sites.contains_key(&home)
             && !self.waiting.contains(&home)
+    }
+
+    /// Whether the home serves some balancer, and so keeps the deadlines of its calls itself.
+    pub(crate) fn is_heard_by_balancer(cx: &Context, home: SiteId) -> bool {
+        cx.heard_at.get(&home).is_some_and(|at| cx.now < *at + HEARD_FOR)
     }
 
     /// Whether the home is silent, and what it sent last is still on the queue.

@@ -60,8 +60,12 @@ impl Partition {
                 self.share(&away.iter().map(|call| call.key).collect::<Vec<_>>());
             }
             // The gate asks the primary when it has the map; the site asks again.
-            SiteInput::KeysetAsk { site, cursor, ask } if cx.leads() => {
-                let (entries, next) = keyset(cx, calls, site, cursor);
+            SiteInput::KeysetAsk { site, cursor, ask }
+            | SiteInput::MovedAsk { site, cursor, ask }
+                if cx.leads() =>
+            {
+                let with_dormant = matches!(input, SiteInput::KeysetAsk { .. });
+                let (entries, next) = keyset(cx, calls, site, cursor, with_dormant);
                 return Some(GateBound::KeysetPage { site, ask, entries, next });
             }
             SiteInput::Pull { site, key, ask } => return self.pull(site, key, ask),
@@ -72,7 +76,8 @@ impl Partition {
             SiteInput::Settled { .. }
             | SiteInput::GatekeeperAsk { .. }
             | SiteInput::Sweep { .. }
-            | SiteInput::KeysetAsk { .. } => {}
+            | SiteInput::KeysetAsk { .. }
+            | SiteInput::MovedAsk { .. } => {}
         }
         None
     }

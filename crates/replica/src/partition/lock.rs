@@ -166,6 +166,9 @@ impl Partition {
 
     /// Hands the calls whose time has come to engines: broken, due, waking, going home.
     pub(super) fn hand(&mut self) {
+        if self.cx.is_held() {
+            return;
+        }
         for kind in Kind::HANDED {
             while let Some((at, key)) = self.calls.agenda().first(kind) {
                 let has_room = at <= self.cx.now && self.calls.has_room(&self.cx, kind);
@@ -244,7 +247,7 @@ impl Partition {
         let kinds = Kind::HANDED.into_iter().filter(|kind| self.calls.has_room(&self.cx, *kind));
         let times = kinds.filter_map(|kind| {
             let (at, _) = self.calls.agenda().first(kind)?;
-            Some(self.homes.passes_at(at, kind))
+            Some(self.homes.passes_at(at, kind).max(self.cx.held_until))
         });
         times.min()
     }

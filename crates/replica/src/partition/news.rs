@@ -58,6 +58,7 @@ pub(super) fn run(partition: &mut Partition) {
         }
     }
     while may_hand(partition)
+        && !partition.cx.is_held()
         && let Some(key) = partition.pushes.next(partition.cx.now)
     {
         hand(partition, key);
@@ -117,5 +118,6 @@ pub(super) fn next_wake(partition: &Partition) -> Option<Instant> {
         return Some(cx.now);
     }
     let hand_at = pushes.next_wake(cx.now).filter(|_| may_hand(partition));
+    let hand_at = hand_at.map(|at| at.max(cx.held_until));
     hand_at.into_iter().chain(editions.next_wake(calls)).min()
 }

@@ -81,3 +81,27 @@ fn a_spilled_call_wakes_too_and_its_database_delays_no_other() {
     assert_eq!(woken(&bench.serve(&mut disk)), [key(1)]);
     assert_eq!(bench.spilled(), 1);
 }
+
+#[test]
+fn no_call_wakes_by_its_deadline_while_a_balancer_hears_its_home() {
+    let mut bench = Bench::new();
+    bench.alive(&[]);
+    sleep(&mut bench, 1, 2, 100);
+    bench.input(Input::Heard { homes: vec![THERE] });
+    route(&mut bench, THERE);
+    assert_eq!(woken(&bench.pass(ms(999))), []);
+    assert_eq!(woken(&bench.pass(ms(1))), [key(1)]);
+}
+
+#[test]
+fn a_hold_puts_a_deadline_off_until_it_ends() {
+    let mut bench = Bench::new();
+    bench.alive(&[]);
+    sleep(&mut bench, 1, 2, 100);
+    route(&mut bench, THERE);
+    let until = bench.now + ms(400);
+    bench.input(Input::Hold { until });
+    assert_eq!(woken(&bench.pass(ms(399))), []);
+    assert_eq!(bench.wake.0, until);
+    assert_eq!(woken(&bench.pass(ms(1))), [key(1)]);
+}

@@ -109,7 +109,7 @@ impl Fronts {
             let (here, there) = (Place::Balancer(at), Place::Balancer(1 - at));
             let peer = self.balancers[1 - at].as_ref().filter(|_| net.truth.talk(here, there));
             if let Some(policy) = peer.map(|peer| peer.policy().clone()) {
-                let input = Input::SetPolicy(policy);
+                let input = Input::Peer(policy);
                 net.give(net.layout.distance, here, Mail::Balancer(Box::new(input)));
             }
         }
@@ -119,8 +119,10 @@ impl Fronts {
         let here = Place::Balancer(at);
         let Some(balancer) = &mut self.balancers[at] else { return };
         balancer.handle_input(net.clock(here), input);
+        let mut kept = None;
         loop {
             match balancer.poll_output() {
+                Output::Keep(policy) => kept = Some(policy),
                 Output::ToEngine { addr, bytes } => to_engine(net, at, addr, bytes),
                 Output::ToOutside { to, bytes } => {
                     send(net, here, Datagram { from: EDGE, to, bytes, speaker });
@@ -133,9 +135,7 @@ impl Fronts {
                 Output::WakeAt(wake_at, _) => break net.wake_at(here, wake_at),
             }
         }
-        let policy = balancer.policy();
-        if self.kept[at].as_ref().map_or(1, |kept| kept.version) != policy.version {
-            let policy = policy.clone();
+        if let Some(policy) = kept {
             self.keep(net, at, policy);
         }
     }

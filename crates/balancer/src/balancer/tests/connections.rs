@@ -36,7 +36,8 @@ fn an_invite_stays_with_a_silent_site_for_seconds_or_until_the_route_changes() {
         let mut world = World::new();
         assert_eq!(invite_over_tcp(&mut world), [Sent::In(SITE1, None)]);
         world.dead.extend([engine(SITE1, 0), engine(SITE1, 1)]);
-        assert_eq!(repeated_within(&mut world, 4_000), []);
+        let repeated = repeated_within(&mut world, 4_000);
+        assert_eq!(repeated, [(); 3].map(|()| Sent::In(SITE1, None)));
         if is_rerouted {
             world.balancer.handle_input(world.now, Input::SetPolicy(all_to(2, SITE2)));
         }
@@ -51,7 +52,7 @@ fn engines_of_an_older_release_get_datagrams_only() {
     world.older = Some(SITE1);
     world.pass(200);
     assert_eq!(invite_over_tcp(&mut world), [Sent::In(SITE2, None)]);
-    assert_eq!(world.outside(INVITE), [Sent::In(SITE1, None)]);
+    assert_eq!(world.outside(&INVITE.replace("tag=1", "tag=2")), [Sent::In(SITE1, None)]);
 }
 
 #[test]

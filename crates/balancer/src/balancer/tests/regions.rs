@@ -73,7 +73,7 @@ fn after_a_failover_the_recommended_order_brings_a_region_home() {
     else {
         panic!("no route is recommended")
     };
-    world.set(Policy { version: 9, serves, weights });
+    world.set(Policy::new(9, serves, weights));
     assert_served(&mut world, SITE2, None);
 }
 
@@ -94,7 +94,7 @@ fn of_three_sites_the_backup_stands_in() {
     let backups = [(SITE1, SITE3), (SITE2, SITE1), (SITE3, SITE2)].into();
     let sites = |serves: &[(SiteId, SiteId)], shares: [u32; 3]| {
         let weights = [SITE1, SITE2, SITE3].into_iter().zip(shares).collect();
-        let policy = Policy { version: 1, serves: serves.iter().copied().collect(), weights };
+        let policy = Policy::new(1, serves.iter().copied().collect(), weights);
         crate::regions::sites_of(SITE1, &policy, &backups)
     };
     assert_eq!(sites(&[], [1, 1, 0]), [SITE1, SITE3], "a standby takes over from the dead");

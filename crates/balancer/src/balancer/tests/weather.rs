@@ -1,5 +1,5 @@
-//! With the settings of the shipped examples, flapping links and busy machines (the *weather*) get
-//! no living site declared dead, and a real death is seen soon.
+//! Flapping links and machines that stall for up to a quarter of `failover_after` (the *weather*)
+//! get no living site declared dead, and a real death is seen in time.
 //!
 //! The balancer and the witness are the real ones, in virtual time. Of a site, only its answers to
 //! pings and probes and its heartbeats are modelled. `REHOME_TEST_SIZE=full` runs 1,000 hours.
@@ -10,6 +10,7 @@
 //! death.
 
 use super::*;
+use crate::FAILOVER_AFTER;
 use crate::health::Standing;
 use crate::witness::{self, Witness};
 
@@ -20,21 +21,7 @@ const WITNESS: usize = 3;
 /// Links are numbered: those from the balancer to the two sites are 0 and 1.
 const BETWEEN_SITES: usize = 2;
 const TO_WITNESS: usize = 3;
-/// The default of `sites.heartbeat_ms`.
-const HEARTBEAT: u64 = 500 * MS;
 const SITES: [SiteId; 2] = [SITE1, SITE2];
-const EXAMPLES: [&str; 3] = [
-    include_str!("../../../../../docs/operating/examples/balancer.toml"),
-    include_str!("../../../../../docs/operating/examples/site2.toml"),
-    include_str!("../../../../../docs/operating/examples/witness.toml"),
-];
-
-/// A key in milliseconds of the examples.
-fn shipped(key: &str) -> Duration {
-    let mut lines = EXAMPLES.iter().flat_map(|file| file.lines());
-    let value = lines.find_map(|line| line.strip_prefix(key)?.split_whitespace().nth(1));
-    Duration::from_millis(value.expect("an example has the key").parse().expect("a number"))
-}
 
 fn inner() -> SocketAddr {
     SocketAddr::from(([10, 0, 9, 1], 6060))
@@ -120,7 +107,7 @@ struct Night {
     timers: [u64; 4],
     balancer: Balancer,
     witness: Witness,
-    silent_after: u64,
+    timing: Timers,
     /// When each site last heard the other one.
     heard_at: [u64; 2],
     /// The link between the sites takes a while to be made again.
@@ -130,10 +117,12 @@ struct Night {
 }
 
 impl Night {
-    fn new(seed: u64, stall_ms_max: u64) -> Self {
+    fn new(seed: u64, stall_ms_max: u64, failover_after: Duration) -> Self {
+        let timing = Timers::of(failover_after);
         let sites = SITES.map(|site| (site, vec![engine(site, 0)]));
         let mut config = Config::new(sites.into(), secret(), own(1));
-        config.health = health::Config { dead_after: shipped("dead_after_ms"), ..acting() };
+        config.health = acting();
+        let config = config.with_failover_after(failover_after);
         let front = SocketAddr::from(([192, 0, 2, 9], 5060));
         let probing = witness::Config {
             name: "w1".into(),
@@ -141,8 +130,8 @@ impl Night {
             listen: caller(),
             targets: SITES.map(|site| (site, vec![front])).into(),
             report_to: vec![inner()],
-            interval: shipped("interval_ms"),
-            timeout: shipped("timeout_ms"),
+            interval: timing.probe_every,
+            timeout: timing.probe_timeout,
             secret: secret(),
         };
         let (links, machines) = Default::default();
@@ -162,7 +151,7 @@ impl Night {
             timers: [u64::MAX; 4],
             balancer: Balancer::new(Instant(0), config),
             witness: Witness::new(Instant(0), probing),
-            silent_after: shipped("silent_after_ms").as_millis() as u64 * MS,
+            timing,
             heard_at: [0; 2],
             linked_from: 0,
             dies_at: u64::MAX,
@@ -242,7 +231,7 @@ impl Night {
                 Output::ToOutside { to, bytes } => {
                     self.send(TO_WITNESS, WITNESS, Event::Datagram(to, bytes));
                 }
-                Output::Activate { .. } => {}
+                Output::Activate { .. } | Output::Keep(_) => {}
                 Output::WakeAt(at, _) => return self.set_timer(BALANCER, at.0),
                 other @ (Output::Refuse { .. } | Output::Socket(..)) => panic!("{other:?}"),
             }
@@ -282,14 +271,23 @@ impl Night {
                     let at = self.now + self.weather.between(1, 40) + lost;
                     self.add(at, 1 - site, Event::Heartbeat);
                 }
-                return self.set_timer(site, self.now + HEARTBEAT);
+                return self.set_timer(site, (Instant(self.now) + self.timing.heartbeat_every).0);
             }
         };
         let frame = match EdgeFrame::decode(&bytes, &secret()).expect("a frame of ours") {
             EdgeFrame::Ping { nonce, .. } => {
-                let hears = self.now - self.heard_at[site] < self.silent_after;
+                let hears =
+                    Instant(self.now) < Instant(self.heard_at[site]) + self.timing.silent_after;
                 let (engine, peers) = (EngineId(1), vec![(SITES[1 - site], hears)]);
-                EdgeFrame::Pong { nonce, engine, serving: true, knows_flows: true, peers }
+                EdgeFrame::Pong {
+                    nonce,
+                    engine,
+                    serving: true,
+                    knows_flows: true,
+                    reads_verdicts: true,
+                    peers,
+                    report: None,
+                }
             }
             EdgeFrame::Inbound { source, bytes, .. } => {
                 let probe = String::from_utf8_lossy(&bytes);
@@ -305,9 +303,9 @@ impl Night {
 }
 
 /// The seeds of the hours in which a living site was judged dead.
-fn false_alarms(hours: u64, stall_ms_max: u64) -> Vec<u64> {
+fn false_alarms(hours: u64, stall_ms_max: u64, failover_after: Duration) -> Vec<u64> {
     let is_alarm = |seed: &u64| {
-        let mut night = Night::new(*seed, stall_ms_max);
+        let mut night = Night::new(*seed, stall_ms_max, failover_after);
         let alarm = night.run(HOUR).is_some();
         let seen = &night.witness.picture(Instant(night.now))[0];
         assert!(alarm || (100..seen.probes / 2).contains(&seen.missed), "no weather: {seen:?}");
@@ -320,18 +318,21 @@ fn false_alarms(hours: u64, stall_ms_max: u64) -> Vec<u64> {
 fn flapping_links_and_busy_machines_raise_no_false_alarm() {
     let is_full = std::env::var("REHOME_TEST_SIZE").is_ok_and(|size| size == "full");
     let hours = if is_full { 1_000 } else { 4 };
-    assert_eq!(false_alarms(hours, 1_000), [0_u64; 0], "of {hours} hours");
+    for (stall_ms_max, failover_after) in [(375, FAILOVER_AFTER), (1_000, Duration::from_secs(4))] {
+        let alarms = false_alarms(hours, stall_ms_max, failover_after);
+        assert_eq!(alarms, [0_u64; 0], "of {hours} hours with {failover_after:?}");
+    }
 }
 
 #[test]
 fn a_site_that_stands_still_for_six_seconds_is_taken_for_dead() {
-    assert_eq!(false_alarms(2, 6_000), [0, 1]);
+    assert_eq!(false_alarms(2, 6_000, FAILOVER_AFTER), [0, 1]);
 }
 
 #[test]
-fn a_site_that_vanishes_is_given_up_within_five_seconds() {
+fn a_site_that_vanishes_is_given_up_in_the_time_of_failover_after() {
     let took = |seed| {
-        let mut night = Night::new(seed, 0);
+        let mut night = Night::new(seed, 0, FAILOVER_AFTER);
         (night.weather.spell_until, night.weather.loss_percent) = (u64::MAX, 0);
         night.dies_at = night.weather.between(4_000, 5_000);
         let dead_at = night.run(20_000 * MS).expect("it is dead");
@@ -341,5 +342,5 @@ fn a_site_that_vanishes_is_given_up_within_five_seconds() {
     let mut all: Vec<u64> = (0..200).map(took).collect();
     all.sort_unstable();
     println!("given up after {} to {} ms, half within {} ms", all[0], all[199], all[100]);
-    assert!(all[199] <= 4_800, "{all:?}");
+    assert!(all[199] <= 1_600, "{all:?}");
 }

@@ -46,6 +46,14 @@ fn backups(balancer: &Balancer, findings: &mut Findings<'_>) {
 }
 
 fn failing_over(balancer: &Balancer, findings: &mut Findings<'_>) {
+    if !balancer.peers.0.is_empty() {
+        findings.warning(
+            &["balancer", "peers"],
+            "several balancers need a witness at a third place. Without one, a site that is lost \
+             together with a balancer gets no order to wake its calls: each wakes with its first \
+             message, and the timers of quiet calls wait for an operator",
+        );
+    }
     for (index, site) in balancer.site.iter().enumerate() {
         let index = index.to_string();
         let path = ["balancer", "site", index.as_str()];

@@ -259,6 +259,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         waiting: Vec::new(),
         schema: 0,
         is_refilling: false,
+        condition: None,
     };
     let engine = EngineMessage::ForwardTo { site: SiteId(2), message: message("192.0.2.1:5060") };
     let bytes = Bytes::from_static(b"batch");
@@ -307,6 +308,14 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         ("seats", TierFrame::Seats(vec![seat()])),
         ("seats_told", TierFrame::Seats(vec![Seat { partitions: 2, replicas: 3, ..seat() }])),
         ("ping", TierFrame::Ping),
+        (
+            "verdict",
+            TierFrame::Verdict {
+                heard: vec![SiteId(3)],
+                fences: vec![crate::Fenced { site: SiteId(1), by: SiteId(2), id: 9 }],
+                holds: true,
+            },
+        ),
         ("routed", TierFrame::Routed { homes: vec![SiteId(1), SiteId(3)] }),
         ("pong", TierFrame::Pong),
     ]
@@ -462,6 +471,7 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
         ("batch_refused", SiteInput::BatchRefused { site, id }),
         ("link_down", SiteInput::LinkDown { view: NO_VIEW, site }),
         ("superseded", SiteInput::Superseded(vec![Superseded { key, epoch: EPOCH }])),
+        ("moved_ask", SiteInput::MovedAsk { site, cursor: Some(key), ask }),
         ("keyset_ask", SiteInput::KeysetAsk { site, cursor: Some(key), ask }),
         ("pull", SiteInput::Pull { site, key, ask }),
         ("read", SiteInput::Read { site, key, ask }),
@@ -624,6 +634,10 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         ("batch_stored", SiteMessage::BatchStored { id, partition }),
         ("batch_refused", SiteMessage::BatchRefused { id, partition }),
         ("superseded", SiteMessage::Superseded(vec![Superseded { key, epoch: EPOCH }])),
+        (
+            "merge_ask",
+            SiteMessage::Merge { message: crate::MergeMessage::Ask { ask, cursor: Some(key) } },
+        ),
         ("load", SiteMessage::Load { load: load() }),
         ("keyset_ask", SiteMessage::KeysetAsk { cursor: Some(key) }),
         ("keyset_page", SiteMessage::KeysetPage { entries, next: Some(key), ask_later: true }),

@@ -1,0 +1,147 @@
+//! How a balancer's policy changes, and which site gets the messages of a home.
+
+use edge::scan::{Kind, Scan};
+use vocab::{Instant, SiteId};
+
+use super::{Balancer, Before, Message, Output};
+use crate::pins::Pin;
+use crate::policy::RouteOrder;
+use crate::{Planted, Policy, health};
+
+/// Why a [`RouteOrder`] is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RouteRefusal {
+    /// It sends calls to a site that the balancer does not know.
+    UnknownSite(SiteId),
+    /// Its version is not above that of the policy in force.
+    OldVersion {
+        /// Of the order.
+        version: u64,
+        /// Of the policy.
+        in_force: u64,
+    },
+}
+
+impl Balancer {
+    /// Takes an operator's order; drain [`Self::poll_output`] after it.
+    ///
+    /// # Errors
+    /// When the order does not fit this balancer. Nothing is changed then.
+    pub fn set_route(&mut self, now: Instant, order: RouteOrder) -> Result<(), RouteRefusal> {
+        let named = order.serves.values().chain(order.weights.iter().flat_map(|all| all.keys()));
+        if let Some(site) = named.into_iter().find(|site| !self.config.sites.contains_key(site)) {
+            return Err(RouteRefusal::UnknownSite(*site));
+        }
+        let in_force = self.policy.version;
+        if let Some(version) = order.version.filter(|version| *version <= in_force) {
+            return Err(RouteRefusal::OldVersion { version, in_force });
+        }
+        self.judge(now, health::Input::Order(order));
+        self.drain_edge(now);
+        Ok(())
+    }
+
+    pub(super) fn set_policy(&mut self, now: Instant, policy: Policy) {
+        self.put_in_force(now, policy.clone());
+        self.judge(now, health::Input::Policy(policy));
+    }
+
+    pub(super) fn put_in_force(&mut self, now: Instant, policy: Policy) {
+        self.outputs.push_back(Output::Keep(policy.clone()));
+        self.engines.set_fenced(policy.failover.fences.keys().copied().collect());
+        let before = std::mem::replace(&mut self.policy, policy);
+        if before.version != self.policy.version {
+            let (regions, forget_at) =
+                (self.config.regions.clone(), now + self.config.route_memory);
+            self.before = Some(Before { policy: before, regions, forget_at });
+            self.changes += 1;
+        }
+        self.edge.hurry(now);
+    }
+
+    /// The site that can serve the calls of `home` at this moment, if one can.
+    pub(super) fn server_of(&self, now: Instant, home: SiteId) -> Option<SiteId> {
+        let routed = self.policy.serves(home);
+        if self.engines.is_healthy(routed) {
+            return (!self.judge.awaits_order(now, home)).then_some(routed);
+        }
+        // No message of a living site is routed to a dead one.
+        if self.engines.is_healthy(home) && self.planted != Some(Planted::NeverRearms) {
+            return Some(home);
+        }
+        self.judge.detour(now, routed).filter(|to| self.engines.is_healthy(*to))
+    }
+
+    pub(super) fn send_home(&mut self, now: Instant, home: SiteId, message: Message) {
+        if let Some(site) = self.server_of(now, home) {
+            self.detoured += u64::from(site != self.policy.serves(home));
+            return self.send_to_site(site, None, message);
+        }
+        self.drops.no_engine += 1;
+        // The edge repeats what came over a connection.
+        if self.config.health.auto_failover && !message.source.transport.is_stream() {
+            let missed = self.policy.serves(home);
+            let missed = (!self.engines.is_healthy(missed)).then_some(missed);
+            self.waiting.keep(now, (home, missed), message.source, &message.bytes);
+        }
+    }
+
+    /// Sends the datagrams that waited to the sites that can serve them by now.
+    pub(super) fn send_waiting(&mut self, now: Instant) {
+        let mut waiting = std::mem::take(&mut self.waiting);
+        for datagram in waiting.take(now, |home| self.server_of(now, home).is_some()) {
+            // A site that is back gets the repetitions of the phones.
+            let server = self.server_of(now, datagram.home);
+            let Some(site) = server.filter(|site| Some(*site) != datagram.missed) else { continue };
+            let (source, bytes) = (datagram.source, datagram.bytes);
+            let scan = Scan::of(&bytes);
+            let call = self.call_of(&scan, scan.token(&self.config.secret), &bytes);
+            self.rerouted += 1;
+            self.send_to_site(site, None, Message { source, bytes: bytes.clone(), call, copy: 0 });
+        }
+        self.waiting = waiting;
+    }
+
+    /// Where an INVITE or a CANCEL must go because of an INVITE before it. `first` is the site
+    /// that the policy prefers for it.
+    pub(super) fn pin_of(
+        &self,
+        now: Instant,
+        message: &Message,
+        kind: Kind<'_>,
+        first: Option<SiteId>,
+    ) -> Option<Pin> {
+        let is_cancel = match kind {
+            _ if self.planted == Some(Planted::NoPin) => return None,
+            Kind::Request { method: b"INVITE", .. } => false,
+            Kind::Request { method: b"CANCEL", .. } => true,
+            Kind::Request { .. } | Kind::Response | Kind::KeepAlive | Kind::NotSip => return None,
+        };
+        // A call may ring for longer than its pin lasts.
+        let likely = first.filter(|site| is_cancel && self.engines.is_silent(*site));
+        let likely = likely.map(|site| Pin { site, offered_by: None, changes: self.changes });
+        let pin = self.pins.get(message.call).or(likely)?;
+        if self.engines.takes(pin.site, message.source.transport) {
+            // After a change, the request is offered to the site of the policy before.
+            return (pin.changes == self.changes).then_some(pin);
+        }
+        // A CANCEL that waits does no harm, and one that gets 481 is not repeated. A site
+        // that its backup hears may have begun the call, and will answer through that one.
+        let is_alive = self.judge.is_heard_by_backup(now, pin.site);
+        let patience = self.config.health.dead_after * if is_cancel || is_alive { 2 } else { 1 };
+        let may_be_stalled = self.engines.is_silent(pin.site)
+            && self.policy.serves(pin.site) == pin.site
+            && self.judge.missed_for(now, pin.site) < patience;
+        may_be_stalled.then_some(pin)
+    }
+
+    /// A silent site gets the request all the same: it may be stalled, or hear without being heard.
+    pub(super) fn send_pinned(&mut self, pin: Pin, message: Message) {
+        if self.engines.takes(pin.site, message.source.transport) {
+            return self.send_to_site(pin.site, pin.offered_by, message);
+        }
+        self.pinned += 1;
+        let engine = self.engines.pick_silent(pin.site, message.call);
+        self.send_to(engine, message.source, pin.offered_by, message.bytes, true);
+    }
+}

@@ -1,0 +1,311 @@
+//! What the judge does about a death, and how it undoes that.
+//!
+//! ```text
+//!           dead, and no doubt             it has merged           whole, and in touch for long
+//!   at home ──────────────────► taken over ─────────────► taken over ─────────────────► at home
+//!                               and fenced
+//! ```
+//! A site whose death is in doubt, or that only its backup hears, keeps its route in the policy:
+//! only this balancer sends its messages on a *detour* to the backup, for as long as that lasts.
+
+use std::time::Duration;
+
+use vocab::{Instant, SiteId};
+
+use super::evidence::Observer;
+use super::{Judge, Output, Site, Standing};
+use crate::Planted;
+use crate::policy::Fence;
+use crate::verdict::SiteReport;
+
+/// Time between two tries to order the activation.
+const ORDER_AGAIN_AFTER: Duration = Duration::from_secs(5);
+/// Tries after which the operator is told to order it.
+const ORDERS_MAX: u32 = 12;
+/// Messages wait so long for the answer to the first order, because `activation = "operator"`
+/// refuses them before it.
+const ORDER_AWAITED_FOR: Duration = Duration::from_millis(500);
+/// A backup takes over when it has been heard for so long. When the balancer's own network is back,
+/// the site that answers first must not take over from the one that answers a moment later.
+const BACKUP_HEARD_FOR: Duration = Duration::from_millis(300);
+/// A site that is taken over again within this time has had a relapse.
+const RELAPSE_WITHIN: Duration = Duration::from_secs(3_600);
+/// Each relapse doubles the wait for the way home, so many times at most.
+const RELAPSES_MAX: u32 = 5;
+
+/// The order to wake the calls of a site that was taken over.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Order {
+    /// Nobody knows whom to order.
+    Impossible,
+    /// Waits for the answer.
+    Asked { tries: u32, at: Instant },
+    /// Waits to be given again.
+    Again { tries: u32, at: Instant, why: String },
+    /// It was taken.
+    Taken { calls: u64 },
+    /// It was given up.
+    Failed { why: String },
+}
+
+/// Why the messages of a site go to its backup although the policy does not say so.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Detour {
+    /// The backup hears it, and passes messages on in both directions.
+    HeardByBackup,
+    /// It may be serving another balancer.
+    InDoubt,
+}
+
+/// What the judge remembers of the takeovers of one site.
+#[derive(Debug, Default)]
+pub(super) struct History {
+    /// With the site that it was given to.
+    pub(super) order: Option<(SiteId, Order)>,
+    /// Since when nobody who counts has missed the site, while it is taken over or fenced.
+    in_touch_since: Option<Instant>,
+    given_back_at: Option<Instant>,
+    relapses: u32,
+}
+
+impl Judge {
+    pub(super) fn act(&mut self, now: Instant) {
+        let before = (self.policy.version, self.policy.failover.revision);
+        for index in 0..self.ids.len() {
+            let site = self.ids[index];
+            self.take_over(now, site);
+        }
+        for index in 0..self.ids.len() {
+            let site = self.ids[index];
+            self.note_touch(now, site);
+            self.fence(now, site);
+            self.give_back(now, site);
+        }
+        if before != (self.policy.version, self.policy.failover.revision) {
+            self.note_away();
+            self.outputs.push_back(Output::SetPolicy(self.policy.clone()));
+        }
+        for index in 0..self.ids.len() {
+            self.order(now, self.ids[index]);
+        }
+    }
+
+    /// The site that gets the messages of `site` while this balancer cannot reach it.
+    pub(crate) fn detour(&self, now: Instant, site: SiteId) -> Option<SiteId> {
+        self.detour_of(now, site).map(|(to, _)| to)
+    }
+
+    pub(super) fn detour_of(&self, now: Instant, site: SiteId) -> Option<(SiteId, Detour)> {
+        let to = self.config.backups.get(&site).copied().filter(|_| self.config.auto_failover)?;
+        if self.missed_for(now, site) < self.config.dead_after
+            || self.policy.failover.overruled.contains(&site)
+        {
+            return None;
+        }
+        if self.is_dead(site) {
+            return self.is_in_doubt(now, site, to).then_some((to, Detour::InDoubt));
+        }
+        self.is_heard_by_backup(now, site).then_some((to, Detour::HeardByBackup))
+    }
+
+    /// Whether the messages of `home` are to wait for the answer to the order that wakes its calls.
+    pub(crate) fn awaits_order(&self, now: Instant, home: SiteId) -> bool {
+        let order = self.sites.get(&home).and_then(|site| site.history.order.as_ref());
+        matches!(order, Some((_, Order::Asked { tries: 1, at })) if now < *at + ORDER_AWAITED_FOR)
+    }
+
+    /// For how long this balancer has missed the engines of `site`.
+    pub(crate) fn missed_for(&self, now: Instant, site: SiteId) -> Duration {
+        let missed = self.own_view(now, site).filter(|(answers, _)| !answers);
+        missed.map_or(Duration::ZERO, |(_, lasted)| lasted)
+    }
+
+    /// Whether the backup of `site` hears it, so that it lives and can still speak through that one.
+    pub(crate) fn is_heard_by_backup(&self, now: Instant, site: SiteId) -> bool {
+        let said = self.config.backups.get(&site).zip(self.sites.get(&site));
+        let said = said.and_then(|(by, site)| site.observers.said(now, &Observer::Peer(*by)));
+        said.is_some_and(|(answers, _)| answers)
+    }
+
+    pub(super) fn heard_for(&self, now: Instant, site: SiteId) -> Option<Duration> {
+        self.own_view(now, site).filter(|(answers, _)| *answers).map(|(_, lasted)| lasted)
+    }
+
+    fn own_view(&self, now: Instant, site: SiteId) -> Option<(bool, Duration)> {
+        self.sites.get(&site)?.observers.said(now, &Observer::Balancer)
+    }
+
+    fn is_dead(&self, site: SiteId) -> bool {
+        self.standing(site) == Some(Standing::Dead)
+    }
+
+    fn report(&self, site: SiteId) -> Option<&SiteReport> {
+        self.sites.get(&site)?.report.as_ref()
+    }
+
+    /// A balancer and the site beside it cannot tell the death of the other data centre from a cut
+    /// line. A witness can, if it hears the backup.
+    fn is_in_doubt(&self, now: Instant, home: SiteId, backup: SiteId) -> bool {
+        let report = self.report(backup).filter(|_| self.planted != Some(Planted::NoDoubt));
+        report.is_some_and(|report| {
+            report.heard_by_others.contains(&home)
+                || (report.misses_balancer && !self.is_missed_by_witness(now, home, backup))
+        })
+    }
+
+    /// Whether a witness misses `site` and hears `other`. One that misses both may be blind.
+    fn is_missed_by_witness(&self, now: Instant, site: SiteId, other: SiteId) -> bool {
+        let (Some(site), Some(other)) = (self.sites.get(&site), self.sites.get(&other)) else {
+            return false;
+        };
+        site.observers.missing(now).any(|observer| {
+            matches!(observer, Observer::Witness(_))
+                && other.observers.said(now, observer).is_some_and(|(answers, _)| answers)
+        })
+    }
+
+    /// It is enough that this balancer hears the backup, whatever others say of it. Calls that an
+    /// operator has sent away stay where they were sent.
+    fn take_over(&mut self, now: Instant, home: SiteId) {
+        let failover = &self.policy.failover;
+        if failover.overruled.contains(&home) {
+            if self.heard_for(now, home).is_some() {
+                self.policy.failover.overruled.remove(&home);
+                self.policy.failover.revision += 1;
+            }
+            return;
+        }
+        if !self.config.auto_failover || !self.is_dead(home) || self.policy.serves(home) != home {
+            return;
+        }
+        let Some(&to) = self.config.backups.get(&home) else { return };
+        let is_ready = self.heard_for(now, to).is_some_and(|lasted| lasted >= BACKUP_HEARD_FOR)
+            && failover.fences.get(&to).is_none_or(|fence| fence.by == home);
+        let is_spent = self.planted == Some(Planted::NeverRearms) && !failover.takeovers.is_empty();
+        if !is_ready || is_spent || self.is_in_doubt(now, home, to) {
+            return;
+        }
+        self.policy.take_over(home, to);
+        self.policy.failover.fences.remove(&to);
+        self.takeovers += 1;
+        let history = &mut self.site_mut(home).history;
+        let is_relapse = history.given_back_at.is_some_and(|at| now.since(at) < RELAPSE_WITHIN);
+        history.relapses = if is_relapse { (history.relapses + 1).min(RELAPSES_MAX) } else { 0 };
+    }
+
+    fn note_touch(&mut self, now: Instant, home: SiteId) {
+        let by = self.policy.serves(home);
+        let is_peer = |observer: &Observer| *observer == Observer::Peer(by);
+        let is_in_touch = by != home
+            && self.heard_for(now, home).is_some()
+            && !self.sites[&home].observers.missing(now).any(is_peer)
+            && !self.is_missed_by_witness(now, home, by);
+        let since = &mut self.site_mut(home).history.in_touch_since;
+        *since = is_in_touch.then(|| since.unwrap_or(now));
+    }
+
+    fn in_touch_for(&self, now: Instant, home: SiteId) -> Option<Duration> {
+        self.sites[&home].history.in_touch_since.map(|since| now.since(since))
+    }
+
+    /// Fences a dead site whose calls another one serves, by order or not, and lifts the fence.
+    fn fence(&mut self, now: Instant, home: SiteId) {
+        let by = self.policy.serves(home);
+        let before = self.policy.failover.fences.get(&home).copied();
+        let fresh = Fence { by, id: (now.0 / 1_000) << 16 | u64::from(home.0) };
+        let next = match before {
+            _ if by == home || self.planted == Some(Planted::NoFence) => None,
+            Some(fence) if self.may_lift(now, home, fence) => None,
+            Some(fence) if fence.by == by => before,
+            Some(_) => Some(fresh),
+            None => (self.is_dead(home) && self.heard_for(now, by).is_some()).then_some(fresh),
+        };
+        if next != before {
+            let failover = &mut self.policy.failover;
+            failover.revision += 1;
+            failover.fences.remove(&home);
+            failover.fences.extend(next.map(|fence| (home, fence)));
+        }
+    }
+
+    fn may_lift(&self, now: Instant, home: SiteId, fence: Fence) -> bool {
+        let reports = [self.report(home), self.report(fence.by)];
+        let has_merged = reports.iter().flatten().any(|it| it.merged.contains(&fence.id));
+        // It is the last one alive.
+        let is_needed = self.is_dead(fence.by) && self.heard_for(now, home).is_some();
+        // A site of an older release does not merge on demand, but replication does it in time.
+        let can_merge = reports.iter().all(Option::is_some);
+        let wait = if can_merge { self.config.healthy_after } else { Duration::ZERO };
+        has_merged || is_needed || self.in_touch_for(now, home).is_some_and(|it| it >= wait)
+    }
+
+    /// How long a site that was taken over must be in touch before it gets its route back.
+    pub(super) fn way_home_after(&self, home: SiteId) -> Duration {
+        self.config.healthy_after * (1 << self.sites[&home].history.relapses)
+    }
+
+    /// Whether the sites themselves let the route of `home` go back to it.
+    pub(super) fn is_way_home_open(&self, home: SiteId) -> bool {
+        let is_paused = |site| self.report(site).is_some_and(|it| it.is_return_paused);
+        self.config.auto_failover
+            && self.report(home).is_some_and(|it| it.is_whole)
+            && !is_paused(home)
+            && !is_paused(self.policy.serves(home))
+    }
+
+    fn give_back(&mut self, now: Instant, home: SiteId) {
+        let is_due = self.policy.failover.takeovers.contains_key(&home)
+            && self.in_touch_for(now, home).is_some_and(|it| it >= self.way_home_after(home))
+            && self.is_way_home_open(home)
+            && !self.policy.is_fenced(home)
+            && self.planted != Some(Planted::NeverRearms);
+        if is_due {
+            self.policy.give_back(home);
+            self.site_mut(home).history.given_back_at = Some(now);
+        }
+    }
+
+    /// Each balancer that finds a site dead and taken over orders the activation, also after its
+    /// restart: the one that took over may have died before it could.
+    fn order(&mut self, now: Instant, home: SiteId) {
+        let to = self.policy.failover.takeovers.get(&home).copied();
+        let is_dead = self.is_dead(home);
+        let is_orderable = to.is_some_and(|to| self.config.orderable.contains(&to));
+        let held = &mut self.site_mut(home).history.order;
+        // Calls may have gone home since the last order, so a second death needs another one.
+        let Some(to) = to.filter(|_| is_dead) else { return *held = None };
+        let tries = match held.as_ref().filter(|(at, _)| *at == to) {
+            None if !is_orderable => return *held = Some((to, Order::Impossible)),
+            None => 1,
+            Some((_, Order::Again { tries, at, .. })) if *at <= now => tries + 1,
+            Some(_) => return,
+        };
+        *held = Some((to, Order::Asked { tries, at: now }));
+        self.outputs.push_back(Output::Activate { home, at: to });
+    }
+
+    pub(super) fn note_answer(&mut self, now: Instant, home: SiteId, answer: Result<u64, String>) {
+        let held = self.sites.get_mut(&home).and_then(|site| site.history.order.as_mut());
+        let Some((_, order)) = held else { return };
+        let Order::Asked { tries, at: _ } = *order else { return };
+        *order = match answer {
+            Ok(calls) => Order::Taken { calls },
+            Err(why) if tries >= ORDERS_MAX => Order::Failed { why },
+            Err(why) => Order::Again { tries, at: now + ORDER_AGAIN_AFTER, why },
+        };
+    }
+
+    fn site_mut(&mut self, site: SiteId) -> &mut Site {
+        self.sites.get_mut(&site).expect("the sites are fixed, and this one is of their list")
+    }
+}
+
+impl History {
+    /// When the order is to be given again. All else is looked at with each round of pings.
+    pub(super) fn wake_at(&self) -> Option<Instant> {
+        match &self.order {
+            Some((_, Order::Again { at, .. })) => Some(*at),
+            Some(_) | None => None,
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! A takeover is undone when the site is back, is made again at the next death, and is not made
+//! while the death is in doubt.
+
+use super::*;
+
+fn whole() -> SiteReport {
+    SiteReport { is_whole: true, ..SiteReport::default() }
+}
+
+impl World {
+    fn report(&mut self, site: SiteId, report: SiteReport) {
+        let (peers, valid_for) = (Vec::new(), Duration::ZERO);
+        self.input(Input::Reported { site, peers, valid_for, report: Some(report) });
+    }
+
+    fn order(&mut self, home: SiteId, by: SiteId) {
+        self.input(Input::Order(RouteOrder { serves: [(home, by)].into(), ..Default::default() }));
+    }
+
+    fn fail_over(&mut self, site: SiteId) {
+        self.kill(site);
+        self.pass(6 * SECOND);
+        assert_ne!(self.judge.policy.serves(site), site);
+    }
+
+    /// Seconds until the route of a site that comes back now is its own again.
+    fn way_home(&mut self, site: SiteId) -> Option<u64> {
+        self.revive(site);
+        (0..2_000).find(|_| {
+            self.pass(SECOND);
+            self.judge.policy.serves(site) == site
+        })
+    }
+}
+
+#[test]
+fn the_route_goes_home_by_itself_and_later_after_each_relapse() {
+    let mut world = World::new(true);
+    world.report(S1, whole());
+    for seconds in [30, 60, 120, 240, 480, 960, 960] {
+        world.fail_over(S1);
+        assert_eq!(world.way_home(S1), Some(seconds));
+        assert_eq!(world.judge.policy.weights, own(&[S1, S2]).weights);
+    }
+    world.pass(3_600 * SECOND);
+    world.fail_over(S1);
+    assert_eq!(world.way_home(S1), Some(30));
+    let orders = world.acts.iter().filter(|act| matches!(act, Output::Activate { .. }));
+    assert_eq!(orders.count(), 8);
+}
+
+#[test]
+fn a_refill_a_paused_return_and_an_operator_s_route_keep_it_away() {
+    let paused = SiteReport { is_return_paused: true, ..whole() };
+    for (home, backup, is_ordered) in [
+        (SiteReport::default(), whole(), false),
+        (paused.clone(), whole(), false),
+        (whole(), paused, false),
+        (whole(), whole(), true),
+    ] {
+        let mut world = World::new(true);
+        world.report(S1, home);
+        world.report(S2, backup);
+        world.fail_over(S1);
+        if is_ordered {
+            world.order(S1, S2);
+        }
+        assert_eq!(world.way_home(S1), None);
+    }
+}
+
+#[test]
+fn a_standby_that_was_rebooted_takes_over_even_while_it_is_fenced() {
+    let mut world = World::new(true);
+    world.report(S1, whole());
+    world.report(S2, SiteReport::default());
+    world.fail_over(S2);
+    world.revive(S2);
+    world.pass(SECOND);
+    assert!(world.judge.policy.is_fenced(S2));
+    world.fail_over(S1);
+    let policy = &world.judge.policy;
+    assert_eq!((policy.serves(S2), policy.is_fenced(S2), policy.is_fenced(S1)), (S2, false, true));
+    assert_eq!(world.acts.last(), Some(&Output::Activate { home: S1, at: S2 }));
+}
+
+#[test]
+fn a_blind_witness_forbids_neither_the_takeover_nor_the_way_home() {
+    let mut world = World::new(true);
+    world.report(S1, whole());
+    let blind = Says { witness: Some(false), ..ALL_HEAR };
+    world.set(S2, blind);
+    world.pass(SECOND);
+    world.set(S1, ALL_MISS);
+    world.pass(6 * SECOND);
+    assert_eq!(world.judge.policy.serves(S1), S2);
+    world.set(S1, blind);
+    world.pass(31 * SECOND);
+    assert_eq!(world.judge.policy.serves(S1), S1);
+}
+
+#[test]
+fn a_site_that_may_serve_another_balancer_is_not_taken_over() {
+    let silent = SiteReport { misses_balancer: true, ..whole() };
+    let heard = SiteReport { heard_by_others: vec![S1], ..whole() };
+    // What a witness says of site 1 and of site 2.
+    for (report, witness, is_taken_over) in [
+        (&silent, [None, None], false),
+        (&silent, [Some(false), Some(false)], false),
+        (&silent, [Some(false), Some(true)], true),
+        (&heard, [Some(false), Some(true)], false),
+    ] {
+        let mut world = World::new(true);
+        world.report(S2, report.clone());
+        world.set(S1, Says { witness: witness[0], ..ALL_MISS });
+        world.set(S2, Says { witness: witness[1], peer: None, ..ALL_HEAR });
+        world.pass(20 * SECOND);
+        assert_eq!(world.standing(S1), Standing::Dead);
+        assert_eq!(!world.acts.is_empty(), is_taken_over, "{report:?}, {witness:?}");
+        if !is_taken_over {
+            assert_eq!(world.judge.detour(world.now, S1), Some(S2));
+            assert_eq!(world.advice(S1).expect("it is told").steps.len(), 2);
+            world.report(S2, whole());
+            assert_eq!(world.judge.policy.serves(S1), S2, "the doubt is gone");
+        }
+    }
+}
+
+#[test]
+fn a_dead_site_that_an_operator_routes_away_is_fenced() {
+    let mut world = World::new(false);
+    world.kill(S1);
+    world.pass(6 * SECOND);
+    world.order(S1, S2);
+    assert_eq!((world.judge.policy.version, world.judge.policy.is_fenced(S1)), (2, true));
+    world.order(S1, S1);
+    assert!(!world.judge.policy.is_fenced(S1));
+}

@@ -1,0 +1,15 @@
+//! Bugs that the simulator puts back to prove that it finds them. Nothing else switches one on.
+
+/// A bug in a balancer.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Planted {
+    /// A site that was given up is not fenced.
+    NoFence,
+    /// The repetition of an INVITE goes to another site as soon as the first one is silent.
+    NoPin,
+    /// One takeover is the last, and its route counts even when it leads to a dead site.
+    NeverRearms,
+    /// A balancer and the site beside it count as two observers.
+    NoDoubt,
+}

@@ -1,0 +1,119 @@
+//! What a ping and its pong say beyond the health of one engine: the balancer's verdict about the
+//! sites, and the site's report about itself.
+//!
+//! An older release would misread both, so each side sends its part only to a process whose last
+//! frame said that it reads it.
+
+use std::time::Duration;
+
+use bytes::{Buf, BufMut};
+use vocab::SiteId;
+
+use crate::policy::Fence;
+
+/// Entries of one list; further ones are left out.
+const LIST_MAX: usize = 64;
+
+const WHOLE: u8 = 1;
+const PAUSED: u8 = 2;
+const MISSES_BALANCER: u8 = 4;
+
+/// What a balancer tells an engine with each ping.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Verdict {
+    /// The balancer gets no pongs of this engine, so it may get none of its SIP either.
+    pub is_missed: bool,
+    /// What the balancer says only to an engine that it hears.
+    pub sites: Option<SitesSeen>,
+}
+
+/// The sites as a balancer sees them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SitesSeen {
+    /// For so long the repetitions of an INVITE wait for a silent site, before they go elsewhere.
+    pub dead_after: Duration,
+    /// The sites that serve the balancer, and are not fenced.
+    pub heard: Vec<SiteId>,
+    /// The sites that are fenced.
+    pub fences: Vec<(SiteId, Fence)>,
+}
+
+/// What a site tells a balancer with each pong.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SiteReport {
+    /// It has fetched all its calls from the other sites, and is not being evacuated.
+    pub is_whole: bool,
+    /// An operator has paused its return, so it gives no call back and takes none.
+    pub is_return_paused: bool,
+    /// Another balancer of its configuration does not ping it.
+    pub misses_balancer: bool,
+    /// The sites that other balancers hear.
+    pub heard_by_others: Vec<SiteId>,
+    /// The fences, by [`Fence::id`], whose site has merged.
+    pub merged: Vec<u64>,
+}
+
+impl SitesSeen {
+    /// ```text
+    /// dead_after (ms, 4)|count|sites (2 each)|count|site (2), by (2), id (8) each
+    /// ```
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
+        out.put_u32(u32::try_from(self.dead_after.as_millis()).unwrap_or(u32::MAX));
+        put_list(&self.heard, out, |site, out| out.put_u16(site.0));
+        put_list(&self.fences, out, |(site, fence), out| {
+            out.put_u16(site.0);
+            out.put_u16(fence.by.0);
+            out.put_u64(fence.id);
+        });
+    }
+
+    /// What follows the known fields is passed over, so that a later release can add some.
+    pub(crate) fn read(mut from: &[u8]) -> Option<Self> {
+        let dead_after = Duration::from_millis(from.try_get_u32().ok()?.into());
+        let heard = list(&mut from, site)?;
+        let fences = list(&mut from, |from| {
+            Some((site(from)?, Fence { by: site(from)?, id: from.try_get_u64().ok()? }))
+        })?;
+        Some(Self { dead_after, heard, fences })
+    }
+}
+
+impl SiteReport {
+    /// ```text
+    /// flags|count|sites (2 each)|count|ids (8 each)
+    /// ```
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
+        out.put_u8(
+            (u8::from(self.is_whole) * WHOLE)
+                | (u8::from(self.is_return_paused) * PAUSED)
+                | (u8::from(self.misses_balancer) * MISSES_BALANCER),
+        );
+        put_list(&self.heard_by_others, out, |site, out| out.put_u16(site.0));
+        put_list(&self.merged, out, |id, out| out.put_u64(*id));
+    }
+
+    pub(crate) fn read(mut from: &[u8]) -> Option<Self> {
+        let flags = from.try_get_u8().ok()?;
+        Some(Self {
+            is_whole: flags & WHOLE != 0,
+            is_return_paused: flags & PAUSED != 0,
+            misses_balancer: flags & MISSES_BALANCER != 0,
+            heard_by_others: list(&mut from, site)?,
+            merged: list(&mut from, |from| from.try_get_u64().ok())?,
+        })
+    }
+}
+
+fn put_list<T>(all: &[T], out: &mut Vec<u8>, put: impl Fn(&T, &mut Vec<u8>)) {
+    let all = &all[..all.len().min(LIST_MAX)];
+    out.put_u8(u8::try_from(all.len()).expect("it is bounded above"));
+    all.iter().for_each(|one| put(one, out));
+}
+
+fn list<T>(from: &mut &[u8], read: impl Fn(&mut &[u8]) -> Option<T>) -> Option<Vec<T>> {
+    (0..from.try_get_u8().ok()?).map(|_| read(from)).collect()
+}
+
+fn site(from: &mut &[u8]) -> Option<SiteId> {
+    from.try_get_u16().ok().map(SiteId)
+}

@@ -1,0 +1,161 @@
+//! What an engine's process does after a pause, behind a fence, and when no balancer hears it.
+
+use std::time::Duration;
+
+use balancer::{Fence, SitesSeen, Verdict};
+use tier_protocol::{Condition, EngineMessage};
+use vocab::{Label, Peer};
+
+use super::*;
+
+const DEAD_AFTER_MS: u64 = 800;
+
+/// The process of an engine at site 1, which hears site 2, in virtual time.
+struct Rig {
+    host: Host<Played>,
+    now: Instant,
+}
+
+impl Rig {
+    fn new() -> Self {
+        let mut rig = Self { host: linked(), now: NOW };
+        rig.tell(false);
+        rig.ping(&[]);
+        rig
+    }
+
+    fn give(&mut self, input: Input) -> Vec<Output> {
+        self.host.handle_input(self.now, input);
+        let next = || Some(self.host.poll_output()).filter(|it| !matches!(it, Output::WakeAt(_)));
+        std::iter::from_fn(next).collect()
+    }
+
+    fn say_as_gate(&mut self, message: GateMessage) -> Vec<Output> {
+        self.give(Input::Tier(LinkId::State(1), LinkEvent::Frame(TierFrame::Gate(message))))
+    }
+
+    fn tell(&mut self, is_merging: bool) {
+        self.say_as_gate(GateMessage::Sites {
+            here: SiteState::Serving,
+            start: 1,
+            alive: vec![(SiteId(2), SiteState::Serving)],
+            wakes_on_message: Vec::new(),
+            inbox: 0,
+            waiting: Vec::new(),
+            schema: 0,
+            is_refilling: false,
+            condition: Some(Condition { is_merging, silent_after_ms: 600, ..Condition::default() }),
+        });
+    }
+
+    fn ping(&mut self, fenced: &[u16]) -> Vec<Output> {
+        let fence = |site: &u16| (SiteId(*site), Fence { by: SiteId(3 - site), id: 5 });
+        let (dead_after, heard) = (Duration::from_millis(DEAD_AFTER_MS), Vec::new());
+        let sites =
+            Some(SitesSeen { dead_after, heard, fences: fenced.iter().map(fence).collect() });
+        let verdict = Some(Verdict { is_missed: false, sites });
+        let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict }.encode(&secret());
+        self.give(Input::Edge { from: at(9), bytes })
+    }
+
+    /// The process runs, and its state tier answers. Returns whether replicas were told to hold.
+    fn run(&mut self, ms: u64) -> bool {
+        let mut said = Vec::new();
+        for _ in 0..ms / 50 {
+            self.now = self.now + Duration::from_millis(50);
+            self.give(Input::Tier(LinkId::State(1), LinkEvent::Frame(TierFrame::Pong)));
+            said.extend(self.give(Input::Wake));
+        }
+        said.iter().any(|it| matches!(it, Output::Tier(_, TierFrame::Verdict { holds: true, .. })))
+    }
+
+    fn stand_still(&mut self, ms: u64) {
+        self.now = self.now + Duration::from_millis(ms);
+    }
+
+    /// Gives the engine a datagram and a nudge.
+    fn offer(&mut self) {
+        let (source, bytes) = (Peer::from(at(5060)), Bytes::from_static(b"INVITE"));
+        self.give(Input::Engine(engine::Input::Datagram { source, bytes, offered_by: None }));
+        self.give(Input::Engine(engine::Input::Nudge(Label(1))));
+    }
+
+    /// How many of each the engine has got.
+    fn got(&self) -> (usize, usize) {
+        let heard = self.host.engine().unwrap().heard.iter();
+        let datagrams = heard.clone().filter(|it| matches!(it, engine::Input::Datagram { .. }));
+        (datagrams.count(), heard.filter(|it| matches!(it, engine::Input::Nudge(_))).count())
+    }
+
+    fn transmit(&mut self) -> Option<GateMessage> {
+        let (to, bytes) = (Peer::from(at(5060)), Bytes::from_static(b"BYE"));
+        let transmit = engine::Output::Transmit { to, name: None, bytes };
+        self.host.engine_mut().unwrap().says.push_back(transmit);
+        self.give(Input::Engine(engine::Input::Wake)).into_iter().find_map(|it| match it {
+            Output::Tier(_, TierFrame::Engine(EngineMessage::ForwardTo { site, message })) => {
+                Some(GateMessage::Forwarded { from: site, message })
+            }
+            _ => None,
+        })
+    }
+}
+
+#[test]
+fn after_a_pause_only_what_may_have_gone_to_another_site_is_dropped() {
+    for (pause_ms, at_once, later) in
+        [(500, (1, 1), (2, 2)), (700, (1, 0), (2, 2)), (DEAD_AFTER_MS, (0, 0), (1, 2))]
+    {
+        let mut rig = Rig::new();
+        rig.stand_still(pause_ms);
+        rig.offer();
+        assert_eq!(rig.got(), at_once, "{pause_ms} ms");
+        rig.run(400);
+        rig.offer();
+        assert_eq!(rig.got(), later, "{pause_ms} ms");
+    }
+}
+
+#[test]
+fn pings_that_queued_up_do_not_end_the_wait_for_the_merge() {
+    let mut rig = Rig::new();
+    rig.stand_still(10_000);
+    rig.tell(true);
+    rig.ping(&[]);
+    assert!(rig.run(1_000));
+    rig.offer();
+    assert_eq!(rig.got(), (0, 0));
+    rig.tell(false);
+    rig.run(100);
+    assert!(!rig.run(500));
+    assert_eq!(rig.got(), (0, 1));
+}
+
+#[test]
+fn a_fenced_site_holds_its_deadlines_back_while_pings_say_so() {
+    let mut rig = Rig::new();
+    rig.ping(&[2]);
+    assert!(!rig.run(500));
+    rig.ping(&[1]);
+    assert!(rig.run(500));
+    rig.ping(&[]);
+    assert!(!rig.run(500));
+}
+
+#[test]
+fn what_no_balancer_may_get_leaves_through_a_site_that_finds_the_sender_unfenced() {
+    let mut rig = Rig::new();
+    rig.run(DEAD_AFTER_MS);
+    assert_eq!(rig.transmit(), None);
+    rig.run(50);
+    let forwarded = rig.transmit().expect("it takes the detour");
+    for (fenced, is_sent) in [(&[][..], true), (&[2][..], false)] {
+        let mut other = Rig::new();
+        other.ping(fenced);
+        let said = other.say_as_gate(forwarded.clone());
+        let sent = said.iter().any(|it| {
+            matches!(it, Output::Engine(engine::Output::Transmit { to, bytes, .. })
+                if to.addr == at(5060) && bytes == "BYE")
+        });
+        assert_eq!(sent, is_sent);
+    }
+}

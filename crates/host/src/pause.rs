@@ -1,0 +1,175 @@
+//! Notices that this process stood still, and holds back what may be out of date since.
+//!
+//! Meanwhile another site may have woken this one's calls. So no deadline fires, and no reply of a
+//! service is worked, until the gate has asked the other sites and the balancers have pinged anew.
+//! Both have a bounded time for that: this site may be the last one alive.
+
+use std::time::Duration;
+
+use tier_protocol::frame::TierFrame;
+use vocab::Instant;
+
+use crate::LOG;
+use crate::engine_side::{EngineCore, EngineSide};
+use crate::host::Host;
+use crate::pending::Pending;
+use crate::planted::Planted;
+
+/// A process that is woken so much later than it asked for has not merely slept.
+const LATE: Duration = Duration::from_millis(100);
+/// For so long after a pause, sockets still hold what is old, and fresh pings may not have come.
+pub(crate) const GRACE: Duration = Duration::from_millis(300);
+/// While an engine has a reason to hold deadlines back, it says so to the replicas this often.
+const HOLD_EVERY: Duration = Duration::from_millis(100);
+/// Replies of services and events that wait. A question whose reply is dropped is asked again.
+const DEFERRED_MAX: usize = 4_096;
+
+/// What an engine holds back.
+#[derive(Default)]
+pub(crate) struct Hold {
+    /// When this process last went on after a pause.
+    resumed_at: Option<Instant>,
+    /// The pause was so long that the SIP which waited has been sent to another site as well.
+    is_stale: bool,
+    /// The gate asks other sites, or a balancer has fenced this one.
+    is_site_held: bool,
+    is_fenced: bool,
+    is_active: bool,
+    tell_at: Instant,
+    deferred: Vec<engine::Input>,
+    pub(crate) pauses: u64,
+    pub(crate) dropped: u64,
+}
+
+impl Hold {
+    /// Whether the engine takes no SIP at this moment.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.is_stale
+    }
+
+    pub(crate) fn is_active(&self) -> bool {
+        self.is_active
+    }
+
+    pub(crate) fn is_fenced(&self) -> bool {
+        self.is_fenced
+    }
+
+    /// Has the host look at the reasons to hold back, in its next turn.
+    pub(crate) fn begin(&mut self, now: Instant) {
+        if !self.is_active {
+            (self.is_active, self.tell_at) = (true, now);
+        }
+    }
+
+    pub(crate) fn wake_at(&self) -> Instant {
+        if self.is_active { self.tell_at } else { Instant::NEVER }
+    }
+
+    /// Returns the input if the engine may have it now.
+    pub(crate) fn admit(&mut self, input: engine::Input) -> Option<engine::Input> {
+        use engine::Input::{Datagram, Nudge, Repeats, Replied, Told};
+        match input {
+            Datagram { .. } if self.is_stale => self.dropped += 1,
+            Repeats if self.is_stale => {}
+            // A fence may stand for long, so the program is answered at once.
+            Told(_) if self.is_fenced => return Some(input),
+            Replied { .. } | Nudge(_) | Told(_)
+                if self.is_active && self.deferred.len() < DEFERRED_MAX =>
+            {
+                self.deferred.push(input);
+            }
+            Replied { .. } | Nudge(_) | Told(_) if self.is_active => self.dropped += 1,
+            input => return Some(input),
+        }
+        None
+    }
+}
+
+impl<E: EngineCore> Host<E> {
+    /// Looks at the time that has passed, before each input.
+    pub(crate) fn note_time(&mut self, now: Instant) {
+        let since = std::mem::replace(&mut self.now, now);
+        let pause = now.since(since);
+        if pause < LATE || now.since(self.wake_at()) < LATE {
+            return;
+        }
+        if self.planted == Some(Planted::NoAskAfterPause) {
+            return;
+        }
+        if let Some(tier) = &self.tier {
+            tier.note_pause(now, since, &mut self.pending);
+        }
+        if let Some(side) = &mut self.engine {
+            side.note_pause(now, pause);
+        }
+    }
+
+    /// Begins, renews and ends the hold of the engine, and passes verdicts on to the state tier.
+    pub(crate) fn hold(&mut self, now: Instant) {
+        let Some(side) = &mut self.engine else { return };
+        let holds = side.renew_hold(now, &mut self.pending);
+        let (heard, fences) = std::mem::take(&mut side.verdicts);
+        if !holds && heard.is_empty() && fences.is_empty() {
+            return;
+        }
+        if let Some(tier) = &self.tier {
+            tier.take_verdict(now, heard, fences, holds, &mut self.pending);
+        } else if let Some(uplinks) = &side.uplinks {
+            uplinks.tell_all(&TierFrame::Verdict { heard, fences, holds }, &mut self.pending);
+        }
+    }
+
+    /// Pauses after which this process asked, and messages that it dropped as out of date.
+    #[must_use]
+    pub fn pause_counters(&self) -> [(&'static str, u64); 2] {
+        let of = |count: fn(&Hold) -> u64| self.engine.as_ref().map_or(0, |it| count(&it.hold));
+        [("pauses", of(|it| it.pauses)), ("dropped_after_pause", of(|it| it.dropped))]
+    }
+}
+
+impl<E> EngineSide<E> {
+    fn note_pause(&mut self, now: Instant, pause: Duration) {
+        self.balancers.iter_mut().for_each(|balancers| balancers.awake_at = now);
+        let Some(condition) = self.condition.as_ref().filter(|_| !self.peers.is_empty()) else {
+            return;
+        };
+        let silent_after = Duration::from_millis(condition.silent_after_ms);
+        // A load balancer of another make does not say how long it waits for a silent site.
+        let stale_after = match &self.balancers {
+            Some(balancers) => balancers.dead_after(),
+            None => Some(silent_after),
+        };
+        let is_stale = stale_after.is_some_and(|after| pause >= after);
+        if is_stale || pause >= silent_after || self.hold.is_stale {
+            let pause_ms = pause.as_millis();
+            tracing::warn!(target: LOG, pause_ms, "this process stood still: it asks before it acts");
+            let hold = &mut self.hold;
+            hold.pauses += 1;
+            hold.is_stale |= is_stale;
+            (hold.resumed_at, hold.is_active, hold.tell_at) = (Some(now), true, now);
+        }
+    }
+
+    /// Returns whether the replicas are to be told now that they must hold their deadlines back.
+    fn renew_hold(&mut self, now: Instant, pending: &mut Pending) -> bool {
+        let is_merging = self.condition.as_ref().is_some_and(|it| it.is_merging);
+        let is_fenced = self.balancers.as_ref().is_some_and(|it| it.is_fenced(now, self.here));
+        let is_fenced = is_fenced && self.planted != Some(Planted::NoAskAfterPause);
+        let hold = &mut self.hold;
+        let was_held = std::mem::replace(&mut hold.is_site_held, is_merging || is_fenced);
+        hold.is_fenced = is_fenced;
+        let is_in_grace = hold.resumed_at.is_some_and(|at| now < at + GRACE);
+        hold.is_stale &= is_in_grace || is_merging;
+        hold.is_active = hold.is_site_held || is_in_grace;
+        if !hold.is_active {
+            hold.deferred.drain(..).for_each(|input| pending.for_engine(input));
+            return false;
+        }
+        let is_due = now >= hold.tell_at || hold.is_site_held && !was_held;
+        if is_due {
+            hold.tell_at = now + HOLD_EVERY;
+        }
+        is_due && hold.is_site_held
+    }
+}

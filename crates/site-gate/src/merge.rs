@@ -1,0 +1,256 @@
+//! The merge: a site that stood still, or that a balancer has given up, asks another site which of
+//! its calls have woken there, and yields those. It keeps all others.
+//!
+//! ```text
+//!   resumed, or fenced ─► ToAsk ◄─► Asked ──last page──► Settling ──► Applying ──► merged
+//! ```
+//! A call that has woken and ended at the other site is on no page. Its removal crosses in a batch
+//! as soon as that site hears this one, so the merge ends only after such batches are applied.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use tier_protocol::{
+    Condition, Fenced, KeysetEntry, KeysetKind, MergeMessage, SiteInput, SiteMessage, Superseded,
+};
+use vocab::{CallKey, Instant, PartitionId, SiteId};
+
+use crate::Gate;
+
+/// A merge that makes no progress for so long holds the site's deadlines back no more: the site may
+/// be the last one alive.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// The removals of the other site have this long to arrive, after its last page.
+const SETTLES_FOR: Duration = Duration::from_millis(250);
+/// A fence counts for so long after a ping that named it.
+const FENCED_FOR: Duration = Duration::from_secs(2);
+/// Fences that are remembered, both standing and merged ones. The oldest goes first.
+const FENCES_MAX: usize = 32;
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    /// Waits for the site to answer at all.
+    ToAsk {
+        cursor: Option<CallKey>,
+    },
+    Asked {
+        ask: u64,
+        cursor: Option<CallKey>,
+        until: Instant,
+    },
+    Settling {
+        until: Instant,
+    },
+    /// Waits for the batches up to this row of the queue.
+    Applying {
+        row: Option<u64>,
+    },
+}
+
+#[derive(Debug)]
+struct Merge {
+    step: Step,
+    /// The fences that it will answer; none after a pause alone.
+    fences: Vec<u64>,
+    progressed_at: Instant,
+}
+
+/// The merges of this site, and what it knows of fences.
+#[derive(Debug, Default)]
+pub(super) struct Merges {
+    with: BTreeMap<SiteId, Merge>,
+    asks: u64,
+    /// The fences of other sites, each with the end of its validity.
+    of_others: VecDeque<(Fenced, Instant)>,
+    merged: VecDeque<u64>,
+}
+
+impl Merges {
+    /// Whether a balancer drops the call traffic of `site`, so that it must be given no call.
+    pub(super) fn is_fenced(&self, site: SiteId) -> bool {
+        self.of_others.iter().any(|(fenced, _)| fenced.site == site)
+    }
+
+    pub(super) fn wake_at(&self, now: Instant) -> Option<Instant> {
+        let merges = self.with.values().flat_map(|merge| {
+            let step = match merge.step {
+                Step::Asked { until, .. } | Step::Settling { until } => Some(until),
+                Step::ToAsk { .. } | Step::Applying { .. } => None,
+            };
+            [step, Some(merge.progressed_at + PATIENCE)]
+        });
+        let fences = self.of_others.iter().map(|(_, until)| *until);
+        merges.flatten().chain(fences).filter(|at| *at > now).min()
+    }
+
+    /// The link to `site` is gone, and with it any question on its way.
+    pub(super) fn forget(&mut self, site: SiteId) {
+        if let Some(merge) = self.with.get_mut(&site)
+            && let Step::Asked { cursor, .. } = merge.step
+        {
+            merge.step = Step::ToAsk { cursor };
+        }
+    }
+
+    fn begin(&mut self, now: Instant, site: SiteId, fence: Option<u64>) {
+        let mut fences = self.with.remove(&site).map(|merge| merge.fences).unwrap_or_default();
+        fences.extend(fence);
+        fences.drain(..fences.len().saturating_sub(FENCES_MAX));
+        let step = Step::ToAsk { cursor: None };
+        self.with.insert(site, Merge { step, fences, progressed_at: now });
+    }
+
+    fn note_merged(&mut self, id: u64) {
+        if !self.merged.contains(&id) {
+            self.merged.truncate(FENCES_MAX - 1);
+            self.merged.push_front(id);
+        }
+    }
+}
+
+impl Gate {
+    /// This process stood still since `since`. A site that was silent before is not asked, because
+    /// a survivor would wait for its dead peer after each pause.
+    pub(super) fn resumed(&mut self, now: Instant, since: Instant) {
+        for status in self.peers.alive(since, self.config.silent_after) {
+            // It was this site that did not listen, so the other one has not fallen silent.
+            self.peers.hear(now, status.site);
+            self.merges.begin(now, status.site, None);
+        }
+        // The pause is no reason to stop waiting.
+        self.merges.with.values_mut().for_each(|merge| merge.progressed_at = now);
+    }
+
+    /// A balancer's ping has named this fence.
+    pub(super) fn note_fence(&mut self, now: Instant, fenced: Fenced) {
+        if fenced.site == self.config.here {
+            return self.merge_for(now, fenced.by, fenced.id);
+        }
+        let all = &mut self.merges.of_others;
+        if let Some((_, until)) = all.iter_mut().find(|(known, _)| *known == fenced) {
+            *until = now + FENCED_FOR;
+            return;
+        }
+        all.truncate(FENCES_MAX - 1);
+        all.push_front((fenced, now + FENCED_FOR));
+        self.tell_fences(fenced.site);
+    }
+
+    /// Passes the fences of `site` on to it, because it may hear no balancer.
+    pub(super) fn tell_fences(&mut self, site: SiteId) {
+        let (here, merges) = (self.config.here, &self.merges);
+        let is_due =
+            |it: &Fenced| it.site == site && it.by == here && !merges.merged.contains(&it.id);
+        let due: Vec<Fenced> = merges.of_others.iter().map(|(it, _)| *it).filter(is_due).collect();
+        for Fenced { id, .. } in due {
+            self.tell_merge(site, MergeMessage::Fenced { id });
+        }
+    }
+
+    fn merge_for(&mut self, now: Instant, site: SiteId, id: u64) {
+        let is_begun = self.merges.with.get(&site).is_some_and(|merge| merge.fences.contains(&id));
+        if !is_begun && !self.merges.merged.contains(&id) && self.config.peers.contains(&site) {
+            self.merges.begin(now, site, Some(id));
+        }
+    }
+
+    pub(super) fn hear_merge(&mut self, now: Instant, site: SiteId, message: MergeMessage) {
+        match message {
+            MergeMessage::Fenced { id } if self.merges.merged.contains(&id) => {
+                self.tell_merge(site, MergeMessage::Merged { id });
+            }
+            MergeMessage::Fenced { id } => self.merge_for(now, site, id),
+            MergeMessage::Merged { id } => self.merges.note_merged(id),
+            MergeMessage::Ask { ask, cursor } => self.moved_asked(now, site, ask, cursor),
+            MergeMessage::Page { ask, next, calls } => self.merge_page(now, site, ask, next, calls),
+        }
+    }
+
+    fn merge_page(
+        &mut self,
+        now: Instant,
+        site: SiteId,
+        answered: u64,
+        next: Option<CallKey>,
+        calls: Vec<Superseded>,
+    ) {
+        let Some(merge) = self.merges.with.get_mut(&site) else { return };
+        let Step::Asked { ask, cursor, until: _ } = merge.step else { return };
+        if ask != answered {
+            return;
+        }
+        // A page that does not advance would be asked for for ever.
+        merge.step = match next.filter(|next| cursor.is_none_or(|cursor| *next > cursor)) {
+            Some(next) => Step::ToAsk { cursor: Some(next) },
+            None => Step::Settling { until: now + SETTLES_FOR },
+        };
+        merge.progressed_at = now;
+        let mut dealt: BTreeMap<PartitionId, Vec<KeysetEntry>> = BTreeMap::new();
+        for Superseded { key, epoch } in calls {
+            let entry = KeysetEntry { key, epoch, kind: KeysetKind::Moved };
+            dealt.entry(self.partition_of(key)).or_default().push(entry);
+        }
+        for (partition, entries) in dealt {
+            self.tell_replica(partition, SiteInput::KeysetPage { entries });
+        }
+    }
+
+    /// Goes on with each merge.
+    pub(super) fn merge(&mut self, now: Instant) {
+        self.merges.of_others.retain(|(_, until)| *until > now);
+        if self.merges.with.is_empty() {
+            return;
+        }
+        for (site, mut merge) in std::mem::take(&mut self.merges.with) {
+            merge.step = self.next_step(now, site, merge.step);
+            let is_applied = |row| !self.inbox.has_from(site) || !self.inbox.has_up_to(row);
+            if matches!(merge.step, Step::Applying { row } if row.is_none_or(is_applied)) {
+                self.stats.merges += 1;
+                for id in merge.fences {
+                    self.merges.note_merged(id);
+                    self.tell_merge(site, MergeMessage::Merged { id });
+                }
+            } else if merge.fences.is_empty() && now >= merge.progressed_at + PATIENCE {
+                self.stats.merges_unanswered += 1;
+            } else {
+                self.merges.with.insert(site, merge);
+            }
+        }
+    }
+
+    fn next_step(&mut self, now: Instant, site: SiteId, step: Step) -> Step {
+        let cursor = match step {
+            Step::ToAsk { cursor } => cursor,
+            Step::Asked { cursor, until, .. } if until <= now => cursor,
+            Step::Settling { until } if until <= now => {
+                return Step::Applying { row: self.inbox.last_row() };
+            }
+            Step::Asked { .. } | Step::Settling { .. } | Step::Applying { .. } => return step,
+        };
+        if !self.peers.is_alive(now, self.config.silent_after, site) || !self.hears_primaries() {
+            return Step::ToAsk { cursor };
+        }
+        self.merges.asks += 1;
+        let ask = self.merges.asks;
+        self.tell_merge(site, MergeMessage::Ask { ask, cursor });
+        Step::Asked { ask, cursor, until: now + self.config.pull_wait / 2 }
+    }
+
+    pub(super) fn tell_merge(&mut self, site: SiteId, message: MergeMessage) {
+        if self.peers.is_linked(site) {
+            self.tell_site(site, SiteMessage::Merge { message });
+        }
+    }
+
+    /// What engines are told.
+    pub(super) fn condition(&self) -> Condition {
+        let is_awaited = |merge: &Merge| self.now < merge.progressed_at + PATIENCE;
+        Condition {
+            is_merging: self.merges.with.values().any(is_awaited),
+            merged: self.merges.merged.iter().copied().collect(),
+            is_return_paused: !self.returns(),
+            evacuates: self.steering.evacuate_to.is_some(),
+            silent_after_ms: self.config.silent_after.as_millis().try_into().unwrap_or(u64::MAX),
+        }
+    }
+}
