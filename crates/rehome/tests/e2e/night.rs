@@ -60,21 +60,23 @@ fn press_hold(pair: &mut Pair, talk: &mut Talk, since: Instant) -> Duration {
     pair.agree(talk, End::Caller, &there).expect("it is on hold").at - since
 }
 
-/// Site 1 gets `signal`, and nobody does anything. Afterwards its calls are brought home.
+/// Site 1 gets `signal`, and nobody does anything. Afterwards its calls are brought home by
+/// order, which is sooner than they would go by themselves.
 fn unattended(sites: &mut Shipped, pair: &mut Pair, talks: &mut [Talk], signal: &str) -> Duration {
     sites.wait_protected(talks.len());
     let killed_at = Instant::now();
     sites.signal("site1", signal);
     let took = press_hold(pair, &mut talks[0], killed_at);
     // At the short size other tests keep the machine busy. A phone's own repetition takes 7.5 s.
-    assert!(took <= Duration::from_secs(sized(7, 5)), "{took:?} after {signal}");
+    assert!(took <= Duration::from_secs(sized(7, 2)), "{took:?} after {signal}");
     sites.wait("site2", "has woken all", |status| status.calls_dormant.values().all(|n| *n == 0));
 
     // A balancer that restarts keeps the route, and finds a site healthy without the long wait.
     sites.start("site1");
     sites.wait("site1", "serves", |status| status.state == "serving");
     sites.start("balancer");
-    let back = sites.wait_judged(HealthState::Healthy);
+    sites.wait_judged(HealthState::Healthy);
+    let back = wait_for("the merge", SOON, || sites.route().filter(|it| !it.health[&1].fenced));
     assert_eq!(back.serves[&1], 2);
     let [home] = &back.health[&1].commands[..] else { panic!("{back:?}") };
     sites.run(home);

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use admin_api::{HealthState, SiteHealth, SitesReply};
+use admin_api::{HealthState, RouteReply, SiteHealth, SitesReply};
 
 use crate::harness::admin::Admin;
 use crate::harness::held::HeldCalls;
@@ -13,7 +13,7 @@ use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::{assert_has, rehome_at};
 use crate::harness::sipp::Load;
 use crate::harness::stage::Stage;
-use crate::harness::{sized, wait_until};
+use crate::harness::{sized, wait_for, wait_until};
 
 fn is_missed_by_all(health: &SiteHealth) -> bool {
     let speak = health.observers.iter().filter(|one| !one.silent);
@@ -47,21 +47,18 @@ fn a_dead_site_is_given_up_by_itself_where_that_is_allowed() {
     let [heard, reached] = sipp.finish(Duration::from_secs(60));
     sipp.assert_none_was_lost([heard, reached]);
 
-    // It comes back: its calls, and new ones, stay away until the operator sends them home.
+    // It comes back: it merges, and gets its route and its share again without an order.
     judged.sites.one.start_again();
-    let back =
-        judged.wait_health("site 1 is healthy again", |health| is_healthy_to_all(&health[0]));
-    let balancer = back.balancer.expect("it is one");
-    assert_eq!(balancer.policy_version, 2);
-    let commands = balancer.health[&1].commands.clone();
-    let admin = judged.sites.balancer.admin().address;
-    assert_eq!(
-        commands,
-        [format!("rehome route set 1=1 --weights 1=1,2=0 --admin http://{admin}")]
-    );
+    judged.wait_health("site 1 is healthy again", |health| is_healthy_to_all(&health[0]));
+    let back = wait_for("the route home", Duration::from_secs(20), || {
+        let route = judged.sites.balancer.admin().get::<RouteReply>("/v1/route").ok();
+        route.filter(|route| route.version == 3)
+    });
+    assert_eq!((back.serves[&1], back.weights[&1], back.weights[&2]), (1, 1, 0));
+    assert!(!back.health[&1].fenced);
     stage.say(&format!(
         "{calls} calls held; site 1 killed, dead to all three observers after {dead_after:.1?}, {} \
-         calls awake after {awake_after:.1?}, {} BYEs answered; back, and nothing sent home",
+         calls awake after {awake_after:.1?}, {} BYEs answered; back, and routed home",
         two.activated, heard.successful,
     ));
 }
