@@ -168,6 +168,18 @@ impl Arrival {
         self.kind == Kind::Begins && self.told().is_some()
     }
 
+    /// Whether it is an event for an application's call. Trunks and resources are served by any
+    /// site that does not hear their home, so their events are not.
+    pub(crate) fn is_event_for_call(&self) -> bool {
+        let served_anywhere = [call::trunk::APPLICATION, interface::RESOURCES];
+        self.told().is_some_and(|told| !served_anywhere.contains(&told.application.as_str()))
+    }
+
+    /// Whether it is a SIP message that a token of ours leads to its call, and so to its home.
+    pub(crate) fn is_of_dialog(&self) -> bool {
+        self.has_token && self.sip().is_some()
+    }
+
     /// Whether the call is sought at other sites when it is not here: one of ours was named, or
     /// the site that forwarded the message knows of it.
     pub(crate) fn is_sought(&self) -> bool {

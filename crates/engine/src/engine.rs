@@ -489,15 +489,15 @@ impl Engine {
             {
                 self.stats.other_view += 1;
             }
-            Reply::Granted { key, token, cause, record, dormant, resume, floor } => {
+            Reply::Granted { key, token, cause, record, dormant, resume, floor, doubt } => {
                 let base = record.as_ref().map(|record| record.header.stamp);
-                let grant = Grant { token, cause, dormant, resume, base, floor };
+                let grant = Grant { token, cause, dormant, resume, base, floor, doubt };
                 self.on_granted(now, key, grant, record);
             }
             Reply::Unchanged { key, token, turn, stamp } => {
                 let (cause, base) = (Cause::Asked { turn }, Some(stamp));
-                let (dormant, resume, floor) = (false, false, None);
-                let grant = Grant { token, cause, dormant, resume, base, floor };
+                let (dormant, resume, floor, doubt) = (false, false, None, None);
+                let grant = Grant { token, cause, dormant, resume, base, floor, doubt };
                 self.on_unchanged(now, key, grant);
             }
             Reply::Got { key, turn, record, dormant: _ } => {

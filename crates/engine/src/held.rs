@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use call::Effect;
-use tier_protocol::Cause;
+use tier_protocol::{Cause, Doubt};
 use vocab::{Epoch, LockToken, ReplicaId, Stamp};
 
 use crate::arrival::Arrival;
@@ -28,6 +28,8 @@ pub(crate) struct Grant {
     pub(crate) base: Option<Stamp>,
     /// Epoch under which an earlier call of this key ended, if that is remembered.
     pub(crate) floor: Option<Epoch>,
+    /// A silent site may still run the call.
+    pub(crate) doubt: Option<Doubt>,
 }
 
 /// Effects and inputs of a turn, until its put is stored.

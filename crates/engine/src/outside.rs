@@ -2,8 +2,8 @@
 //! wait in a turn like a message, within the same bounds.
 //!
 //! Like a SIP request, an event makes the engine look for its call at other sites, is forwarded to
-//! the call's home, and wakes a dormant call. A reply does none of that: if its call is not active
-//! here, the reply is dropped, because the call asks again wherever it lives.
+//! the call's home, and wakes a dormant call whose home seems dead. A reply does none of that: if
+//! its call is not active here, the reply is dropped, because the call asks again where it lives.
 
 use call::{Heard, REPLY_BYTES_MAX, Told};
 use tier_protocol::Telling;

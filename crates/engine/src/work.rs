@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
-use call::{Call, Changed, Effect};
+use call::{Call, Changed, Effect, Heard};
 use sip_message::StatusCode;
 use tier_protocol::resource;
-use tier_protocol::{Cause, Phase, PutFlags, Record, RecordHeader, StrikeKind, Tombstone};
+use tier_protocol::{Cause, Doubt, Phase, PutFlags, Record, RecordHeader, StrikeKind, Tombstone};
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, TokenSecret, Version};
 
 use crate::arrival::Arrival;
@@ -131,6 +131,12 @@ impl Engine {
         if homing != Homing::Ours {
             let replies = turn.arrivals.extract_if(.., |arrival| arrival.is_reply());
             self.stats.dropped_replies += replies.count() as u64;
+        }
+        if homing == Homing::Wake && grant.doubt == Some(Doubt::MayBeCutOff) {
+            // The home may be running the call, and would never hear of the event.
+            let is_for_call = |arrival: &mut Arrival| arrival.is_event_for_call();
+            let events: Vec<_> = turn.arrivals.extract_if(.., is_for_call).collect();
+            self.turn_away(&events, &Heard::NotNow);
         }
         let idle = turn.arrivals.is_empty();
         match homing {
@@ -382,6 +388,8 @@ impl Engine {
                 let flags = PutFlags {
                     crossing_unchanged: start.is_active() && changed < Changed::Crossing,
                     unreleased: unsent,
+                    wakes_unheard: became == Became::Activated
+                        && !turn.arrivals.iter().any(Arrival::is_of_dialog),
                     ..flags_of(&form, &turn, &self.config.setting.secret)
                 };
                 self.bounds.note_begun(key, &form.gained, &mut self.tier);

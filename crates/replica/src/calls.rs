@@ -45,6 +45,8 @@ pub(crate) struct Calls {
     held: HashMap<CallKey, Box<Call>>,
     keys: BTreeSet<CallKey>,
     dormant: BTreeMap<SiteId, BTreeSet<CallKey>>,
+    /// How many of the dormant records of each home are calls.
+    dormant_calls: BTreeMap<SiteId, usize>,
     stubs: BTreeMap<SiteId, BTreeSet<CallKey>>,
     /// Active here; belongs to, or was taken over from, another site.
     moved: BTreeMap<SiteId, BTreeSet<CallKey>>,
@@ -77,6 +79,7 @@ impl Calls {
             held: HashMap::new(),
             keys: BTreeSet::new(),
             dormant: BTreeMap::new(),
+            dormant_calls: BTreeMap::new(),
             stubs: BTreeMap::new(),
             moved: BTreeMap::new(),
             spilled: Table::default(),
@@ -235,7 +238,8 @@ impl Calls {
                     self.moved.entry(site).or_default().insert(key);
                 }
             }
-            Place::Dormant { home } => {
+            Place::Dormant { home, is_call } => {
+                *self.dormant_calls.entry(home).or_default() += usize::from(is_call);
                 self.dormant.entry(home).or_default().insert(key);
             }
             Place::Stub { home } => {
@@ -254,7 +258,10 @@ impl Calls {
                     take_from(&mut self.moved, site, key);
                 }
             }
-            Place::Dormant { home } => take_from(&mut self.dormant, home, key),
+            Place::Dormant { home, is_call } => {
+                *self.dormant_calls.entry(home).or_default() -= usize::from(is_call);
+                take_from(&mut self.dormant, home, key);
+            }
             Place::Stub { home } => {
                 self.stubs_len -= 1;
                 take_from(&mut self.stubs, home, key);
@@ -313,16 +320,20 @@ impl Calls {
         self.dormant.get(&home).map_or(0, BTreeSet::len) + self.spilled.dormant_len(home)
     }
 
+    /// Those of [`Self::dormant_len`] that are calls.
+    pub(crate) fn dormant_calls_len(&self, home: SiteId) -> usize {
+        self.dormant_calls.get(&home).copied().unwrap_or(0) + self.spilled.dormant_calls_len(home)
+    }
+
     pub(crate) fn moved_len(&self, site: SiteId) -> usize {
         self.moved.get(&site).map_or(0, BTreeSet::len) + self.spilled.moved_len(site)
     }
 
     pub(crate) fn dormant_by_home(&self) -> BTreeMap<SiteId, u64> {
-        let spilled = self.spilled.dormant_by_home();
-        let mut counts: BTreeMap<_, _> =
-            spilled.map(|(site, count)| (site, count as u64)).collect();
-        for (site, keys) in &self.dormant {
-            *counts.entry(*site).or_default() += keys.len() as u64;
+        let in_memory = self.dormant.iter().map(|(site, keys)| (*site, keys.len()));
+        let mut counts = BTreeMap::new();
+        for (site, count) in in_memory.chain(self.spilled.dormant_by_home()) {
+            *counts.entry(site).or_default() += count as u64;
         }
         counts
     }

@@ -41,7 +41,7 @@ use crate::stats::{BulkKind, InboundStats};
 use crate::values::Wake;
 
 use bulk::Bulk;
-use given_up::WokenSince;
+use given_up::Silences;
 use refill::Refill;
 
 pub(crate) use refill::IN_A_ROW;
@@ -61,7 +61,7 @@ pub(crate) struct Homes {
     steering: Steering,
     /// The backup site of the configuration.
     configured_backup: Option<SiteId>,
-    woken_since: WokenSince,
+    silences: Silences,
     /// Since when each site that answers has lacked calls of its own.
     lacks_since: BTreeMap<SiteId, Instant>,
     /// Counts of what came from each home; at most one entry for each site.
@@ -85,7 +85,7 @@ impl Homes {
             waiting: BTreeSet::new(),
             steering: Steering::default(),
             configured_backup: config.backup_to,
-            woken_since: WokenSince::default(),
+            silences: Silences::default(),
             lacks_since: BTreeMap::new(),
             inbound: BTreeMap::new(),
             refill: Refill::new(pace, config.limits),
@@ -200,11 +200,6 @@ impl Homes {
         may_cross && (cx.config.backup_to.is_some() || !self.starts.is_empty())
     }
 
-    /// Notes that a dormant call has woken here. `base` is the stamp that it had as a dormant call.
-    pub(crate) fn note_woken(&mut self, cx: &Context, base: Option<Stamp>) {
-        self.woken_since.note(base, cx.config.here);
-    }
-
     /// When another site gives a call to this one, tells the giver's backup site, `backup`, that
     /// its copy is void. The giver says so too, but it may die before its message arrives.
     pub(crate) fn void_copy_of_giver(
@@ -260,7 +255,7 @@ impl Homes {
         self.here = Some(here);
         let before = std::mem::take(&mut cx.sites);
         for site in before.keys().copied().chain(alive.iter().map(|status| status.site)) {
-            self.woken_since.forget(site);
+            self.silences.forget(site);
         }
         cx.sites = alive.iter().map(|status| (status.site, *status)).collect();
         self.waiting = waiting.iter().copied().collect();

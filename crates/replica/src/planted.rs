@@ -18,4 +18,9 @@ pub enum Planted {
     SpilledBeforeStored,
     /// A sweep finds copies that are older, but not those that are not there at all.
     SweepSkipsAbsent,
+    /// Every record that wakes counts towards giving its silent home up, be it a trunk's
+    /// registration or a lamp, and that home is then taken to be dead for certain.
+    EveryWakingCounts,
+    /// Engines are never told that a silent home may still run a call.
+    NeverInDoubt,
 }

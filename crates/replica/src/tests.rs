@@ -56,6 +56,8 @@ const THERE: SiteId = SiteId(2);
 const THIRD: SiteId = SiteId(3);
 const VIEW: ViewNumber = ViewNumber(7);
 const BYTES_MAX: usize = 1 << 20;
+/// The number among hints of an application that is not the registrar.
+const OF_CALLS: u16 = 0;
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
@@ -147,6 +149,7 @@ const BOUNDARY: PutFlags = PutFlags {
     ended: false,
     veto: None,
     phase: None,
+    wakes_unheard: false,
 };
 const BUSY: PutFlags = PutFlags { boundary: false, ..BOUNDARY };
 const UNRELEASED: PutFlags = PutFlags { unreleased: true, ..BOUNDARY };

@@ -1,7 +1,7 @@
 //! Plain values that the parts of a replica pass to each other. All other state is private to its
 //! part: `cargo xtask tidy` lets only this file and `context` open a field to another folder.
 
-use tier_protocol::{Cause, CopiedState};
+use tier_protocol::{Cause, CopiedState, Doubt};
 use vocab::{EngineId, Epoch, Instant, LockToken, SiteId, Stamp};
 
 use crate::input_output::Reason;
@@ -37,6 +37,8 @@ pub(crate) struct Lock {
     pub(crate) resumes: bool,
     /// This replica did not grant the lock, but inferred it from a put or a copy.
     pub(crate) is_inferred: bool,
+    /// What the grant says of the call's silent home.
+    pub(crate) doubt: Option<Doubt>,
 }
 
 /// How a lock ends.

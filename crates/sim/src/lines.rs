@@ -49,7 +49,7 @@ pub(crate) fn command(command: &Command) -> String {
 
 pub(crate) fn reply(reply: &Reply) -> String {
     match reply {
-        Reply::Granted { key, token, cause, record, dormant, resume, floor } => format!(
+        Reply::Granted { key, token, cause, record, dormant, resume, floor, doubt: _ } => format!(
             "Granted {} token={} {cause:?} record={} dormant={dormant} resume={resume} \
              floor={floor:?}",
             short(*key),

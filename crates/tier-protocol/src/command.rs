@@ -57,6 +57,9 @@ message! {
         pub veto: Option<Veto> = 9 as Known,
         /// What the record counts as for an operator; `None` from an older release.
         pub phase: Option<Phase> = 10 as Known,
+        /// The put wakes the record, and no phone's message of one of its dialogs is the cause. An
+        /// older release never says so.
+        pub wakes_unheard: bool = 11,
     }
 }
 

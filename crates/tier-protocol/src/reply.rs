@@ -1,7 +1,7 @@
 //! The replies of a replica to an engine. An expected refusal is a reply, not an error.
 
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, ViewNumber};
-use wire::{List, Parts, element, message};
+use wire::{Known, List, Parts, choice, element, message};
 
 use crate::record::Record;
 use crate::resource::Edition;
@@ -39,6 +39,18 @@ message! {
         /// The call broke turn after turn and is set aside: the engine ends it, without its
         /// applications, and gives up when that breaks too. No other cause is given for it again.
         Quarantined = 6,
+    }
+}
+
+choice! {
+    /// Why a call may go on at a silent home, although this site has it too. An operator's order
+    /// to wake that home's calls ends the doubt.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Doubt {
+        /// Nothing says that the home is gone: the link to it may be all that is cut.
+        MayBeCutOff = 1,
+        /// The home's calls are routed here, or so many have woken here that it is given up.
+        SeemsDead = 2,
     }
 }
 
@@ -132,6 +144,9 @@ message! {
             /// Without a record: the epoch under which an earlier call of this key ended, if that
             /// is remembered. What begins below it is refused by every site that remembers it too.
             floor: Option<Epoch> = 16,
+            /// The call is dormant, or has woken here without its old home knowing, and that site
+            /// may still run it. An older release never says so.
+            doubt: Option<Doubt> = 18 as Known,
         },
         /// The lock is the engine's, and its cached copy is the newest.
         Unchanged = 2 {

@@ -223,9 +223,17 @@ fn an_event_wakes_a_call_of_a_dead_home_and_a_reply_does_not() {
     assert_eq!(heard(&mut backup), Heard::NotNow, "only an operator may wake it");
     assert!(backup.puts.is_empty());
     backup.sites(&[], &[1], 0);
+    backup.tell_status(Vec::new(), tier_protocol::Steering::default());
+    for key in ["name", &call] {
+        tell(&mut backup, key, "2", ASK);
+        assert_eq!(heard(&mut backup), Heard::NotNow, "its home may be behind a cut link");
+    }
+    assert!(backup.puts.is_empty());
+    backup.tell_replica(replica::Input::Routed { homes: vec![SiteId(1)] });
     tell(&mut backup, "name", "1", ASK);
     assert_eq!(taken(&mut backup), (call, true));
     assert_eq!(backup.count(|stats| stats.activated), 1);
+    assert!(backup.flags.wakes_unheard, "an event does not count towards giving the home up");
 }
 
 #[test]
@@ -341,8 +349,16 @@ fn a_grant_that_has_waited_is_older_and_a_reply_goes_before_its_deadline() {
     let (key, token) = (question.key, record.header.stamp.token);
     record.header.age = Duration::from_secs(19);
     let (cause, record) = (tier_protocol::Cause::Due, Some(record));
-    let reply =
-        Reply::Granted { key, token, cause, record, dormant: false, resume: false, floor: None };
+    let reply = Reply::Granted {
+        key,
+        token,
+        cause,
+        record,
+        dormant: false,
+        resume: false,
+        floor: None,
+        doubt: None,
+    };
     let grant = Input::Reply { from: ReplicaId(1), view: token.view, reply };
     let [two, three] = [2, 3].map(Duration::from_secs);
     assert!(matches!(

@@ -150,6 +150,7 @@ fn effects_that_this_build_cannot_read_are_left_for_another_engine() {
         dormant: false,
         resume: true,
         floor: None,
+        doubt: None,
     };
     let now = world.site.now;
     let engine = world.site.engines.get_mut(&EngineId(1)).expect("engine 1 lives");

@@ -189,6 +189,7 @@ fn messages_that_wait_for_a_condemned_call_meet_what_is_left() {
         dormant: false,
         resume: false,
         floor: None,
+        doubt: None,
     };
     let mut lone = world.lone_engine(9);
     let (source, bytes) = (ALICE.into(), alice.request("MESSAGE"));

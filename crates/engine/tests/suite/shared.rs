@@ -54,7 +54,7 @@ fn a_put_is_said_again_to_whoever_does_not_answer() {
     let token = LockToken { view: VIEW, counter: 1 };
     let cause = Cause::Asked { turn };
     let (record, dormant, resume, floor) = (None, false, false, None);
-    let granted = Reply::Granted { key, token, cause, record, dormant, resume, floor };
+    let granted = Reply::Granted { key, token, cause, record, dormant, resume, floor, doubt: None };
     let (put, sent) = pair.reply(ONE, granted);
     assert_eq!((puts(&put), sent), (vec![ONE, TWO], 0));
     let Command::Put { record, .. } = &put[0].1 else { panic!("{put:?}") };

@@ -233,7 +233,7 @@ fn that_there_is_no_such_call_is_confirmed_by_the_other_members() {
     let token = LockToken { view: VIEW, counter: 1 };
     let cause = Cause::Asked { turn };
     let (record, dormant, resume, floor) = (None, false, false, None);
-    let granted = Reply::Granted { key, token, cause, record, dormant, resume, floor };
+    let granted = Reply::Granted { key, token, cause, record, dormant, resume, floor, doubt: None };
     let (asked, _) = pair.reply(ONE, granted);
     let [(ONE, Command::Get { key: of, turn, .. })] = asked[..] else { panic!("{asked:?}") };
     assert_ne!(of, key);

@@ -86,8 +86,8 @@ pub(crate) enum Place {
     Beginning,
     /// Here. It belongs to `origin` and was taken over from `from`, when those are other sites.
     Active { origin: Option<SiteId>, from: Option<SiteId> },
-    /// The call is dormant here.
-    Dormant { home: SiteId },
+    /// The record is dormant here. `is_call`: see [`Call::is_call`].
+    Dormant { home: SiteId, is_call: bool },
     /// The call lives at `home`, and this site holds only a stub.
     Stub { home: SiteId },
 }
@@ -361,7 +361,9 @@ impl Call {
         };
         match self.standing {
             Standing::Stub => Place::Stub { home: header.home() },
-            Standing::Copy | Standing::Given => Place::Dormant { home: header.home() },
+            Standing::Copy | Standing::Given => {
+                Place::Dormant { home: header.home(), is_call: self.is_call() }
+            }
             Standing::Active => {
                 let elsewhere = |site: SiteId| (site != here).then_some(site);
                 let from = self.activated_from.and_then(|epoch| elsewhere(epoch.site));

@@ -24,9 +24,9 @@ impl Call {
     }
 
     /// Derives the phase from the header if no engine has named one. This must happen while the
-    /// record is in memory.
+    /// record is in memory. A dormant copy needs it for [`Self::is_call`].
     pub(super) fn settle_phase(&mut self) {
-        if self.phase.is_none() && self.is_active() && !self.is_hollow() {
+        if self.phase.is_none() && !self.is_stub() && !self.is_hollow() {
             self.phase = self.header().map(|header| self.phase_by(header));
         }
     }
@@ -45,6 +45,11 @@ impl Call {
         }
     }
 
+    /// Whether somebody may ring or talk in it: it is no registration, subscription or resource.
+    pub(crate) fn is_call(&self) -> bool {
+        is_call(self.phase)
+    }
+
     /// The phase in which the census counts the call; `None` unless it is active here.
     pub(crate) fn counts_as(&self) -> Option<Phase> {
         self.is_active().then(|| counts_as(self.phase, self.has_ended()))
@@ -60,4 +65,9 @@ pub(super) fn counts_as(phase: Option<Phase>, has_ended: bool) -> Phase {
         Some(phase) => phase,
         None => Phase::Talking,
     }
+}
+
+/// Whether a record of this phase is a call. One without a phase is taken for one.
+pub(super) fn is_call(phase: Option<Phase>) -> bool {
+    matches!(phase, None | Some(Phase::Talking | Phase::Ringing))
 }

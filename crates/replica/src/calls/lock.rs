@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use tier_protocol::{Cause, Record, Reply};
+use tier_protocol::{Cause, Doubt, Record, Reply};
 use vocab::{CallKey, EngineId, Instant, LockToken, Stamp};
 
 use crate::calls::Calls;
@@ -113,6 +113,7 @@ impl Calls {
         engine: EngineId,
         cause: Cause,
         cached: Option<Stamp>,
+        doubt: Option<Doubt>,
     ) {
         let Some(call) = self.held.get_mut(&key) else { return };
         self.tokens += 1;
@@ -131,6 +132,7 @@ impl Calls {
             has_put: false,
             resumes,
             is_inferred: false,
+            doubt,
         });
         call.touched_at = cx.now;
         for kind in [Kind::Quarantine, Kind::Resume, Kind::Activate, Kind::HandBack] {
@@ -151,7 +153,7 @@ impl Calls {
         let Some(call) = self.get(key) else {
             return;
         };
-        let Some(Lock { engine, cause, token, resumes, has_put, .. }) = call.lock else {
+        let Some(Lock { engine, cause, token, resumes, has_put, doubt, .. }) = call.lock else {
             return;
         };
         // It put under this very lock, and another member refused: that put is to be made again.
@@ -160,7 +162,7 @@ impl Calls {
         let granted = |record: Option<Record>| {
             let removed = record.is_none().then(|| self.removals.tombstone(key)).flatten();
             let floor = removed.map(|stamp| stamp.epoch);
-            Reply::Granted { key, token, cause, record, dormant, resume: resumes, floor }
+            Reply::Granted { key, token, cause, record, dormant, resume: resumes, floor, doubt }
         };
         let has_same = call.stamp().filter(|stamp| Some(*stamp) == cached);
         let reply = match (cause, has_same) {
@@ -401,6 +403,7 @@ impl Calls {
             has_put: true,
             resumes: false,
             is_inferred: true,
+            doubt: None,
         };
         if let Some(old) = call.lock.replace(lock) {
             self.leases.remove(&(old.listed_at, key));

@@ -12,7 +12,7 @@ use tier_protocol::{Census, CopiedState, Phase};
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, Version, ViewNumber};
 
 use crate::calls::call::Place;
-use crate::calls::census::counts_as;
+use crate::calls::census::{counts_as, is_call};
 use crate::values::Parts;
 
 /// No site has this number.
@@ -108,7 +108,7 @@ impl Spilled {
     /// Where a call in memory would be listed.
     fn place(&self, here: SiteId) -> Place {
         if self.state().is_dormant {
-            return Place::Dormant { home: self.home };
+            return Place::Dormant { home: self.home, is_call: is_call(self.state().phase) };
         }
         let elsewhere = |site: SiteId| (site != here && site != NO_SITE).then_some(site);
         Place::Active { origin: elsewhere(self.origin), from: elsewhere(self.from_site) }
@@ -223,20 +223,25 @@ impl Table {
         self.count(|place| is_dormant_of(place, of))
     }
 
+    pub(crate) fn dormant_calls_len(&self, of: SiteId) -> usize {
+        self.count(|place| *place == Place::Dormant { home: of, is_call: true })
+    }
+
     pub(crate) fn moved_len(&self, of: SiteId) -> usize {
         self.count(|place| is_moved_from(place, of))
     }
 
+    /// A home may come twice: with its calls, and with its other records.
     pub(crate) fn dormant_by_home(&self) -> impl Iterator<Item = (SiteId, usize)> {
         self.places.iter().filter_map(|(place, calls)| match place {
-            Place::Dormant { home } => Some((*home, calls.len())),
+            Place::Dormant { home, is_call: _ } => Some((*home, calls.len())),
             Place::Active { .. } | Place::Beginning | Place::Stub { .. } => None,
         })
     }
 }
 
 fn is_dormant_of(place: &Place, of: SiteId) -> bool {
-    *place == Place::Dormant { home: of }
+    matches!(place, Place::Dormant { home, .. } if *home == of)
 }
 
 fn is_moved_from(place: &Place, of: SiteId) -> bool {

@@ -2,13 +2,17 @@
 //!
 //! A silent site may be dead, or it may be cut off and still serving. The deadlines of its calls
 //! pass in both cases. But a site that is cut off serves them itself, so each call that woke here
-//! would live twice. The route of SIP messages tells the cases apart. The messages of a dead site
-//! are routed here and wake its calls, as an operator's order does. Of a site that is only cut off,
-//! only stray messages arrive. So a site is given up when one in ten of its calls has woken here.
-//! The calls of applications need not wait for this count: see `routed`.
+//! would live twice. The route of SIP messages tells the cases apart. The messages within the calls
+//! of a dead site are routed here and wake them. Of a site that is only cut off, only stray ones
+//! arrive. So a site is given up when phones have woken one in ten of its calls here, or when an
+//! operator has ordered them all to wake. The calls of applications need not wait for this count:
+//! see `routed`.
+//!
+//! Only calls count. Registrations, resources and trunks wake during a mere cut, because any site
+//! takes their messages and events. A call that woke by its deadline would confirm its own cause.
 //!
 //! ```text
-//!              silent                    one in ten woken here
+//!              silent                 one in ten woken by phones, or ordered
 //!   answers ───────────► silent: sleeps ───────────────────────► given up: its deadlines count
 //!      ▲                       │                                       │
 //!      └──────── answers ──────┴───────────────────────────────────────┘
@@ -16,27 +20,34 @@
 
 use std::collections::BTreeMap;
 
-use vocab::{SiteId, Stamp};
+use tier_protocol::Doubt;
+use vocab::{CallKey, SiteId};
 
 use crate::calls::Calls;
 use crate::context::Context;
 use crate::homes::Homes;
+use crate::planted::Planted;
 
-/// A silent site is given up once one in so many of its calls woke here.
+/// A silent site is given up once phones have woken one in so many of its calls here.
 const ONE_IN: u64 = 10;
+/// They must also be at least so many, or a stray message would give up a site with few calls.
+const WOKEN_MIN: u64 = 3;
 
-/// Calls woken since their home fell silent; as many entries as there are sites.
+/// What has happened here since a home fell silent.
+#[derive(Clone, Copy, Debug, Default)]
+struct Silence {
+    woken: u64,
+    is_ordered: bool,
+}
+
+/// The signs that silent homes are dead; as many entries as there are sites.
 #[derive(Debug, Default)]
-pub(super) struct WokenSince(BTreeMap<SiteId, u64>);
+pub(super) struct Silences(BTreeMap<SiteId, Silence>);
 
-impl WokenSince {
-    /// Counts a dormant call that has woken here. `base` is the stamp that it had as a dormant
-    /// call.
-    pub(super) fn note(&mut self, base: Option<Stamp>, here: SiteId) {
-        let home = base.map(|base| base.epoch.site);
-        if let Some(home) = home.filter(|home| *home != here) {
-            *self.0.entry(home).or_default() += 1;
-        }
+impl Silences {
+    /// An operator has ordered the calls of the home to wake.
+    pub(super) fn note_ordered(&mut self, home: SiteId) {
+        self.0.entry(home).or_default().is_ordered = true;
     }
 
     /// The site answers, or did until now.
@@ -44,19 +55,44 @@ impl WokenSince {
         self.0.remove(&home);
     }
 
-    fn of(&self, home: SiteId) -> u64 {
-        self.0.get(&home).copied().unwrap_or(0)
+    fn of(&self, home: SiteId) -> Silence {
+        self.0.get(&home).copied().unwrap_or_default()
     }
 }
 
 impl Homes {
+    /// Notes that a record of `home` has woken here. `counts`: it is a call, and a phone woke it.
+    pub(crate) fn note_woken(&mut self, cx: &Context, home: SiteId, counts: bool) {
+        if home != cx.config.here && (counts || cx.has(Planted::EveryWakingCounts)) {
+            self.silences.0.entry(home).or_default().woken += 1;
+        }
+    }
+
     /// Whether calls that sleep here for the site wake when their last deadline has passed.
     pub(crate) fn is_given_up(&self, cx: &Context, calls: &Calls, home: SiteId) -> bool {
         if cx.sites.contains_key(&home) || Self::is_heard_by_balancer(cx, home) {
             return false;
         }
-        let woken = self.woken_since.of(home);
-        let asleep = calls.dormant_len(home) as u64;
-        woken > 0 && woken.saturating_mul(ONE_IN) >= woken + asleep
+        let Silence { woken, is_ordered } = self.silences.of(home);
+        let (least, asleep) = match cx.has(Planted::EveryWakingCounts) {
+            true => (1, calls.dormant_len(home)),
+            false => (WOKEN_MIN, calls.dormant_calls_len(home)),
+        };
+        is_ordered || woken >= least && woken.saturating_mul(ONE_IN) >= woken + asleep as u64
+    }
+
+    /// Whether a silent site may still run a call that sleeps here, or that has woken here and has
+    /// not crossed back to it.
+    pub(crate) fn doubt(&self, cx: &Context, calls: &Calls, key: CallKey) -> Option<Doubt> {
+        let call = calls.get(key)?;
+        let home = if call.is_dormant() { call.home()? } else { call.activated_from()?.site };
+        let has_yielded = !call.is_dormant() && call.header()?.crossed_to(home).is_some();
+        let is_silent = home != cx.config.here && !cx.sites.contains_key(&home);
+        let is_planted = cx.has(Planted::EveryWakingCounts) || cx.has(Planted::NeverInDoubt);
+        if !is_silent || has_yielded || self.silences.of(home).is_ordered || is_planted {
+            return None;
+        }
+        let seems_dead = self.stands_in_for(cx, home) || self.is_given_up(cx, calls, home);
+        Some(if seems_dead { Doubt::SeemsDead } else { Doubt::MayBeCutOff })
     }
 }

@@ -37,6 +37,9 @@ impl Homes {
         if backup_to != before.backup_to {
             self.back_up_to(cx, calls, outbound, backup_to.or(self.configured_backup));
         }
+        for home in &self.steering.standing.activating {
+            self.silences.note_ordered(*home);
+        }
         if self.steering.standing != before.standing {
             self.hear_standing(cx, calls, outbound, &before.standing);
         }

@@ -65,7 +65,7 @@ impl Partition {
             !call.is_locked() && call.teardown() == Teardown::Pending && call.record().is_some()
         });
         if is_condemned {
-            self.calls.grant(&mut self.cx, key, waiter.engine, Cause::Quarantined, None);
+            self.calls.grant(&mut self.cx, key, waiter.engine, Cause::Quarantined, None, None);
         }
         is_condemned
     }

@@ -36,7 +36,8 @@ impl Partition {
 
     fn grant(&mut self, key: CallKey, waiter: Waiter) {
         let Waiter { engine, turn, begins: _, yields: _, cached } = waiter;
-        self.calls.grant(&mut self.cx, key, engine, Cause::Asked { turn }, cached);
+        let doubt = self.homes.doubt(&self.cx, &self.calls, key);
+        self.calls.grant(&mut self.cx, key, engine, Cause::Asked { turn }, cached, doubt);
     }
 
     /// Answers a turn that asks for a call that does not exist. A turn that may begin the call gets
@@ -239,7 +240,8 @@ impl Partition {
             | Cause::Nudged
             | Cause::News { .. } => {}
         }
-        calls.grant(cx, key, engine, cause, None);
+        let doubt = homes.doubt(cx, calls, key);
+        calls.grant(cx, key, engine, cause, None, doubt);
     }
 
     /// When the next call may be handed, as far as time decides.

@@ -104,7 +104,7 @@ fn hand(partition: &mut Partition, key: CallKey) {
     let version = calls.watchers().newest(resource);
     if let Some(engine) = calls.next_engine() {
         cx.counts.watchers_handed += 1;
-        calls.grant(cx, key, engine, Cause::News { version }, None);
+        calls.grant(cx, key, engine, Cause::News { version }, None, None);
     }
 }
 

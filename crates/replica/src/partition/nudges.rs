@@ -18,7 +18,7 @@ pub(super) fn hand(partition: &mut Partition) {
             if calls.get(key).is_some_and(|call| call.is_active() && !call.is_set_aside())
                 && let Some(engine) = calls.next_engine()
             {
-                calls.grant(cx, key, engine, Cause::Nudged, None);
+                calls.grant(cx, key, engine, Cause::Nudged, None, None);
             }
         }
     }

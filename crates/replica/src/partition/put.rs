@@ -9,6 +9,7 @@
 use tier_protocol::{PutFlags, Record, Refusal, Reply, Tombstone};
 use vocab::{CallKey, EngineId, Stamp};
 
+use crate::calls::call::Call;
 use crate::partition::Partition;
 use crate::planted::Planted;
 use crate::values::Ending;
@@ -63,9 +64,10 @@ impl Partition {
         self.editions.note_put(self.cx.now, &self.calls, &record);
         let Self { cx, calls, outbound, homes, .. } = self;
         let known = (outbound.is_removal(key), homes.may_be_known(cx, flags));
+        let is_call = calls.get(key).is_some_and(Call::is_call);
         let Some(applied) = calls.apply_put(cx, record, base, flags, known) else { return };
-        if applied.is_woken {
-            homes.note_woken(cx, base);
+        if let Some(base) = base.filter(|_| applied.is_woken) {
+            homes.note_woken(cx, base.epoch.site, is_call && !flags.wakes_unheard);
         }
         outbound.note_put(cx, calls, key, flags.boundary, applied);
     }

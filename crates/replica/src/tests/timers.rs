@@ -121,16 +121,21 @@ fn the_age_that_a_record_comes_with_counts() {
 fn sleeping(bench: &mut Bench, calls: u8) {
     for number in 1..=calls {
         let mut record = from_there(number, 1);
+        record.header.hints = vec![(OF_CALLS, Hint::Steady)];
         record.header.deadline = Some(ms(1_000));
         record.header.crossing_deadline = Some(ms(1_000));
         bench.store_dormant(record);
     }
 }
 
-/// A message wakes a call.
-fn wake_by_message(bench: &mut Bench, number: u8) {
+/// Messages of phones wake these calls.
+fn wake_by_message(bench: &mut Bench, numbers: impl IntoIterator<Item = u8>) {
+    numbers.into_iter().for_each(|number| wake(bench, number, BUSY));
+}
+
+fn wake(bench: &mut Bench, number: u8, flags: PutFlags) {
     let (token, held) = bench.lock(A, key(number));
-    bench.put_next(key(number), token, held, BUSY, |record| {
+    bench.put_next(key(number), token, held, flags, |record| {
         record.header.stamp.epoch = record.header.stamp.epoch.woken_at(HERE);
         (record.header.deadline, record.header.crossing_deadline) = (None, None);
     });
@@ -140,10 +145,10 @@ fn wake_by_message(bench: &mut Bench, number: u8) {
 #[test]
 fn a_dormant_call_fires_no_timer_while_its_home_answers() {
     let mut bench = Bench::linked();
-    sleeping(&mut bench, 2);
+    sleeping(&mut bench, 4);
     assert!(bench.pass(ms(600_000)).is_empty());
     bench.alive(&[]);
-    wake_by_message(&mut bench, 2);
+    wake_by_message(&mut bench, 2..=4);
     let said = bench.pass(ms(60_000));
     assert_eq!(
         grants(&said)[0].cause,
@@ -164,23 +169,68 @@ fn a_dormant_call_of_a_silent_home_fires_no_timer_however_long() {
 #[test]
 fn a_silent_home_is_given_up_by_one_call_in_ten_and_not_by_a_stray() {
     let mut bench = Bench::linked();
-    sleeping(&mut bench, 20);
+    sleeping(&mut bench, 40);
+    // Registrations are no calls, however many they are.
+    for number in 100..110 {
+        bench.store_dormant(from_there(number, 1));
+    }
     bench.alive(&[]);
-    wake_by_message(&mut bench, 1);
+    wake_by_message(&mut bench, 1..=3);
     assert!(bench.pass(ms(600_000)).is_empty());
-    wake_by_message(&mut bench, 2);
+    wake_by_message(&mut bench, [4]);
     let said = bench.pass(ms(60_000));
     let woken: BTreeSet<CallKey> = grants(&said).into_iter().map(|grant| grant.key).collect();
-    assert_eq!(woken.len(), 18);
+    assert_eq!(woken.len(), 36);
+}
+
+#[test]
+fn a_cut_link_gives_no_home_up() {
+    let registrations: fn(&mut Bench) = |bench| {
+        for number in 100..110 {
+            bench.store_dormant(from_there(number, 1));
+            wake(bench, number, BUSY);
+        }
+    };
+    let unheard: fn(&mut Bench) = |bench| {
+        (1..=4).for_each(|number| wake(bench, number, PutFlags { wakes_unheard: true, ..BUSY }));
+    };
+    let strays: fn(&mut Bench) = |bench| wake_by_message(bench, 1..=2);
+    for during_the_cut in [registrations, unheard, strays] {
+        let mut bench = Bench::new();
+        sleeping(&mut bench, 5);
+        during_the_cut(&mut bench);
+        assert!(bench.pass(ms(600_000)).is_empty());
+
+        let mut bench = Bench::new();
+        bench.replica.plant(crate::Planted::EveryWakingCounts);
+        sleeping(&mut bench, 5);
+        during_the_cut(&mut bench);
+        assert!(!bench.pass(ms(600_000)).is_empty());
+    }
+}
+
+#[test]
+fn an_order_gives_a_home_up_until_it_answers() {
+    for answers in [false, true] {
+        let mut bench = Bench::new();
+        bench.order(SiteOrder::ActivateAll { site: THERE, force: false });
+        bench.order(SiteOrder::StopActivating { site: THERE });
+        if answers {
+            bench.alive(&[THERE]);
+            bench.alive(&[]);
+        }
+        sleeping(&mut bench, 1);
+        assert_eq!(grants(&bench.pass(ms(61_000))).is_empty(), answers);
+    }
 }
 
 /// What woke while the site was silent before says nothing of this time.
 #[test]
 fn a_home_that_answered_again_is_given_up_anew() {
     let mut bench = Bench::new();
-    sleeping(&mut bench, 3);
+    sleeping(&mut bench, 5);
     bench.alive(&[]);
-    wake_by_message(&mut bench, 1);
+    wake_by_message(&mut bench, 1..=3);
     bench.alive(&[THERE]);
     bench.alive(&[]);
     assert!(bench.pass(ms(600_000)).is_empty());
@@ -189,8 +239,8 @@ fn a_home_that_answered_again_is_given_up_anew() {
 #[test]
 fn a_dormant_call_of_a_home_given_up_wakes_only_after_its_last_deadline_and_the_bound() {
     let mut bench = Bench::new();
-    sleeping(&mut bench, 2);
-    wake_by_message(&mut bench, 2);
+    sleeping(&mut bench, 4);
+    wake_by_message(&mut bench, 2..=4);
     assert!(bench.pass(ms(60_999)).is_empty());
     assert_eq!(grants(&bench.pass(ms(1))).len(), 1);
 }

@@ -248,9 +248,13 @@ fn a_dormant_call_whose_home_answers_is_not_fetched_for_its_deadline() {
     let said = bench.pass_with(&mut disk, ms(600_000));
     assert_eq!((grants(&said).len(), bench.spilled()), (0, 1), "it may live there");
     assert_eq!(bench.stats().counts.fetched, 0);
-    // A message wakes another one: the home is given up.
-    bench.store_dormant(from_there(2, 1));
-    bench.take_over(key(2), BUSY);
+    // Messages wake other calls: the home is given up.
+    for number in 2..=4 {
+        let mut call = from_there(number, 1);
+        call.header.hints = vec![(OF_CALLS, Hint::Steady)];
+        bench.store_dormant(call);
+        bench.take_over(key(number), BUSY);
+    }
     let said = bench.pass_with(&mut disk, ms(60_000));
     assert_eq!(grants(&said)[0].cause, Cause::Activate);
 }

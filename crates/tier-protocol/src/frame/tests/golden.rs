@@ -162,13 +162,31 @@ fn commands() -> Vec<(&'static str, TierFrame)> {
 
 fn grant(cause: Cause) -> Reply {
     let (key, token, record) = (KEY, TOKEN, Some(record()));
-    Reply::Granted { key, token, cause, record, dormant: true, resume: true, floor: None }
+    Reply::Granted {
+        key,
+        token,
+        cause,
+        record,
+        dormant: true,
+        resume: true,
+        floor: None,
+        doubt: None,
+    }
 }
 
 fn empty_grant(turn: u64) -> Reply {
     let (key, token, cause) = (KEY, TOKEN, Cause::Asked { turn });
     let floor = Some(EPOCH);
-    Reply::Granted { key, token, cause, record: None, dormant: false, resume: false, floor }
+    Reply::Granted {
+        key,
+        token,
+        cause,
+        record: None,
+        dormant: false,
+        resume: false,
+        floor,
+        doubt: None,
+    }
 }
 
 fn replies() -> Vec<(&'static str, TierFrame)> {
