@@ -55,6 +55,7 @@ impl Call {
 impl Stepper<'_> {
     pub(crate) fn on_activate(&mut self) {
         self.call.local = self.call.early_transactions().unwrap_or_default();
+        self.call.local.is_unheard = true;
         self.call.step_over(self.setting);
         crate::reliable::doubt_numbers(self);
         self.spread_deadlines();

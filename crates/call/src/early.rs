@@ -42,6 +42,7 @@ impl Call {
             servings: servings.cloned().collect(),
             askings: askings.cloned().collect(),
             recent: None,
+            is_unheard: false,
             newer: Bytes::new(),
         };
         (local.transactions() > 0).then_some(local)

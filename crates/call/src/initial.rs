@@ -102,6 +102,7 @@ impl Known<'_> {
 impl Stepper<'_> {
     pub(crate) fn on_request(&mut self, request: &Request, came_from: Peer) {
         let source = self.known().storable(came_from);
+        self.call.local.is_unheard = false;
         match request.method {
             Method::Ack if proxy::within(self, request, source).is_some() => return,
             Method::Ack => return self.on_ack(request, source),

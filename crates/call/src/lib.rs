@@ -23,6 +23,7 @@ mod codec;
 mod compose;
 mod contact;
 mod crossing;
+mod doubt;
 mod early;
 mod ending;
 #[cfg(test)]

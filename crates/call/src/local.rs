@@ -29,6 +29,8 @@ pub(crate) struct Local {
     pub(crate) askings: Vec<Asking>,
     /// How the peers' requests within their dialogs came, from the first on.
     pub(crate) recent: Option<Recent>,
+    /// The call has woken at this site, and no request has come since: see `doubt`.
+    pub(crate) is_unheard: bool,
     /// Fields of a newer version, here and in the transactions: written again as they came.
     pub(crate) newer: Bytes,
 }

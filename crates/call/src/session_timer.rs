@@ -63,6 +63,11 @@ impl SessionTimer {
         Self { interval, refresher, refresh_at, expire_at: now + (interval - ahead) }
     }
 
+    /// Begins the same interval again.
+    pub(crate) fn restart(&mut self, now: Instant) {
+        *self = Self::start(self.interval, self.refresher, now);
+    }
+
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         Some(self.refresh_at.map_or(self.expire_at, |at| at.min(self.expire_at)))
     }

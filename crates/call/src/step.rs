@@ -124,22 +124,7 @@ impl Call {
         run: impl FnOnce(&mut Stepper<'_>),
     ) -> Step {
         self.forget_spent(now);
-        let (effects, ended, accounts) = (Vec::new(), Vec::new(), Vec::new());
-        let mut stepper = Stepper {
-            call: self,
-            now,
-            setting,
-            is_aimed: false,
-            aimed_at: None,
-            effects,
-            heard: None,
-            ended,
-            accounts,
-            ended_by: Bytes::new(),
-            refused: Vec::new(),
-            has_glared: false,
-            news: VecDeque::new(),
-        };
+        let mut stepper = Stepper::new(self, now, setting);
         run(&mut stepper);
         way_back::follow_dialogs(&mut stepper);
         crate::phones::reported::after(&mut stepper, before);
@@ -168,7 +153,26 @@ impl Call {
     }
 }
 
-impl Stepper<'_> {
+impl<'a> Stepper<'a> {
+    /// A step in which nothing has happened yet.
+    pub(crate) fn new(call: &'a mut Call, now: Instant, setting: &'a Setting) -> Self {
+        Self {
+            call,
+            now,
+            setting,
+            is_aimed: false,
+            aimed_at: None,
+            effects: Vec::new(),
+            heard: None,
+            ended: Vec::new(),
+            accounts: Vec::new(),
+            ended_by: Bytes::new(),
+            refused: Vec::new(),
+            has_glared: false,
+            news: VecDeque::new(),
+        }
+    }
+
     pub(crate) fn known(&self) -> Known<'_> {
         let Self { call, setting, is_aimed, heard, .. } = self;
         Known { call, setting, is_aimed: *is_aimed, heard }

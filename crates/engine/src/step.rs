@@ -52,6 +52,8 @@ pub(crate) struct Job<'a> {
     pub(crate) start: Start<'a>,
     /// A deadline has passed.
     pub(crate) due: bool,
+    /// Nothing but time has brought the turn, and a silent site may still run the call.
+    pub(crate) is_in_doubt: bool,
     /// A relay or a mixer of the call has died.
     pub(crate) nudged: bool,
     /// The state of the resource that the call watches.
@@ -95,6 +97,8 @@ impl Outcome {
 pub(crate) enum Next {
     /// Nothing is left of it.
     Over,
+    /// It has expired here, but may go on at its old home.
+    Forgotten,
     /// The state that is stored explains all: nothing is to be put.
     Same(Box<Call>),
     /// It goes on, in this form.
@@ -172,7 +176,10 @@ pub(crate) fn tear_down(
 /// Reads a call that is to go home; `None` when it is not at rest, or cannot be read.
 pub(crate) fn form_at_rest(key: CallKey, record: &Record, now: Instant) -> Option<Form> {
     let form = catch_unwind(AssertUnwindSafe(|| {
-        let (call, _) = decode(key, record, now).ok()?;
+        let (mut call, _) = decode(key, record, now).ok()?;
+        if record.header.origin != record.header.home() {
+            call.await_refreshes_anew(now);
+        }
         Some(form(Box::new(call), now, &[], &mut BytesMut::new()))
     }));
     let form = form.ok().flatten()?;
@@ -272,6 +279,9 @@ impl Job<'_> {
         if !resume && self.has_lapsed() {
             return Ok(Outcome::of_lapse());
         }
+        if let Some(effects) = self.expiry_in_doubt()? {
+            return Ok(Outcome { effects, next: Next::Forgotten, ..Outcome::of_lapse() });
+        }
         let mut effects = Vec::new();
         let mut changed = Changed::Nothing;
         let mut take = |step: call::Step| {
@@ -343,6 +353,20 @@ impl Job<'_> {
         };
         debug_assert!(!has_lapsed || !decode(self.key, record, self.now).is_ok_and(lives_on));
         has_lapsed
+    }
+
+    /// The last effects of a copy that expires in silence, if this one does.
+    fn expiry_in_doubt(&self) -> Result<Option<Vec<Effect>>, Failure> {
+        if !self.is_in_doubt {
+            return Ok(None);
+        }
+        let Self { key, now, setting, .. } = *self;
+        Ok(match self.start {
+            Start::Active(record) => decode(key, record, now)?.0.expiry_in_doubt(now, setting),
+            Start::Cached(cached) => cached.call.expiry_in_doubt(now, setting),
+            Start::Wake(record) => decode(key, record, now)?.0.expiry_before_waking(now, setting),
+            Start::Begin { .. } | Start::Ghost | Start::Lent(_) => None,
+        })
     }
 
     /// The call that the messages are stepped on, and the unreleased effects of its record.

@@ -251,9 +251,11 @@ impl Engine {
     /// Steps the turn's messages. One that panics is dropped, and the others are stepped anew.
     fn step(&mut self, now: Instant, key: CallKey, mut turn: Turn, grant: Grant, start: Start<'_>) {
         let active = start.is_active();
-        let due = active && grant.cause == Cause::Due;
         let nudged = active && grant.cause == Cause::Nudged;
         let resume = active && (grant.resume || grant.cause == Cause::Resume);
+        // In doubt a deadline gets a turn of its own, because that turn may forget the call.
+        let is_in_doubt = grant.doubt.is_some() && turn.arrivals.is_empty() && !resume;
+        let due = active && grant.cause == Cause::Due && (is_in_doubt || grant.doubt.is_none());
         let work = Work { key, grant, start, due, resume };
         if let Some(purpose) = Purpose::of(&turn, &work, &self.sites) {
             return self.read(now, turn, &work, purpose);
@@ -268,7 +270,8 @@ impl Engine {
             let (arrivals, bounds, room) = (&turn.arrivals, &self.bounds, &self.room);
             #[rustfmt::skip]
             let job = Job {
-                key, now, setting, bounds, start, due, nudged, news, restores, arrivals, room,
+                key, now, setting, bounds, start, due, is_in_doubt, nudged, news, restores,
+                arrivals, room,
             };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
             let worked = step::work(&job, resume, &mut self.hops);
@@ -364,10 +367,12 @@ impl Engine {
         }
         self.stats.due += u64::from(due);
         self.stats.nudged += u64::from(grant.cause == Cause::Nudged);
-        let stamp = raised(self.next_stamp(work), &next);
         let unsent = !effects.is_empty() || !unsent.is_empty();
+        let stamp = stamp_of(self.next_stamp(work), &next);
         let (what, call, became) = match (next, grant.base) {
-            (Next::Over, None) => return self.release_unchanged(key, grant, effects),
+            (Next::Over | Next::Forgotten, None) => {
+                return self.release_unchanged(key, grant, effects);
+            }
             (Next::Same(call), _) => {
                 self.release_unchanged(key, grant, effects);
                 if let Some(header) = start.header() {
@@ -375,9 +380,8 @@ impl Engine {
                 }
                 return;
             }
-            (Next::Over, Some(base)) => {
-                let tombstone = Tombstone { key, stamp };
-                (What::Delete { tombstone, base }, None, Became::Ended)
+            (Next::Over | Next::Forgotten, Some(base)) => {
+                (What::Delete { tombstone: Tombstone { key, stamp }, base }, None, Became::Ended)
             }
             (Next::Lives(form), base) => {
                 let became = match start {
@@ -586,9 +590,13 @@ fn go_on_without(
     }
 }
 
-/// The stamp of a put. The epoch of a resource rises with its version.
-fn raised(stamp: Stamp, next: &Next) -> Stamp {
-    let Next::Lives(form) = next else { return stamp };
+/// The stamp of a put or a removal. The epoch of a resource rises with its version.
+fn stamp_of(stamp: Stamp, next: &Next) -> Stamp {
+    let form = match next {
+        Next::Lives(form) => form,
+        Next::Forgotten => return Tombstone::stamp_of_copy(stamp),
+        Next::Over | Next::Same(_) => return stamp,
+    };
     let Some((_, version)) = form.call.resource() else { return stamp };
     Stamp { epoch: stamp.epoch.max(resource::epoch_of(version, stamp.epoch.site)), ..stamp }
 }

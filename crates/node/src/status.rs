@@ -386,6 +386,7 @@ fn tier_counters(
         in_removed,
         yielded,
         ended_by_old_home,
+        expired_in_doubt,
         pulls,
         refilled,
         refill_missed,

@@ -316,6 +316,8 @@ pub struct Counts {
     pub yielded: u64,
     /// Active calls that ended because their old home had ended them before.
     pub ended_by_old_home: u64,
+    /// Copies that expired in silence, because their home may still run the call.
+    pub expired_in_doubt: u64,
     /// Refill questions asked.
     pub pulls: u64,
     /// Refills that brought a record.

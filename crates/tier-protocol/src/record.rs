@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use vocab::{CallKey, Epoch, Label, SiteId, Stamp};
+use vocab::{CallKey, Epoch, Label, SiteId, Stamp, Version};
 use wire::{
     DecodeError, Form, Frame, List, Message, Number, Numbers, Parts, Reader, Rest, Value, Writer,
     choice, message,
@@ -247,6 +247,19 @@ message! {
 }
 
 impl Tombstone {
+    /// The stamp of a removal of this site's copy alone, which the call's old home is not to
+    /// follow. No put has the version 0. An older release takes it for an ordinary removal.
+    #[must_use]
+    pub fn stamp_of_copy(stamp: Stamp) -> Stamp {
+        Stamp { version: Version(0), ..stamp }
+    }
+
+    /// Whether its stamp was made by [`Self::stamp_of_copy`].
+    #[must_use]
+    pub fn is_of_copy(&self) -> bool {
+        self.stamp.version == Version(0)
+    }
+
     /// The home that ended the call, and since when it was home.
     #[must_use]
     pub fn epoch(&self) -> Epoch {

@@ -31,7 +31,7 @@ use crate::{Destination, Effect, Place};
 
 /// The transactions, and effects that were decided and are not released.
 pub(super) fn write(local: &Local, unreleased: &[Effect], out: &mut Writer<'_>) {
-    let Local { next_serving, servings, askings, recent, newer } = local;
+    let Local { next_serving, servings, askings, recent, is_unheard, newer } = local;
     write_each!(
         0, out,
         next_serving: u16 = 1, servings: Vec<Serving> = 2, askings: Vec<Asking> = 3
@@ -42,6 +42,7 @@ pub(super) fn write(local: &Local, unreleased: &[Effect], out: &mut Writer<'_>) 
         Plain::write_unless_absent(close, 6, out);
     }
     outbox::write_accounts(unreleased, 7, out);
+    Plain::write_unless_absent(is_unheard, 8, out);
     out.put(newer);
 }
 
@@ -50,10 +51,10 @@ pub(super) fn read(from: &Reader<'_>) -> Result<(Local, Vec<Effect>), DecodeErro
         from,
         next_serving: u16 = 1, servings: Vec<Serving> = 2, askings: Vec<Asking> = 3,
         unreleased: Vec<outbox::Unreleased> = 4, last_at: Option<Instant> = 5, close: u8 = 6,
-        accounts: Vec<crate::Account> = 7, newer: Bytes = 8 as Rest
+        accounts: Vec<crate::Account> = 7, is_unheard: bool = 8, newer: Bytes = 9 as Rest
     );
     let recent = last_at.map(|last_at| Recent { last_at, close });
-    let local = Local { next_serving, servings, askings, recent, newer };
+    let local = Local { next_serving, servings, askings, recent, is_unheard, newer };
     let effects = outbox::read(&local, unreleased, accounts)?;
     Ok((local, effects))
 }

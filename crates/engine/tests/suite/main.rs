@@ -8,6 +8,7 @@ mod away;
 mod basic;
 mod bounds;
 mod cached;
+mod doubt;
 mod early;
 mod flows;
 mod forked;

@@ -1,0 +1,82 @@
+//! A copy that may not be the call: it has woken at this site, no phone has sent it a request
+//! since, and its old home may still be running the call behind a cut link.
+//!
+//! Such a copy misses the refreshes that go to the home (RFC 4028 §10, RFC 6665 §4.2.1.4, RFC 3261
+//! §10.3). A BYE would then end a call in which people talk, so the copy expires in silence. Its
+//! applications are not told, because they would end the call at their services. Only the
+//! accounting record is written, which counts after any record of a real end.
+
+use servlet::EndReason;
+use vocab::Instant;
+
+use crate::crossing::LegState;
+use crate::registrations::of_registrar;
+use crate::session_timer::Refresher;
+use crate::step::Stepper;
+use crate::{Call, Effect, Setting, proxy};
+
+impl Call {
+    /// For a call that is awake and due, and whose old home may live. If it has heard no phone and
+    /// now misses a refresh, returns all that is left to do; its record is then to be forgotten.
+    #[must_use]
+    pub fn expiry_in_doubt(&self, now: Instant, setting: &Setting) -> Option<Vec<Effect>> {
+        if !self.local.is_unheard {
+            return None;
+        }
+        let subscription = self.crossing.subscription.as_ref().and_then(|it| it.expires_at());
+        let has_lapsed = self.has_lapsed(now) || subscription.is_some_and(|at| at <= now);
+        self.accounts_if(now, setting, |trial| {
+            // A refresh of ours may have had no answer.
+            trial.fire_askings();
+            trial.fire_sessions();
+            let is_missed = |why| matches!(why, EndReason::Expired | EndReason::Lost);
+            has_lapsed || trial.ended.iter().any(|ended| is_missed(ended.why))
+        })
+    }
+
+    /// The same for a dormant copy that is about to wake. If a peer's refresh is overdue already,
+    /// it must not even send refreshes of its own: their CSeq would make phones refuse the home's.
+    #[must_use]
+    pub fn expiry_before_waking(&self, now: Instant, setting: &Setting) -> Option<Vec<Effect>> {
+        let mut timers = self.crossing.legs.iter().filter_map(|leg| leg.timer);
+        let is_overdue = timers.any(|it| it.refresher == Refresher::Peer && it.expire_at <= now);
+        (is_overdue || self.has_lapsed(now)).then(|| self.accounts_if(now, setting, |_| true))?
+    }
+
+    /// Gives the peers of a call that has heard no phone a whole interval for their next refresh.
+    /// The old home that the call returns to may have taken later refreshes than this copy knows.
+    pub fn await_refreshes_anew(&mut self, now: Instant) {
+        let timers = self.crossing.legs.iter_mut().filter_map(|leg| leg.timer.as_mut());
+        for timer in timers.filter(|it| self.local.is_unheard && it.refresher == Refresher::Peer) {
+            timer.restart(now);
+        }
+    }
+
+    /// Whether a proxied call, or every contact of a registration, was not refreshed in time.
+    fn has_lapsed(&self, now: Instant) -> bool {
+        let contacts = of_registrar(self).map(|state| &state.timers).filter(|it| !it.is_empty());
+        self.crossing.proxied.iter().any(|proxied| proxied.until <= now)
+            || !self.has_parties() && contacts.is_some_and(|it| it.values().all(|at| *at <= now))
+    }
+
+    /// The accounting records of all callers, if `expires` says so of a clone of the call.
+    fn accounts_if(
+        &self,
+        now: Instant,
+        setting: &Setting,
+        expires: impl FnOnce(&mut Stepper<'_>) -> bool,
+    ) -> Option<Vec<Effect>> {
+        let mut clone = self.clone();
+        clone.forget_spent(now);
+        let mut trial = Stepper::new(&mut clone, now, setting);
+        if !expires(&mut trial) {
+            return None;
+        }
+        let legs = trial.call.crossing.legs.iter().filter(|leg| leg.state == LegState::Confirmed);
+        for leg in legs.map(|leg| leg.id).collect::<Vec<_>>() {
+            trial.note_end(leg, EndReason::Expired);
+        }
+        proxy::end_all(&mut trial, EndReason::Expired, |_| true);
+        Some(trial.accounts.into_iter().map(|it| Effect::Account(Box::new(it))).collect())
+    }
+}
