@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tier_protocol::{DormantOutcome, Newer, Record, RecordHeader, Tombstone};
+use tier_protocol::{DormantOutcome, Newer, Phase, Record, RecordHeader, Tombstone};
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version};
 
 use crate::calls::call::Standing;
@@ -117,8 +117,11 @@ impl Partition {
         if held.epoch == epoch {
             return DormantOutcome::Stale;
         }
-        // A resource may have been given a new state here, which its old home knew nothing of.
-        if is_active && activated_from == Some(epoch) && !self.calls.watchers().is_resource(key) {
+        // Any site takes the changes of a resource and the refreshes of a registration. So the old
+        // home may have ended one for want of what came here.
+        let is_own =
+            self.calls.watchers().is_resource(key) || call.counts_as() == Some(Phase::Registered);
+        if is_active && activated_from == Some(epoch) && !is_own {
             // The call had ended at its old home when it was taken over here: nobody is left to
             // talk to, so it goes without a message to its parties.
             self.calls.end_when_free(key);

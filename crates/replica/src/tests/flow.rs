@@ -260,6 +260,7 @@ fn next_record(
     let mut epoch = stamp.epoch;
     let mut flags = PutFlags::default();
     let mut next = record(key, stamp, HERE);
+    next.header.hints = vec![(OF_CALLS, Hint::Steady)];
     if let Some(old) = old {
         next.header.origin = old.header.origin;
     }
@@ -270,7 +271,7 @@ fn next_record(
             "unreleased" => flags.unreleased = true,
             "ended" => flags.ended = true,
             "unchanged" => flags.crossing_unchanged = true,
-            "steady=no" => next.header.hints = vec![(1, Hint::Busy)],
+            "steady=no" => next.header.hints = vec![(OF_CALLS, Hint::Busy)],
             "wake" => epoch = epoch.woken_at(HERE),
             other => match other.split_once('=') {
                 Some(("due", time)) => {

@@ -121,7 +121,8 @@ fn a_call_that_its_old_home_had_ended_ends_here_without_effects() {
         let mut bench = Bench::linked();
         bench.store_dormant(from_there(1, 1));
         let (token, old) = bench.lock(A, key(1));
-        let active = bench.activate(key(1), token, old.expect("dormant"), UNRELEASED);
+        let talks = PutFlags { phase: Some(tier_protocol::Phase::Talking), ..UNRELEASED };
+        let active = bench.activate(key(1), token, old.expect("dormant"), talks);
         if !is_locked {
             bench.unlock(A, key(1), token);
         }
@@ -236,4 +237,16 @@ fn what_was_given_back_yields_to_any_message_of_its_home() {
         let outcome = bench.store_dormant(record(key(1), older, THERE));
         assert_eq!(outcome, DormantOutcome::Stale, "from there on its home's stamps compare");
     }
+}
+
+/// During a cut the phone's REGISTER came here, so its registration expired at the old home.
+#[test]
+fn a_registration_that_was_refreshed_here_outlives_its_end_at_the_old_home() {
+    let mut bench = Bench::new();
+    bench.store_dormant(from_there(1, 1));
+    let registered = PutFlags { phase: Some(tier_protocol::Phase::Registered), ..BOUNDARY };
+    let refreshed = bench.take_over(key(1), registered);
+    let outcome = bench.store_tombstone(key(1), stamp(65_536, THERE, 2));
+    assert_eq!(outcome, DormantOutcome::Superseded { held: refreshed.epoch });
+    assert_eq!(bench.held(key(1)), Some(refreshed));
 }

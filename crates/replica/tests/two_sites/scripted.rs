@@ -335,7 +335,7 @@ fn fresh(key: CallKey, site: SiteId) -> Record {
         age: Duration::ZERO,
         deadline: None,
         crossing_deadline: None,
-        hints: vec![(1, Hint::Steady)],
+        hints: vec![(0, Hint::Steady)],
         crossed: Vec::new(),
         labels: Box::default(),
         newer: tier_protocol::Newer::default(),
