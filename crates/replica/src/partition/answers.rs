@@ -149,7 +149,8 @@ impl Partition {
             let held = self.calls.brief(key).filter(|call| !call.is_stub);
             let is_held = held.is_some_and(|held| held.stamp.epoch >= epoch);
             let removed = self.calls.removals().tombstone(key);
-            if is_held || removed.is_some_and(|removed| removed.epoch >= epoch) {
+            // A key can begin again in the epoch in which it ended: the fetched stamp decides that.
+            if is_held || removed.is_some_and(|removed| removed.epoch > epoch) {
                 continue;
             }
             match kind {

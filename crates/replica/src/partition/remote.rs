@@ -106,6 +106,12 @@ impl Partition {
             return DormantOutcome::Stored;
         };
         let (is_active, activated_from) = (call.is_active(), call.activated_from());
+        if is_active && epoch.site == self.cx.config.here {
+            // This site ended the call before it restarted. The key may have begun anew since, under
+            // a lower epoch. So only a call ends that has woken from a state older than that end.
+            let is_revived = call.is_call() && activated_from.is_some_and(|from| from < epoch);
+            return if is_revived { self.end_silently(key) } else { DormantOutcome::Stale };
+        }
         let yields = call.is_stub() || call.is_given() || held <= stamp;
         if held.epoch < epoch || (held.epoch == epoch && yields && !is_active) {
             self.bury(tombstone);
@@ -124,12 +130,16 @@ impl Partition {
         if is_active && activated_from == Some(epoch) && !is_own {
             // The call had ended at its old home when it was taken over here: nobody is left to
             // talk to, so it goes without a message to its parties.
-            self.calls.end_when_free(key);
-            self.free_if_unlocked(key);
-            return DormantOutcome::Stored;
+            return self.end_silently(key);
         }
         self.note_known(key);
         DormantOutcome::Superseded { held: held.epoch }
+    }
+
+    fn end_silently(&mut self, key: CallKey) -> DormantOutcome {
+        self.calls.end_when_free(key);
+        self.free_if_unlocked(key);
+        DormantOutcome::Stored
     }
 
     /// Removes a call that had ended at its old home. The removal crosses like one that was made

@@ -250,3 +250,52 @@ fn a_registration_that_was_refreshed_here_outlives_its_end_at_the_old_home() {
     assert_eq!(outcome, DormantOutcome::Superseded { held: refreshed.epoch });
     assert_eq!(bench.held(key(1)), Some(refreshed));
 }
+
+fn call_of(epoch: u64, home: SiteId) -> Record {
+    let mut call = record(key(1), stamp(epoch, home, 6), HERE);
+    call.header.hints = vec![(OF_CALLS, Hint::Steady)];
+    call
+}
+
+/// The call ended here in the epoch 65,540. After a restart an old batch and that removal come.
+#[test]
+fn an_old_batch_brings_back_no_call_that_ended_here_before_a_restart() {
+    let ended = stamp(65_540, HERE, 13);
+    for old in [call_of(65_538, THERE), call_of(65_539, HERE)] {
+        let mut bench = Bench::linked();
+        bench.store_tombstone(key(1), ended);
+        assert_eq!(bench.store_dormant(old), DormantOutcome::Stale);
+    }
+    let mut bench = Bench::linked();
+    bench.store_dormant(call_of(65_538, THERE));
+    bench.store_tombstone(key(1), ended);
+    assert_eq!(bench.held(key(1)), None);
+
+    // The batch was bringing the call home, and it has woken already.
+    let mut bench = Bench::linked();
+    bench.store_dormant(call_of(65_539, HERE));
+    let Grant { token, record, .. } = grants(&bench.said).remove(0);
+    bench.put_next(key(1), token, record, BOUNDARY, |record| {
+        record.header.stamp.epoch = Epoch::of_start(HERE, 2);
+    });
+    bench.unlock(A, key(1), token);
+    bench.store_tombstone(key(1), ended);
+    assert_eq!(bench.held(key(1)), None);
+}
+
+#[test]
+fn a_removal_from_before_a_restart_ends_no_registration_that_has_begun_since() {
+    let ended = stamp(5 * 65_536, HERE, 13);
+    let mut bench = Bench::linked();
+    let begun = bench.turn(key(1), BOUNDARY, |_| {});
+    assert!(begun < ended);
+    assert_eq!(bench.store_tombstone(key(1), ended), DormantOutcome::Stale);
+    assert_eq!(bench.held(key(1)), Some(begun));
+
+    // This one began again before the restart, and the other site has its copy.
+    bench.store_tombstone(key(2), ended);
+    let kind = tier_protocol::KeysetKind::Dormant;
+    let entries = vec![tier_protocol::KeysetEntry { key: key(2), epoch: ended.epoch, kind }];
+    let said = bench.site(SiteInput::KeysetPage { entries });
+    assert!(said.contains(&Output::Gate(GateBound::Pull { key: key(2) })));
+}
