@@ -12,7 +12,7 @@ use vocab::Instant;
 use crate::crossing::LegState;
 use crate::registrations::of_registrar;
 use crate::session_timer::Refresher;
-use crate::step::Stepper;
+use crate::step::{Stepper, stepper};
 use crate::{Call, Effect, Setting, proxy};
 
 impl Call {
@@ -68,7 +68,7 @@ impl Call {
     ) -> Option<Vec<Effect>> {
         let mut clone = self.clone();
         clone.forget_spent(now);
-        let mut trial = Stepper::new(&mut clone, now, setting);
+        let mut trial = stepper(&mut clone, now, setting);
         if !expires(&mut trial) {
             return None;
         }

@@ -124,7 +124,7 @@ impl Call {
         run: impl FnOnce(&mut Stepper<'_>),
     ) -> Step {
         self.forget_spent(now);
-        let mut stepper = Stepper::new(self, now, setting);
+        let mut stepper = stepper(self, now, setting);
         run(&mut stepper);
         way_back::follow_dialogs(&mut stepper);
         crate::phones::reported::after(&mut stepper, before);
@@ -153,26 +153,7 @@ impl Call {
     }
 }
 
-impl<'a> Stepper<'a> {
-    /// A step in which nothing has happened yet.
-    pub(crate) fn new(call: &'a mut Call, now: Instant, setting: &'a Setting) -> Self {
-        Self {
-            call,
-            now,
-            setting,
-            is_aimed: false,
-            aimed_at: None,
-            effects: Vec::new(),
-            heard: None,
-            ended: Vec::new(),
-            accounts: Vec::new(),
-            ended_by: Bytes::new(),
-            refused: Vec::new(),
-            has_glared: false,
-            news: VecDeque::new(),
-        }
-    }
-
+impl Stepper<'_> {
     pub(crate) fn known(&self) -> Known<'_> {
         let Self { call, setting, is_aimed, heard, .. } = self;
         Known { call, setting, is_aimed: *is_aimed, heard }
@@ -246,4 +227,23 @@ pub(crate) fn kept_message(bytes: &Bytes) -> Option<Message> {
 pub(crate) fn forms_dialog(response: &Response) -> bool {
     response.status != StatusCode::TRYING
         && (response.status.is_provisional() || response.status.is_success())
+}
+
+/// A step in which nothing has happened yet.
+pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting) -> Stepper<'a> {
+    Stepper {
+        call,
+        now,
+        setting,
+        is_aimed: false,
+        aimed_at: None,
+        effects: Vec::new(),
+        heard: None,
+        ended: Vec::new(),
+        accounts: Vec::new(),
+        ended_by: Bytes::new(),
+        refused: Vec::new(),
+        has_glared: false,
+        news: VecDeque::new(),
+    }
 }

@@ -320,11 +320,6 @@ impl Calls {
         self.dormant.get(&home).map_or(0, BTreeSet::len) + self.spilled.dormant_len(home)
     }
 
-    /// Those of [`Self::dormant_len`] that are calls.
-    pub(crate) fn dormant_calls_len(&self, home: SiteId) -> usize {
-        self.dormant_calls.get(&home).copied().unwrap_or(0) + self.spilled.dormant_calls_len(home)
-    }
-
     pub(crate) fn moved_len(&self, site: SiteId) -> usize {
         self.moved.get(&site).map_or(0, BTreeSet::len) + self.spilled.moved_len(site)
     }

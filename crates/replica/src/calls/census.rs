@@ -4,6 +4,7 @@
 //! is derived from their headers.
 
 use tier_protocol::{Census, Phase, RecordHeader, Veto};
+use vocab::SiteId;
 
 use crate::calls::Calls;
 use crate::calls::call::Call;
@@ -11,6 +12,11 @@ use crate::calls::call::Call;
 /// The records that live here, in memory and in the database.
 pub(crate) fn of(calls: &Calls) -> Census {
     calls.census.plus(calls.spilled.census())
+}
+
+/// How many of the records that sleep here for `home` are calls.
+pub(crate) fn dormant_calls(calls: &Calls, home: SiteId) -> usize {
+    calls.dormant_calls.get(&home).copied().unwrap_or(0) + calls.spilled.dormant_calls_len(home)
 }
 
 impl Call {

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use tier_protocol::Doubt;
 use vocab::{CallKey, SiteId};
 
-use crate::calls::Calls;
+use crate::calls::{Calls, census};
 use crate::context::Context;
 use crate::homes::Homes;
 use crate::planted::Planted;
@@ -76,7 +76,7 @@ impl Homes {
         let Silence { woken, is_ordered } = self.silences.of(home);
         let (least, asleep) = match cx.has(Planted::EveryWakingCounts) {
             true => (1, calls.dormant_len(home)),
-            false => (WOKEN_MIN, calls.dormant_calls_len(home)),
+            false => (WOKEN_MIN, census::dormant_calls(calls, home)),
         };
         is_ordered || woken >= least && woken.saturating_mul(ONE_IN) >= woken + asleep as u64
     }

@@ -152,7 +152,7 @@ impl Partition {
             return;
         }
         if tombstone.is_of_copy() {
-            return self.forget_copy(tombstone);
+            return forget_copy(self, tombstone);
         }
         let (is_known, is_reported) =
             (self.calls.is_known_elsewhere(key), self.calls.is_end_reported(key));
@@ -166,22 +166,6 @@ impl Partition {
         // call since.
         if !is_reported {
             self.outbound.tell_removal(&self.cx, tombstone, knowers);
-        }
-    }
-
-    /// Removes a copy that has expired while its old home may still run the call. No tombstone is
-    /// kept or sent to that site, so its call crosses again when the link is back.
-    fn forget_copy(&mut self, tombstone: Tombstone) {
-        let key = tombstone.key;
-        let woken_from = self.calls.get(key).filter(|call| call.is_active());
-        let old_home = woken_from.and_then(Call::activated_from).map(|epoch| epoch.site);
-        self.cx.counts.expired_in_doubt += 1;
-        self.drop_record(key);
-        self.calls.removals_mut().keep(tombstone);
-        // A third site may have got the woken copy.
-        let backup = self.cx.config.backup_to;
-        if let Some(third) = backup.filter(|site| old_home.is_some_and(|home| home != *site)) {
-            self.outbound.note_removal(&self.cx, third, tombstone);
         }
     }
 
@@ -226,5 +210,21 @@ impl Partition {
         self.unpack(key);
         self.drop_record(key);
         self.calls.forget(key);
+    }
+}
+
+/// Removes a copy that has expired while its old home may still run the call. No tombstone is
+/// kept or sent to that site, so its call crosses again when the link is back.
+fn forget_copy(partition: &mut Partition, tombstone: Tombstone) {
+    let key = tombstone.key;
+    let woken_from = partition.calls.get(key).filter(|call| call.is_active());
+    let old_home = woken_from.and_then(Call::activated_from).map(|epoch| epoch.site);
+    partition.cx.counts.expired_in_doubt += 1;
+    partition.drop_record(key);
+    partition.calls.removals_mut().keep(tombstone);
+    // A third site may have got the woken copy.
+    let backup = partition.cx.config.backup_to;
+    if let Some(third) = backup.filter(|site| old_home.is_some_and(|home| home != *site)) {
+        partition.outbound.note_removal(&partition.cx, third, tombstone);
     }
 }

@@ -107,10 +107,10 @@ impl Partition {
         };
         let (is_active, activated_from) = (call.is_active(), call.activated_from());
         if is_active && epoch.site == self.cx.config.here {
-            // This site ended the call before it restarted. The key may have begun anew since, under
-            // a lower epoch. So only a call ends that has woken from a state older than that end.
+            // This site ended the call before it restarted. The key may have begun anew since,
+            // under a lower epoch. So only a call ends that has woken from a state before that end.
             let is_revived = call.is_call() && activated_from.is_some_and(|from| from < epoch);
-            return if is_revived { self.end_silently(key) } else { DormantOutcome::Stale };
+            return if is_revived { end_silently(self, key) } else { DormantOutcome::Stale };
         }
         let yields = call.is_stub() || call.is_given() || held <= stamp;
         if held.epoch < epoch || (held.epoch == epoch && yields && !is_active) {
@@ -130,16 +130,10 @@ impl Partition {
         if is_active && activated_from == Some(epoch) && !is_own {
             // The call had ended at its old home when it was taken over here: nobody is left to
             // talk to, so it goes without a message to its parties.
-            return self.end_silently(key);
+            return end_silently(self, key);
         }
         self.note_known(key);
         DormantOutcome::Superseded { held: held.epoch }
-    }
-
-    fn end_silently(&mut self, key: CallKey) -> DormantOutcome {
-        self.calls.end_when_free(key);
-        self.free_if_unlocked(key);
-        DormantOutcome::Stored
     }
 
     /// Removes a call that had ended at its old home. The removal crosses like one that was made
@@ -187,4 +181,11 @@ impl Partition {
         self.calls.take_in(self.cx.now, record, row, is_stub);
         self.free_if_unlocked(key);
     }
+}
+
+/// Has a call removed as soon as it is unlocked, without a message to its parties.
+fn end_silently(partition: &mut Partition, key: CallKey) -> DormantOutcome {
+    partition.calls.end_when_free(key);
+    partition.free_if_unlocked(key);
+    DormantOutcome::Stored
 }

@@ -453,14 +453,8 @@ fn steered(site: SiteId) -> Steering {
 /// Messages between a site's gate and its partitions.
 fn partitions() -> Vec<(&'static str, TierFrame)> {
     let (key, ask, id, site) = (KEY, 11, 6, SiteId(2));
-    let status = SiteStatus {
-        site,
-        state: SiteState::Returning,
-        start: 3,
-        dictionary: 1,
-        course: Course::default(),
-        refills: None,
-    };
+    let (state, course) = (SiteState::Returning, Course::default());
+    let status = SiteStatus { site, state, start: 3, dictionary: 1, course, refills: None };
     let status_of = |alive, steering| {
         let (view, here, waiting) = (NO_VIEW, SiteState::Serving, vec![SiteId(3)]);
         SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() }
