@@ -276,11 +276,8 @@ impl Job<'_> {
         resume: bool,
         hops: &mut dyn Resolver,
     ) -> Result<Outcome, Failure> {
-        if !resume && self.has_lapsed() {
-            return Ok(Outcome::of_lapse());
-        }
-        if let Some(effects) = self.expiry_in_doubt()? {
-            return Ok(Outcome { effects, next: Next::Forgotten, ..Outcome::of_lapse() });
+        if let Some(outcome) = self.end_without_step(resume)? {
+            return Ok(outcome);
         }
         let mut effects = Vec::new();
         let mut changed = Changed::Nothing;
@@ -353,6 +350,15 @@ impl Job<'_> {
         };
         debug_assert!(!has_lapsed || !decode(self.key, record, self.now).is_ok_and(lives_on));
         has_lapsed
+    }
+
+    /// The outcome of a call that is over by time alone, and needs no step.
+    fn end_without_step(&self, resume: bool) -> Result<Option<Outcome>, Failure> {
+        if !resume && self.has_lapsed() {
+            return Ok(Some(Outcome::of_lapse()));
+        }
+        let forgotten = |effects| Outcome { effects, next: Next::Forgotten, ..Outcome::of_lapse() };
+        Ok(self.expiry_in_doubt()?.map(forgotten))
     }
 
     /// The last effects of a copy that expires in silence, if this one does.

@@ -133,10 +133,7 @@ impl Engine {
             self.stats.dropped_replies += replies.count() as u64;
         }
         if homing == Homing::Wake && grant.doubt == Some(Doubt::MayBeCutOff) {
-            // The home may be running the call, and would never hear of the event.
-            let is_for_call = |arrival: &mut Arrival| arrival.is_event_for_call();
-            let events: Vec<_> = turn.arrivals.extract_if(.., is_for_call).collect();
-            self.turn_away(&events, &Heard::NotNow);
+            turn_events_away(self, &mut turn);
         }
         let idle = turn.arrivals.is_empty();
         match homing {
@@ -253,9 +250,7 @@ impl Engine {
         let active = start.is_active();
         let nudged = active && grant.cause == Cause::Nudged;
         let resume = active && (grant.resume || grant.cause == Cause::Resume);
-        // In doubt a deadline gets a turn of its own, because that turn may forget the call.
-        let is_in_doubt = grant.doubt.is_some() && turn.arrivals.is_empty() && !resume;
-        let due = active && grant.cause == Cause::Due && (is_in_doubt || grant.doubt.is_none());
+        let (due, is_in_doubt) = by_time(&grant, active, turn.arrivals.is_empty() && !resume);
         let work = Work { key, grant, start, due, resume };
         if let Some(purpose) = Purpose::of(&turn, &work, &self.sites) {
             return self.read(now, turn, &work, purpose);
@@ -384,11 +379,7 @@ impl Engine {
                 (What::Delete { tombstone: Tombstone { key, stamp }, base }, None, Became::Ended)
             }
             (Next::Lives(form), base) => {
-                let became = match start {
-                    Start::Begin { .. } | Start::Ghost => Became::Begun,
-                    Start::Active(_) | Start::Cached(_) | Start::Lent(_) => Became::Stepped,
-                    Start::Wake(_) => Became::Activated,
-                };
+                let became = became_of(start);
                 let flags = PutFlags {
                     crossing_unchanged: start.is_active() && changed < Changed::Crossing,
                     unreleased: unsent,
@@ -534,11 +525,27 @@ pub(crate) struct Work<'a> {
     pub(crate) resume: bool,
 }
 
+/// Whether the turn fires the call's deadlines, and whether it may forget a call that is in doubt.
+/// The deadlines of such a call wait for a turn that has nothing else to do (`is_idle`).
+fn by_time(grant: &Grant, is_active: bool, is_idle: bool) -> (bool, bool) {
+    let due = is_active && grant.cause == Cause::Due && (is_idle || grant.doubt.is_none());
+    (due, is_idle && grant.doubt.is_some())
+}
+
 /// Whether the turn's first message changes the call for sure. A stranger has no token, and so
 /// cannot cause puts in this way.
 fn is_moved_on(call: &Call, turn: &Turn) -> bool {
     let first = turn.arrivals.first().filter(|arrival| arrival.has_token);
     first.and_then(Arrival::sip).is_some_and(|(message, _)| call.is_moved_on_by(message))
+}
+
+/// What a put makes of a call that lives on.
+fn became_of(start: Start<'_>) -> Became {
+    match start {
+        Start::Begin { .. } | Start::Ghost => Became::Begun,
+        Start::Active(_) | Start::Cached(_) | Start::Lent(_) => Became::Stepped,
+        Start::Wake(_) => Became::Activated,
+    }
 }
 
 /// What a put says of the state itself, whatever was there before it.
@@ -550,6 +557,12 @@ fn flags_of(form: &Form, turn: &Turn, secret: &TokenSecret) -> PutFlags {
     };
     let Form { boundary, veto, ended, .. } = *form;
     PutFlags { boundary, veto, ended, phase: Some(phase), ..PutFlags::default() }
+}
+
+/// Refuses the events for a dormant call whose home may be running it, and would not hear of them.
+fn turn_events_away(engine: &mut Engine, turn: &mut Turn) {
+    let events: Vec<_> = turn.arrivals.extract_if(.., |it| it.is_event_for_call()).collect();
+    engine.turn_away(&events, &Heard::NotNow);
 }
 
 /// Ends a message over which the step has panicked.
