@@ -37,6 +37,9 @@ pub(crate) struct Options {
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     #[arg(value_parser = value_parser!(u64).range(1..))]
     every: u64,
+    /// Each site is one process of role `all`, in place of many with etcd and NATS.
+    #[arg(long)]
+    one_process: bool,
     /// The program to run, in place of the one that is built for the tests.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
@@ -47,7 +50,7 @@ pub(crate) struct Options {
 
 /// Runs the soak, which prints its progress and its report.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
-    let Options { minutes, seed, rate, every, program, json } = options;
+    let Options { minutes, seed, rate, every, one_process, program, json } = options;
     let seconds = minutes * 60;
     if seconds * rate > CALLS_MAX {
         return Err(format!("a soak places at most {CALLS_MAX} calls: lower --rate or --minutes"));
@@ -72,10 +75,12 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
         .args(["soak::d55", "--nocapture", "--quiet"])
         .env("REHOME_XTASK", root.join("target/quick/xtask"))
         .env("REHOME_SOAK_JSON", &report)
+        .env("REHOME_SOAK_ONE_PROCESS", one_process.to_string())
         .envs(sizes.map(|(name, value)| (format!("REHOME_SOAK_{name}"), value.to_string())))
         .envs(program.map(|program| ("REHOME_PROGRAM", program)));
     let status = command.status().map_err(|error| format!("the soak did not start: {error}"))?;
-    let again = format!("--minutes {minutes} --seed {seed} --rate {rate} --every {every}");
+    let sites = if *one_process { " --one-process" } else { "" };
+    let again = format!("--minutes {minutes} --seed {seed} --rate {rate} --every {every}{sites}");
     let text = std::fs::read_to_string(&report)
         .map_err(|_| format!("the soak broke off before its report; its faults are `{again}`"))?;
     let _gone = std::fs::remove_file(&report);

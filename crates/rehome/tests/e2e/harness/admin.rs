@@ -8,6 +8,7 @@ use admin_api::{OrderReply, RouteOrder, RouteReply, StatusReply};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::config::token_at;
 use super::netns::{self, Host};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -91,8 +92,10 @@ impl Admin {
         let mut stream = netns::on(self.host.as_ref(), connect)?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.set_write_timeout(Some(TIMEOUT))?;
+        let token = token_at(self.address).map(|it| format!("Authorization: Bearer {it}\r\n"));
+        let token = token.unwrap_or_default();
         let request = format!(
-            "{method} {path} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\
+            "{method} {path} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{token}\
              Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             self.address,
             body.len()

@@ -53,10 +53,16 @@ pub(crate) fn early(sip: &str) -> String {
 /// `role`, `[site]` and `[admin]`.
 pub(crate) fn head(role: &str, site: u16, data: Option<&Path>, admin: SocketAddr) -> String {
     let data = data.map(|data| format!("data_dir = {data:?}\n")).unwrap_or_default();
+    let token = token_at(admin).map(|it| format!("token = \"{it}\"\n")).unwrap_or_default();
     format!(
         "role = \"{role}\"\n\n[site]\nid = {site}\n{data}secret = \"{SECRET}\"\n\n\
-         [admin]\nlisten = \"{admin}\"\n\n"
+         [admin]\nlisten = \"{admin}\"\n{token}\n"
     )
+}
+
+/// The token of an admin API at this address. One that other hosts of a network reach needs it.
+pub(crate) fn token_at(admin: SocketAddr) -> Option<&'static str> {
+    (!admin.ip().is_loopback()).then_some("the-token-of-a-test-network")
 }
 
 /// `[tier]` of a state process.
@@ -220,9 +226,11 @@ pub(crate) fn judging(
     );
     let mut text = with_balancer_keys(text, &judges);
     for (id, admins) in admins {
+        let token = admins.iter().find_map(|admin| token_at(*admin));
+        let token = token.map(|it| format!("admin_token = \"{it}\"\n")).unwrap_or_default();
         let admins: Vec<String> = admins.iter().map(|one| format!("\"{one}\"")).collect();
         let site = format!("[[balancer.site]]\nid = {id}\n");
-        text = text.replace(&site, &format!("{site}admin = [{}]\n", admins.join(", ")));
+        text = text.replace(&site, &format!("{site}admin = [{}]\n{token}", admins.join(", ")));
     }
     text
 }

@@ -48,6 +48,8 @@ pub(crate) struct Layout {
     pub(crate) is_early: bool,
     /// The balancer judges the sites, and acts upon a death.
     pub(crate) auto_failover: bool,
+    /// After how long it finds a site dead, and then healthy again, where that is not the usual.
+    pub(crate) judged_after: Option<[Duration; 2]>,
     /// Phones are sent to the site where their call lives; only where each has an edge of its own.
     pub(crate) is_redirecting: bool,
     /// How long a returning site waits for the other one; 5 where there is none.
@@ -145,15 +147,21 @@ impl ManySites {
     pub(crate) fn start_on(stage: &Stage, callee: SocketAddr, layout: &Layout) -> Self {
         let in_front = layout.edge.as_ref();
         let [edge, inner] = [(); 2].map(|()| netns::at(in_front, stage.address()));
-        let intakes = layout.sites.each_ref().map(|host| Doors::of(stage, host.as_ref()));
+        let mut intakes = layout.sites.each_ref().map(|host| Doors::of(stage, host.as_ref()));
+        // A balancer that gives orders has to reach the admin addresses from its own host.
+        for (doors, host) in intakes.iter_mut().zip(&layout.sites).filter(|_| layout.auto_failover)
+        {
+            doors.admins.iter_mut().for_each(|admin| *admin = netns::at(host.as_ref(), *admin));
+        }
         let [of_1, of_2] = intakes.each_ref().map(|intakes| &intakes.engines[..]);
         let admin = stage.address();
         let behind = [(1, of_1, 1), (2, of_2, u32::from(layout.is_shared))];
         let text = config::balancer(admin, edge, inner, &behind);
         let mut text = config::with_balancer_keys(&text, layout.balancer);
         if layout.auto_failover {
+            let times = layout.judged_after.unwrap_or([DEAD_AFTER, HEALTHY_AFTER]);
             let admins = [(1, &intakes[0].admins[..]), (2, &intakes[1].admins)];
-            text = config::judging(&text, true, [DEAD_AFTER, HEALTHY_AFTER], &admins);
+            text = config::judging(&text, true, times, &admins);
         }
         let balancer = Node::start_on(in_front, stage, "balancer", &text, admin);
         let front = Front { advertise: edge.to_string(), inner, callee, redirect: None };
@@ -400,10 +408,10 @@ impl ManySite {
         rows.map_or(0, |rows| rows.parse().expect("a count"))
     }
 
-    /// The end of a site that nobody hears any more: its engines are stopped, and once what they
-    /// had said is put its marks are read; then all the rest is stopped, and everything killed.
-    /// Returns the calls that were marked.
-    pub(crate) fn freeze_and_kill(&mut self) -> Vec<CallLine> {
+    /// Freezes a site that nobody hears any more: its engines are stopped, and once what they
+    /// had said is put its marks are read; then all the rest is stopped. Returns the calls that
+    /// were marked.
+    pub(crate) fn freeze(&mut self) -> Vec<CallLine> {
         self.engines.iter().for_each(|engine| engine.signal("-STOP"));
         let mut before = None;
         wait_until("the last put", SOON, || {
@@ -414,6 +422,12 @@ impl ManySite {
         self.states.iter().filter(|it| it.is_up).for_each(|it| it.node.signal("-STOP"));
         self.nats.pause();
         self.etcd.pause();
+        marked
+    }
+
+    /// The same, and then everything is killed.
+    pub(crate) fn freeze_and_kill(&mut self) -> Vec<CallLine> {
+        let marked = self.freeze();
         self.kill();
         marked
     }

@@ -1,9 +1,11 @@
-//! Who answers all calls of a soak, and knows of each what reached its far end.
+//! The carrier of a soak: it registers the trunk, answers all calls that are not for users, and
+//! knows of each what reached its far end.
 //!
 //! It is the tests' own phone, since SIPp cannot answer 481 for a call that it has ended.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::UdpSocket;
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,7 +13,7 @@ use std::time::{Duration, Instant};
 use sip_message::{Bytes, Method, Request, StatusCode};
 use user_agent::{Received, UserAgent};
 
-use crate::harness::ground::Ground;
+use super::sites::Ground;
 use crate::harness::netns;
 use crate::harness::sipp::{clock, key_of};
 
@@ -36,7 +38,7 @@ pub(super) struct Leg {
 type Legs = Mutex<BTreeMap<Bytes, Leg>>;
 
 /// It answers until this is dropped.
-pub(super) struct Callee(Arc<Legs>);
+pub(super) struct Callee(Arc<Legs>, Receiver<f64>);
 
 impl Callee {
     pub(super) fn start(ground: &Ground) -> Self {
@@ -44,11 +46,17 @@ impl Callee {
         let socket = socket.expect("the port is free");
         socket.set_read_timeout(Some(TICK)).expect("the time is not zero");
         let legs = Arc::new(Legs::default());
-        let agent = UserAgent::new("callee", ground.callee, ground.sites.edge);
+        let agent = UserAgent::new("callee", ground.callee, ground.edge);
         let (began, ringing) = (Instant::now(), VecDeque::new());
-        let mut phone = Phone { agent, began, ringing, legs: Arc::clone(&legs) };
+        let (registered, registered_at) = channel();
+        let mut phone = Phone { agent, began, ringing, legs: Arc::clone(&legs), registered };
         thread::spawn(move || phone.serve(&socket));
-        Self(legs)
+        Self(legs, registered_at)
+    }
+
+    /// When the trunk has registered, in seconds since 1970.
+    pub(super) fn take_registrations(&self) -> Vec<f64> {
+        self.1.try_iter().collect()
     }
 
     /// All that it was called for.
@@ -74,6 +82,7 @@ struct Phone {
     /// INVITEs, and when each is answered.
     ringing: VecDeque<(Instant, Request)>,
     legs: Arc<Legs>,
+    registered: Sender<f64>,
 }
 
 impl Phone {
@@ -99,6 +108,12 @@ impl Phone {
     }
 
     fn hear(&mut self, request: Request) {
+        if request.method == Method::Register {
+            let _over = self.registered.send(clock());
+        }
+        if matches!(request.method, Method::Register | Method::Options) {
+            return self.respond(&request, 200);
+        }
         let call_id = call_id(&request);
         if request.method == Method::Invite && matches!(request.headers.to_tag(), Ok(None)) {
             let uri = request.uri.to_string();

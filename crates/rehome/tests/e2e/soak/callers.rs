@@ -14,8 +14,9 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::plan::Plan;
+use super::sites::Ground;
 use crate::harness::child::Owned;
-use crate::harness::ground::{Ground, phone};
+use crate::harness::ground::phone;
 use crate::harness::sipp::{Sipp, Steps, clock};
 use crate::harness::stage::Stage;
 use crate::harness::{let_pass, netns, wait_for};
@@ -28,7 +29,7 @@ const REDIAL_AFTER: Duration = Duration::from_secs(1);
 /// A call as its caller knows it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Call {
-    /// The user that was dialled: it begins with `s` for SIPp, and with `p` for a phone.
+    /// The user that was dialled: `s` begins that of SIPp, `p` of a phone, `l` of a long call.
     pub(super) name: String,
     /// `asked` is when it hung up.
     pub(super) steps: Steps,
@@ -47,7 +48,7 @@ pub(super) struct Callers {
 
 impl Callers {
     pub(super) fn start(ground: &Ground, plan: &Plan) -> Self {
-        let (stage, edge) = (&ground.stage, ground.sites.edge);
+        let (stage, edge) = (&ground.stage, ground.edge);
         let (hold, patience) = (plan.hold(), plan.patience());
         let is_over = Arc::new(AtomicBool::new(false));
         let start = |number| {

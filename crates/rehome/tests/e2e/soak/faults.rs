@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use admin_api::{ActivateOrder, OrderReply, StatusReply};
+use admin_api::StatusReply;
 
-use crate::harness::ground::Ground;
-use crate::harness::many_sites::{ManySite, ManySites};
+use super::sites::{Ground, HOSTS};
+use crate::harness::many_sites::ManySite;
 use crate::harness::process::Node;
 use crate::harness::sipp::clock;
-use crate::harness::{let_pass, netns, wait_for, wait_until};
+use crate::harness::{let_pass, netns, wait_until};
 
 /// Patience with calls that go home, and with copies that are made again.
 const SETTLED_WITHIN: Duration = Duration::from_secs(120);
@@ -30,8 +30,8 @@ pub(super) enum Kind {
     LinkCut,
     /// Always site 1, so that processes of site 2 live long enough to show a leak.
     SiteLost,
-    /// The same, and an operator has all its calls woken.
-    SiteLostAndWoken,
+    /// It stands still until it has been replaced, and then goes on.
+    SiteFrozen,
 }
 
 impl Kind {
@@ -46,8 +46,11 @@ impl Kind {
         Self::BalancerKilled,
         Self::LinkCut,
         Self::SiteLost,
-        Self::SiteLostAndWoken,
+        Self::SiteFrozen,
     ];
+    /// Those that sites of one process can have.
+    pub(super) const OF_WHOLE_SITES: [Self; 4] =
+        [Self::BalancerKilled, Self::LinkCut, Self::SiteLost, Self::SiteFrozen];
 
     /// Whether the promises cover only answered calls. The other faults may cost no call at all.
     pub(super) fn may_cost_set_ups(self) -> bool {
@@ -78,8 +81,8 @@ impl Display for Fault {
             Kind::QueueKilled => write!(out, "NATS of site {site} is killed"),
             Kind::BalancerKilled => write!(out, "the balancer is killed"),
             Kind::LinkCut => write!(out, "the link between the sites is cut"),
-            Kind::SiteLost => write!(out, "site 1 is lost"),
-            Kind::SiteLostAndWoken => write!(out, "site 1 is lost, and its calls are woken"),
+            Kind::SiteLost => write!(out, "site {site} is lost"),
+            Kind::SiteFrozen => write!(out, "site {site} is frozen"),
         }
     }
 }
@@ -90,17 +93,33 @@ pub(super) struct Struck {
     pub(super) began: f64,
     /// Both sites were whole again.
     pub(super) over: f64,
-    /// Of a lost site: the keys of the calls whose newest state had not crossed.
+    /// Of a lost or frozen site: the keys of the calls whose newest state had not crossed.
     pub(super) at_risk: BTreeSet<String>,
 }
 
 /// Makes the fault, lets it last for `outage`, mends it, and waits until all is as before.
 pub(super) fn strike(ground: &mut Ground, fault: Fault, outage: Duration) -> Struck {
     // On a busy machine a replica may have left its view since: its primary must not die then.
-    wait_whole(&mut ground.sites);
+    wait_whole(ground);
     let began = clock();
     let mut at_risk = BTreeSet::new();
-    let site = if fault.site == 0 { &mut ground.sites.one } else { &mut ground.sites.two };
+    match fault.kind {
+        Kind::BalancerKilled => restart(&mut ground.balancer, BALANCER_AWAY),
+        Kind::LinkCut => {
+            ground.wan.say("cut one two");
+            let_pass(outage);
+            ground.wan.say("heal one two");
+        }
+        Kind::SiteLost | Kind::SiteFrozen => at_risk = fail_site(ground, fault, outage),
+        _ => strike_part(ground.sites[fault.site].many(), fault, outage),
+    }
+    wait_whole(ground);
+    wait_settled(ground);
+    Struck { fault, began, over: clock(), at_risk }
+}
+
+/// A fault of one process among the many of a site.
+fn strike_part(site: &mut ManySite, fault: Fault, outage: Duration) {
     let partition = u16::try_from(fault.which).expect("one of two");
     match fault.kind {
         Kind::EngineKilled => restart(&mut site.engines[fault.which], outage),
@@ -128,18 +147,8 @@ pub(super) fn strike(ground: &mut Ground, fault: Fault, outage: Duration) -> Str
             let_pass(outage);
             netns::on(site.host().cloned().as_ref(), || site.nats.start_again());
         }
-        Kind::BalancerKilled => restart(&mut ground.sites.balancer, BALANCER_AWAY),
-        Kind::LinkCut => {
-            ground.wan.say("cut one two");
-            let_pass(outage);
-            ground.wan.say("heal one two");
-        }
-        Kind::SiteLost => at_risk = lose_site(ground, outage, false),
-        Kind::SiteLostAndWoken => at_risk = lose_site(ground, outage, true),
+        _ => unreachable!("{fault} is no fault of one process"),
     }
-    wait_whole(&mut ground.sites);
-    wait_settled(&mut ground.sites);
-    Struck { fault, began, over: clock(), at_risk }
 }
 
 fn restart(node: &mut Node, outage: Duration) {
@@ -154,34 +163,43 @@ fn pause(node: &Node, outage: Duration) {
     node.signal("-CONT");
 }
 
-/// The steps of `docs/operating/when-a-site-dies.md`. Returns the keys of what was at risk.
-fn lose_site(ground: &mut Ground, outage: Duration, is_woken: bool) -> BTreeSet<String> {
-    let marked = ground.lose_site_1();
-    if is_woken {
-        let order = ActivateOrder { site: 1, force: false };
-        wait_for("site 2 to take the order to wake", SETTLED_WITHIN, || {
-            ground.sites.two.gatekeeper().post::<OrderReply>("/v1/backup/activate", &order).ok()
-        });
+/// Loses or freezes a site, until `outage` after the balancer has failed over. Nobody gives any
+/// order. Returns the keys of what was at risk.
+fn fail_site(ground: &mut Ground, fault: Fault, outage: Duration) -> BTreeSet<String> {
+    let (id, is_lost) = ([1, 2][fault.site], fault.kind == Kind::SiteLost);
+    // The world stops hearing it at one moment, so that its marks can be read.
+    ground.wan.say(&format!("isolate {}", HOSTS[fault.site]));
+    let marked = ground.sites[fault.site].freeze();
+    match is_lost {
+        true => ground.sites[fault.site].kill(),
+        // What is sent to it waits in its sockets.
+        false => ground.wan.say("heal all"),
     }
+    wait_until("the balancer to fail over", SETTLED_WITHIN, || {
+        ground.is_routed_home(id) == Some(false)
+    });
     let_pass(outage);
-    ground.site_1_returns();
-    ground.sites.wait_engines_of(&[1]);
-    ground.sites.balancer.admin().route(1, 1, &[(1, 1), (2, 1)]);
+    ground.wan.say("heal all");
+    match is_lost {
+        true => ground.sites[fault.site].start_again(),
+        false => ground.sites[fault.site].thaw(),
+    }
     marked.into_iter().map(|call| call.key).collect()
 }
 
-fn wait_whole(sites: &mut ManySites) {
-    sites.one.wait_ready(2);
-    sites.two.wait_ready(1);
-    sites.wait_engines_of(&[1, 2]);
+fn wait_whole(ground: &mut Ground) {
+    ground.wait_ready();
+    wait_until("the balancer to route both sites home", SETTLED_WITHIN, || {
+        [1, 2].into_iter().all(|id| ground.is_routed_home(id) == Some(true))
+    });
 }
 
 /// Waits until nothing is left to be fetched or copied again.
-fn wait_settled(sites: &mut ManySites) {
+fn wait_settled(ground: &mut Ground) {
     let is_settled = |status: &StatusReply| {
         status.refill_pending == 0 && status.at_risk.values().all(|risk| risk.to_refill == 0)
     };
-    for site in [&mut sites.one, &mut sites.two] {
+    for site in &mut ground.sites {
         wait_until("calls to be fetched and copied again", SETTLED_WITHIN, || {
             site.led().iter().all(is_settled)
         });

@@ -19,6 +19,8 @@ pub(super) struct Plan {
     pub(super) every: Duration,
     /// New calls of SIPp a second.
     pub(super) rate: u32,
+    /// Each site is one process of role `all`.
+    pub(super) is_one_process: bool,
     /// Where the report is stored as JSON.
     pub(super) json: Option<PathBuf>,
     /// The short form of the suite: other tests take the processors away at any moment.
@@ -31,8 +33,9 @@ impl Plan {
         Self {
             seed: told("SEED").unwrap_or(SEED),
             length: Duration::from_secs(seconds.unwrap_or(sized(30, 1_800))),
-            every: Duration::from_secs(told("EVERY").unwrap_or(sized(6, 60))),
+            every: Duration::from_secs(told("EVERY").unwrap_or(sized(8, 60))),
             rate: told("RATE").unwrap_or(sized(5, 20)),
+            is_one_process: told("ONE_PROCESS").unwrap_or(false),
             json: told("JSON"),
             is_beside_others: seconds.is_none() && sized(true, false),
         }
@@ -45,10 +48,12 @@ impl Plan {
         let count = u32::try_from(self.length.as_secs() / self.every.as_secs()).expect("a few");
         let draw = |number| {
             if left.is_empty() {
-                left = Kind::ALL.to_vec();
+                left = if self.is_one_process { &Kind::OF_WHOLE_SITES[..] } else { &Kind::ALL }
+                    .to_vec();
             }
             let kind = left.remove(dice.below(left.len()));
-            let fault = Fault { kind, site: dice.below(2), which: dice.below(2) };
+            let (site, which) = (dice.below(2), dice.below(2));
+            let fault = Fault { kind, site: if kind == Kind::SiteLost { 0 } else { site }, which };
             (self.every * number + self.every / 2, fault)
         };
         (0..count).map(draw).collect()
@@ -81,6 +86,20 @@ impl Plan {
         u32::try_from(self.hold().as_secs() * 6 + 20).expect("a hold is short")
     }
 
+    /// The session interval of the calls that last for the whole soak.
+    pub(super) fn long_session(&self) -> Duration {
+        Duration::from_secs(if self.is_beside_others {
+            24
+        } else {
+            self.session_s().min(90).into()
+        })
+    }
+
+    /// The balancer gives a site up after this, and finds it healthy again after as long.
+    pub(super) fn dead_after(&self) -> Duration {
+        Duration::from_millis(if self.is_beside_others { 4_200 } else { 1_500 })
+    }
+
     /// The age at which a process holds as much as it ever will: calls, what lingers of them, and
     /// a minute for the allocator.
     pub(super) fn plateau(&self) -> Duration {
@@ -92,17 +111,18 @@ impl Display for Plan {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, length, every, rate, .. } = self;
         let (faults, talk) = (self.faults().len(), 2 * self.hold());
+        let processes = if self.is_one_process { "one process" } else { "many processes" };
         write!(
             out,
-            "seed {seed}: {faults} faults in {length:?}, one every {every:?}; {rate} calls of \
-             {talk:?} a second"
+            "sites of {processes}, seed {seed}: {faults} faults in {length:?}, one every \
+             {every:?}; {rate} calls of {talk:?} a second"
         )
     }
 }
 
 fn told<T: FromStr>(name: &str) -> Option<T> {
     let text = std::env::var(format!("REHOME_SOAK_{name}")).ok()?;
-    Some(text.parse().unwrap_or_else(|_| panic!("REHOME_SOAK_{name}={text} is no whole number")))
+    Some(text.parse().unwrap_or_else(|_| panic!("REHOME_SOAK_{name}={text} cannot be read")))
 }
 
 /// SplitMix64: the same numbers from a seed, whatever version of a library is built.

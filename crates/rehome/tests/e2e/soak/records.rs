@@ -1,16 +1,15 @@
 //! Compares the records at the sites with the calls that the callee knows. They must match after
-//! each fault, and no record may be left at the end.
+//! each fault, and no record but the trunk's may be left at the end.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use admin_api::StatusReply;
+use admin_api::{CallsReply, StatusReply};
 
 use super::callee::Callee;
 use super::faults::Struck;
 use super::plan::Plan;
-use crate::harness::many_sites::ManySites;
-use crate::harness::tier::State;
+use super::sites::{Ground, Site};
 use crate::harness::{let_pass, try_wait_for};
 
 /// The copy of a call whose end was lost with its site talks until its session is refreshed, which
@@ -43,7 +42,7 @@ impl Records {
     /// its call. Returns how many calls talk, and how many of them have their record.
     pub(super) fn compare(
         &mut self,
-        sites: &mut ManySites,
+        sites: &mut [Site; 2],
         callee: &Callee,
         struck: &[Struck],
     ) -> (usize, usize) {
@@ -73,19 +72,27 @@ impl Records {
         (last.talking, last.held)
     }
 
-    /// Waits until no state process holds anything. Returns all that was wrong in the run.
-    pub(super) fn wait_for_none(mut self, sites: &mut ManySites, plan: &Plan) -> Vec<String> {
+    /// Waits until only the trunk's registration is left. Returns all that was wrong in the run.
+    pub(super) fn wait_for_none(mut self, ground: &Ground, plan: &Plan) -> Vec<String> {
         // The copy of a call whose end was lost is refreshed in vain, is ended, and lingers.
         let patience = Duration::from_secs(plan.session_s().into()) + 3 * plan.patience();
         let mut left = Vec::new();
         try_wait_for(patience, || {
             let_pass(PAUSE);
-            let states = sites.one.states.iter_mut().chain(&mut sites.two.states);
-            let of_state = states.filter_map(|State { node, .. }| {
-                let what = node.try_status().map_or(Some("no answer".into()), |it| leftovers(&it));
+            let mut keys = BTreeSet::new();
+            let keepers = ground.processes().into_iter();
+            let keepers = keepers.filter(|(role, _)| matches!(*role, "state" | "all"));
+            let of_keeper = keepers.filter_map(|(_, node)| {
+                let listed = node.admin().get::<CallsReply>("/v1/calls?limit=2");
+                keys.extend(listed.into_iter().flat_map(|it| it.calls).map(|call| call.key));
+                let what =
+                    node.admin().status().map_or(Some("no answer".into()), |it| leftovers(&it));
                 Some(format!("{} at the end: {}", node.identity()?.0, what?))
             });
-            left = of_state.collect();
+            left = of_keeper.collect();
+            left.extend(
+                (keys.len() != 1).then(|| format!("not the trunk's record alone: {keys:?}")),
+            );
             left.is_empty().then_some(())
         });
         self.problems.extend(left);
@@ -94,10 +101,10 @@ impl Records {
 }
 
 /// Calls go on meanwhile, so the callee is asked before and after the sites are.
-fn look(sites: &mut ManySites, callee: &Callee, is_exempt: impl Fn(&String) -> bool) -> Look {
+fn look(sites: &mut [Site; 2], callee: &Callee, is_exempt: impl Fn(&String) -> bool) -> Look {
     let before = callee.open();
     let mut records = Vec::new();
-    for (id, site) in [(1, &mut sites.one), (2, &mut sites.two)] {
+    for (id, site) in [1, 2].into_iter().zip(sites) {
         let living = site.calls("").into_iter().filter(|call| call.home == id && !call.dormant);
         let talking = living.filter(|call| call.phase.as_deref() == Some("talking"));
         records.push(talking.map(|call| call.key).collect::<BTreeSet<_>>());
@@ -123,10 +130,12 @@ fn look(sites: &mut ManySites, callee: &Callee, is_exempt: impl Fn(&String) -> b
 
 /// What a process holds that belongs to calls.
 fn leftovers(status: &StatusReply) -> Option<String> {
+    // One record may be the trunk's registration, or its copy.
+    let trunk = status.calls_held.min(1);
     let counts = [
-        (status.calls_held, "records"),
-        (status.held_bytes, "bytes of records"),
-        (status.calls_dormant.values().sum(), "copies"),
+        (status.calls_held - trunk, "records"),
+        (status.held_bytes * (1 - trunk), "bytes of records"),
+        (status.calls_dormant.values().sum::<u64>().saturating_sub(trunk), "copies"),
         (status.calls_moved_away, "calls that have moved away"),
         (status.at_risk.values().map(|risk| risk.calls + risk.in_set_up).sum(), "marks"),
         (status.locks + status.waiters, "locks and waiters"),

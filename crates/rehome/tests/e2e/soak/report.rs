@@ -14,6 +14,8 @@ pub(super) struct Report<'a> {
     pub(super) began: f64,
     pub(super) struck: Vec<Struck>,
     pub(super) verdict: Verdict,
+    /// How often a user's phone has rung, and how often the trunk has registered.
+    pub(super) rings_and_registrations: (u64, usize),
     pub(super) files: Vec<Files>,
     pub(super) memory: Vec<Memory>,
     /// What fails the run.
@@ -56,6 +58,7 @@ impl Report<'_> {
     fn summary(&self) -> String {
         let Verdict { placed, whole, losses } = &self.verdict;
         let lost = |was| losses.iter().filter(|loss| loss.was == was).count();
+        let (rings, registrations) = self.rings_and_registrations;
         let needed = (self.plan.plateau() + JUDGED_AFTER).as_secs();
         let memory = match self.memory.len() {
             0 => format!("the run is too short to judge memory: no process lived for {needed} s"),
@@ -66,13 +69,16 @@ impl Report<'_> {
             problems => format!("FAILED with {problems} problems"),
         };
         format!(
-            "{}; {} of {} calls of SIPp and {} of {} of baresip went well; lost: {} in set-up, {} \
-             at risk, {} protected; {memory}; {outcome}",
+            "{}; {} of {} calls of SIPp, {} of {} of baresip and {} of {} long ones went well; \
+             lost: {} in set-up, {} at risk, {} protected; users were rung {rings} times, and the \
+             trunk registered {registrations} times; {memory}; {outcome}",
             self.plan,
             whole[0],
             placed[0],
             whole[1],
             placed[1],
+            whole[2],
+            placed[2],
             lost(Was::InSetUp),
             lost(Was::AtRisk),
             lost(Was::Protected),
@@ -116,6 +122,8 @@ impl Report<'_> {
             "calls_per_s": self.plan.rate,
             "sipp": { "placed": placed[0], "whole": whole[0] },
             "baresip": { "placed": placed[1], "whole": whole[1] },
+            "long": { "placed": placed[2], "whole": whole[2] },
+            "one_process": self.plan.is_one_process,
             "faults": self.struck.iter().map(fault).collect::<Vec<_>>(),
             "lost": losses.iter().map(loss).collect::<Vec<_>>(),
             "files": self.files.iter().map(files).collect::<Vec<_>>(),

@@ -43,10 +43,10 @@ pub(super) struct Loss {
 }
 
 pub(super) struct Verdict {
-    /// Calls of SIPp and of the phones that were placed.
-    pub(super) placed: [usize; 2],
+    /// Calls of SIPp, of the phones, and long ones that were placed.
+    pub(super) placed: [usize; 3],
     /// Those of them that went well at both ends.
-    pub(super) whole: [usize; 2],
+    pub(super) whole: [usize; 3],
     pub(super) losses: Vec<Loss>,
 }
 
@@ -56,10 +56,11 @@ pub(super) fn judge(calls: &[Call], legs: &[Leg], struck: &[Struck], is_busy: bo
     for leg in legs {
         by_name.entry(&leg.name).or_default().push(leg);
     }
-    let mut verdict = Verdict { placed: [0; 2], whole: [0; 2], losses: Vec::new() };
+    let mut verdict = Verdict { placed: [0; 3], whole: [0; 3], losses: Vec::new() };
     for call in calls {
         let legs = by_name.remove(call.name.as_str()).unwrap_or_default();
-        let caller = usize::from(call.name.starts_with('p'));
+        let caller =
+            ['p', 'l'].iter().position(|it| call.name.starts_with(*it)).map_or(0, |at| at + 1);
         verdict.placed[caller] += 1;
         match seen(call, &legs) {
             None => verdict.whole[caller] += 1,
@@ -95,7 +96,10 @@ fn cause(call: &Call, key: Option<&String>, struck: &[Struck]) -> (Option<usize>
     let invited = call.steps.invited.unwrap_or_default();
     let is_answered = call.steps.answered.is_some();
     let has_marked = |one: &Struck| key.is_some_and(|key| one.at_risk.contains(key));
-    if let Some(fault) = struck.iter().rposition(has_marked) {
+    // A long call that has been refreshed since then has outlived that fault.
+    let has_outlived =
+        |one: &Struck| call.name.starts_with('l') && call.steps.changed > Some(one.over);
+    if let Some(fault) = struck.iter().rposition(|one| has_marked(one) && !has_outlived(one)) {
         return (Some(fault), if is_answered { Was::AtRisk } else { Was::InSetUp }, true);
     }
     if is_answered {
@@ -123,6 +127,9 @@ impl Verdict {
         }
         if self.whole[1] == 0 {
             problems.push("no call of a phone went well".to_owned());
+        }
+        if self.whole[2] == 0 {
+            problems.push("no long call went well".to_owned());
         }
         problems
     }

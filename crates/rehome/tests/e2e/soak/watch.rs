@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::harness::many_sites::ManySites;
+use super::sites::Ground;
 use crate::harness::process::Node;
 use crate::harness::sipp::clock;
 use crate::harness::try_wait_for;
@@ -48,16 +48,16 @@ pub(super) struct Files {
 }
 
 impl Watch {
-    pub(super) fn begin(sites: &ManySites) -> Self {
-        let mut watch = Self { lives: BTreeMap::new(), files_at_start: most_files(sites) };
-        watch.look(sites);
+    pub(super) fn begin(ground: &Ground) -> Self {
+        let mut watch = Self { lives: BTreeMap::new(), files_at_start: most_files(ground) };
+        watch.look(ground);
         watch
     }
 
     /// Notes the memory of each process; returns the sum, in KiB.
-    pub(super) fn look(&mut self, sites: &ManySites) -> u64 {
+    pub(super) fn look(&mut self, ground: &Ground) -> u64 {
         let mut sum = 0;
-        for (_, node) in processes(sites) {
+        for (_, node) in ground.processes() {
             let (name, id) = identity(node);
             let tombstones = node.admin().status().map_or(0, |status| status.tombstones);
             let kib = own_kib(id).unwrap_or_else(|| panic!("{name} has ended by itself"));
@@ -70,12 +70,12 @@ impl Watch {
 
     /// Waits until no process has more files than at the start. Roles are compared, not processes,
     /// because the links of a gatekeeper move with its task.
-    pub(super) fn files(&self, sites: &ManySites, problems: &mut Vec<String>) -> Vec<Files> {
+    pub(super) fn files(&self, ground: &Ground, problems: &mut Vec<String>) -> Vec<Files> {
         let has_grown = |files: &Files| files.at_end > files.at_start + FILES_MORE;
         let mut all = Vec::new();
         try_wait_for(CLOSED_WITHIN, || {
             let of = |(role, at_end)| Files { role, at_start: self.files_at_start[role], at_end };
-            all = most_files(sites).into_iter().map(of).collect();
+            all = most_files(ground).into_iter().map(of).collect();
             (!all.iter().any(has_grown)).then_some(())
         });
         for Files { role, at_start, at_end } in all.iter().filter(|files| has_grown(files)) {
@@ -121,16 +121,6 @@ impl Memory {
     }
 }
 
-/// Each with its role.
-fn processes(sites: &ManySites) -> Vec<(&'static str, &Node)> {
-    let mut nodes = vec![("balancer", &sites.balancer)];
-    for site in [&sites.one, &sites.two] {
-        nodes.extend(site.states.iter().map(|state| ("state", &state.node)));
-        nodes.extend(site.engines.iter().map(|node| ("engine", node)));
-    }
-    nodes
-}
-
 fn identity(node: &Node) -> (&str, u32) {
     node.identity().expect("all run between two faults")
 }
@@ -141,9 +131,9 @@ fn own_kib(id: u32) -> Option<u64> {
     status.split_whitespace().skip_while(|word| *word != "RssAnon:").nth(1)?.parse().ok()
 }
 
-fn most_files(sites: &ManySites) -> BTreeMap<&'static str, usize> {
+fn most_files(ground: &Ground) -> BTreeMap<&'static str, usize> {
     let mut most = BTreeMap::new();
-    for (role, node) in processes(sites) {
+    for (role, node) in ground.processes() {
         let (_, id) = identity(node);
         let files = std::fs::read_dir(format!("/proc/{id}/fd")).expect("it is our child").count();
         let known = most.entry(role).or_insert(files);
