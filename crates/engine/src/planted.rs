@@ -8,6 +8,8 @@ pub enum Planted {
     UnlockBeforeAllStored,
     /// The primary is believed although nobody confirmed its view.
     NotHereBelieved,
+    /// The address of an INVITE is chosen anew each time that it is sent.
+    AddressForgotten,
     /// Effects leave with the put, before it is stored.
     SendBeforeStored,
 }

@@ -15,6 +15,7 @@ use crate::config::Config;
 use crate::engine::Engine;
 use crate::input_output::Output;
 use crate::next_hops::{Asker, Counts, Hops, Query, Server, Waiting};
+use crate::planted::Planted;
 use crate::unreachable::{refused, unreachable};
 
 /// Where the engine's own answers come from.
@@ -40,9 +41,16 @@ pub(crate) fn send(engine: &mut Engine, to: Destination, bytes: Bytes) {
             let name = if is_tls { engine.hops.name_of(None, to.into()) } else { None };
             engine.tier.push(Output::Transmit { to, name, bytes });
         }
+        Destination::Host { .. } if forgets(engine, &bytes) => {
+            send_without_transaction(engine, to, bytes)
+        }
         Destination::Host { name, at: Some(at), .. } => send_to(engine, name, at, bytes),
         Destination::Host { at: None, .. } => send_without_transaction(engine, to, bytes),
     }
+}
+
+fn forgets(engine: &Engine, bytes: &[u8]) -> bool {
+    engine.planted == Some(Planted::AddressForgotten) && bytes.starts_with(b"INVITE ")
 }
 
 fn send_to(engine: &mut Engine, name: Bytes, at: Place, bytes: Bytes) {

@@ -68,9 +68,10 @@ impl Engine {
         let view = self.tier.map.view(key);
         let proof = match self.planted {
             Some(Planted::UnlockBeforeAllStored) => Some(Stored::forged()),
-            Some(Planted::SendBeforeStored | Planted::NotHereBelieved) | None => {
-                view.and_then(|view| Stored::by_all(view.everybody(), &storing.stored_by))
-            }
+            Some(
+                Planted::SendBeforeStored | Planted::NotHereBelieved | Planted::AddressForgotten,
+            )
+            | None => view.and_then(|view| Stored::by_all(view.everybody(), &storing.stored_by)),
         };
         let Some(proof) = proof else {
             turn.state = State::Store(storing);

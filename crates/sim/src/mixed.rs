@@ -8,6 +8,8 @@
 //! | `layout`, `faults` | draw the deployment and the faults |
 //! | `world`, `sites`, `links`, `fronts`, `streams` | are the network, the machines and the disks |
 //! | `calls`, `users`, `charging`, `watchers` | are the workloads: actors that complain |
+//! | `gateways`, `trunk`, `sound` | are more of them: next hops, a trunk, relayed calls |
+//! | `relays` | are the media relays, and what sites know of them |
 //! | `truth`, `judge` | say which complaint is excused |
 //!
 //! Deliberately absent: an operator, sites of several processes, TLS, and phones behind NAT.
@@ -17,17 +19,21 @@ mod calls;
 mod charging;
 mod faults;
 mod fronts;
+mod gateways;
 mod judge;
 mod layout;
 mod line;
 mod links;
 mod net;
 mod planted;
+mod relays;
 mod report;
 mod setup;
 mod sites;
+mod sound;
 mod streams;
 mod talk;
+mod trunk;
 mod truth;
 mod users;
 mod watchers;
@@ -85,6 +91,11 @@ pub fn run(seed: u64, weather: Weather, bug: Option<Bug>, keeps_lines: bool) -> 
     calls::cast(&mut cast, if weather == Weather::Flapping { 10 } else { 5 });
     for workload in [users::cast, charging::cast, watchers::cast] {
         if cast.rng.chance(600) {
+            workload(&mut cast);
+        }
+    }
+    for workload in [gateways::cast, trunk::cast, sound::cast] {
+        if cast.rng.chance(400) {
             workload(&mut cast);
         }
     }

@@ -43,6 +43,12 @@ pub enum Rule {
     NotTold,
     /// A watcher was told an older state after a newer one.
     StaleState,
+    /// Two next hops got one transaction.
+    TwoServers,
+    /// A call of a trunk went first to a server that does not have its registration.
+    WrongServer,
+    /// The phones of a relayed call have no session that a living relay has.
+    NoSound,
 }
 
 /// Why a complaint is no fault of Rehome's.
@@ -88,11 +94,14 @@ impl Excuse {
                 !matches!(rule, Rule::ConnectedTwice | Rule::TimerTwice | Rule::OutOfOrder)
             }
             Self::NobodyWakes => {
-                matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold)
+                matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold | Rule::NoSound)
             }
             Self::Apart => rule == Rule::NotTold,
             Self::NoServices => {
-                matches!(rule, Rule::TimerLost | Rule::WrongCharge | Rule::NoService)
+                matches!(
+                    rule,
+                    Rule::TimerLost | Rule::WrongCharge | Rule::NoService | Rule::NoSound
+                )
             }
         }
     }

@@ -26,6 +26,14 @@ pub enum Bug {
     ReferIsLost,
     /// The second site sends nothing over connections.
     BackupWritesNoStream,
+    /// The address of an INVITE is chosen anew for each retransmission.
+    AddressForgotten,
+    /// Calls of a trunk do not follow its registration.
+    RegistrarIgnored,
+    /// No REGISTER of a trunk reaches the second server.
+    RegisterStays,
+    /// The calls of a dead relay are not nudged.
+    NoNudge,
 }
 
 impl Bug {
@@ -40,6 +48,10 @@ impl Bug {
         (Self::PrackIsLost, "prack-is-lost", 0),
         (Self::ReferIsLost, "refer-is-lost", 0),
         (Self::BackupWritesNoStream, "backup-writes-no-stream", 0),
+        (Self::AddressForgotten, "address-forgotten", 0),
+        (Self::RegistrarIgnored, "registrar-ignored", 0),
+        (Self::RegisterStays, "register-stays", 0),
+        (Self::NoNudge, "no-nudge", 0),
     ];
 
     pub(super) fn in_setting(self, site: usize, setting: &mut Setting) {
@@ -52,7 +64,15 @@ impl Bug {
         }
     }
 
-    pub(super) fn in_host(self, _host: &mut Host) {}
+    pub(super) fn in_host(self, host: &mut Host) {
+        match (self, host.engine_mut()) {
+            (Self::AddressForgotten, Some(engine)) => {
+                engine.plant(engine::Planted::AddressForgotten)
+            }
+            (Self::RegistrarIgnored, _) => host.plant(host::Planted::RegistrarIgnored),
+            _ => {}
+        }
+    }
 
     pub(super) fn in_balancer(self, _balancer: &mut Balancer) {}
 
@@ -62,6 +82,7 @@ impl Bug {
             Self::CancelIsLost => message.starts_with(b"CANCEL "),
             Self::PrackIsLost => message.starts_with(b"PRACK "),
             Self::BackupWritesNoStream => site == 1 && to.transport.is_stream(),
+            Self::RegisterStays => message.starts_with(b"REGISTER ") && to.addr.port() != 5060,
             Self::ReferIsLost => message.starts_with(b"REFER "),
             _ => false,
         }

@@ -1,8 +1,10 @@
 //! The configuration of the sites: what a file would say for the workloads of a run. Every other
 //! setting is the cores' own default.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use admission::{Bounds, Hashes, Name, Peers, TrustedPeer, User};
@@ -10,17 +12,21 @@ use applications::b2bua::{self, B2bua, Match, Route};
 use applications::registrar::{self, Registrar};
 use applications::ring::Ring;
 use call::Setting;
+use call::media::{MediaSetting, RouteSound};
 use engine::Engine;
+use engine::next_hops::{Group, Query, Server};
 use interface::host::Deployed;
-use interface::{Value, json};
+use interface::{Relay, Value, json};
 use servlet::{Application, NextHop};
-use sip_message::Host;
+use sip_message::{Bytes, Host};
 use vocab::{EngineId, TokenSecret};
 
 use super::layout::{DOMAIN, EDGE, Front, Layout, Place, engine_address, inner_address, site_id};
 use super::line::PASSWORD;
 use super::net::Net;
 use super::planted::Bug;
+use super::relays::Farm;
+use super::sound;
 
 /// How long a user's phones ring before the call is forwarded.
 pub(super) const RING_S: u32 = 4;
@@ -35,6 +41,13 @@ pub(super) struct Setup {
     pub(super) peers: Vec<IpAddr>,
     /// The next hop for each beginning of a number.
     pub(super) routes: Vec<(String, SocketAddr)>,
+    /// The same where the next hop is a group or a host name.
+    pub(super) named_routes: Vec<(String, String)>,
+    pub(super) groups: Vec<Group>,
+    /// What the DNS has.
+    pub(super) hosts: BTreeMap<Bytes, Vec<SocketAddr>>,
+    pub(super) trunks: Vec<call::trunk::Trunk>,
+    pub(super) relays: Option<Rc<RefCell<Farm>>>,
     /// Each user, with the targets of the calls that none of the user's phones takes.
     pub(super) users: BTreeMap<String, Vec<String>>,
     /// The applications in front of the one that rings users.
@@ -57,6 +70,7 @@ impl Setup {
         let core = Engine::new(engine::Config {
             start,
             backup: config.backup_to,
+            next_hops: self.groups.clone(),
             admission: Some(self.admission()),
             ..joined_cores::engine_config(id, config.lone_view(start), setting)
         });
@@ -72,7 +86,13 @@ impl Setup {
             next_hop: NextHop::Addr(*hop),
             host: None,
         };
-        let routes = self.routes.iter().map(route).collect();
+        let named = |(prefix, name): &(String, String)| Route {
+            when: Match::prefix(prefix),
+            next_hop: NextHop::Host { host: Host::Name(name.clone().into()), port: 5060 },
+            host: b2bua::Domain::read("carrier.example"),
+        };
+        let routes =
+            self.routes.iter().map(route).chain(self.named_routes.iter().map(named)).collect();
         let b2bua = B2bua::new(b2bua::Config { routes, is_closed: true, ..Default::default() });
         let domains = vec![DOMAIN.to_owned()];
         let registrar =
@@ -82,14 +102,48 @@ impl Setup {
         let edge = call::Edge { host: Host::Ip(EDGE.ip()), port: EDGE.port() };
         let mut setting = Setting::new(site_id(site), secret(), edge, applications);
         setting.chain.clone_from(&self.chain);
+        setting.trunks.clone_from(&self.trunks);
+        setting.media = self.relays.as_ref().map(|_| self.media());
         setting.packages = applications::packages::all();
         if !self.users.is_empty() {
-            let routed = self.routes.iter().map(|(prefix, _)| prefix.clone()).collect();
+            let named = self.named_routes.iter().map(|(prefix, _)| prefix.clone());
+            let routed =
+                self.routes.iter().map(|(prefix, _)| prefix.clone()).chain(named).collect();
             let ring = Ring { domains, host: EDGE.ip().to_string(), routed, ..Ring::default() };
             setting.chain.push(Ring { ring_s: RING_S, ..ring }.deployed());
         }
         bug.iter().for_each(|bug| bug.in_setting(site, &mut setting));
         setting
+    }
+
+    fn media(&self) -> MediaSetting {
+        let relayed = self.routes.iter().filter(|(prefix, _)| prefix.starts_with(sound::PREFIX));
+        let routes = relayed.map(|(prefix, hop)| RouteSound {
+            to: (*hop).into(),
+            user_prefix: prefix.clone(),
+            relay: Some(Relay::Always),
+            profile: None,
+        });
+        MediaSetting { relay: Relay::Never, routes: routes.collect() }
+    }
+
+    /// What a process tells its host of the trunks.
+    pub(super) fn trunks(&self) -> host::Input {
+        let names = self.trunks.iter().map(|trunk| trunk.name.clone());
+        host::Input::Trunks(
+            names.map(|name| host::Trunk { name, registers: true, edition: 1 }).collect(),
+        )
+    }
+
+    /// The answer of the DNS.
+    pub(super) fn find(&self, query: Query) -> engine::Input {
+        let server = |addr: &SocketAddr| Server {
+            place: call::Peer::from(*addr).into(),
+            rank: (0, 0),
+            weight: None,
+        };
+        let servers = self.hosts.get(&query.name).into_iter().flatten().map(server).collect();
+        engine::Input::Found { query, servers }
     }
 
     fn admission(&self) -> admission::Config {

@@ -12,16 +12,20 @@ use vocab::{SiteId, WallTime};
 use super::layout::{Front, Place, engine_address, place_at};
 use super::links::Links;
 use super::net::{Datagram, Mail, Net};
+use super::relays::Desk;
 use super::setup::Setup;
 
 /// How long a disk takes to sync.
 const SYNC: Duration = Duration::from_millis(2);
+/// How long the DNS takes.
+const LOOK_UP: Duration = Duration::from_millis(20);
 /// What the wall clock shows when a run begins, in milliseconds.
 const EPOCH_MS: u64 = 1_800_000_000_000;
 
 #[derive(Default)]
 struct Machine {
     host: Option<Host>,
+    relays: Option<Desk>,
     queue: BTreeMap<u64, QueuedBatch>,
     opening: u64,
 }
@@ -43,13 +47,26 @@ impl Sites {
         net.bug.iter().for_each(|bug| bug.in_host(&mut host));
         let wall = WallTime(EPOCH_MS + net.now.as_millis() as u64);
         host.handle_input(now, Input::Engine(engine::Input::Clock(wall)));
+        host.handle_input(now, self.setup.trunks());
         self.machines[site].host = Some(host);
+        self.machines[site].relays = self.setup.relays.clone().map(|it| Desk::new(net, site, it));
         self.drain(net, site);
     }
 
     pub(super) fn kill(&mut self, net: &mut Net, site: usize) {
         self.machines[site].host = None;
         self.links.bury(net, site);
+    }
+
+    /// Each process that runs probes its relays.
+    pub(super) fn probe_relays(&mut self, net: &mut Net) {
+        for (site, machine) in self.machines.iter_mut().enumerate() {
+            if let Some(desk) =
+                machine.relays.as_mut().filter(|_| net.truth.runs(Place::Site(site)))
+            {
+                desk.probe(net);
+            }
+        }
     }
 
     pub(super) fn is_serving(&self, site: usize) -> bool {
@@ -79,9 +96,16 @@ impl Sites {
 
     fn drain(&mut self, net: &mut Net, site: usize) {
         let here = Place::Site(site);
-        let Machine { host: Some(host), queue, opening } = &mut self.machines[site] else { return };
+        let Machine { host: Some(host), relays, queue, opening } = &mut self.machines[site] else {
+            return;
+        };
         loop {
             match host.poll_output() {
+                Output::Engine(engine::Output::Ask(order))
+                    if is_for(&order, call::media::SERVICE) =>
+                {
+                    relays.as_mut().expect("only a site with relays orders").ask(net, order);
+                }
                 Output::Engine(output) => {
                     if let Some(input) = obey_engine(net, (site, host), &self.setup, output) {
                         host.handle_input(net.clock(here), Input::Engine(input));
@@ -146,11 +170,14 @@ fn obey_engine(
         engine::Output::Transmit { to, bytes, .. } => {
             transmit(net, (site, host), to, bytes);
         }
+        engine::Output::LookUp { query, .. } => {
+            net.give(LOOK_UP, here, Mail::Host(Box::new(Input::Engine(setup.find(query)))));
+        }
         engine::Output::WhoIs(name) => {
             let user = setup.who_is(&name);
             return Some(engine::Input::Is(name, user));
         }
-        engine::Output::Ask(question) if is_for_directory(&question) => {
+        engine::Output::Ask(question) if is_for(&question, interface::USERS) => {
             let body = serde_json::from_slice(&question.body).unwrap_or_default();
             let replied =
                 Replied { id: question.id, result: Ok(setup.describe(&body).to_string().into()) };
@@ -170,8 +197,8 @@ fn obey_engine(
     None
 }
 
-fn is_for_directory(question: &Question) -> bool {
-    matches!(&question.whom, Whom::Service { service, .. } if service == interface::USERS)
+fn is_for(question: &Question, name: &str) -> bool {
+    matches!(&question.whom, Whom::Service { service, .. } if service == name)
 }
 
 fn transmit(net: &mut Net, (site, host): (usize, &Host), to: Peer, bytes: Bytes) {

@@ -87,6 +87,7 @@ impl Simulation {
         self.net.truth.advance(self.net.now);
         self.survey_covers();
         self.sites.links.survey(&mut self.net);
+        self.sites.probe_relays(&mut self.net);
         self.surveys += 1;
         if self.surveys.is_multiple_of(5) {
             self.fronts.survey(&mut self.net, |site| self.sites.is_serving(site));

@@ -1,0 +1,167 @@
+//! Two media relays outside the sites, which die in turn, and how a site process probes them and
+//! carries orders to them. [`host::relays`] makes the decisions.
+//!
+//! Deliberately absent: packets. A session description passes with one more line, [`SEAT`].
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::Duration;
+
+use call::media::order::{Done, Order, Task};
+use call::{Question, Replied};
+use host::relays::{self, Errand, Found, Outcome, Patience, Relays};
+
+use super::layout::{Place, address};
+use super::net::{Mail, Net};
+use super::planted::Bug;
+
+/// The attribute that names the relay, its life and the session.
+pub(super) const SEAT: &str = "a=seat:";
+const NAMES: [&str; 2] = ["east", "west"];
+/// `media.dead_after_ms`, as shipped.
+const DEAD_AFTER: Duration = Duration::from_millis(400);
+
+/// A relay loses its sessions, and is away for a time, which may be empty.
+#[derive(Clone, Debug)]
+pub(super) struct Death {
+    pub(super) relay: usize,
+    pub(super) during: Range<Duration>,
+    /// Its machine says that nobody listens.
+    pub(super) is_closed: bool,
+}
+
+/// The relays themselves, which sites and phones share.
+#[derive(Debug, Default)]
+pub(super) struct Farm {
+    pub(super) deaths: Vec<Death>,
+    /// The seat of each session that was made and not deleted.
+    sessions: BTreeSet<String>,
+}
+
+impl Farm {
+    fn death(&self, now: Duration, relay: usize) -> Option<&Death> {
+        self.deaths.iter().find(|it| it.relay == relay && it.during.contains(&now))
+    }
+
+    fn life(&self, now: Duration, relay: usize) -> usize {
+        self.deaths.iter().filter(|it| it.relay == relay && it.during.start <= now).count()
+    }
+
+    fn seat(&self, now: Duration, relay: usize, session: &str) -> String {
+        format!("{}/{}/{session}", NAMES[relay], self.life(now, relay))
+    }
+
+    /// Whether sound that is sent to this seat is passed on.
+    pub(super) fn relays(&self, now: Duration, seat: &str) -> bool {
+        self.sessions.contains(seat)
+            && (0..NAMES.len()).any(|relay| seat.starts_with(&self.seat(now, relay, "")))
+    }
+
+    /// `None` if the relay lacks the session.
+    fn carry_out(&mut self, now: Duration, relay: usize, order: &Order) -> Option<Done> {
+        let seat = self.seat(now, relay, &order.session);
+        let mut done = Done { relay: NAMES[relay].into(), ..Done::default() };
+        match &order.task {
+            // Like rtpengine, it makes a session of any offer.
+            Task::Offer { sdp, .. } => {
+                done.sdp = format!("{sdp}{SEAT}{seat}\r\n");
+                self.sessions.insert(seat);
+            }
+            _ if !self.sessions.contains(&seat) => return None,
+            Task::Answer { sdp, .. } => done.sdp = format!("{sdp}{SEAT}{seat}\r\n"),
+            Task::Delete => drop(self.sessions.remove(&seat)),
+            _ => {}
+        }
+        Some(done)
+    }
+}
+
+/// What one life of a site process has to do with the relays.
+pub(super) struct Desk {
+    farm: Rc<RefCell<Farm>>,
+    site: usize,
+    health: Relays,
+    /// Of each relay, the life that was last heard, and the probes without an answer since.
+    probed: [(Option<usize>, u32); NAMES.len()],
+    /// Orders whose relay has not replied.
+    errands: Vec<(Box<Question>, Order, Errand)>,
+}
+
+impl Desk {
+    pub(super) fn new(net: &Net, site: usize, farm: Rc<RefCell<Farm>>) -> Self {
+        let control = address([203, 0, 113, 9], 2223);
+        let all = NAMES.map(|name| relays::Relay { name: name.into(), control, site: None });
+        let health = Relays::new(net.clock(Place::Site(site)), site as u16 + 1, all.into());
+        Self { farm, site, health, probed: Default::default(), errands: Vec::new() }
+    }
+
+    pub(super) fn ask(&mut self, net: &mut Net, question: Box<Question>) {
+        if self.errands.iter().all(|(waiting, ..)| waiting.id != question.id) {
+            let order = serde_json::from_slice(&question.body).expect("a call sends an order");
+            let errand = self.health.errand(&order);
+            self.carry(net, question, order, errand);
+        }
+    }
+
+    /// Probes each relay. It is called each [`relays::PAUSE`] while the process runs.
+    pub(super) fn probe(&mut self, net: &mut Net) {
+        let here = Place::Site(self.site);
+        for relay in 0..NAMES.len() {
+            let (farm, (known, missed)) = (self.farm.borrow(), &mut self.probed[relay]);
+            let is_reached = net.truth.are_joined(here, Place::Outside);
+            let (life, death) = (farm.life(net.now, relay), farm.death(net.now, relay));
+            *missed = if is_reached && death.is_none() { 0 } else { *missed + 1 };
+            let found = match death {
+                Some(death) if death.is_closed && is_reached => Found::Closed,
+                _ if relays::PAUSE * *missed >= DEAD_AFTER => Found::Silent,
+                _ if *missed > 0 => Found::Nothing,
+                _ if known.replace(life).is_some_and(|known| known != life) => Found::Restarted,
+                _ => Found::Alive,
+            };
+            let label = self.health.note(net.clock(here), relay, found);
+            if let Some(label) = label.filter(|_| net.bug != Some(Bug::NoNudge)) {
+                net.note(format_args!("{here} finds relay {} {found:?}", NAMES[relay]));
+                self.tell(net, engine::Input::Nudge(label));
+            }
+        }
+        for (question, order, errand) in std::mem::take(&mut self.errands) {
+            self.carry(net, question, order, errand);
+        }
+    }
+
+    fn carry(&mut self, net: &mut Net, question: Box<Question>, order: Order, mut errand: Errand) {
+        let here = Place::Site(self.site);
+        let done = loop {
+            let Some(relay) = errand.relay() else { break relays::gone(&order) };
+            let patience = self.health.patience(relay, &order.task);
+            let mut farm = self.farm.borrow_mut();
+            let replies =
+                net.truth.are_joined(here, Place::Outside) && farm.death(net.now, relay).is_none();
+            let done = match patience {
+                Patience::WhileItLives if self.health.is_given_up(net.clock(here), relay) => None,
+                _ if replies => farm.carry_out(net.now, relay, &order),
+                Patience::Brief => None,
+                Patience::Whole | Patience::WhileItLives => {
+                    return self.errands.push((question, order, errand));
+                }
+            };
+            let outcome = if done.is_some() { Outcome::Done } else { Outcome::Gone };
+            if !self.health.judge(&mut errand, outcome).goes_on {
+                break done.unwrap_or_else(|| relays::gone(&order));
+            }
+        };
+        let task = serde_json::to_string(&order.task).unwrap_or_default();
+        let (session, Done { relay, is_gone, .. }) = (&order.session, &done);
+        net.note(format_args!("{here} orders {task:.9} of {session} at {relay}; gone: {is_gone}"));
+        let result = Ok(serde_json::json!(done).to_string().into());
+        let replied = Replied { id: question.id, result };
+        self.tell(net, engine::Input::Replied { key: question.key, replied });
+    }
+
+    fn tell(&self, net: &mut Net, input: engine::Input) {
+        let mail = Mail::Host(Box::new(host::Input::Engine(input)));
+        net.give(Duration::from_millis(1), Place::Site(self.site), mail);
+    }
+}
