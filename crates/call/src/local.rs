@@ -250,9 +250,13 @@ impl Local {
         }
     }
 
-    /// The INVITE of ours on `leg` that has no final response, or whose 2xx has no ACK yet.
+    /// The INVITE of ours on `leg` that has no final response, or whose 2xx has no ACK yet. One
+    /// to a next hop that the call has gone past is in no dialog of the leg, and does not count.
     pub(crate) fn open_invite_to(&self, leg: u16) -> Option<usize> {
-        self.askings.iter().position(|asking| asking.leg == leg && asking.is_open_invite())
+        let is_passed = |it: &Asking| {
+            it.purpose == Purpose::Ending && !it.is_in_dialog && it.cancel != Cancel::No
+        };
+        self.askings.iter().position(|it| it.leg == leg && it.is_open_invite() && !is_passed(it))
     }
 
     /// The INVITE of the peer on `leg` that has no final response, or whose 2xx has no ACK yet.

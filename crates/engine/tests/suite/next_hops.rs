@@ -121,6 +121,24 @@ fn each_attempt_has_its_own_branch_and_an_address_that_no_engine_has_tried() {
 }
 
 #[test]
+fn a_call_that_went_past_a_silent_gateway_can_be_held_at_once_from_either_side() {
+    for is_by_caller in [true, false] {
+        let (mut world, mut alice) = (group(), Ua::caller("alice", ALICE, "call"));
+        world.deliver(1, ALICE, alice.request("INVITE"));
+        world.advance(T1 * 2);
+        let invite = only(&mut world, B);
+        let mut bob = Ua::callee("bob", B, &invite);
+        world.deliver(1, B, bob.answer(&invite, 200));
+        alice.learn(responses(world.take(ALICE)).last().unwrap());
+        world.deliver(1, ALICE, alice.ack());
+        world.sent.clear();
+        let (phone, other) = if is_by_caller { (&mut alice, B) } else { (&mut bob, ALICE) };
+        world.deliver(1, phone.addr, phone.request("INVITE"));
+        assert_eq!(names(&world.take(other)), ["INVITE"]);
+    }
+}
+
+#[test]
 fn cancel_and_ack_go_where_the_invite_went_though_it_is_answered_from_another_port() {
     let (mut world, mut alice) = (group(), Ua::caller("alice", ALICE, "call"));
     let other_port = SocketAddr::new(A.ip(), 40_000);
