@@ -51,6 +51,9 @@ impl Homes {
         for (site, copies) in sole_copies(cx, calls) {
             let unmarked = || OutboundStats { is_alive: true, ..OutboundStats::default() };
             let stats = marked.entry(site).or_insert_with(unmarked);
+            // A call that was given to the site sleeps for it, and may have a mark as well.
+            let records = (calls.active_len() + calls.dormant_len(site)) as u64;
+            let copies = copies.min(records.saturating_sub(stats.at_risk));
             stats.at_risk += copies;
             stats.behind += copies;
             let since = self.lacks_since.get(&site).copied().unwrap_or(now);

@@ -513,3 +513,13 @@ fn a_site_that_came_back_empty_hears_of_its_own_removals_unless_it_is_older() {
         assert_eq!(bench.crossed(ms(100)), repeated);
     }
 }
+
+#[test]
+fn a_call_on_its_way_to_a_restarted_home_is_at_risk_once() {
+    let mut bench = Bench::new();
+    bench.turn(key(1), BOUNDARY, |_| {});
+    let (token, old) = bench.lock(A, key(1));
+    bench.give(key(1), token, old, THERE);
+    bench.hear_of(vec![SiteStatus { refills: Some(5), ..serving(THERE) }]);
+    assert_eq!(at_risk(&bench), 1);
+}
