@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use balancer::{Balancer, Input, Output, Policy, Witness, witness};
+use balancer::{Balancer, FAILOVER_AFTER, Input, Output, Policy, Timers, Witness, witness};
 use sip_message::{Bytes, Limits, parse_datagram};
 use vocab::{SiteId, Transport};
 
@@ -141,7 +141,8 @@ impl Fronts {
     }
 
     fn keep(&mut self, net: &mut Net, at: usize, policy: Policy) {
-        net.note(format_args!("balancer {} keeps {policy:?}", at + 1));
+        let (serves, fences) = (&policy.serves, &policy.failover.fences);
+        net.note(format_args!("balancer {} routes {serves:?}, fences {fences:?}", at + 1));
         self.kept[at] = Some(policy);
         for site in 0..net.layout.sites {
             let id = site_id(site);
@@ -230,11 +231,10 @@ fn balancer_config(layout: &Layout) -> balancer::Config {
     let listener = edge::Listener { transport: Transport::Tcp, host: None, port: EDGE.port() };
     config.edge.listeners.push(listener);
     config.health.auto_failover = true;
-    config.health.dead_after = Duration::from_millis(2_800);
     config.health.orderable = all().map(site_id).collect();
     config.health.backups =
         all().map(|site| (site_id(site), site_id(layout.backup_of(site)))).collect();
-    config
+    config.with_failover_after(FAILOVER_AFTER)
 }
 
 fn witness_config(net: &Net) -> witness::Config {
@@ -246,8 +246,8 @@ fn witness_config(net: &Net) -> witness::Config {
         listen: WITNESS,
         targets: (0..net.layout.sites).map(target).collect(),
         report_to: balancers().map(inner_address).collect(),
-        interval: Duration::from_millis(500),
-        timeout: Duration::from_secs(1),
+        interval: Timers::of(FAILOVER_AFTER).probe_every,
+        timeout: Timers::of(FAILOVER_AFTER).probe_timeout,
         secret: secret(),
     }
 }

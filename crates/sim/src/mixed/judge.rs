@@ -5,13 +5,15 @@
 
 use std::time::Duration;
 
+use balancer::FAILOVER_AFTER;
+
 use super::layout::{Front, Place};
 use super::truth::Truth;
 
 /// A change has crossed when nothing has happened for so long: a quarter of a second, and the way.
 const CROSSES_WITHIN: Duration = Duration::from_millis(350);
-/// A site that is away for so long may be given up.
-const GIVEN_UP_AFTER: Duration = Duration::from_millis(1_000);
+/// A site that is away for so long may be given up: the silence began with its last heartbeat.
+const GIVEN_UP_AFTER: Duration = FAILOVER_AFTER.saturating_sub(Duration::from_millis(400));
 /// A session of 90 s is refreshed after 45 s and ended after 60 s. An outage of this length, with
 /// the pauses between repetitions, uses that up.
 const SESSIONS_BEAR: Duration = Duration::from_secs(7);

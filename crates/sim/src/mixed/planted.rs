@@ -10,6 +10,22 @@ use host::Host;
 /// A bug that was there once, or might have been.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
+    /// A cut link wakes calls by their deadlines, though a balancer hears their home.
+    CutLinkWakesCalls,
+    /// A site that was frozen acts on its old deadlines, and no balancer fences it.
+    FrozenSiteGoesOn,
+    /// No balancer fences a site that it has given up.
+    NoFence,
+    /// A site that was frozen acts without asking whether it has been replaced.
+    NoAskAfterPause,
+    /// The repetition of an INVITE goes to another site during a short pause.
+    PauseDoublesCalls,
+    /// A balancer fails over once, and keeps that route when it leads to a dead site.
+    NeverRearms,
+    /// A balancer and the site beside it count as two observers.
+    NoDoubt,
+    /// A restarted survivor makes no record until it has heard the dead site.
+    SurvivorAwaitsKeyset,
     /// A call that wakes goes on with the next CSeq, which its home may have used.
     NoCseqGap,
     /// The second site cannot ring users.
@@ -40,6 +56,14 @@ impl Bug {
     /// Each one, its name on the command line, and a seed that has found it. That seed is tried
     /// first; if it fails, a search names another.
     pub const ALL: &[(Self, &str, u64)] = &[
+        (Self::CutLinkWakesCalls, "cut-link-wakes-calls", 0),
+        (Self::FrozenSiteGoesOn, "frozen-site-goes-on", 0),
+        (Self::NoFence, "no-fence", 0),
+        (Self::NoAskAfterPause, "no-ask-after-pause", 0),
+        (Self::PauseDoublesCalls, "pause-doubles-calls", 0),
+        (Self::NeverRearms, "never-rearms", 0),
+        (Self::NoDoubt, "no-doubt", 0),
+        (Self::SurvivorAwaitsKeyset, "survivor-awaits-keyset", 0),
         (Self::NoCseqGap, "no-cseq-gap", 0),
         (Self::BackupRingsNobody, "backup-rings-nobody", 0),
         (Self::BackupChargesNothing, "backup-charges-nothing", 0),
@@ -72,9 +96,30 @@ impl Bug {
             (Self::RegistrarIgnored, _) => host.plant(host::Planted::RegistrarIgnored),
             _ => {}
         }
+        match self {
+            Self::CutLinkWakesCalls => host.plant(host::Planted::HeardHomeIgnored),
+            Self::FrozenSiteGoesOn | Self::NoAskAfterPause => {
+                host.plant(host::Planted::NoAskAfterPause)
+            }
+            _ => {}
+        }
+        let Some(tier) = host.tier_mut() else { return };
+        match self {
+            Self::CutLinkWakesCalls => tier.replica.plant(replica::Planted::EveryWakingCounts),
+            Self::SurvivorAwaitsKeyset => tier.gate.plant(site_gate::Planted::SurvivorAwaitsKeyset),
+            _ => {}
+        }
     }
 
-    pub(super) fn in_balancer(self, _balancer: &mut Balancer) {}
+    pub(super) fn in_balancer(self, balancer: &mut Balancer) {
+        match self {
+            Self::FrozenSiteGoesOn | Self::NoFence => balancer.plant(balancer::Planted::NoFence),
+            Self::PauseDoublesCalls => balancer.plant(balancer::Planted::NoPin),
+            Self::NeverRearms => balancer.plant(balancer::Planted::NeverRearms),
+            Self::NoDoubt => balancer.plant(balancer::Planted::NoDoubt),
+            _ => {}
+        }
+    }
 
     /// Whether a site fails to send this message.
     pub(super) fn swallows(self, site: usize, to: Peer, message: &[u8]) -> bool {

@@ -11,6 +11,7 @@ use admission::{Bounds, Hashes, Name, Peers, TrustedPeer, User};
 use applications::b2bua::{self, B2bua, Match, Route};
 use applications::registrar::{self, Registrar};
 use applications::ring::Ring;
+use balancer::{FAILOVER_AFTER, Timers};
 use call::Setting;
 use call::media::{MediaSetting, RouteSound};
 use engine::Engine;
@@ -76,8 +77,11 @@ impl Setup {
         });
         let (name, edge) = (format!("site {}", site + 1), edge(layout));
         let engine = host::EngineConfig { core, id, name, connect: Vec::new(), edge };
-        let tier = Some(config.lone_tier(start));
-        host::Config { site: config, start, engine: Some(engine), tier }
+        let mut tier = config.lone_tier(start);
+        let timers = Timers::of(FAILOVER_AFTER);
+        tier.gate.heartbeat_every = timers.heartbeat_every;
+        tier.gate.silent_after = timers.silent_after;
+        host::Config { site: config, start, engine: Some(engine), tier: Some(tier) }
     }
 
     pub(super) fn setting(&self, site: usize, bug: Option<Bug>) -> Setting {
