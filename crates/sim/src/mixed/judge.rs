@@ -73,12 +73,19 @@ pub enum Excuse {
     NoServices,
     /// A phone's connection broke with its balancer, or with the way there.
     ConnectionBroke,
-    /// Two sites ran without hearing each other, so each told only its own watchers.
+    /// A registration or a resource was changed at one of two running sites that did not hear each
+    /// other, and was needed at the other one.
     Apart,
+    /// A foreign load balancer had lost the way to a site that its backup still heard. The backup
+    /// forwards to it, and nobody tells it that its answers are lost.
+    Unheard,
+    /// A site ran on that heard neither a balancer nor another site. It cannot know of its fence,
+    /// so its timers fire too, with the same ids.
+    Alone,
 }
 
 impl Excuse {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 10] = [
         Self::UnderWay,
         Self::SoleCopy,
         Self::NoSite,
@@ -87,18 +94,21 @@ impl Excuse {
         Self::NoServices,
         Self::ConnectionBroke,
         Self::Apart,
+        Self::Unheard,
+        Self::Alone,
     ];
 
     fn covers(self, rule: Rule) -> bool {
         match self {
-            Self::UnderWay | Self::SoleCopy | Self::Parted => true,
+            Self::UnderWay | Self::SoleCopy | Self::Parted | Self::Unheard => true,
             Self::NoSite | Self::ConnectionBroke => {
                 !matches!(rule, Rule::ConnectedTwice | Rule::TimerTwice | Rule::OutOfOrder)
             }
             Self::NobodyWakes => {
                 matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold | Rule::NoSound)
             }
-            Self::Apart => rule == Rule::NotTold,
+            Self::Apart => matches!(rule, Rule::NotTold | Rule::NoService),
+            Self::Alone => rule == Rule::TimerTwice,
             Self::NoServices => {
                 matches!(
                     rule,
@@ -129,6 +139,8 @@ pub(super) struct Cover {
     side: usize,
     /// It fails when its site cannot reach the services.
     pub(super) needs_services: bool,
+    /// It is a registration or a resource, which calls at any site may need.
+    is_shared: bool,
     /// One of its phones speaks TCP.
     pub(super) has_connection: bool,
     copies: Copies,
@@ -151,6 +163,7 @@ impl Cover {
         Self {
             side,
             needs_services: false,
+            is_shared: false,
             has_connection: false,
             copies: Copies::Unborn,
             speaker: None,
@@ -161,6 +174,10 @@ impl Cover {
             surveyed_at: Duration::ZERO,
             excuses: [None; Excuse::ALL.len()],
         }
+    }
+
+    pub(super) fn shared(side: usize) -> Self {
+        Self { is_shared: true, ..Self::new(side) }
     }
 
     /// A phone or a service has heard a site speak of it.
@@ -238,6 +255,16 @@ impl Cover {
             self.expose(now);
         }
         self.survey_dark(now, passed, is_dark, activity);
+        if truth.faults > 0 {
+            self.survey_cuts(now, truth, is_dark);
+        }
+    }
+
+    /// Notes the excuses that depend on the layout.
+    fn survey_cuts(&mut self, now: Duration, truth: &Truth, is_dark: bool) {
+        let (layout, side) = (truth.layout, self.side);
+        let out_for = |site| truth.out_for(now, site, side);
+        let away = || (0..layout.sites).filter(|site| out_for(*site) >= Some(GIVEN_UP_AFTER));
         if layout.front == Front::Two && !is_dark {
             let serves_others = |site| truth.out_for(now, site, 1 - side).is_none();
             self.note(now, Excuse::Parted, away().any(serves_others));
@@ -250,7 +277,13 @@ impl Cover {
             || !truth.are_joined(edge, Place::Outside)
             || truth.edge(now, side) != side;
         self.note(now, Excuse::ConnectionBroke, self.has_connection && is_broken);
-        self.note(now, Excuse::Apart, truth.has_cut_between_sites());
+        let is_local = self.is_shared && matches!(self.copies, Copies::At(_));
+        self.note(now, Excuse::Apart, is_local && truth.has_cut_between_sites());
+        let is_heard = |site| truth.talk(Place::Site(site), Place::Site(layout.backup_of(site)));
+        let is_unheard = |site| is_heard(site) && !truth.are_joined(Place::Site(site), edge);
+        let is_foreign = layout.front == Front::Foreign;
+        self.note(now, Excuse::Unheard, is_foreign && (0..layout.sites).any(is_unheard));
+        self.note(now, Excuse::Alone, away().any(|site| truth.is_alone(site)));
         let has_third_party = layout.has_witness && truth.runs(Place::Witness);
         let is_unsure = match layout.front {
             Front::One => false,

@@ -129,6 +129,8 @@ impl Talk {
             News::Answered(method, code, since) if code < 300 => {
                 return self.succeed(stage, phone, &method, since);
             }
+            // Its BYE met another one. That the other phone is told is checked by the deadline.
+            News::Answered(Method::Bye, 481, _) => return,
             News::Answered(Method::Bye, code, _) => {
                 (Rule::CallIsDeaf, format!("got {code} to BYE"))
             }

@@ -165,6 +165,15 @@ impl Truth {
         running().any(|a| running().any(|b| !self.flows(a, b)))
     }
 
+    /// Whether a site runs, and hears neither its backup nor a ping.
+    pub(super) fn is_alone(&self, site: usize) -> bool {
+        let (here, backup) = (Place::Site(site), Place::Site(self.layout.backup_of(site)));
+        let pings = |at| self.runs(Place::Balancer(at)) && self.flows(Place::Balancer(at), here);
+        let is_pinged =
+            self.layout.front != Front::Foreign && (0..self.layout.balancers()).any(pings);
+        self.runs(here) && !self.talk(here, backup) && !is_pinged
+    }
+
     /// Whether both run and hear each other.
     pub(super) fn talk(&self, a: Place, b: Place) -> bool {
         self.runs(a) && self.runs(b) && self.are_joined(a, b)

@@ -127,7 +127,7 @@ impl Binding {
         Self {
             agent,
             dialog,
-            cover: Cover::new(seat.side),
+            cover: Cover::shared(seat.side),
             expires,
             next_at: Some(at),
             asked_at: at,

@@ -62,7 +62,7 @@ impl Watched {
             dialog: Dialog::outgoing(&mut agent, &from, &to),
             agent,
             subscription: Cover::new(seat.side),
-            resource: Cover::new(seat.side),
+            resource: Cover::shared(seat.side),
             subscribes_at: Some(at),
             puts,
             sent: 0,
