@@ -623,7 +623,7 @@ fn notes(story: &replica::CallStory) -> Vec<String> {
         notes.push(format!("lock granted for {:?}, {lease} ms of its lease left", lock.cause));
     }
     if let Some(epoch) = story.activated_from {
-        notes.push(format!("activated from epoch {epoch:?}"));
+        notes.push(format!("activated from site {}", epoch.site.0));
     }
     notes
 }

@@ -4,13 +4,17 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use tier_protocol::{CopiedState, Phase, Record, RecordHeader, SCHEMA_FIRST, Tombstone, Veto};
+use tier_protocol::{
+    CopiedState, Phase, PutFlags, Record, RecordHeader, SCHEMA_FIRST, Tombstone, Veto,
+};
 use vocab::{Epoch, Instant, SiteId, Stamp};
 
 use crate::calls::agenda::{Armed, Kind};
 use crate::hint::Decision;
 use crate::values::{Lock, Waiter};
 
+/// A number that no call's epoch has, because start counts begin at 1.
+const PROVEN: u64 = 0;
 /// Schema number of a record of which only the header is known: the record is in the database.
 pub(crate) const HOLLOW_SCHEMA: u32 = u32::MAX;
 
@@ -109,7 +113,8 @@ pub(crate) struct Call {
     /// A removal by the lock's holder. It takes effect with the `Unlock`, because until then other
     /// members may not have it.
     pub(super) removal: Option<Tombstone>,
-    /// The epoch under which it slept here before it was woken here.
+    /// The epoch under which it slept here before it was woken here. Its number becomes
+    /// [`PROVEN`] when a phone has completed a transaction in the call since.
     pub(super) activated_from: Option<Epoch>,
     /// Locks in a row that broke without a put.
     pub(super) broken_locks: u16,
@@ -281,6 +286,19 @@ impl Call {
 
     pub(crate) fn activated_from(&self) -> Option<Epoch> {
         self.activated_from
+    }
+
+    /// The epoch that it woke from, as long as no phone has shown since that the call goes on.
+    pub(crate) fn unproven_from(&self) -> Option<Epoch> {
+        self.activated_from.filter(|epoch| epoch.n != PROVEN)
+    }
+
+    /// Notes a put of a call that was active here and stays so.
+    pub(super) fn note_progress(&mut self, flags: PutFlags) {
+        let had_asked = matches!(self.veto, Some(Veto::ReInvite | Veto::NoAck | Veto::Transaction));
+        if let Some(from) = self.activated_from.as_mut().filter(|_| had_asked && flags.boundary) {
+            from.n = PROVEN;
+        }
     }
 
     pub(crate) fn row(&self) -> Row {

@@ -105,7 +105,7 @@ impl Partition {
             self.bury(tombstone);
             return DormantOutcome::Stored;
         };
-        let (is_active, activated_from) = (call.is_active(), call.activated_from());
+        let (is_active, activated_from) = (call.is_active(), call.unproven_from());
         if is_active && epoch.site == self.cx.config.here {
             // This site ended the call before it restarted. The key may have begun anew since,
             // under a lower epoch. So only a call ends that has woken from a state before that end.
@@ -129,7 +129,8 @@ impl Partition {
             self.calls.watchers().is_resource(key) || call.counts_as() == Some(Phase::Registered);
         if is_active && activated_from == Some(epoch) && !is_own {
             // The call had ended at its old home when it was taken over here: nobody is left to
-            // talk to, so it goes without a message to its parties.
+            // talk to, so it goes without a message to its parties. A call in which phones have
+            // spoken since stays: its home was cut off, and ended it for want of their refreshes.
             return end_silently(self, key);
         }
         self.note_known(key);

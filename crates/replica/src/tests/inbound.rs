@@ -1,5 +1,7 @@
 //! Records and removals from other sites.
 
+use tier_protocol::Veto;
+
 use super::*;
 use crate::stats::InboundStats;
 
@@ -137,6 +139,19 @@ fn a_call_that_its_old_home_had_ended_ends_here_without_effects() {
         let [Entry::Tombstone(ours)] = out[0].2.as_slice() else { panic!("{out:?}") };
         assert!(ours.stamp > active, "our removal crosses, above every put of ours");
         assert_eq!(bench.stats().counts.ended_by_old_home, 1);
+    }
+}
+
+#[test]
+fn a_call_in_which_phones_have_spoken_outlives_its_end_at_a_home_that_was_cut_off() {
+    for (veto, lives) in [(Veto::Transaction, true), (Veto::Application, false)] {
+        let mut bench = Bench::linked();
+        bench.store_dormant(from_there(1, 1));
+        bench.take_over(key(1), BOUNDARY);
+        bench.turn(key(1), PutFlags { boundary: false, veto: Some(veto), ..BOUNDARY }, |_| {});
+        bench.turn(key(1), BOUNDARY, |_| {});
+        bench.store_tombstone(key(1), stamp(65_536, THERE, 2));
+        assert_eq!(bench.held(key(1)).is_some(), lives, "{veto:?}");
     }
 }
 
