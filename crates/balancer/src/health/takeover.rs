@@ -208,6 +208,14 @@ impl Judge {
         self.sites[&home].history.in_touch_since.map(|since| now.since(since))
     }
 
+    /// Whether a site is dead, or is taken over by one that misses it. Calls go home before their
+    /// route does. Behind a cut their messages would wake them again while the home runs them too.
+    fn is_lost(&self, now: Instant, home: SiteId) -> bool {
+        let by = self.policy.failover.takeovers.get(&home).map(|by| Observer::Peer(*by));
+        let is_missed = |by| self.sites[&home].observers.missing(now).any(|it| *it == by);
+        self.is_dead(home) || by.is_some_and(is_missed)
+    }
+
     /// Fences a dead site whose calls another one serves, by order or not, and lifts the fence.
     fn fence(&mut self, now: Instant, home: SiteId) {
         let by = self.policy.serves(home);
@@ -218,7 +226,7 @@ impl Judge {
             Some(fence) if self.may_lift(now, home, fence) => None,
             Some(fence) if fence.by == by => before,
             Some(_) => Some(fresh),
-            None => (self.is_dead(home) && self.heard_for(now, by).is_some()).then_some(fresh),
+            None => (self.is_lost(now, home) && self.heard_for(now, by).is_some()).then_some(fresh),
         };
         if next != before {
             let failover = &mut self.policy.failover;
@@ -269,11 +277,11 @@ impl Judge {
     /// restart: the one that took over may have died before it could.
     fn order(&mut self, now: Instant, home: SiteId) {
         let to = self.policy.failover.takeovers.get(&home).copied();
-        let is_dead = self.is_dead(home);
+        let is_lost = self.is_lost(now, home);
         let is_orderable = to.is_some_and(|to| self.config.orderable.contains(&to));
         let held = &mut self.site_mut(home).history.order;
         // Calls may have gone home since the last order, so a second death needs another one.
-        let Some(to) = to.filter(|_| is_dead) else { return *held = None };
+        let Some(to) = to.filter(|_| is_lost) else { return *held = None };
         let tries = match held.as_ref().filter(|(at, _)| *at == to) {
             None if !is_orderable => return *held = Some((to, Order::Impossible)),
             None => 1,

@@ -85,6 +85,20 @@ fn a_standby_that_was_rebooted_takes_over_even_while_it_is_fenced() {
 }
 
 #[test]
+fn a_cut_before_the_route_is_home_fences_the_site_again() {
+    let mut world = World::new(true);
+    world.fail_over(S1);
+    world.revive(S1);
+    world.pass(SECOND);
+    assert!(!world.judge.policy.is_fenced(S1));
+    world.acts.clear();
+    world.set(S1, Says { peer: Some(false), ..ALL_HEAR });
+    world.pass(SECOND);
+    assert!(world.judge.policy.is_fenced(S1));
+    assert_eq!(world.acts.last(), Some(&Output::Activate { home: S1, at: S2 }));
+}
+
+#[test]
 fn a_blind_witness_forbids_neither_the_takeover_nor_the_way_home() {
     let mut world = World::new(true);
     world.report(S1, whole());
