@@ -13,6 +13,8 @@ use crate::WORKERS;
 pub(crate) const FLAPPING: &str = "flapping";
 /// Seeds in which a planted bug must show.
 const PROOF_SEEDS: u64 = 2_000;
+/// A long search says how far it is after so many seeds.
+const PROGRESS_EVERY: u64 = 250;
 
 /// The planted bug of this name.
 pub(crate) fn bug(name: &str) -> Option<Bug> {
@@ -67,6 +69,10 @@ pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>) -> b
         sums.0 += report;
         sums.1 += u64::from(!complaints.is_empty());
         sums.2 += complaints.len();
+        let done = seed + 1 - seeds.start;
+        if done.is_multiple_of(PROGRESS_EVERY) {
+            println!("sim mixed: {done} seeds, {} violations", sums.1);
+        }
         true
     });
     let (report, violations, complaints) = sums.into_inner().expect("every worker is done");

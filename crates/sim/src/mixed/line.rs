@@ -260,7 +260,7 @@ impl Line {
         self.news.push(News::Answered(pending.method.clone(), code, pending.since));
         if response.status.is_success() && is_refresh(&pending.method) {
             self.state = State::Up;
-            self.session = session_of(now, &response.headers, "uac");
+            self.session = self.manner.interval_s.and(session_of(now, &response.headers, "uac"));
         }
         self.pending = None;
     }
