@@ -25,7 +25,7 @@ pub struct Host<E = Engine> {
     pub(crate) engine: Option<EngineSide<E>>,
     pub(crate) tier: Option<Tier>,
     pub(crate) pending: Pending,
-    /// The moment of the last input, at which the cores work.
+    /// The moment of the last input or order, at which the cores work.
     pub(crate) now: Instant,
     pub(crate) planted: Option<Planted>,
     was_serving: bool,
@@ -161,6 +161,11 @@ impl<E: EngineCore> Host<E> {
 
     /// The next output; [`Output::WakeAt`] ends the drain.
     pub fn poll_output(&mut self) -> Output {
+        self.poll_output_seen(|_| {})
+    }
+
+    /// The same for a driver that checks the cores: `see` is shown each input before its core is.
+    pub fn poll_output_seen(&mut self, mut see: impl FnMut(&CoreInput)) -> Output {
         let (now, pending) = (self.now, &mut self.pending);
         loop {
             if let Some(output) = pending.outputs.pop_front() {
@@ -172,7 +177,9 @@ impl<E: EngineCore> Host<E> {
                     None => continue,
                 }
             }
-            match (pending.messages.pop_front(), &mut self.engine, &mut self.tier) {
+            let message = pending.messages.pop_front();
+            message.iter().for_each(&mut see);
+            match (message, &mut self.engine, &mut self.tier) {
                 (Some(CoreInput::Engine(input)), Some(side), _) => side.run(now, input, pending),
                 (Some(CoreInput::Replica(input)), _, Some(tier)) => {
                     tier.run_replica(now, input, pending);

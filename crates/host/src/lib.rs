@@ -47,6 +47,7 @@ pub use host::Host;
 pub use input_output::{Input, LinkEvent, LinkId, Output, QueueNews, QueueOrder};
 pub use loads::{CORE, Loads};
 pub use orders::{Ordered, Refusal};
+pub use pending::CoreInput;
 pub use planted::Planted;
 pub use progress::{Whole, by_number, census, of_site, state_of};
 pub use tier::Tier;

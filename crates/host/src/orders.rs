@@ -10,8 +10,10 @@ use tier_protocol::{Command, Record, Return, Tombstone};
 use vocab::{CallKey, Instant, SiteId};
 
 use crate::LOG;
+use crate::engine_side::EngineCore;
 use crate::host::Host;
 use crate::partitions::ask_gatekeeper;
+use crate::pending::Pending;
 use crate::progress::of_site;
 use crate::tier::Tier;
 
@@ -42,7 +44,7 @@ impl Tier {
     }
 }
 
-impl<E> Host<E> {
+impl<E: EngineCore> Host<E> {
     /// The tier, for an operator who asks.
     ///
     /// # Errors
@@ -86,7 +88,7 @@ impl<E> Host<E> {
                 format!("evacuation to site {to} has begun")
             }
         };
-        self.steer(Steer::Evacuate(to.map(SiteId)));
+        self.steer(now, Steer::Evacuate(to.map(SiteId)));
         tracing::info!(target: LOG, ?to, calls, "an evacuation was ordered, or ended");
         Ok(OrderReply { accepted: what, calls })
     }
@@ -131,7 +133,7 @@ impl<E> Host<E> {
             }
         };
         let calls = whole.refills + whole.moved.values().sum::<u64>();
-        self.steer(steer);
+        self.steer(now, steer);
         tracing::info!(target: LOG, ?steer, calls, "the return was steered");
         Ok(OrderReply { accepted: what.into(), calls })
     }
@@ -147,7 +149,7 @@ impl<E> Host<E> {
             return Err(Refusal::Conflict(error));
         }
         let calls = tier.progress(now).active;
-        self.steer(Steer::BackUpTo(to));
+        self.steer(now, Steer::BackUpTo(to));
         tracing::info!(target: LOG, site = to.0, calls, "another backup site was ordered");
         let accepted = format!("copies go to site {}; write it into `sites.backup_to`, too", to.0);
         Ok(OrderReply { accepted, calls })
@@ -178,8 +180,14 @@ impl<E> Host<E> {
         self.order(now, SiteId(site), order, &format!("the copies at site {site} are compared"))
     }
 
-    fn steer(&mut self, steer: Steer) {
-        self.pending.for_gate(GateInput::Steer(steer));
+    /// Where an order waits that is given at `now`.
+    pub(crate) fn pending_at(&mut self, now: Instant) -> &mut Pending {
+        self.note_time(now);
+        &mut self.pending
+    }
+
+    fn steer(&mut self, now: Instant, steer: Steer) {
+        self.pending_at(now).for_gate(GateInput::Steer(steer));
     }
 
     /// Wakes no more calls of `site`.
@@ -201,7 +209,8 @@ impl<E> Host<E> {
         if let Some(key) = key.filter(|_| calls == 0) {
             return Err(Refusal::NotHere(format!("{key} is not in quarantine here")));
         }
-        self.pending.for_replica(replica::Input::Order(replica::Order::DropQuarantined(key)));
+        self.pending_at(now)
+            .for_replica(replica::Input::Order(replica::Order::DropQuarantined(key)));
         tracing::info!(target: LOG, calls, "calls in quarantine were dropped");
         Ok(OrderReply { accepted: "forgotten".into(), calls: calls as u64 })
     }
@@ -283,7 +292,7 @@ impl<E> Host<E> {
             | SiteOrder::StopActivating { .. }
             | SiteOrder::DropBackup { .. } => of_site(&whole.dormant, site),
         };
-        self.pending.for_gate(GateInput::Order(order));
+        self.pending_at(now).for_gate(GateInput::Order(order));
         tracing::info!(target: LOG, site = site.0, ?order, calls, "an order was given");
         Ok(OrderReply { accepted: what.into(), calls })
     }
@@ -305,7 +314,7 @@ impl<E> Host<E> {
         };
         let view = tier.replica.view().number;
         let command = Command::StoreTombstone { view, batch: u64::MAX, tombstone };
-        self.pending.for_replica(replica::Input::Command { engine, command });
+        self.pending_at(now).for_replica(replica::Input::Command { engine, command });
         tracing::warn!(target: LOG, key = %tombstone.key, "a call was forgotten on purpose");
         Ok(OrderReply { accepted: format!("{} is forgotten", tombstone.key), calls: 1 })
     }

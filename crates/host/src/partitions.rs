@@ -8,6 +8,7 @@ use tier_protocol::{PartitionView, SiteMap, SlotMove, SlotSet};
 use vocab::{Instant, PartitionId, ReplicaId, SLOTS, Slot};
 
 use crate::LOG;
+use crate::engine_side::EngineCore;
 use crate::host::Host;
 use crate::orders::{Ordered, Refusal};
 use crate::tier::Tier;
@@ -201,9 +202,9 @@ fn slots_of(order: &MoveOrder, owned: &SlotSet) -> Result<SlotSet, Refusal> {
     Ok(slots)
 }
 
-impl<E> Host<E> {
+impl<E: EngineCore> Host<E> {
     /// Moves slots of this partition to one that is to be made.
-    pub fn move_slots(&mut self, order: &MoveOrder) -> Ordered {
+    pub fn move_slots(&mut self, now: Instant, order: &MoveOrder) -> Ordered {
         let core = &self.state()?.replica;
         self.must_be_shared()?;
         let view = core.view();
@@ -232,7 +233,7 @@ impl<E> Host<E> {
         }
         let slots = slots_of(order, &view.slots)?;
         let of = SlotMove { from: view.partition, to, slots, replicas: order.replicas };
-        self.pending.for_replica(replica::Input::Order(Order::MoveSlots(of)));
+        self.pending_at(now).for_replica(replica::Input::Order(Order::MoveSlots(of)));
         let accepted = format!("slots {slots} go from partition {} to {}", order.from, order.to);
         tracing::info!(target: LOG, accepted, "an order was given");
         Ok(OrderReply { accepted, calls: 0 })
@@ -274,7 +275,7 @@ impl<E> Host<E> {
                 to = to.0
             )));
         }
-        self.pending.for_replica(replica::Input::Order(Order::CancelMove { from, to }));
+        self.pending_at(now).for_replica(replica::Input::Order(Order::CancelMove { from, to }));
         let accepted = format!("no slots go from partition {} to {}", from.0, to.0);
         tracing::info!(target: LOG, accepted, "an order was given");
         Ok(OrderReply { accepted, calls: 0 })
@@ -301,7 +302,7 @@ impl<E> Host<E> {
                  by itself"
             )));
         }
-        self.pending.for_replica(replica::Input::Order(Order::Refound));
+        self.pending_at(now).for_replica(replica::Input::Order(Order::Refound));
         tracing::warn!(target: LOG, partition, "an order was given to begin it anew, without its calls");
         Ok(OrderReply {
             accepted: format!("partition {partition} begins anew, without calls"),

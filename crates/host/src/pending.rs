@@ -7,9 +7,13 @@ use site_gate::GateInput;
 use crate::input_output::Output;
 
 /// A message on its way to a core of this process.
-pub(crate) enum CoreInput {
+#[derive(Debug)]
+pub enum CoreInput {
+    /// For the engine.
     Engine(engine::Input),
+    /// For the replica.
     Replica(replica::Input),
+    /// For the gate.
     Gate(GateInput),
 }
 

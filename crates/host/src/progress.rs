@@ -7,6 +7,7 @@ use tier_protocol::partition::Sweep;
 use tier_protocol::{Census, Progress, Return};
 use vocab::{Instant, SiteId};
 
+use crate::engine_side::EngineCore;
 use crate::host::Host;
 use crate::orders::Refusal;
 use crate::tier::Tier;
@@ -139,7 +140,7 @@ impl Tier {
     }
 }
 
-impl<E> Host<E> {
+impl<E: EngineCore> Host<E> {
     /// What is steered, and how far it is.
     ///
     /// # Errors

@@ -93,7 +93,7 @@ impl Tier {
             engine_links: BTreeMap::new(),
             sites: SiteLinks::new(site, is_shared),
             loads: Loads::default(),
-            replica_wake_at: Instant::NEVER,
+            replica_wake_at: now,
             gate_wake_at: Instant::NEVER,
             asked: None,
             got: None,

@@ -184,7 +184,7 @@ impl World {
     /// A replica asks.
     pub(crate) fn ask_database(&mut self, place: usize, ask: DatabaseAsk) {
         let process =
-            self.places[place].process.as_ref().map(|one| (one.process, one.replica.id()));
+            self.places[place].process.as_ref().map(|one| (one.process, one.replica().id()));
         let (Some(database), Some((process, id))) = (&mut self.database, process) else { return };
         self.trace.note(self.now, format_args!("  r{id} -> database  {}", told(&ask)));
         let at = database.arrives_at(self.now, process, &ask);
@@ -215,7 +215,7 @@ impl World {
         if self.seen().has_process(place, process) {
             self.trace
                 .note(self.now, format_args!("  place {place} <- database  {}", said(&message)));
-            self.replica(place, replica::Input::Database(message));
+            self.give(Node::State(place), host::Input::Database(message));
         }
     }
 

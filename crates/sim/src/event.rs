@@ -1,14 +1,13 @@
-//! What can happen next, and the messages on the links within a site.
+//! What can happen next, and the messages on links.
 
+use host::LinkId;
 use replica::{DatabaseAsk, DatabaseMessage, StoreAsk, StoreMessage};
-use tier_protocol::{
-    Command, EngineMessage, GateBound, GateMessage, PartitionView, PeerMessage, Reply, SiteInput,
-};
-use vocab::{EngineId, PartitionId, ReplicaId, SiteId, ViewNumber};
+use tier_protocol::SiteMessage;
+use tier_protocol::frame::TierFrame;
+use vocab::{ReplicaId, SiteId};
 
 use crate::outside::{Datagram, Outsider};
 use crate::queue::{QueueAnswer, QueueWork};
-use crate::wan::WanMessage;
 
 /// Where a process runs: its place in the list of its kind. Processes come and go, places stay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,10 +20,7 @@ pub(crate) enum Node {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Sleeper {
     Outside(Outsider),
-    Engine(usize),
-    State(usize),
-    /// The gate of a state process.
-    Gate(usize),
+    Process(Node),
 }
 
 /// One thing that happens.
@@ -34,8 +30,8 @@ pub(crate) enum Event {
     Datagram(Datagram),
     /// A message arrives at one end of a link.
     Message { link: u64, end: usize, message: Message },
-    /// Nobody listens where a replica dialled.
-    Refused { place: usize, life: u64, replica: ReplicaId },
+    /// A process tries to connect, for the dialling with this number.
+    Dial { node: Node, name: LinkId, dialling: u64 },
     /// An ask arrives at the coordination store.
     StoreAsk { place: usize, life: u64, replica: ReplicaId, ask: StoreAsk },
     /// The coordination store carries out what it was asked long ago; nobody waits for it any more.
@@ -48,10 +44,6 @@ pub(crate) enum Event {
     DatabaseMessage { place: usize, process: u64, message: DatabaseMessage },
     /// The database can be used again by whatever runs here, unless it is away for longer.
     DatabaseBack { place: usize },
-    /// The engine is told that no other site has the call.
-    Pulled { place: usize, engine: EngineId, message: GateMessage },
-    /// A message between sites arrives at one end of its link.
-    Wan { link: u64, to_dialler: bool, message: WanMessage },
     /// Nothing of one site passes to another until now.
     WanHeal { from: SiteId, to: SiteId, cut: u64 },
     /// What a process wants of its site's queue arrives there.
@@ -60,7 +52,7 @@ pub(crate) enum Event {
     QueueAnswer { place: usize, process: u64, opening: u64, told: QueueAnswer },
     /// A process goes on after a pause.
     Resume { node: Node, life: u64 },
-    /// Links are looked at: who is silent, who is to be dialled.
+    /// Links are looked at, and operators repeat their orders.
     Tick,
     /// The next step of the scenario.
     Step(usize),
@@ -75,31 +67,12 @@ pub(crate) enum Event {
 /// What is said on a link.
 #[derive(Clone, Debug)]
 pub(crate) enum Message {
-    /// First message of an engine that dialled.
-    EngineHello(EngineId),
-    /// First message of a replica that dialled, and whom it wants.
-    ReplicaHello {
-        me: ReplicaId,
-        wanted: ReplicaId,
-    },
-    /// Who answers.
-    Welcome(ReplicaId),
-    /// The one that is wanted does not live here any more.
-    Stranger,
-    Command(Command),
-    Reply(ViewNumber, Reply),
-    View(PartitionView),
-    Gate(GateMessage),
-    Peer(PeerMessage),
-    /// An engine's message to the gate.
-    EngineGate(EngineMessage),
-    /// The gate's message to a replica of another process.
-    ToPartition(SiteInput),
-    /// A replica's message to the gate of another process.
-    ToGate {
-        partition: PartitionId,
-        message: GateBound,
-    },
+    /// The end that dialled proves itself.
+    Dial,
+    /// So does the other end.
+    Accept,
+    Tier(TierFrame),
+    Site(SiteMessage),
     /// The other end closed the link.
     Close,
 }

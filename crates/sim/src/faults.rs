@@ -3,9 +3,11 @@
 
 use std::time::Duration;
 
-use replica::Order;
+use admin_api::MoveOrder;
+use host::{Input, LinkEvent, LinkId};
 use tier_protocol::Command;
-use vocab::{EngineId, PartitionId, ReplicaId, SiteId};
+use tier_protocol::frame::TierFrame;
+use vocab::{EngineId, PartitionId, SiteId};
 
 use crate::coordination::Coordination;
 use crate::event::{Event, Node};
@@ -83,11 +85,12 @@ impl World {
     pub(crate) fn command_arrives(
         &mut self,
         place: usize,
-        me: ReplicaId,
-        engine: EngineId,
+        (link, engine): (LinkId, EngineId),
+        partition: PartitionId,
         command: Command,
     ) {
-        let site = self.places[place].site;
+        let Some(process) = &self.places[place].process else { return };
+        let (site, me) = (self.places[place].site, process.replica().id());
         self.watch.delivered(self.now, (site, me), &command);
         self.homes.delivered(site, &command);
         let text = lines::command(&command);
@@ -101,7 +104,8 @@ impl World {
         for at in before.copied().collect::<Vec<_>>() {
             self.at_put(place, engine, at);
         }
-        self.replica(place, replica::Input::Command { engine, command });
+        let frame = LinkEvent::Frame(TierFrame::Command { partition, command });
+        self.give(Node::State(place), Input::Tier(link, frame));
         let is_after =
             |at: &&AtPut| matches!(at, AtPut::After(_) | AtPut::EngineAfter | AtPut::Site(_));
         let after = due.iter().filter(is_after);
@@ -118,8 +122,8 @@ impl World {
                 self.agenda.add(again, Event::Start(Node::State(place)));
             }
             AtPut::EngineBefore | AtPut::EngineAfter | AtPut::EngineSends => {
-                let is_it = |one: &Option<crate::process::EngineProcess>| {
-                    one.as_ref().is_some_and(|process| process.id == engine)
+                let is_it = |one: &Option<crate::process::Process>| {
+                    one.as_ref().is_some_and(|process| process.id() == engine)
                 };
                 if let Some(index) = self.engines.iter().position(is_it) {
                     self.kill_engine(index);
@@ -133,7 +137,7 @@ impl World {
 
 impl Seen<'_> {
     fn role_of(&self, place: usize) -> Option<Role> {
-        let replica = &self.places[place].process.as_ref()?.replica;
+        let replica = self.places[place].process.as_ref()?.replica();
         Some(match replica.leads() {
             true => Role::Primary,
             false if replica.view().joining.contains(&replica.id()) => Role::Joiner,
@@ -203,7 +207,10 @@ impl Operators<'_> {
             && world.seen().paused_until(Node::State(place)).is_none()
         {
             world.trace.note(world.now, format_args!("an operator orders slots to move"));
-            world.order(place, Order::MoveSlots(wanted));
+            // Without named slots the upper half moves, which is what every scenario wants.
+            let (from, to, replicas) = (wanted.from.0, wanted.to.0, wanted.replicas);
+            let order = MoveOrder { from, to, replicas, ..MoveOrder::default() };
+            world.order(place, |host, now| host.move_slots(now, &order));
         }
     }
 

@@ -6,7 +6,8 @@
 //! sites and links die and come back at any step. The invariants say what must be true of every
 //! run. Two runs of one seed are the same, event by event.
 //!
-//! Deliberately absent: `node`. The world does its work, as simply as possible.
+//! Each process is a `host::Host`, as in production. Deliberately absent: `node`, whose sockets and
+//! stores the world plays.
 
 mod agenda;
 mod agent;
@@ -14,9 +15,9 @@ mod clock;
 mod coordination;
 mod database;
 pub mod deliveries;
+mod drive;
 mod event;
 mod faults;
-mod gates;
 mod holders;
 mod homes;
 mod invariants;

@@ -6,44 +6,43 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use vocab::{EngineId, Instant, ReplicaId};
+use host::LinkId;
+use vocab::Instant;
 
 use crate::event::{Message, Node};
-
-/// Who is at the other end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Party {
-    Engine(EngineId),
-    Replica(ReplicaId),
-}
 
 /// One end of a link.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct End {
     pub(crate) node: Node,
+    /// The number of its process.
+    pub(crate) process: u64,
+    /// What its host calls the link.
+    pub(crate) name: LinkId,
     pub(crate) is_open: bool,
-    /// Known once both have greeted.
-    pub(crate) peer: Option<Party>,
+    /// Its host was told that the link stands.
+    pub(crate) is_up: bool,
 }
 
-/// One link.
+/// One connection. The first end has dialled.
 #[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) ends: [End; 2],
     /// What waits on a way that is cut, by the end that it is for.
-    waiting: [VecDeque<Message>; 2],
+    pub(crate) waiting: [VecDeque<Message>; 2],
     pub(crate) made_at: Instant,
-    /// The replica that was dialled.
-    pub(crate) wanted: Option<ReplicaId>,
 }
 
-/// All links, and the ways that are cut or slow.
+impl Link {
+    pub(crate) fn joins_sites(&self) -> bool {
+        matches!(self.ends[0].name, LinkId::ToSite(..))
+    }
+}
+
+/// All links, and the ways within a site that are cut or slow.
 #[derive(Debug, Default)]
 pub(crate) struct Links {
     pub(crate) all: BTreeMap<u64, Link>,
-    /// The ends of each node, open or not, oldest first: the other node, link and end. Without
-    /// it a quarter of a run goes into searching all links.
-    by_node: BTreeMap<Node, Vec<(Node, u64, usize)>>,
     made: u64,
     /// Since when nothing passes, and the cut's number.
     cut: BTreeMap<(Node, Node), (Instant, u64)>,
@@ -53,20 +52,22 @@ pub(crate) struct Links {
 }
 
 impl Links {
+    /// `from` and `to`: the node, and the number of its process.
     pub(crate) fn make(
         &mut self,
         now: Instant,
-        from: Node,
-        to: Node,
-        wanted: Option<ReplicaId>,
+        name: LinkId,
+        from: (Node, u64),
+        to: (Node, u64),
     ) -> u64 {
         self.made += 1;
-        let end = |node| End { node, is_open: true, peer: None };
-        let ends = [end(from), end(to)];
-        let waiting = [VecDeque::new(), VecDeque::new()];
-        self.all.insert(self.made, Link { ends, waiting, made_at: now, wanted });
-        self.by_node.entry(from).or_default().push((to, self.made, 0));
-        self.by_node.entry(to).or_default().push((from, self.made, 1));
+        let accepted = match name {
+            LinkId::ToSite(..) => LinkId::FromSite(self.made),
+            _ => LinkId::Engine(self.made),
+        };
+        let end = |(node, process), name| End { node, process, name, is_open: true, is_up: false };
+        let (ends, waiting) = ([end(from, name), end(to, accepted)], Default::default());
+        self.all.insert(self.made, Link { ends, waiting, made_at: now });
         self.made
     }
 
@@ -78,35 +79,19 @@ impl Links {
         self.cuts
     }
 
-    /// Heals a way, unless it was cut again since. The links whose messages go on, and for which
-    /// end.
-    pub(crate) fn heal(&mut self, from: Node, to: Node, cut: u64) -> Vec<(u64, usize)> {
-        if self.cut.get(&(from, to)).is_none_or(|(_, number)| *number != cut) {
-            return Vec::new();
+    /// Heals a way, unless it was cut again since.
+    pub(crate) fn heal(&mut self, from: Node, to: Node, cut: u64) {
+        if self.cut.get(&(from, to)).is_some_and(|(_, number)| *number == cut) {
+            self.cut.remove(&(from, to));
         }
-        self.cut.remove(&(from, to));
-        let ways = self.all.iter().flat_map(|(id, link)| [(*id, link, 0), (*id, link, 1)]);
-        let is_way = |(_, link, end): &(u64, &Link, usize)| {
-            link.ends[*end].node == to && link.ends[1 - *end].node == from
-        };
-        ways.filter(is_way).map(|(id, _, end)| (id, end)).collect()
     }
 
     pub(crate) fn cut_ways(&self) -> Vec<(Node, Node, u64)> {
         self.cut.iter().map(|((from, to), (_, number))| (*from, *to, *number)).collect()
     }
 
-    pub(crate) fn take_waiting(&mut self, link: u64, end: usize) -> VecDeque<Message> {
-        let link = self.all.get_mut(&link);
-        link.map(|link| std::mem::take(&mut link.waiting[end])).unwrap_or_default()
-    }
-
     pub(crate) fn cut_since(&self, from: Node, to: Node) -> Option<Instant> {
         self.cut.get(&(from, to)).map(|(since, _)| *since)
-    }
-
-    pub(crate) fn is_cut_between(&self, one: Node, other: Node) -> bool {
-        self.cut.contains_key(&(one, other)) || self.cut.contains_key(&(other, one))
     }
 
     pub(crate) fn slow_down(&mut self, from: Node, to: Node, way_us: u64) {
@@ -125,60 +110,17 @@ impl Links {
         self.slow.get(&(from, to)).copied().unwrap_or(0)
     }
 
-    /// Keeps a message on a way that is cut; `false` when it is not.
-    pub(crate) fn keep(&mut self, link: u64, end: usize, message: &Message) -> bool {
-        let Some(link) = self.all.get_mut(&link) else { return true };
-        let way = (link.ends[1 - end].node, link.ends[end].node);
-        if !self.cut.contains_key(&way) {
-            return false;
-        }
-        link.waiting[end].push_back(message.clone());
-        true
-    }
-
     /// The open ends of a node: link and end.
     pub(crate) fn ends_of(&self, node: Node) -> Vec<(u64, usize)> {
-        let open = self.listed(node).iter().filter(|(_, id, end)| self.all[id].ends[*end].is_open);
-        open.map(|(_, id, end)| (*id, *end)).collect()
-    }
-
-    fn listed(&self, node: Node) -> &[(Node, u64, usize)] {
-        self.by_node.get(&node).map_or(&[], Vec::as_slice)
-    }
-
-    /// The engines that are linked to a node.
-    pub(crate) fn engines_of(&self, node: Node) -> Vec<EngineId> {
-        let ends = self.ends_of(node).into_iter();
-        let parties = ends.filter_map(|(id, end)| match self.all[&id].ends[end].peer? {
-            Party::Engine(engine) => Some(engine),
-            Party::Replica(_) => None,
-        });
-        parties.collect()
-    }
-
-    /// The link by which a node reaches another party.
-    pub(crate) fn to(&self, node: Node, party: Party) -> Option<(u64, usize)> {
-        self.listed(node).iter().find_map(|(_, id, end)| {
-            let ours = &self.all[id].ends[*end];
-            (ours.is_open && ours.peer == Some(party)).then_some((*id, *end))
-        })
-    }
-
-    /// The open ends of a node whose links lead to a place.
-    pub(crate) fn between(&self, node: Node, other: Node) -> Vec<(u64, usize)> {
-        let ends = self.listed(node).iter();
-        let ends = ends.filter(|(to, id, end)| *to == other && self.all[id].ends[*end].is_open);
-        ends.map(|(_, id, end)| (*id, *end)).collect()
+        let ends =
+            self.all.iter().flat_map(|(id, link)| [0, 1].map(|end| (*id, end, link.ends[end])));
+        ends.filter(|(.., of)| of.is_open && of.node == node)
+            .map(|(id, end, _)| (id, end))
+            .collect()
     }
 
     /// Forgets links that both ends have closed.
     pub(crate) fn prune(&mut self) {
-        let before = self.all.len();
         self.all.retain(|_, link| link.ends.iter().any(|end| end.is_open));
-        if self.all.len() < before {
-            for ends in self.by_node.values_mut() {
-                ends.retain(|(_, id, _)| self.all.contains_key(id));
-            }
-        }
     }
 }

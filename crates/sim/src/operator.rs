@@ -3,15 +3,16 @@
 
 use std::time::Duration;
 
+use admin_api::{ActivateOrder, EvacuateOrder, ReturnAction, ReturnOrder};
+use host::{Host, Input, Ordered};
 use replica::CallStory;
-use site_gate::{GateInput, Steer};
-use tier_protocol::{Return, SiteOrder};
+use tier_protocol::Return;
 use vocab::{CallKey, Instant, SiteId};
 
 use crate::agent::Standing;
 use crate::event::Node;
 use crate::outside::{callee_addr, caller_addr};
-use crate::process::StatePlace;
+use crate::process::{StatePlace, Watched};
 use crate::roles::{Operators, Seen};
 use crate::run::Survivor;
 use crate::scenario::Shard;
@@ -28,6 +29,18 @@ pub(crate) struct Wanted {
 }
 
 impl World {
+    /// An operator gives an order to a state process, which may refuse it.
+    pub(crate) fn order(
+        &mut self,
+        place: usize,
+        order: impl FnOnce(&mut Host<Watched>, Instant) -> Ordered,
+    ) {
+        let Some(process) = &mut self.places[place].process else { return };
+        let said = order(&mut process.host, process.clock.shows(self.now));
+        self.trace.note(self.now, format_args!("{} answers {said:?}", self.places[place].name));
+        self.drain(Node::State(place));
+    }
+
     /// Messages of a call come to a site that hears nothing of the call's home. What has not
     /// crossed is unknown there, and denied, as after the loss of the home.
     pub(crate) fn note_behind_cut(&mut self, engine: usize, agent: std::net::SocketAddr) {
@@ -87,7 +100,7 @@ impl Seen<'_> {
     pub(crate) fn story_at(&self, site: SiteId, key: CallKey) -> Option<CallStory> {
         let place = self.place_of(self.views.newest(site, key)?.primary()?)?;
         let process = self.places[place].process.as_ref()?;
-        process.replica.get(process.clock.shows(self.now), key)
+        process.replica().get(process.clock.shows(self.now), key)
     }
 
     /// Whether the copy of a call was lost, and no sweep had to have found that yet.
@@ -165,14 +178,15 @@ impl Operators<'_> {
         if world.seen().paused_until(Node::State(place)).is_some() {
             return;
         }
-        let gate = world.places[place].process.as_ref().and_then(|one| one.gate.as_ref());
+        let gate = world.places[place].process.as_ref().map(|one| &one.tier().gate);
         let now = world.seen().shown_at(place);
         let Some(stats) = gate.map(|gate| gate.stats(now)) else { return };
         let name = world.places[place].name.clone();
         if stats.steering.evacuate_to != wanted.evacuate_to {
             let to = wanted.evacuate_to;
             world.trace.note(world.now, format_args!("{name} is told to evacuate to {to:?}"));
-            world.gate(place, GateInput::Steer(Steer::Evacuate(to)));
+            let order = EvacuateOrder { from: world.places[place].site.0, to: to.map(|to| to.0) };
+            world.order(place, |host, now| host.evacuate(now, order));
         }
         // One that is returning takes no call while it is stopped, so that is left alone.
         let may = stats.is_serving || wanted.returning == Return::Runs;
@@ -181,7 +195,13 @@ impl Operators<'_> {
             world
                 .trace
                 .note(world.now, format_args!("{name} is told of the return: {returning:?}"));
-            world.gate(place, GateInput::Steer(Steer::Return(returning)));
+            let order = match returning {
+                Return::Runs => ReturnAction::Start,
+                Return::Paused => ReturnAction::Pause,
+                Return::Aborted => ReturnAction::Abort,
+            };
+            let order = ReturnOrder { order, without_keyset: false };
+            world.order(place, |host, now| host.steer_return(now, order));
         }
     }
 
@@ -190,8 +210,8 @@ impl Operators<'_> {
         let world = &mut *self.0;
         let Some(other) = world.sizes.other(site) else { return };
         for place in world.seen().gatekeepers(other) {
-            let order = SiteOrder::ActivateAll { site, force: false };
-            world.gate(place, GateInput::Order(order));
+            let order = ActivateOrder { site: site.0, force: false };
+            world.order(place, |host, now| host.activate(now, order));
         }
     }
 
@@ -299,7 +319,7 @@ impl Operators<'_> {
         let mut lost = Vec::new();
         for (place, of) in world.places.iter().enumerate().filter(|(_, of)| of.site == site) {
             let Some(process) = &of.process else { continue };
-            let copies = process.replica.calls(None, usize::MAX).into_iter().filter(|line| {
+            let copies = process.replica().calls(None, usize::MAX).into_iter().filter(|line| {
                 let is_copy = line.is_dormant && !line.is_stub && line.locked_by.is_none();
                 is_copy && lives_there(line.key)
             });
@@ -307,12 +327,14 @@ impl Operators<'_> {
         }
         world.trace.note(world.now, format_args!("site {site} loses {} copies", lost.len()));
         for (place, key) in lost {
-            if let Some(process) = world.places[place].process.as_mut() {
-                process.replica.lose_copy(key);
-                world.watch.copy_lost(process.replica.id(), key);
+            if let Some(tier) =
+                world.places[place].process.as_mut().and_then(|it| it.host.tier_mut())
+            {
+                tier.replica.lose_copy(key);
+                world.watch.copy_lost(tier.replica.id(), key);
             }
             world.homes.copies_lost.insert(key, world.now);
-            world.replica(place, replica::Input::Wake);
+            world.give(Node::State(place), Input::Wake);
         }
     }
 

@@ -57,11 +57,13 @@ pub enum Planted {
     KeysetOfOnePartition,
     /// A sweep finds copies that are older, but not those that are not there at all.
     SweepSkipsAbsent,
+    /// An engine believes a gate whose process is no longer the gatekeeper.
+    DeposedGatekeeperBelieved,
 }
 
 impl Planted {
     /// All of them.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::SendBeforeStored,
         Self::OldTokenAccepted,
         Self::DormantTimersArmed,
@@ -75,6 +77,7 @@ impl Planted {
         Self::AcknowledgedBeforeStored,
         Self::KeysetOfOnePartition,
         Self::SweepSkipsAbsent,
+        Self::DeposedGatekeeperBelieved,
     ];
 
     /// Its name on the command line.
@@ -94,6 +97,7 @@ impl Planted {
             Self::AcknowledgedBeforeStored => "acknowledged-before-stored",
             Self::KeysetOfOnePartition => "keyset-of-one-partition",
             Self::SweepSkipsAbsent => "sweep-skips-absent",
+            Self::DeposedGatekeeperBelieved => "deposed-gatekeeper-believed",
         }
     }
 
@@ -117,8 +121,15 @@ impl Planted {
             | Self::OldViewAccepted
             | Self::RestartedAsOldSelf
             | Self::SpilledBeforeStored => &[Size::Tier],
-            Self::AcknowledgedBeforeStored | Self::KeysetOfOnePartition => &[Size::Wide],
+            Self::AcknowledgedBeforeStored
+            | Self::KeysetOfOnePartition
+            | Self::DeposedGatekeeperBelieved => &[Size::Wide],
         }
+    }
+
+    pub(crate) fn in_host(self) -> Option<host::Planted> {
+        let is_its = self == Self::DeposedGatekeeperBelieved;
+        is_its.then_some(host::Planted::DeposedGatekeeperBelieved)
     }
 
     pub(crate) fn in_engine(self) -> Option<engine::Planted> {
@@ -135,7 +146,8 @@ impl Planted {
             | Self::SpilledBeforeStored
             | Self::AcknowledgedBeforeStored
             | Self::KeysetOfOnePartition
-            | Self::SweepSkipsAbsent => None,
+            | Self::SweepSkipsAbsent
+            | Self::DeposedGatekeeperBelieved => None,
         }
     }
 
@@ -153,7 +165,8 @@ impl Planted {
             | Self::SendBeforeStored
             | Self::UnlockBeforeAllStored
             | Self::NotHereBelieved
-            | Self::RestartedAsOldSelf => None,
+            | Self::RestartedAsOldSelf
+            | Self::DeposedGatekeeperBelieved => None,
         }
     }
 
@@ -171,7 +184,8 @@ impl Planted {
             | Self::NotHereBelieved
             | Self::RestartedAsOldSelf
             | Self::AcknowledgedBeforeStored
-            | Self::KeysetOfOnePartition => None,
+            | Self::KeysetOfOnePartition
+            | Self::DeposedGatekeeperBelieved => None,
         }
     }
 }

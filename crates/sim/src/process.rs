@@ -5,60 +5,61 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use engine::Engine;
+use host::{EdgeConfig, EngineConfig, EngineCore, Host, LinkId, SiteConfig, Tier};
 use replica::{Replica, Shared};
-use site_gate::{Gate, GateConfig};
-use tier_protocol::{GateMessage, PartitionView, SiteMap, SiteState};
+use tier_protocol::{Command, PartitionView};
 use vocab::{EngineId, Instant, PartitionId, ReplicaId, SiteId, ViewNumber};
 
 use crate::clock::Clock;
-use crate::event::Node;
 use crate::planted::Planted;
 use crate::queue::Client;
 use crate::scenario::{Sizes, SpillSizes};
-use crate::site::setting;
+use crate::site::{EDGE, EDGE_INNER, addr, secret, setting};
+use crate::wire::Dialling;
+use crate::world::World;
 
 /// The one site, or the first of two.
 pub(crate) const HERE: SiteId = SiteId(1);
 
-/// When a process last tried to reach whom.
-pub(crate) type Dialled = BTreeMap<(Node, Option<ReplicaId>), Instant>;
-
-/// A process that holds a replica.
-pub(crate) struct StateProcess {
-    pub(crate) life: u64,
-    /// The life with which the process began: it outlives a replica that is left out.
+/// An engine's process, or a replica's.
+pub(crate) struct Process {
+    /// A number that no other process has had. It is the id of its engine.
     pub(crate) process: u64,
-    pub(crate) replica: Replica,
-    /// Where there is another site.
-    pub(crate) gate: Option<Gate>,
+    /// The same at first, and another one for each replica that is born again in it.
+    pub(crate) life: u64,
+    pub(crate) host: Host<Watched>,
     /// While it keeps the gate: its way to the queue.
     pub(crate) queue: Option<Client>,
-    /// The link on which each other site hears this one.
-    pub(crate) wan_to: BTreeMap<SiteId, u64>,
     pub(crate) clock: Clock,
     pub(crate) run: Running,
-    /// The map that its replica gave last; a replica whose view is fixed has the same for good.
-    pub(crate) map: SiteMap,
-    /// When it was told last that another life answers at the address of a replica.
-    pub(crate) gone_told: BTreeMap<ReplicaId, Instant>,
-    pub(crate) dialled_at: Dialled,
+    pub(crate) dialling: BTreeMap<LinkId, Dialling>,
+    /// The connection of each link that has one, and this process's end of it.
+    pub(crate) connections: BTreeMap<LinkId, (u64, usize)>,
 }
 
-/// One engine process.
-pub(crate) struct EngineProcess {
-    pub(crate) id: EngineId,
-    pub(crate) engine: Engine,
-    /// The newest view of each partition that it was told.
-    pub(crate) views: BTreeMap<PartitionId, PartitionView>,
-    pub(crate) clock: Clock,
-    pub(crate) run: Running,
-    pub(crate) dialled_at: Dialled,
+/// An engine whose commands are seen, also those for which its host has no link.
+pub(crate) struct Watched {
+    engine: Engine,
+    pub(crate) commands: Vec<Command>,
+}
+
+impl EngineCore for Watched {
+    fn handle_input(&mut self, now: Instant, input: engine::Input) {
+        self.engine.handle_input(now, input);
+    }
+
+    fn poll_output(&mut self) -> engine::Output {
+        let output = self.engine.poll_output();
+        if let engine::Output::Command { command, .. } = &output {
+            self.commands.push(command.clone());
+        }
+        output
+    }
 }
 
 /// Whether a process runs, as SIGSTOP and SIGCONT have it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Running {
-    pub(crate) paused_since: Instant,
     pub(crate) paused_until: Instant,
 }
 
@@ -67,8 +68,8 @@ pub(crate) struct StatePlace {
     pub(crate) site: SiteId,
     pub(crate) partition: PartitionId,
     pub(crate) name: String,
-    pub(crate) address: String,
-    pub(crate) process: Option<StateProcess>,
+    pub(crate) address: SocketAddr,
+    pub(crate) process: Option<Process>,
     /// The replica that lived here last.
     pub(crate) last: Option<ReplicaId>,
     /// On its disk: how often a process started here.
@@ -83,34 +84,89 @@ impl Running {
 
 impl StatePlace {
     pub(crate) fn new(index: usize, (site, partition): (SiteId, u16)) -> Self {
-        let (name, address) = (format!("t{partition}-{index}"), format!("10.5.0.{index}:7100"));
+        let (name, address) = (
+            format!("t{partition}-{index}"),
+            addr(10, 5, 0, u8::try_from(index).unwrap_or(u8::MAX), 7100),
+        );
         let partition = PartitionId(partition);
         Self { site, partition, name, address, process: None, last: None, starts: 0 }
     }
 }
 
-impl StateProcess {
-    pub(crate) fn new(
-        clock: (Instant, Clock),
-        place: &StatePlace,
-        replica: ReplicaId,
-        life: u64,
-        sizes: &Sizes,
-        planted: Option<Planted>,
-    ) -> Self {
-        let (now, clock) = (clock.1.shows(clock.0), clock.1);
-        let view = match sizes.has_fixed_views() {
-            true => PartitionView::alone(place.partition, ViewNumber(place.starts), replica),
-            false => replica::outside(place.partition),
-        };
-        let shared = (!sizes.has_fixed_views()).then(|| Shared {
+impl Process {
+    fn new(now: Instant, number: u64, clock: Clock, config: host::Config<Watched>) -> Self {
+        Self {
+            process: number,
+            life: number,
+            host: Host::new(clock.shows(now), config),
+            queue: None,
+            clock,
+            run: Running::default(),
+            dialling: BTreeMap::new(),
+            connections: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn id(&self) -> EngineId {
+        EngineId(self.process)
+    }
+
+    pub(crate) fn engine(&self) -> &Engine {
+        &self.host.engine().expect("it is an engine's process").engine
+    }
+
+    pub(crate) fn tier(&self) -> &Tier {
+        self.host.tier().expect("it is a state process")
+    }
+
+    pub(crate) fn replica(&self) -> &Replica {
+        &self.tier().replica
+    }
+
+    /// Switches a bug on in whichever core has it.
+    pub(crate) fn plant(&mut self, planted: Option<Planted>) {
+        let Some(planted) = planted else { return };
+        planted.in_host().into_iter().for_each(|bug| self.host.plant(bug));
+        if let Some((watched, bug)) = self.host.engine_mut().zip(planted.in_engine()) {
+            watched.engine.plant(bug);
+        }
+        if let Some(tier) = self.host.tier_mut() {
+            planted.in_replica().into_iter().for_each(|bug| tier.replica.plant(bug));
+            planted.in_gate().into_iter().for_each(|bug| tier.gate.plant(bug));
+        }
+    }
+}
+
+impl World {
+    /// The addresses of the state processes of a site.
+    fn addresses(&self, site: SiteId) -> Vec<SocketAddr> {
+        self.places.iter().filter(|place| place.site == site).map(|place| place.address).collect()
+    }
+
+    fn site_config(&self, here: SiteId) -> SiteConfig {
+        let backup_to = self.sizes.other(here);
+        let peers = backup_to.map(|other| (other, self.addresses(other))).into_iter().collect();
+        SiteConfig { here, peers, backup_to }
+    }
+
+    pub(crate) fn new_state(&self, place: usize, replica: ReplicaId, clock: Clock) -> Process {
+        let (place, sizes) = (&self.places[place], &self.sizes);
+        let site = self.site_config(place.site);
+        let shared = Shared {
             name: place.name.clone(),
-            address: place.address.clone(),
+            address: place.address.to_string(),
             partitions: sizes.partitions,
             replicas: sizes.replicas,
             join_after: Duration::from_millis(500),
             sender: replica::Sender::Primary,
-        });
+        };
+        let mut tier = site.shared_tier(replica, place.partition, shared);
+        if sizes.has_fixed_views() {
+            tier = site.lone_tier(place.starts);
+            tier.replica.replica = replica;
+            tier.replica.view =
+                PartitionView::alone(place.partition, ViewNumber(place.starts), replica);
+        }
         let limits = replica::Limits {
             copy_page_max: sizes.copy_page_max,
             muted_max: sizes.muted_max,
@@ -129,70 +185,17 @@ impl StateProcess {
             sweep_every: sizes.sweep_every,
             ..replica::Pace::default()
         };
-        let config = replica::Config {
-            here: place.site,
-            partition: place.partition,
-            replica,
-            view: view.clone(),
-            shared,
-            backup_to: sizes.other(place.site),
-            spill: sizes.spill.map(SpillSizes::config),
-            limits,
-            pace,
-        };
-        let mut process = Self::of(life, plant(Replica::new(now, config), planted));
-        process.clock = clock;
-        if sizes.has_fixed_views() {
-            process.map.partitions.push(view);
-        }
-        process.gate = sizes.other(place.site).map(|other| {
-            let start = if sizes.has_fixed_views() { place.starts } else { 1 };
-            let mut config = GateConfig::new(place.site, start, vec![place.partition], vec![other]);
-            config.is_shared = !sizes.has_fixed_views();
-            config.schemas = vec![(place.site, call::SCHEMA), (other, call::SCHEMA)];
-            config.return_wait = Duration::from_secs(10);
-            config.inbox_batches_max = sizes.inbox_batches_max;
-            let mut gate = Gate::new(now, config);
-            if let Some(bug) = planted.and_then(Planted::in_gate) {
-                gate.plant(bug);
-            }
-            gate
-        });
-        process
+        let spill = sizes.spill.map(SpillSizes::config);
+        tier.replica = replica::Config { spill, limits, pace, ..tier.replica };
+        tier.gate.schemas = sizes.all_sites().map(|site| (site, call::SCHEMA)).collect();
+        tier.gate.return_wait = Duration::from_secs(10);
+        tier.gate.inbox_batches_max = sizes.inbox_batches_max;
+        let config = host::Config { site, start: place.starts, engine: None, tier: Some(tier) };
+        Process::new(self.now, self.lives, clock, config)
     }
 
-    pub(crate) fn of(life: u64, replica: Replica) -> Self {
-        Self {
-            life,
-            process: life,
-            replica,
-            gate: None,
-            queue: None,
-            wan_to: BTreeMap::new(),
-            clock: Clock::WORLD,
-            run: Running::default(),
-            map: SiteMap::default(),
-            gone_told: BTreeMap::new(),
-            dialled_at: BTreeMap::new(),
-        }
-    }
-}
-
-pub(crate) fn plant(mut replica: Replica, planted: Option<Planted>) -> Replica {
-    if let Some(bug) = planted.and_then(Planted::in_replica) {
-        replica.plant(bug);
-    }
-    replica
-}
-
-impl EngineProcess {
-    pub(crate) fn new(
-        clock: Clock,
-        here: SiteId,
-        id: EngineId,
-        sizes: &Sizes,
-        planted: Option<Planted>,
-    ) -> Self {
+    pub(crate) fn new_engine(&self, here: SiteId, clock: Clock) -> Process {
+        let (id, sizes) = (EngineId(self.lives), &self.sizes);
         let mut setting = setting(here, sizes.session);
         if sizes.is_early && id.0.is_multiple_of(2) {
             setting.early.insert(0);
@@ -209,34 +212,13 @@ impl EngineProcess {
             redirects: BTreeMap::new(),
             limits: engine::Limits::default(),
         };
-        let mut engine = Engine::new(config);
-        if let Some(bug) = planted.and_then(Planted::in_engine) {
-            engine.plant(bug);
-        }
-        let (views, dialled_at) = (BTreeMap::new(), BTreeMap::new());
-        Self { id, engine, views, clock, run: Running::default(), dialled_at }
-    }
-}
-
-impl EngineProcess {
-    /// The replica whose process keeps the site's gate, as far as the engine knows.
-    pub(crate) fn gatekeeper(&self) -> Option<ReplicaId> {
-        self.views.values().find_map(PartitionView::primary)
-    }
-}
-
-/// What every state process tells an engine of other sites: there are none.
-pub(crate) fn no_other_site() -> GateMessage {
-    GateMessage::Sites {
-        here: SiteState::Serving,
-        start: 1,
-        alive: Vec::new(),
-        wakes_on_message: Vec::new(),
-        inbox: 0,
-        waiting: Vec::new(),
-        schema: call::SCHEMA,
-        is_refilling: false,
-        condition: None,
+        let core = Watched { engine: Engine::new(config), commands: Vec::new() };
+        let ours = EDGE.to_string().into();
+        let edge = Some(EdgeConfig { secret: secret(), balancers: vec![EDGE_INNER], ours });
+        let (name, connect) = (String::new(), self.addresses(here));
+        let engine = Some(EngineConfig { core, id, name, connect, edge });
+        let config = host::Config { site: self.site_config(here), start: 0, engine, tier: None };
+        Process::new(self.now, self.lives, clock, config)
     }
 }
 

@@ -9,7 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use site_gate::{GateInput, QueuedBatch};
+use host::{Input, QueueNews};
+use site_gate::QueuedBatch;
 use vocab::Instant;
 
 use crate::event::{Event, Node};
@@ -57,7 +58,9 @@ pub(crate) struct Queue {
 /// A process's way to the queue: what it knows of the numbers.
 #[derive(Debug)]
 pub(crate) struct Client {
+    /// Among all openings of all processes, and as its host counts them.
     opening: u64,
+    of_host: u64,
     is_loaded: bool,
     /// Where each row is.
     held: BTreeMap<u64, (u64, Key)>,
@@ -161,9 +164,10 @@ impl Queue {
 }
 
 impl Client {
-    fn new(opening: u64) -> Self {
+    fn new(opening: u64, of_host: u64) -> Self {
         Self {
             opening,
+            of_host,
             is_loaded: false,
             held: BTreeMap::new(),
             last_row: 0,
@@ -216,11 +220,11 @@ impl Client {
 }
 
 impl World {
-    pub(crate) fn open_queue(&mut self, place: usize) {
+    pub(crate) fn open_queue(&mut self, place: usize, of_host: u64) {
         self.lives += 1;
         let opening = self.lives;
         if let Some(process) = self.places[place].process.as_mut() {
-            process.queue = Some(Client::new(opening));
+            process.queue = Some(Client::new(opening, of_host));
         }
         let site = self.places[place].site;
         let name = &self.places[place].name;
@@ -328,22 +332,23 @@ impl World {
         let client = state.and_then(|state| state.queue.as_mut());
         let Some(client) = client.filter(|client| client.opening == opening) else { return };
         let (mut doubted, is_ask) = (Vec::new(), matches!(told, QueueAnswer::Lies(..)));
-        let input = match told {
+        let of_host = client.of_host;
+        let news = match told {
             QueueAnswer::Loaded(found, newest) => {
                 client.is_loaded = true;
                 (client.up_to, client.asked) = (newest, newest);
-                Some(GateInput::QueueLoaded(client.load(found)))
+                Some(QueueNews::Loaded(client.load(found)))
             }
             QueueAnswer::Appended { row, number } => {
                 client.held.insert(row, (number, (opening, row)));
                 client.note_ours(number);
-                Some(GateInput::QueueAppended { row })
+                Some(QueueNews::Appended(row))
             }
             QueueAnswer::Refused { row, in_doubt } => {
                 if in_doubt {
                     client.doubts.insert((opening, row));
                 }
-                Some(GateInput::QueueRefused { row })
+                Some(QueueNews::Refused(row))
             }
             QueueAnswer::Lies(lies, newest) => {
                 let is_doubted = |(number, key, _): &(u64, Key, QueuedBatch)| {
@@ -356,7 +361,7 @@ impl World {
                     Vec::new()
                 };
                 let batches = client.load(found);
-                (!batches.is_empty()).then_some(GateInput::QueueLoaded(batches))
+                (!batches.is_empty()).then_some(QueueNews::Loaded(batches))
             }
         };
         if is_ask {
@@ -365,8 +370,8 @@ impl World {
         for number in doubted {
             self.order_queue(place, QueueWork::RemoveAt(number));
         }
-        if let Some(input) = input {
-            self.gate(place, input);
+        if let Some(news) = news {
+            self.give(Node::State(place), Input::Queue { opening: of_host, news });
         }
     }
 }

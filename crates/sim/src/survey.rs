@@ -67,7 +67,7 @@ impl World {
         view: &'a PartitionView,
     ) -> impl Iterator<Item = (usize, &'a Replica)> + 'a {
         self.places.iter().enumerate().filter_map(move |(index, place)| {
-            let replica = &place.process.as_ref()?.replica;
+            let replica = place.process.as_ref()?.replica();
             (replica.view() == view).then_some((index, replica))
         })
     }
@@ -107,7 +107,7 @@ impl World {
     /// A replica is no more; what it counted stays.
     pub(crate) fn keep_counts(&mut self, place: usize) {
         let Some(process) = &self.places[place].process else { return };
-        let counts = process.replica.stats(self.now).counts;
+        let counts = process.replica().stats(self.now).counts;
         let [out, back] = &mut self.spilled_before;
         *out += counts.spilled;
         *back += counts.fetched;
@@ -189,7 +189,7 @@ impl Seen<'_> {
     /// Records that left memory for the database, and records that came back.
     pub(crate) fn spilled(&self) -> [u64; 2] {
         let living = self.places.iter().filter_map(|place| place.process.as_ref());
-        let counts = living.map(|process| process.replica.stats(self.now).counts);
+        let counts = living.map(|process| process.replica().stats(self.now).counts);
         counts.fold(self.spilled_before, |[out, back], counts| {
             [out + counts.spilled, back + counts.fetched]
         })
@@ -197,23 +197,23 @@ impl Seen<'_> {
 
     fn look_at_bounds(&self, survey: &mut Survey) {
         for process in self.engines.iter().flatten() {
-            let turns = process.engine.stats().turns;
+            let turns = process.engine().stats().turns;
             if turns > TURNS_MAX {
-                survey.over_bound.push((self.now, format!("e{} has {turns} turns", process.id)));
+                survey.over_bound.push((self.now, format!("e{} has {turns} turns", process.id())));
             }
         }
         for process in self.places.iter().filter_map(|place| place.process.as_ref()) {
-            let stats = process.replica.stats(self.now);
+            let stats = process.replica().stats(self.now);
             let dormant: u64 = stats.dormant.values().sum();
             let locks_max = stats.active + dormant + stats.stubs + TURNS_MAX;
             if stats.locks > locks_max || stats.handed > stats.locks {
-                let (id, locks, handed) = (process.replica.id(), stats.locks, stats.handed);
+                let (id, locks, handed) = (process.replica().id(), stats.locks, stats.handed);
                 let seen = format!("r{id} has {locks} locks, {handed} of them handed");
                 survey.over_bound.push((self.now, seen));
             }
             let in_flight = stats.outbound.values().map(|outbound| outbound.in_flight).max();
             if stats.waiters > WAITERS_MAX || in_flight > Some(BATCHES_IN_FLIGHT_MAX) {
-                let (id, waiters) = (process.replica.id(), stats.waiters);
+                let (id, waiters) = (process.replica().id(), stats.waiters);
                 let seen = format!("r{id} has {waiters} waiters, {in_flight:?} batches in flight");
                 survey.over_bound.push((self.now, seen));
             }
@@ -274,7 +274,7 @@ impl Seen<'_> {
     pub(crate) fn leftovers(&self) -> Vec<String> {
         let mut left = Vec::new();
         for process in self.places.iter().filter_map(|place| place.process.as_ref()) {
-            let (replica, id) = (&process.replica, process.replica.id());
+            let (replica, id) = (process.replica(), process.replica().id());
             let stats = replica.stats(self.now);
             let dormant: u64 = stats.dormant.values().sum();
             if stats.active + dormant + stats.stubs + stats.locks > 0 {
@@ -286,9 +286,9 @@ impl Seen<'_> {
             }
         }
         for process in self.engines.iter().flatten() {
-            let turns = process.engine.stats().turns;
+            let turns = process.engine().stats().turns;
             if turns > 0 {
-                left.push(format!("e{}: {turns} turns", process.id));
+                left.push(format!("e{}: {turns} turns", process.id()));
             }
         }
         for (site, queue) in self.queues.iter().filter(|(_, queue)| queue.len() > 0) {

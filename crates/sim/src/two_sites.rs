@@ -59,7 +59,7 @@ impl Seen<'_> {
                 note("gatekeeper", format!("{} gatekeepers", self.gatekeepers(site).len()));
                 continue;
             };
-            let gate = self.places[gatekeeper].process.as_ref().and_then(|one| one.gate.as_ref());
+            let gate = self.places[gatekeeper].process.as_ref().map(|one| &one.tier().gate);
             let Some(stats) = gate.map(|gate| gate.stats(self.shown_at(gatekeeper))) else {
                 continue;
             };
@@ -140,8 +140,8 @@ impl Seen<'_> {
         let view = self.views.newest(site, key)?;
         let place = self.place_of(view.primary()?)?;
         let process = self.places[place].process.as_ref()?;
-        let leads = process.replica.view() == view && process.replica.leads();
-        leads.then(|| process.replica.get(self.shown_at(place), key).is_some())
+        let leads = process.replica().view() == view && process.replica().leads();
+        leads.then(|| process.replica().get(self.shown_at(place), key).is_some())
     }
 
     /// What a call's home takes to be kept at the other site is there.

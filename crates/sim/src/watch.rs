@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sip_message::{Bytes, Limits, Method, parse_datagram};
-use tier_protocol::{Cause, Command, GateMessage, Reply, SiteState, SlotSet};
+use tier_protocol::{Cause, Command, Reply, SlotSet};
 use vocab::{
     CallKey, EngineId, Instant, LockToken, ReplicaId, SiteId, Stamp, TokenKind, ViewNumber,
 };
@@ -73,7 +73,6 @@ pub(crate) struct Watch {
     putting: BTreeMap<(EngineId, CallKey), Putting>,
     stored: BTreeMap<(ReplicaId, CallKey), Stamp>,
     newest_token: BTreeMap<(ReplicaId, CallKey), LockToken>,
-    serving: BTreeSet<EngineId>,
 }
 
 impl Story {
@@ -379,27 +378,6 @@ impl Watch {
         }
     }
 
-    /// The gate's message reaches an engine.
-    pub(crate) fn gate_spoke(&mut self, engine: EngineId, message: &GateMessage) {
-        match message {
-            GateMessage::Sites { here: SiteState::Serving, .. } => self.serving.insert(engine),
-            GateMessage::Sites { .. } => self.serving.remove(&engine),
-            GateMessage::Pulled { .. }
-            | GateMessage::Forwarded { .. }
-            | GateMessage::Batch { .. } => false,
-        };
-    }
-
-    /// The engine reaches no replica.
-    pub(crate) fn no_tier(&mut self, engine: EngineId) {
-        self.serving.remove(&engine);
-    }
-
-    /// Whether the engine was told that its site serves: it answers the edge's pings so.
-    pub(crate) fn is_serving(&self, engine: EngineId) -> bool {
-        self.serving.contains(&engine)
-    }
-
     /// A replica notices that an engine is gone.
     pub(crate) fn engine_gone(&mut self, replica: ReplicaId, engine: EngineId) {
         self.holders.engine_gone(replica, engine);
@@ -408,7 +386,6 @@ impl Watch {
     /// An engine process died.
     pub(crate) fn engine_died(&mut self, engine: EngineId) {
         self.putting.retain(|(one, _), _| *one != engine);
-        self.serving.remove(&engine);
     }
 
     /// A replica was made to lose a call, so it cannot know which stamps the call has had.

@@ -75,7 +75,7 @@ impl Site {
                 let is_store_away = self.stores.as_ref().is_some_and(Stores::is_store_away);
                 Body::json(&self.tier()?.partitions(now, is_store_away))
             }
-            Ask::MoveSlots(order) => reply(self.host.move_slots(&order)),
+            Ask::MoveSlots(order) => reply(self.host.move_slots(now, &order)),
             Ask::CancelMove(order) => reply(self.host.cancel_move(now, &order)),
             Ask::Refound => reply(self.host.refound(now)),
             Ask::Route | Ask::SetRoute(_) => {
