@@ -66,7 +66,7 @@ fn site(engines: u64) -> Site {
     let (here, now) = (SiteId(1), Instant(1_000_000_000));
     let view = PartitionView::alone(PARTITION, ViewNumber(1), ReplicaId(1));
     let replica = Replica::new(now, replica_config(here, view.clone()));
-    let mut site = Site::new(now, replica, None, std::collections::BTreeMap::new());
+    let mut site = Site::new(now, replica);
     for id in (0..engines).map(EngineId) {
         let config = engine_config(id, view.clone(), setting(here, vec![b2bua()]));
         site.add_engine(id, Engine::new(config));

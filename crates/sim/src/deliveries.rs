@@ -1,7 +1,7 @@
 //! A site's inbound path under a storm of deliveries: each batch arrives again and again, out of
 //! order, and long after it was overtaken.
 //!
-//! The cores of production are joined as in a process: the gate's queue, an engine that takes
+//! The processes are those of production: the gate's queue, an engine that takes
 //! batches off it, and a replica that stores them. Links break and engines die meanwhile. In the
 //! end the replica must hold what one delivery of each batch in order would give: the newest
 //! version of each call, and nothing of the calls that ended.
@@ -10,10 +10,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine::Engine;
-use joined_cores::{PARTITION, Site, b2bua, engine_config, replica_config, setting};
-use replica::Replica;
+use joined_cores::{Hosts, PARTITION, TierConfig, b2bua, engine_config, replica_config, setting};
 use sip_message::Bytes;
-use site_gate::{Gate, GateConfig, GateInput};
+use site_gate::GateConfig;
 use tier_protocol::{
     Entry, Hint, PartitionView, Record, RecordHeader, SiteMessage, SiteState, Tombstone, batch,
     dictionary,
@@ -83,7 +82,7 @@ pub fn run(seed: u64, deliveries: u64) -> Result<Storm, String> {
         }
     }
     stormy.drain_queue();
-    storm.stale = stormy.site.replica.stats(stormy.site.now).counts.in_stale;
+    storm.stale = stormy.site.replica().stats(stormy.site.now).counts.in_stale;
     let held = stormy.held();
     if held == wanted {
         return Ok(storm);
@@ -196,7 +195,7 @@ fn record(key: CallKey, stamp: Stamp) -> Record {
 
 /// The inbound path of a site.
 struct Inbound {
-    site: Site,
+    site: Hosts,
     id: EngineId,
     batches: u64,
 }
@@ -204,10 +203,10 @@ struct Inbound {
 impl Inbound {
     fn new() -> Self {
         let now = Instant(1_000_000_000);
-        let replica = Replica::new(now, replica_config(HERE, view()));
+        let replica = replica_config(HERE, view());
         let others = vec![SiteId(1), SiteId(3)];
-        let gate = Gate::new(now, GateConfig::new(HERE, 1, vec![PARTITION], others.clone()));
-        let site = Site::new(now, replica, Some(gate), BTreeMap::new());
+        let gate = GateConfig::new(HERE, 1, vec![PARTITION], others.clone());
+        let site = Hosts::new(now, TierConfig { replica, gate }, BTreeMap::new());
         let mut inbound = Self { site, id: EngineId(0), batches: 0 };
         inbound.start_engine();
         others.into_iter().for_each(|other| inbound.link(other));
@@ -215,7 +214,7 @@ impl Inbound {
     }
 
     fn link(&mut self, site: SiteId) {
-        self.gate(GateInput::LinkUp { site });
+        self.site.link(site);
         let message = SiteMessage::Hello {
             site,
             start: 1,
@@ -225,7 +224,7 @@ impl Inbound {
             schema: call::SCHEMA,
             refills: None,
         };
-        self.gate(GateInput::FromSite { site, message });
+        self.hear(site, message);
     }
 
     fn start_engine(&mut self) {
@@ -241,12 +240,12 @@ impl Inbound {
         self.batches += 1;
         let (id, bytes) = (self.batches, sent.batches[index].0.clone());
         let message = SiteMessage::Batch { id, partition: PARTITION, view: ViewNumber(1), bytes };
-        self.gate(GateInput::FromSite { site: sent.site, message });
+        self.hear(sent.site, message);
     }
 
     fn break_link(&mut self, storm: &mut Storm, site: SiteId) {
         storm.breaks[0] += 1;
-        self.gate(GateInput::LinkDown { site });
+        self.site.cut(site);
         self.link(site);
     }
 
@@ -264,12 +263,13 @@ impl Inbound {
                 return;
             }
             self.site.now = self.site.now + Duration::from_secs(1);
-            self.gate(GateInput::Wake);
+            self.site.wake();
+            self.site.settle();
         }
     }
 
     fn held(&self) -> Held {
-        let (now, replica) = (self.site.now, &self.site.replica);
+        let (now, replica) = (self.site.now, self.site.replica());
         let held = replica.copy(now, None, usize::MAX).into_iter().map(|record| {
             let lines = replica.get(now, record.header.key);
             let sleeps = lines.is_some_and(|story| story.summary.is_dormant);
@@ -278,8 +278,8 @@ impl Inbound {
         held.collect()
     }
 
-    fn gate(&mut self, input: GateInput) {
-        self.site.to_gate(input);
+    fn hear(&mut self, site: SiteId, message: SiteMessage) {
+        self.site.hear(site, message);
         self.site.settle();
     }
 }

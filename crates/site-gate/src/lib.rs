@@ -164,6 +164,12 @@ impl Gate {
         gate
     }
 
+    /// For tests whose greetings are seldom, and that cannot wait so long to believe in a silence.
+    #[doc(hidden)]
+    pub fn set_silent_after(&mut self, silent_after: std::time::Duration) {
+        self.config.silent_after = silent_after;
+    }
+
     /// Puts a bug back, for the simulator's proof of itself.
     #[doc(hidden)]
     pub fn plant(&mut self, planted: Planted) {

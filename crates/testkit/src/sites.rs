@@ -1,4 +1,4 @@
-//! Two sites of real cores, and the moments at which the first one, or its engine, can die.
+//! Two sites of real processes, and the moments at which the first one, or its engine, can die.
 //!
 //! A run is deterministic up to its kill, so a moment has the same number in every run.
 
@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use admin_api::ActivateOrder;
 use call::Setting;
 use engine::Engine;
-use joined_cores::{Output, PARTITION, Site, engine_config, replica_config};
-use replica::{Replica, SiteOrder};
-use site_gate::{Gate, GateConfig, GateInput, GateOutput};
+use joined_cores::{Hosts, PARTITION, Said, TierConfig, engine_config, replica_config};
+use site_gate::GateConfig;
+use tier_protocol::frame::TierFrame;
 use tier_protocol::{Command, PartitionView, PutFlags};
 use vocab::{CallKey, EngineId, Instant, ReplicaId, SiteId, ViewNumber};
 
@@ -85,7 +86,7 @@ pub(crate) enum Seen {
 
 pub(crate) struct Sites<'a> {
     /// Those that live. The first one serves.
-    sites: BTreeMap<SiteId, Site>,
+    sites: BTreeMap<SiteId, Hosts>,
     /// Makes the setting of a new engine, with new applications.
     setting: Box<dyn Fn(SiteId) -> Setting + 'a>,
     engines_started: u64,
@@ -116,13 +117,13 @@ impl<'a> Sites<'a> {
         for (here, other) in [(HOME, BACKUP), (BACKUP, HOME)] {
             both.start_engine(here, other);
             both.site(here).settle();
-            both.site(here).to_gate(GateInput::LinkUp { site: other });
+            both.site(here).link(other);
         }
         while both.poll().is_some() {}
         both
     }
 
-    fn site(&mut self, id: SiteId) -> &mut Site {
+    fn site(&mut self, id: SiteId) -> &mut Hosts {
         self.sites.get_mut(&id).expect("only sites that live are named")
     }
 
@@ -134,19 +135,19 @@ impl<'a> Sites<'a> {
         self.engines_started += 1;
         let (id, setting) = (EngineId(self.engines_started), (self.setting)(here));
         let site = self.site(here);
-        let config = engine_config(id, site.replica.view().clone(), setting);
+        let config = engine_config(id, site.replica().view().clone(), setting);
         site.add_engine(id, Engine::new(engine::Config { backup: Some(other), ..config }));
     }
 
     /// Gives an input to the engine of the site that serves.
     pub(crate) fn give(&mut self, input: engine::Input) {
         let site = self.site(self.serving());
-        let engine = *site.engines.keys().next().expect("a dead engine is replaced at once");
+        let (engine, _) = site.engines().next().expect("a dead engine is replaced at once");
         site.to_engine(engine, input);
     }
 
     pub(crate) fn wake_at(&self) -> Duration {
-        self.sites.values().map(Site::wake_at).min().unwrap_or(Instant::NEVER).since(START)
+        self.sites.values().map(Hosts::wake_at).min().unwrap_or(Instant::NEVER).since(START)
     }
 
     pub(crate) fn wake(&mut self, now: Duration) {
@@ -156,7 +157,7 @@ impl<'a> Sites<'a> {
         }
     }
 
-    /// Carries outputs between the cores, up to the next thing that is seen outside.
+    /// Carries outputs between the processes, up to the next thing that is seen outside.
     pub(crate) fn poll(&mut self) -> Option<Seen> {
         while let Some((id, output)) =
             self.sites.iter_mut().find_map(|(id, site)| Some((*id, site.poll_output()?)))
@@ -172,13 +173,10 @@ impl<'a> Sites<'a> {
         None
     }
 
-    fn carry(&mut self, id: SiteId, output: Output) -> Option<Seen> {
-        use engine::Output::{Command as ToReplica, Gate as ToGate};
+    fn carry(&mut self, id: SiteId, output: Said) -> Option<Seen> {
         match output {
-            Output::Gate(GateOutput::ToSite { site, message }) => {
-                self.sites.get_mut(&site)?.to_gate(GateInput::FromSite { site: id, message });
-            }
-            Output::Engine(_, ToReplica { ref command, .. }) if id == self.serving() => {
+            Said::ToSite(site, message) => self.sites.get_mut(&site)?.hear(id, message),
+            Said::ToState(_, TierFrame::Command { ref command, .. }) if id == self.serving() => {
                 let put = match command {
                     Command::Put { record, flags, .. } => {
                         self.last_put = Some(record.header.key);
@@ -201,23 +199,20 @@ impl<'a> Sites<'a> {
                     return self.reach(Moment::AfterPut).or(put);
                 }
             }
-            Output::Engine(_, ToReplica { .. } | ToGate(_))
-            | Output::Replica(_)
-            | Output::Gate(_) => {
-                self.site(id).carry(output);
-            }
-            Output::Engine(_, output) => return Some(Seen::Output(Box::new(output))),
+            Said::ToState(..) | Said::ToEngine(..) => self.site(id).carry(output),
+            Said::Outside(_, output) => return Some(Seen::Output(Box::new(output))),
         }
         None
     }
 
     /// Whether the backup site could go on with every call just where it is.
     pub(crate) fn has_crossed(&self) -> bool {
-        let Some(Site { replica, now, .. }) = self.sites.get(&HOME) else { return true };
+        let Some(home) = self.sites.get(&HOME) else { return true };
+        let replica = home.replica();
         let stored = || replica.calls(None, usize::MAX).into_iter().filter(|it| it.stamp.is_some());
         replica.marked(None, 1).is_empty()
             && stored()
-                .filter_map(|call| replica.get(*now, call.key))
+                .filter_map(|call| replica.get(home.now, call.key))
                 .all(|call| call.at_boundary || call.has_ended)
     }
 
@@ -230,22 +225,26 @@ impl<'a> Sites<'a> {
         let home = self.site(HOME);
         let at = home.now.since(START);
         if victim == Victim::Engine {
-            home.kill_engine(*home.engines.keys().next()?);
+            let (engine, _) = home.engines().next()?;
+            home.kill_engine(engine);
             self.start_engine(HOME, BACKUP);
         } else {
             self.sites.remove(&HOME);
             let backup = self.site(BACKUP);
             backup.settle();
-            backup.to_gate(GateInput::LinkDown { site: HOME });
-            backup.hurry_gate(SILENT_AFTER);
-            backup.to_gate(GateInput::Order(SiteOrder::ActivateAll { site: HOME, force: false }));
+            backup.cut(HOME);
+            let ordered = backup.with_state(|host, now| {
+                host.tier_mut()?.gate.set_silent_after(Duration::ZERO);
+                host.activate(now, ActivateOrder { site: HOME.0, force: false }).ok()
+            });
+            ordered.expect("the calls of a site that is gone may be woken");
         }
         self.death = Some(Death { victim, moment, at, has_lost });
         self.death.map(Seen::Died)
     }
 }
 
-fn site(here: SiteId, other: SiteId) -> Site {
+fn site(here: SiteId, other: SiteId) -> Hosts {
     let view = PartitionView::alone(PARTITION, ViewNumber(1), ReplicaId(here.0.into()));
     let replica = replica::Config { backup_to: Some(other), ..replica_config(here, view) };
     let gate = GateConfig {
@@ -253,5 +252,5 @@ fn site(here: SiteId, other: SiteId) -> Site {
         silent_after: SILENT_AFTER,
         ..GateConfig::new(here, 1, vec![PARTITION], vec![other])
     };
-    Site::new(START, Replica::new(START, replica), Some(Gate::new(START, gate)), BTreeMap::new())
+    Hosts::new(START, TierConfig { replica, gate }, BTreeMap::new())
 }

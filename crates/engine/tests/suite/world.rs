@@ -116,7 +116,7 @@ impl World {
         replica.limits.calls_max = calls_max;
         let mut world = Self {
             here,
-            site: Site::new(now, Replica::new(now, replica), None, BTreeMap::new()),
+            site: Site::new(now, Replica::new(now, replica)),
             sent: Vec::new(),
             streamed: Vec::new(),
             taken: Vec::new(),

@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use joined_cores::{Output, PARTITION, Site, replica_config};
-use replica::{Config, Limits, Replica, SiteOrder};
-use site_gate::{Gate, GateConfig, GateInput, GateOutput, QueuedBatch};
+use joined_cores::{Hosts, PARTITION, Said, TierConfig, replica_config};
+use replica::{Config, Limits};
+use site_gate::{GateConfig, QueuedBatch};
 use tier_protocol::{PartitionView, SiteState};
 use vocab::{CallKey, EngineId, Instant, ReplicaId, SiteId, Stamp, ViewNumber};
 
@@ -17,16 +17,16 @@ use crate::scripted::{Intent, Scripted};
 type Queue = BTreeMap<u64, QueuedBatch>;
 
 /// A site that starts with nothing but its queue.
-fn site(now: Instant, id: SiteId, start: u64, queue: Queue) -> Site<Scripted> {
+fn site(now: Instant, id: SiteId, start: u64, queue: Queue) -> Hosts<Scripted> {
     let peer = SiteId(3 - id.0);
     let view = PartitionView::alone(PARTITION, ViewNumber(start), ReplicaId(start));
-    let config = Config {
+    let replica = Config {
         backup_to: Some(peer),
         limits: Limits { keyset_page_max: 7, ..Limits::default() },
         ..replica_config(id, view)
     };
-    let gate = Gate::new(now, GateConfig::new(id, start, vec![PARTITION], vec![peer]));
-    let mut site = Site::new(now, Replica::new(now, config), Some(gate), queue);
+    let gate = GateConfig::new(id, start, vec![PARTITION], vec![peer]);
+    let mut site = Hosts::new(now, TierConfig { replica, gate }, queue);
     site.add_engine(EngineId(start), Scripted::new(id, start));
     site
 }
@@ -34,7 +34,7 @@ fn site(now: Instant, id: SiteId, start: u64, queue: Queue) -> Site<Scripted> {
 /// Two sites and what joins them.
 pub(crate) struct World {
     now: Instant,
-    pub(crate) sites: BTreeMap<SiteId, Site<Scripted>>,
+    pub(crate) sites: BTreeMap<SiteId, Hosts<Scripted>>,
     /// How often each site started.
     starts: BTreeMap<SiteId, u64>,
     /// The queues of sites that are down.
@@ -66,7 +66,7 @@ impl World {
         self.is_linked = true;
         for (id, site) in &mut self.sites {
             site.now = self.now;
-            site.to_gate(GateInput::LinkUp { site: SiteId(3 - id.0) });
+            site.link(SiteId(3 - id.0));
         }
         self.settle();
     }
@@ -77,7 +77,7 @@ impl World {
         }
         for (id, site) in &mut self.sites {
             site.now = self.now;
-            site.to_gate(GateInput::LinkDown { site: SiteId(3 - id.0) });
+            site.cut(SiteId(3 - id.0));
         }
         self.settle();
     }
@@ -103,16 +103,17 @@ impl World {
     /// An operator orders the calls of the other site to be woken at this one.
     pub(crate) fn activate_all(&mut self, id: SiteId) {
         if let Some(site) = self.sites.get_mut(&id) {
-            let order = SiteOrder::ActivateAll { site: SiteId(3 - id.0), force: false };
+            let order = admin_api::ActivateOrder { site: 3 - id.0, force: false };
             site.now = self.now;
-            site.to_gate(GateInput::Order(order));
+            // It is refused while the other site answers.
+            drop(site.with_state(|host, now| host.activate(now, order)));
         }
         self.settle();
     }
 
     /// What a site was told of itself.
     pub(crate) fn state(&self, id: SiteId) -> Option<SiteState> {
-        self.sites[&id].engines.values().map(|engine| engine.state).next()
+        self.sites[&id].engines().map(|(_, engine)| engine.state).next()
     }
 
     /// An input for a call comes to a site; what came of it.
@@ -146,15 +147,15 @@ impl World {
 
     fn ask(&mut self, id: SiteId, key: CallKey, intent: Intent) -> Option<Fate> {
         let site = self.sites.get_mut(&id)?;
-        let (name, engine) = site.engines.iter_mut().next()?;
+        let (name, _) = site.engines().next()?;
+        let engine = site.engine_mut(name)?;
         engine.fates.clear();
         engine.ask(key, intent);
-        let name = *name;
         site.now = self.now;
         site.to_engine(name, engine::Input::Wake);
         self.settle();
         for _ in 0..50 {
-            let engine = self.sites.get_mut(&id)?.engines.values().next()?;
+            let (_, engine) = self.sites.get(&id)?.engines().next()?;
             if let Some((_, fate)) = engine.fates.iter().find(|(of, _)| *of == key) {
                 return Some(*fate);
             }
@@ -174,13 +175,13 @@ impl World {
                 let Some(site) = self.sites.get_mut(&id) else { continue };
                 let Some(output) = site.poll_output() else { continue };
                 moved = true;
-                let Output::Gate(GateOutput::ToSite { site: to, message }) = output else {
+                let Said::ToSite(to, message) = output else {
                     site.carry(output);
                     continue;
                 };
                 if let Some(other) = self.sites.get_mut(&to).filter(|_| self.is_linked) {
                     other.now = self.now;
-                    other.to_gate(GateInput::FromSite { site: id, message });
+                    other.hear(id, message);
                 }
             }
             if !moved {
@@ -192,7 +193,7 @@ impl World {
     pub(crate) fn pass(&mut self, time: Duration) {
         let until = self.now + time;
         loop {
-            let next = self.sites.values().map(Site::wake_at).min();
+            let next = self.sites.values().map(Hosts::wake_at).min();
             let Some(at) = next.filter(|at| *at <= until) else { break };
             self.now = self.now.max(at);
             for site in self.sites.values_mut() {
@@ -208,7 +209,7 @@ impl World {
     pub(crate) fn places(&self, key: CallKey) -> (Vec<SiteId>, Vec<SiteId>) {
         let (mut active, mut asleep) = (Vec::new(), Vec::new());
         for (id, site) in &self.sites {
-            let Some(story) = site.replica.get(self.now, key) else { continue };
+            let Some(story) = site.replica().get(self.now, key) else { continue };
             if story.summary.is_stub || story.summary.stamp.is_none() {
                 continue;
             }
@@ -218,11 +219,11 @@ impl World {
     }
 
     pub(crate) fn stamp(&self, id: SiteId, key: CallKey) -> Option<Stamp> {
-        self.sites.get(&id)?.replica.get(self.now, key)?.summary.stamp
+        self.sites.get(&id)?.replica().get(self.now, key)?.summary.stamp
     }
 
     pub(crate) fn at_risk(&self) -> u64 {
-        let sites = self.sites.values().map(|site| site.replica.stats(self.now));
+        let sites = self.sites.values().map(|site| site.replica().stats(self.now));
         sites
             .flat_map(|stats| stats.outbound.into_values())
             .map(|outbound| outbound.at_risk + outbound.removals)
