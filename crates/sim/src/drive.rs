@@ -92,7 +92,8 @@ impl World {
             Output::Engine(engine::Output::Transmit { to, name, bytes }) => {
                 self.watch.transmitted(self.now, process.id(), &bytes);
                 let now = process.clock.shows(self.now);
-                let frame = process.host.balancers().and_then(|all| all.frame(now, to, name, bytes));
+                let frame =
+                    process.host.balancers().and_then(|all| all.frame(now, to, name, bytes));
                 if let Some((to, frame)) = frame {
                     self.outside.send(self.now, &mut self.agenda, (here, to), &frame);
                 }
@@ -120,6 +121,13 @@ impl World {
         let Some(process) = &self.places[place].process else { return };
         let (life, id) = (process.life, process.replica().id());
         match output {
+            Output::Tier(name, TierFrame::Gate(message)) => {
+                self.send_on(
+                    node,
+                    name,
+                    Message::Gate(message, process.replica().view().led_since),
+                );
+            }
             Output::Tier(name, frame) => {
                 let to = process.connections.get(&name).map(|(link, _)| &self.links.all[link]);
                 if let (TierFrame::Reply { view, reply, .. }, Some(link)) = (&frame, to) {
@@ -171,6 +179,7 @@ impl Witness<'_> {
                 self.trace.note(now, format_args!("  e{me} <- r{from} [{number}]  {text}"));
             }
             CoreInput::Engine(engine::Input::Gate(message)) => {
+                self.watch.gate_heeded(now, EngineId(me));
                 self.trace.note(now, format_args!("  e{me} <- gate  {}", lines::gate(message)));
             }
             CoreInput::Engine(engine::Input::TierUp { replica }) => {

@@ -2,9 +2,9 @@
 
 use host::LinkId;
 use replica::{DatabaseAsk, DatabaseMessage, StoreAsk, StoreMessage};
-use tier_protocol::SiteMessage;
 use tier_protocol::frame::TierFrame;
-use vocab::{ReplicaId, SiteId};
+use tier_protocol::{GateMessage, SiteMessage};
+use vocab::{ReplicaId, SiteId, ViewNumber};
 
 use crate::outside::{Datagram, Outsider};
 use crate::queue::{QueueAnswer, QueueWork};
@@ -72,6 +72,8 @@ pub(crate) enum Message {
     /// So does the other end.
     Accept,
     Tier(TierFrame),
+    /// From a gate to an engine, with the view since which the sender has led its partition.
+    Gate(GateMessage, ViewNumber),
     Site(SiteMessage),
     /// The other end closed the link.
     Close,

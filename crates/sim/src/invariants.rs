@@ -14,6 +14,7 @@ mod crossed_is_kept;
 mod crossed_survives;
 mod dormant_fires_no_timer;
 mod every_call_ends;
+mod gates_speak_in_turn;
 mod marks_are_bounded;
 mod no_call_ended_early;
 mod no_timer_lost;
@@ -55,6 +56,7 @@ const ALWAYS: &[Check] = &[
     acknowledged_is_held::check,
     views_keep_a_member::check,
     dormant_fires_no_timer::check,
+    gates_speak_in_turn::check,
 ];
 
 /// Checked after every look at the replicas.

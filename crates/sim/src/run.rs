@@ -261,13 +261,7 @@ fn act(world: &mut World, action: &Action) {
         Action::Reset(one, other) => world.reset(*one, *other),
         Action::Slow(from, to, way, for_) => world.operators().slow_down(*from, *to, *way, *for_),
         Action::SlowButPrimary(partition, node, way, for_) => {
-            let primary = world.seen().primary_place(*partition);
-            let site = partition.0;
-            let places = (0..world.places.len()).filter(|place| world.places[*place].site == site);
-            for place in places.filter(|place| Some(*place) != primary).collect::<Vec<_>>() {
-                world.operators().slow_down(*node, Node::State(place), *way, *for_);
-                world.operators().slow_down(Node::State(place), *node, *way, *for_);
-            }
+            keep_faithful(world, *partition, *node, (*way, *for_));
         }
         Action::StoreAway(site, client, hangs, for_) => {
             world.trace.note(now, format_args!("the store is away for {for_:?}: {client:?}"));
@@ -321,4 +315,25 @@ fn isolate_primary(world: &mut World, shard: Shard, for_: Duration) {
     }
     let until = world.now + for_;
     world.store_mut(shard.0).be_away(Some(place), until, false);
+}
+
+/// Keeps the next view of a partition from a process. It still reaches the other partitions, whose
+/// gatekeeper may have to confirm that a call is nowhere, so they must not know that view either.
+fn keep_faithful(world: &mut World, shard: Shard, node: Node, (way, for_): (Duration, Duration)) {
+    let primary = world.seen().primary_place(shard);
+    let places = (0..world.places.len())
+        .filter(|place| world.places[*place].site == shard.0 && Some(*place) != primary);
+    let (followers, others): (Vec<usize>, Vec<usize>) =
+        places.partition(|place| world.places[*place].partition.0 == shard.1);
+    for follower in followers.into_iter().map(Node::State) {
+        world.operators().slow_down(node, follower, way, for_);
+        world.operators().slow_down(follower, node, way, for_);
+        for other in &others {
+            world.operators().cut(follower, Node::State(*other), for_);
+        }
+    }
+    let until = world.now + for_;
+    for other in others {
+        world.store_mut(shard.0).be_away(Some(other), until, false);
+    }
 }

@@ -102,7 +102,8 @@ pub(crate) enum Action {
     Reset(Node, Node),
     /// Messages take so long, for a while.
     Slow(Node, Node, Duration, Duration),
-    /// Messages to and from a process take so long, but for those of a partition's primary.
+    /// Messages between a process and the followers of a partition take so long, and the replicas
+    /// of other partitions hear nothing of its next view.
     SlowButPrimary(Shard, Node, Duration, Duration),
     /// The coordination store does not answer: all, or one. It hangs, or refuses.
     StoreAway(SiteId, Option<usize>, bool, Duration),
@@ -537,12 +538,15 @@ impl Scenario {
     fn draw_faithful_engine(&mut self, rng: &mut Rng) {
         let (at, site) = (Self::when(rng), self.site(rng));
         self.faults += 2;
-        let (partition, engine) = (self.partition(rng, site), self.engine(rng, site));
+        // The primary of the first partition keeps the gate, and a deposed gate denies no call.
+        let (partition, engine) = ((site, self.sizes.partitions - 1), self.engine(rng, site));
         let for_ = ms(4_000 + rng.below(6_000));
         self.add(at, Action::IsolatePrimary(partition, for_));
-        self.add(at, Action::SlowButPrimary(partition, engine, ms(5_000 + rng.below(3_000)), for_));
+        // Just before the next view: an engine soon gives a silent link up, and then stops asking.
+        let way = ms(5_000 + rng.below(3_000));
+        self.add(at + 1_200, Action::SlowButPrimary(partition, engine, way, for_));
         for _ in 0..3 {
-            let begins = at + 1_600 + rng.below(2_000);
+            let begins = at + 1_600 + rng.below(700);
             let call = self.calls.len();
             let answer = Answer::After(ms(rng.below(200)));
             let caller = Manner { answer: Answer::Never, allows_update: rng.chance(500) };
@@ -550,7 +554,7 @@ impl Scenario {
             self.add(begins, Action::Call(call));
             for _ in 0..4 {
                 let party = if rng.chance(500) { Party::Caller } else { Party::Callee };
-                let asks = begins + 300 + rng.below(3_000);
+                let asks = begins + 300 + rng.below(1_500);
                 self.add(asks, Action::Ask(call, party, Method::Info));
             }
         }

@@ -66,6 +66,11 @@ pub(crate) struct Watch {
     pub(crate) grants: [u64; 6],
     /// Of those, grants with effects to be resumed.
     pub(crate) resumed: u64,
+    /// An engine heeded the gatekeeper that led since one view after one that led since a later.
+    pub(crate) deposed_heeded: Vec<(Instant, EngineId, ViewNumber, ViewNumber)>,
+    /// Since which view the gatekeeper led whose message is arriving.
+    pub(crate) gate_speaks: ViewNumber,
+    newest_heeded: BTreeMap<EngineId, ViewNumber>,
     stories: BTreeMap<(SiteId, CallKey), Story>,
     /// Calls of which a site was told that the home of before had ended them: it removes what woke
     /// there meanwhile, without an engine.
@@ -376,6 +381,15 @@ impl Watch {
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
         }
+    }
+
+    /// The message of a gate that is arriving is given to an engine.
+    pub(crate) fn gate_heeded(&mut self, now: Instant, engine: EngineId) {
+        let newest = self.newest_heeded.entry(engine).or_default();
+        if self.gate_speaks < *newest {
+            self.deposed_heeded.push((now, engine, self.gate_speaks, *newest));
+        }
+        *newest = self.gate_speaks.max(*newest);
     }
 
     /// A replica notices that an engine is gone.

@@ -173,6 +173,10 @@ impl World {
             (Message::Tier(frame), node) => {
                 self.give(node, Input::Tier(me.name, LinkEvent::Frame(frame)));
             }
+            (Message::Gate(message, led_since), node) => {
+                self.watch.gate_speaks = led_since;
+                self.give(node, Input::Tier(me.name, LinkEvent::Frame(TierFrame::Gate(message))));
+            }
             (Message::Site(message), node) => {
                 self.give(node, Input::Site(me.name, LinkEvent::Frame(message)));
             }
