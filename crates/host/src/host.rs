@@ -60,6 +60,15 @@ impl<E: EngineCore> Host<E> {
         self.engine.iter_mut().for_each(|side| side.planted = Some(planted));
     }
 
+    /// For tests whose links never fall silent: the pings of an engine to its state tier would be
+    /// nearly all the work of a long call.
+    #[doc(hidden)]
+    pub fn trust_links(&mut self) {
+        if let Some(uplinks) = self.engine.as_mut().and_then(|side| side.uplinks.as_mut()) {
+            uplinks.pinged_at = None;
+        }
+    }
+
     /// Takes one input. What it causes happens in [`Self::poll_output`].
     pub fn handle_input(&mut self, now: Instant, input: Input) {
         self.note_time(now);

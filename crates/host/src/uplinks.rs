@@ -52,7 +52,8 @@ pub(crate) struct Uplinks {
     dialled: BTreeMap<SocketAddr, u64>,
     up: BTreeMap<u64, Uplink>,
     by_replica: BTreeMap<ReplicaId, u64>,
-    pinged_at: Instant,
+    /// `None` where links are not watched.
+    pub(crate) pinged_at: Option<Instant>,
     numbers: u64,
     /// The newest view of each partition, as far as it has a member.
     views: BTreeMap<PartitionId, PartitionView>,
@@ -73,7 +74,7 @@ impl Uplinks {
             dialled: BTreeMap::new(),
             up: BTreeMap::new(),
             by_replica: BTreeMap::new(),
-            pinged_at: now,
+            pinged_at: Some(now),
             numbers: 0,
             views: BTreeMap::new(),
         };
@@ -237,11 +238,11 @@ impl Uplinks {
 
     /// Asks for signs of life, and gives up the links that show none.
     pub(crate) fn ping(&mut self, now: Instant, pending: &mut Pending) -> Vec<News> {
-        let passed = now.since(self.pinged_at);
+        let passed = self.pinged_at.map_or(Duration::ZERO, |at| now.since(at));
         if passed < PING_EVERY {
             return Vec::new();
         }
-        self.pinged_at = now;
+        self.pinged_at = Some(now);
         // This process stood still itself: what it should have heard may still lie in its sockets.
         let stood_still = passed > 3 * PING_EVERY;
         let mut silent = Vec::new();
@@ -259,7 +260,7 @@ impl Uplinks {
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
-        self.pinged_at + PING_EVERY
+        self.pinged_at.map_or(Instant::NEVER, |at| at + PING_EVERY)
     }
 }
 

@@ -35,27 +35,6 @@ pub enum Said {
     ToSite(SiteId, SiteMessage),
 }
 
-/// An engine, and when it wants to be woken. Its process is woken for nothing else: the pings of
-/// its link would be nearly all the work of a long call.
-struct Timed<E> {
-    core: E,
-    wake_at: Instant,
-}
-
-impl<E: EngineCore> EngineCore for Timed<E> {
-    fn handle_input(&mut self, now: Instant, input: engine::Input) {
-        self.core.handle_input(now, input);
-    }
-
-    fn poll_output(&mut self) -> engine::Output {
-        let output = self.core.poll_output();
-        if let engine::Output::WakeAt(at, _) = output {
-            self.wake_at = at;
-        }
-        output
-    }
-}
-
 /// The processes of one site.
 pub struct Hosts<E = Engine> {
     /// The present, which the caller sets.
@@ -64,7 +43,7 @@ pub struct Hosts<E = Engine> {
     pub queue: BTreeMap<u64, QueuedBatch>,
     site: SiteConfig,
     state: Host,
-    engines: BTreeMap<EngineId, Host<Timed<E>>>,
+    engines: BTreeMap<EngineId, Host<E>>,
     /// The state process works at once, and what it says waits here.
     said: VecDeque<Said>,
 }
@@ -101,20 +80,20 @@ impl<E: EngineCore> Hosts<E> {
 
     /// The engines that live.
     pub fn engines(&self) -> impl Iterator<Item = (EngineId, &E)> {
-        self.engines.iter().filter_map(|(id, host)| Some((*id, &host.engine()?.core)))
+        self.engines.iter().filter_map(|(id, host)| Some((*id, host.engine()?)))
     }
 
     /// An engine, if it lives.
     pub fn engine_mut(&mut self, id: EngineId) -> Option<&mut E> {
-        Some(&mut self.engines.get_mut(&id)?.engine_mut()?.core)
+        self.engines.get_mut(&id)?.engine_mut()
     }
 
     /// An engine's process starts, and is linked to the state process.
     pub fn add_engine(&mut self, id: EngineId, core: E) {
-        let (core, connect) = (Timed { core, wake_at: Instant::NEVER }, vec![SOMEWHERE]);
+        let connect = vec![SOMEWHERE];
         let engine = Some(EngineConfig { core, id, name: String::new(), connect, edge: None });
         let config = host::Config { site: self.site.clone(), start: 0, engine, tier: None };
-        self.engines.insert(id, Host::new(self.now, config));
+        self.engines.entry(id).or_insert(Host::new(self.now, config)).trust_links();
         self.give_state(Input::Tier(LinkId::Engine(id.0), LinkEvent::Up { named: None }));
         self.give_engine(id, Input::Tier(UPLINK, LinkEvent::Up { named: None }));
     }
@@ -232,17 +211,12 @@ impl<E: EngineCore> Hosts<E> {
     /// When a core wants to be woken next.
     #[must_use]
     pub fn wake_at(&self) -> Instant {
-        let engines = self.engines.values().filter_map(|host| Some(host.engine()?.wake_at));
-        engines.fold(self.state.wake_at(), Instant::min)
+        self.engines.values().map(Host::wake_at).fold(self.state.wake_at(), Instant::min)
     }
 
     /// Wakes every core that is due.
     pub fn wake(&mut self) {
-        for host in self.engines.values_mut() {
-            if host.engine().is_some_and(|engine| engine.wake_at <= self.now) {
-                host.handle_input(self.now, Input::Wake);
-            }
-        }
+        self.engines.values_mut().for_each(|host| host.handle_input(self.now, Input::Wake));
         self.give_state(Input::Wake);
     }
 }

@@ -258,11 +258,12 @@ impl Inbound {
 
     /// Lets leases and deferrals pass until nothing waits.
     fn drain_queue(&mut self) {
-        for _ in 0..100 {
+        for _ in 0..2_000 {
             if self.site.queue.is_empty() {
                 return;
             }
-            self.site.now = self.site.now + Duration::from_secs(1);
+            // A longer step would be a pause, after which a host asks before it acts.
+            self.site.now = self.site.now + Duration::from_millis(50);
             self.site.wake();
             self.site.settle();
         }
