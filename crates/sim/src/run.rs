@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use sip_message::Method;
 use vocab::Instant;
 
 use crate::event::{Event, Node};
@@ -228,6 +229,10 @@ fn act(world: &mut World, action: &Action) {
                 agent.ask_in_dialog(now, method.clone());
             });
         }
+        Action::AskAt(call, party, Node::Engine(engine)) => {
+            world.ask_at_engine(addr_of(*call, *party), Method::Info, *engine);
+        }
+        Action::AskAt(.., Node::State(_)) => unreachable!("phones speak to engines"),
         Action::Kill(Node::Engine(place)) => world.kill_engine(*place),
         Action::Kill(Node::State(place)) => {
             world.kill_state(*place);

@@ -76,6 +76,8 @@ pub(crate) enum Action {
     Cancel(usize),
     /// An agent sends a request inside its dialog, if it is up.
     Ask(usize, Party, Method),
+    /// The same with INFO, whose first copy comes to this engine whatever the balancer would do.
+    AskAt(usize, Party, Node),
     /// A process is killed.
     Kill(Node),
     /// A process starts.
@@ -555,7 +557,7 @@ impl Scenario {
             for _ in 0..4 {
                 let party = if rng.chance(500) { Party::Caller } else { Party::Callee };
                 let asks = begins + 300 + rng.below(1_500);
-                self.add(asks, Action::Ask(call, party, Method::Info));
+                self.add(asks, Action::AskAt(call, party, engine));
             }
         }
     }

@@ -7,7 +7,7 @@ use sip_message::Method;
 use vocab::{Instant, SiteId};
 
 use crate::agent::{Fact, Standing};
-use crate::event::{Event, Node};
+use crate::event::Event;
 use crate::invariants::{self, Violation};
 use crate::network::Weather;
 use crate::outside::{addr_of, callee_addr, caller_addr};
@@ -348,7 +348,12 @@ fn d41_one_clock_runs_twice_too_fast(seed: u64, keep: bool) -> Outcome {
 
 impl World {
     /// A party sends a request, and it comes to one engine at once, whatever the balancer would do.
-    fn ask_at_engine(&mut self, party: std::net::SocketAddr, method: Method, engine: usize) {
+    pub(crate) fn ask_at_engine(
+        &mut self,
+        party: std::net::SocketAddr,
+        method: Method,
+        engine: usize,
+    ) {
         let (now, to) = (self.now, self.sizes.edge_addr(engine));
         for bytes in self.outside.ask_by_hand(now, &mut self.agenda, party, method) {
             let frame = balancer::EdgeFrame::Inbound { source: party, offered_by: None, bytes };
@@ -357,10 +362,6 @@ impl World {
             let datagram = crate::outside::Datagram { from, to, bytes };
             self.agenda.add(Instant(now.0 + 1), Event::Datagram(datagram));
         }
-        debug_assert!(
-            self.seen().paused_until(Node::Engine(engine)).is_none(),
-            "nothing fails here"
-        );
     }
 }
 
