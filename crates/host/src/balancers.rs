@@ -1,7 +1,7 @@
 //! The balancers in front of an engine, and the choice among them.
 //!
-//! A datagram leaves through the balancer that its peer speaks with, because a NAT lets no other one
-//! in. If that balancer is silent or not known, another one that was heard recently is used.
+//! A datagram leaves through the balancer that its peer speaks with, because a NAT lets no other
+//! one in. If that balancer is silent or not known, another one that was heard recently is used.
 
 use std::net::SocketAddr;
 use std::time::Duration;

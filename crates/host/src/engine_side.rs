@@ -283,7 +283,11 @@ impl<E: EngineCore> EngineSide<E> {
                 | TierFrame::ToPartition(_)
                 | TierFrame::ToGate { .. },
             ) => {
-                tracing::warn!(target: LOG, %replica, "the state tier sent a message that is not for engines");
+                tracing::warn!(
+                    target: LOG,
+                    %replica,
+                    "the state tier sent a message that is not for engines"
+                );
                 return;
             }
         };

@@ -53,5 +53,6 @@ pub use progress::{Whole, by_number, census, of_site, state_of};
 pub use tier::Tier;
 pub use trunks::Trunk;
 
-/// The target of every log line. Operators' filters, such as `node=debug`, name the program's crate.
+/// The target of every log line. Operators' filters, such as `node=debug`, name the program's
+/// crate.
 const LOG: &str = "node::site";

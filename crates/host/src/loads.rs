@@ -1,5 +1,5 @@
-//! Adds up the load of the site: engines and primaries report to the gatekeeper, which sends the sum
-//! to the other sites.
+//! Adds up the load of the site: engines and primaries report to the gatekeeper, which sends the
+//! sum to the other sites.
 //!
 //! If a process reports no load, as with an older release, its site has no sum, and it is not
 //! judged whether a takeover by or of that site would fit.
@@ -76,7 +76,12 @@ impl Loads {
     fn log(&mut self) {
         for Takeover { home, by, fits, needs, .. } in self.takeovers() {
             if fits && self.short.remove(&home) {
-                tracing::info!(target: LOG, home, by, "the backup site could carry the load of the home again");
+                tracing::info!(
+                    target: LOG,
+                    home,
+                    by,
+                    "the backup site could carry the load of the home again"
+                );
             } else if !fits && self.short.insert(home) {
                 let short = needs.iter().filter(|need| !need.is_met()).map(|need| &*need.of);
                 let short_of = short.collect::<Vec<_>>().join(", ");

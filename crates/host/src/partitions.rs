@@ -14,7 +14,8 @@ use crate::orders::{Ordered, Refusal};
 use crate::tier::Tier;
 
 impl Tier {
-    /// Who serves what. `is_store_away`: the driver finds that the coordination store does not answer.
+    /// Who serves what. `is_store_away`: the driver finds that the coordination store does not
+    /// answer.
     #[must_use]
     pub fn partitions(&self, now: Instant, is_store_away: bool) -> PartitionsReply {
         let core = &self.replica;
@@ -303,7 +304,11 @@ impl<E: EngineCore> Host<E> {
             )));
         }
         self.pending_at(now).for_replica(replica::Input::Order(Order::Refound));
-        tracing::warn!(target: LOG, partition, "an order was given to begin it anew, without its calls");
+        tracing::warn!(
+            target: LOG,
+            partition,
+            "an order was given to begin it anew, without its calls"
+        );
         Ok(OrderReply {
             accepted: format!("partition {partition} begins anew, without calls"),
             calls: 0,

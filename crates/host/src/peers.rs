@@ -52,7 +52,11 @@ impl Peers {
             match seat.address.parse::<SocketAddr>() {
                 Ok(address) => pending.say(Output::Dial(LinkId::Peer(seat.replica), address)),
                 Err(_) => {
-                    tracing::warn!(target: LOG, address = seat.address, "a replica names no address")
+                    tracing::warn!(
+                        target: LOG,
+                        address = seat.address,
+                        "a replica names no address"
+                    )
                 }
             }
             let peer = Peer { address: seat.address.clone(), is_connected: false, is_up: false };
@@ -89,7 +93,11 @@ impl Peers {
                 Some(PeerNews::Gone { is_replaced: other != replica })
             }
             LinkEvent::Frame(_) => {
-                tracing::warn!(target: LOG, %replica, "a replica speaks on a link that others dialled");
+                tracing::warn!(
+                    target: LOG,
+                    %replica,
+                    "a replica speaks on a link that others dialled"
+                );
                 pending.say(Output::Close(link));
                 peer.lose()
             }

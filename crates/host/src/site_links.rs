@@ -209,7 +209,12 @@ impl SiteLinks {
             known.site = Some(*site).filter(|site| is_named && self.peers.contains_key(site));
             self.has_twin &= known.site.is_none();
             if !is_named {
-                tracing::warn!(target: LOG, link, site = site.0, "a site's certificate does not name it");
+                tracing::warn!(
+                    target: LOG,
+                    link,
+                    site = site.0,
+                    "a site's certificate does not name it"
+                );
                 self.misnamed += 1;
             }
         }
@@ -228,14 +233,20 @@ impl SiteLinks {
     fn log_unknown(&mut self, now: Instant, message: &SiteMessage) {
         let SiteMessage::Hello { site, .. } = message else {
             if let Some(left_out) = self.admit_line(now) {
-                tracing::warn!(target: LOG, left_out, "a link is closed, because it began without a greeting");
+                tracing::warn!(
+                    target: LOG,
+                    left_out,
+                    "a link is closed, because it began without a greeting"
+                );
             }
             return;
         };
         if *site == self.here {
             self.same_id += 1;
             if !std::mem::replace(&mut self.has_twin, true) {
-                tracing::error!(target: LOG, "two sites have one `site.id`: another process says that it is site {}, as \
+                tracing::error!(
+                    target: LOG,
+                    "two sites have one `site.id`: another process says that it is site {}, as \
                      this one does, so no call is copied between them. Give each site its own id, \
                      name the other one in `sites.backup_to` and [[sites.peer]], and restart it",
                     site.0
@@ -243,7 +254,12 @@ impl SiteLinks {
             }
         } else if let Some(left_out) = self.admit_line(now) {
             let site = site.0;
-            tracing::warn!(target: LOG, site, left_out, "a link is closed: its site is not a proven peer");
+            tracing::warn!(
+                target: LOG,
+                site,
+                left_out,
+                "a link is closed: its site is not a proven peer"
+            );
         }
     }
 

@@ -422,7 +422,11 @@ impl Tier {
         if !std::mem::take(&mut self.is_expelled) {
             return;
         }
-        tracing::warn!(target: LOG, %replica, "this replica was left out of its view; it joins anew, empty");
+        tracing::warn!(
+            target: LOG,
+            %replica,
+            "this replica was left out of its view; it joins anew, empty"
+        );
         self.replica = self.replica.reborn(now, replica);
         self.replica_wake_at = now;
         for link in std::mem::take(&mut self.accepted).into_keys() {
@@ -449,14 +453,26 @@ impl Tier {
         let view = self.replica.view();
         let (number, leads) = (view.number.0, self.replica.leads());
         let (members, joining) = (view.members.len(), view.joining.len());
-        tracing::info!(target: LOG, partition = view.partition.0, number, leads, members, joining, "a new map");
+        tracing::info!(
+            target: LOG,
+            partition = view.partition.0,
+            number,
+            leads,
+            members,
+            joining,
+            "a new map"
+        );
     }
 
     /// Says aloud what does not fit together, once.
     fn note_conflicts(&mut self) {
         let seen = conflicts(self);
         for conflict in seen.iter().filter(|conflict| !self.conflicts.contains(conflict)) {
-            tracing::error!(target: LOG, conflict, "the configurations of two state processes do not fit");
+            tracing::error!(
+                target: LOG,
+                conflict,
+                "the configurations of two state processes do not fit"
+            );
         }
         self.conflicts = seen;
     }

@@ -106,7 +106,11 @@ impl Uplinks {
                     named.insert(address);
                 }
                 Err(_) => {
-                    tracing::warn!(target: LOG, address = seat.address, "a replica names no address")
+                    tracing::warn!(
+                        target: LOG,
+                        address = seat.address,
+                        "a replica names no address"
+                    )
                 }
             }
         }
@@ -185,13 +189,20 @@ impl Uplinks {
                 Some(News::Up(replica))
             }
             (None, TierFrame::Replica { version, .. }) => {
-                tracing::warn!(target: LOG, version, "the state tier speaks another version of the protocol");
+                tracing::warn!(
+                    target: LOG,
+                    version,
+                    "the state tier speaks another version of the protocol"
+                );
                 self.close(link, pending)
             }
             (Some(_), TierFrame::Pong) => None,
             (Some(replica), frame) => Some(News::Message(replica, frame)),
             (None, _) => {
-                tracing::warn!(target: LOG, "the state tier sent a message before it said who it is");
+                tracing::warn!(
+                    target: LOG,
+                    "the state tier sent a message before it said who it is"
+                );
                 self.close(link, pending)
             }
         }

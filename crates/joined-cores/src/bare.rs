@@ -6,7 +6,7 @@
 //! ```text
 //!   while let Some(output) = site.poll_output() {
 //!       match output {
-//!           Output::Engine(_, engine::Output::Transmit { to, bytes, .. }) => sent.push((to, bytes)),
+//!           Output::Engine(_, engine::Output::Transmit { bytes, .. }) => sent.push(bytes),
 //!           output => site.carry(output),
 //!       }
 //!   }

@@ -5,11 +5,20 @@
 //! when it heals, if the receiver still listens.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use host::LinkId;
 use vocab::Instant;
 
 use crate::event::{Message, Node};
+
+/// A link that a host wants dialled.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Dialling {
+    pub(crate) number: u64,
+    pub(crate) to: Node,
+    pub(crate) back_off: Duration,
+}
 
 /// One end of a link.
 #[derive(Clone, Copy, Debug)]

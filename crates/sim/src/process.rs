@@ -11,11 +11,11 @@ use tier_protocol::{Command, PartitionView};
 use vocab::{EngineId, Instant, PartitionId, ReplicaId, SiteId, ViewNumber};
 
 use crate::clock::Clock;
+use crate::links::Dialling;
 use crate::planted::Planted;
 use crate::queue::Client;
 use crate::scenario::{Sizes, SpillSizes};
 use crate::site::{EDGE, EDGE_INNER, addr, secret, setting};
-use crate::wire::Dialling;
 use crate::world::World;
 
 /// The one site, or the first of two.

@@ -12,7 +12,7 @@ use tier_protocol::frame::TierFrame;
 use vocab::{EngineId, Instant};
 
 use crate::event::{Event, Message, Node};
-use crate::links::Link;
+use crate::links::{Dialling, Link};
 use crate::world::World;
 
 /// Way of a message within a site, microseconds.
@@ -24,14 +24,6 @@ const SILENCE: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(6)];
 const PROVE_WITHIN: Duration = Duration::from_secs(2);
 const BACK_OFF_MIN: Duration = Duration::from_millis(50);
 const BACK_OFF_MAX: Duration = Duration::from_secs(1);
-
-/// A link that a host wants dialled.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Dialling {
-    number: u64,
-    to: Node,
-    back_off: Duration,
-}
 
 impl World {
     pub(crate) fn begin_dialling(&mut self, node: Node, name: LinkId, address: SocketAddr) {

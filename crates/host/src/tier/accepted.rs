@@ -47,7 +47,12 @@ impl Tier {
                 if version == PROTOCOL_VERSION && self.is_shared() =>
             {
                 if self.name == name && self.replica.id() != replica {
-                    tracing::error!(target: LOG, name, %replica, "another state process has this one's name");
+                    tracing::error!(
+                        target: LOG,
+                        name,
+                        %replica,
+                        "another state process has this one's name"
+                    );
                 }
                 self.accepted.insert(link, Some(Dialler::Replica(replica)));
                 pending.say(Output::Tier(LinkId::Engine(link), self.hello()));
@@ -83,7 +88,12 @@ impl Tier {
                 pending.for_gate(GateInput::FromEngine { engine, message });
             }
             (None, TierFrame::Hello { version, .. } | TierFrame::Replica { version, .. }) => {
-                tracing::warn!(target: LOG, link, version, "a link speaks another version of the protocol");
+                tracing::warn!(
+                    target: LOG,
+                    link,
+                    version,
+                    "a link speaks another version of the protocol"
+                );
                 self.close(link, pending);
             }
             (_, _) => {

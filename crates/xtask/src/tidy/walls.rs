@@ -75,6 +75,11 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
         "one type, `Engine`, whose methods have a file for each subject",
     ),
     (
+        "host",
+        &["engine_side", "host", "loads", "orders", "partitions", "pause", "progress", "tier"],
+        "one type, `Host`, and its two halves, whose methods have a file for each subject",
+    ),
+    (
         "node",
         &["admin", "event", "link", "names", "queue", "setting"],
         "`Event` names what each task sends to the main loop, and the tasks send events",
@@ -88,7 +93,6 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "database",
             "event",
             "faults",
-            "gates",
             "invariants",
             "links",
             "operator",
