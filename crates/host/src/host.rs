@@ -28,7 +28,8 @@ pub struct Host<E = Engine> {
     /// The moment of the last input or order, at which the cores work.
     pub(crate) now: Instant,
     pub(crate) planted: Option<Planted>,
-    was_serving: bool,
+    /// `None` until the first [`Input::Wake`]: a driver may still fail to start, and is not ready.
+    was_serving: Option<bool>,
 }
 
 impl<E: EngineCore> Host<E> {
@@ -50,7 +51,7 @@ impl<E: EngineCore> Host<E> {
         }
         let engine =
             engine.map(|engine| EngineSide::new(now, &site, engine, tier.is_some(), &mut pending));
-        Self { site, start, engine, tier, pending, now, planted: None, was_serving: false }
+        Self { site, start, engine, tier, pending, now, planted: None, was_serving: None }
     }
 
     /// Switches a bug on, for the simulator's proof of itself.
@@ -145,6 +146,7 @@ impl<E: EngineCore> Host<E> {
     }
 
     fn wake(&mut self, now: Instant) {
+        self.was_serving.get_or_insert(false);
         if let Some(side) = &mut self.engine {
             side.wake(now, &mut self.pending);
         }
@@ -230,8 +232,9 @@ impl<E: EngineCore> Host<E> {
 
     /// Says `ready` whenever this process begins to serve.
     fn tell_serving(&mut self) {
+        let Some(was_serving) = self.was_serving else { return };
         let is_serving = self.is_serving();
-        if is_serving && !self.was_serving {
+        if is_serving && !was_serving {
             let role = match (&self.engine, &self.tier) {
                 (Some(_), Some(_)) => "all",
                 (Some(_), None) => "engine",
@@ -239,7 +242,7 @@ impl<E: EngineCore> Host<E> {
             };
             tracing::info!(target: LOG, site = self.site.here.0, role, start = self.start, "ready");
         }
-        self.was_serving = is_serving;
+        self.was_serving = Some(is_serving);
     }
 
     /// Messages that left through another site, and messages that were sent for another one.
