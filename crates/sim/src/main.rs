@@ -23,8 +23,11 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const PROOF_SEEDS: u64 = 10_000;
 /// Seeds that found a planted bug for which the search takes long: they are tried first. One that
 /// does not find it any more costs that search, which names another.
-const FOUND_BY: &[(Planted, Size, u64)] =
-    &[(Planted::OldViewAccepted, Size::Tier, 343), (Planted::KeysetOfOnePartition, Size::Wide, 26)];
+const FOUND_BY: &[(Planted, Size, u64)] = &[
+    (Planted::NotHereBelieved, Size::Tier, 25),
+    (Planted::OldViewAccepted, Size::Tier, 343),
+    (Planted::KeysetOfOnePartition, Size::Wide, 26),
+];
 /// Seeds are run side by side.
 const WORKERS: usize = 2;
 
