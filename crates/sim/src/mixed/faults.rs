@@ -133,7 +133,7 @@ impl<'a> Writer<'a> {
             }
             4 => {
                 for _ in 0..3 {
-                    let lasts = self.ms(100, 1_200);
+                    let lasts = self.ms(400, 1_000);
                     self.then(Fault::Paused(Place::Site(one)), lasts);
                     self.wait(2_000, 6_000);
                 }

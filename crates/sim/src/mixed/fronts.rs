@@ -61,6 +61,11 @@ impl Fronts {
         self.take(net, place, Mail::Wake);
     }
 
+    /// A foreign load balancer tries another site when one that is still starting answers 503.
+    pub(super) fn note_start(&mut self, site: usize) {
+        self.foreign.failed_checks[site] = CHECKS_MAX;
+    }
+
     pub(super) fn take(&mut self, net: &mut Net, place: Place, mail: Mail) {
         match (place, mail) {
             (Place::Balancer(_), Mail::Datagram(datagram))

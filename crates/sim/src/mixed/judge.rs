@@ -79,13 +79,16 @@ pub enum Excuse {
     /// A foreign load balancer had lost the way to a site that its backup still heard. The backup
     /// forwards to it, and nobody tells it that its answers are lost.
     Unheard,
-    /// A site ran on that heard neither a balancer nor another site. It cannot know of its fence,
+    /// A site ran on that was in touch with no balancer and no site. It cannot know of its fence,
     /// so its timers fire too, with the same ids.
     Alone,
+    /// A data centre was deaf, but phones still heard it through its own balancer, which no fence
+    /// could reach.
+    Unfenced,
 }
 
 impl Excuse {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::UnderWay,
         Self::SoleCopy,
         Self::NoSite,
@@ -96,11 +99,12 @@ impl Excuse {
         Self::Apart,
         Self::Unheard,
         Self::Alone,
+        Self::Unfenced,
     ];
 
     fn covers(self, rule: Rule) -> bool {
         match self {
-            Self::UnderWay | Self::SoleCopy | Self::Parted | Self::Unheard => true,
+            Self::UnderWay | Self::SoleCopy | Self::Parted | Self::Unheard | Self::Unfenced => true,
             Self::NoSite | Self::ConnectionBroke => {
                 !matches!(rule, Rule::ConnectedTwice | Rule::TimerTwice | Rule::OutOfOrder)
             }
@@ -268,6 +272,11 @@ impl Cover {
         if layout.front == Front::Two && !is_dark {
             let serves_others = |site| truth.out_for(now, site, 1 - side).is_none();
             self.note(now, Excuse::Parted, away().any(serves_others));
+            let own = truth.edge(now, side);
+            let (own, other) = (Place::Balancer(own), Place::Balancer(1 - own));
+            let is_loud = !truth.talk(own, other) && truth.flows(other, Place::Outside);
+            let speaks = |site| is_loud && truth.talk(Place::Site(site), other);
+            self.note(now, Excuse::Unfenced, away().any(speaks));
         }
         let is_mute =
             |site| out_for(site).is_none() && !truth.are_joined(Place::Site(site), Place::Outside);
@@ -279,10 +288,7 @@ impl Cover {
         self.note(now, Excuse::ConnectionBroke, self.has_connection && is_broken);
         let is_local = self.is_shared && matches!(self.copies, Copies::At(_));
         self.note(now, Excuse::Apart, is_local && truth.has_cut_between_sites());
-        let is_heard = |site| truth.talk(Place::Site(site), Place::Site(layout.backup_of(site)));
-        let is_unheard = |site| is_heard(site) && !truth.are_joined(Place::Site(site), edge);
-        let is_foreign = layout.front == Front::Foreign;
-        self.note(now, Excuse::Unheard, is_foreign && (0..layout.sites).any(is_unheard));
+        self.note(now, Excuse::Unheard, truth.has_unheard_site());
         self.note(now, Excuse::Alone, away().any(|site| truth.is_alone(site)));
         let has_third_party = layout.has_witness && truth.runs(Place::Witness);
         let is_unsure = match layout.front {

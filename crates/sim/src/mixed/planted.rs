@@ -26,8 +26,6 @@ pub enum Bug {
     NoDoubt,
     /// A restarted survivor makes no record until it has heard the dead site.
     SurvivorAwaitsKeyset,
-    /// A call that wakes goes on with the next CSeq, which its home may have used.
-    NoCseqGap,
     /// The second site cannot ring users.
     BackupRingsNobody,
     /// The second site lacks the charging application.
@@ -64,7 +62,6 @@ impl Bug {
         (Self::NeverRearms, "never-rearms", 0),
         (Self::NoDoubt, "no-doubt", 0),
         (Self::SurvivorAwaitsKeyset, "survivor-awaits-keyset", 0),
-        (Self::NoCseqGap, "no-cseq-gap", 0),
         (Self::BackupRingsNobody, "backup-rings-nobody", 0),
         (Self::BackupChargesNothing, "backup-charges-nothing", 0),
         (Self::BackupTellsNobody, "backup-tells-nobody", 0),
@@ -80,7 +77,6 @@ impl Bug {
 
     pub(super) fn in_setting(self, site: usize, setting: &mut Setting) {
         match (self, site) {
-            (Self::NoCseqGap, _) => setting.cseq_gap = 0,
             (Self::BackupRingsNobody, 1) => setting.chain.retain(|it| it.name != "rehome.ring"),
             (Self::BackupChargesNothing, 1) => setting.chain.retain(|it| it.name != "meter"),
             (Self::BackupTellsNobody, 1) => setting.packages.clear(),

@@ -191,7 +191,7 @@ impl Carrier {
         // The registration's home may live on behind the other balancer.
         let is_parted = truth.layout.front == Front::Two
             && sites.clone().any(|site| is_out(site, side) && !is_out(site, 1 - side));
-        if is_parted || sites.clone().all(|site| is_out(site, side)) {
+        if is_parted || truth.has_unheard_site() || sites.clone().all(|site| is_out(site, side)) {
             self.excused_at = now;
             self.look_at.take_if(|_| now >= self.closing);
         }

@@ -165,13 +165,21 @@ impl Truth {
         running().any(|a| running().any(|b| !self.flows(a, b)))
     }
 
-    /// Whether a site runs, and hears neither its backup nor a ping.
+    /// Whether a site runs, and is in touch neither with its backup nor with a balancer of ours.
     pub(super) fn is_alone(&self, site: usize) -> bool {
         let (here, backup) = (Place::Site(site), Place::Site(self.layout.backup_of(site)));
-        let pings = |at| self.runs(Place::Balancer(at)) && self.flows(Place::Balancer(at), here);
-        let is_pinged =
-            self.layout.front != Front::Foreign && (0..self.layout.balancers()).any(pings);
+        let is_pinged = self.layout.front != Front::Foreign
+            && (0..self.layout.balancers()).any(|at| self.talk(Place::Balancer(at), here));
         self.runs(here) && !self.talk(here, backup) && !is_pinged
+    }
+
+    /// Whether a foreign load balancer has lost the way to a site that its backup still hears.
+    pub(super) fn has_unheard_site(&self) -> bool {
+        let is_unheard = |site| {
+            self.talk(Place::Site(site), Place::Site(self.layout.backup_of(site)))
+                && !self.are_joined(Place::Site(site), Place::Balancer(0))
+        };
+        self.layout.front == Front::Foreign && (0..self.layout.sites).any(is_unheard)
     }
 
     /// Whether both run and hear each other.

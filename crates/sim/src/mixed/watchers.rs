@@ -46,6 +46,7 @@ struct Watched {
     again_at: Option<Duration>,
     /// When the PUT has to be taken, or the box told.
     due_at: Option<Duration>,
+    /// The box has complained, and expects nothing any more.
     has_failed: bool,
 }
 
@@ -106,7 +107,8 @@ impl Watched {
     }
 
     fn is_behind(&self) -> bool {
-        self.taken < self.sent || self.subscribes_at.is_none() && self.told < self.taken
+        self.taken < self.sent
+            || self.subscribes_at.is_none() && !self.has_failed && self.told < self.taken
     }
 }
 
@@ -155,9 +157,6 @@ impl Actor for Watched {
             self.agent.ask(now, &request);
         }
         stage.send_all(&mut self.agent);
-        if self.has_failed {
-            return;
-        }
         if self.taken == self.sent && self.puts.pop_if(|at| *at <= now).is_some() {
             self.sent += 1;
             self.put(stage);
@@ -168,15 +167,25 @@ impl Actor for Watched {
             self.due_at = None;
         } else if *self.due_at.get_or_insert(now + WITHIN) <= now {
             let Self { sent, taken, told, .. } = *self;
-            let rule = if taken < sent { Rule::NoService } else { Rule::NotTold };
-            self.fail(stage, rule, format!("version {sent} was put, {taken} taken, {told} told"));
+            self.due_at = None;
+            if taken == sent {
+                return self.fail(
+                    stage,
+                    Rule::NotTold,
+                    format!("the box has version {told} of {taken}"),
+                );
+            }
+            // Nothing excuses this: the time began anew whenever no site was reached.
+            let what = format!("the PUT of version {sent} is not taken");
+            stage.complain(&Cover::new(self.seat.side), Rule::NoService, what);
+            (self.sent, self.again_at, self.has_failed) = (taken, None, true);
         }
     }
 
     fn wake_at(&self) -> Option<Duration> {
         let put_at = self.puts.last().copied().filter(|_| self.taken == self.sent);
         let all = [put_at, self.subscribes_at, self.again_at, self.due_at, self.agent.wake_at()];
-        all.into_iter().flatten().min().filter(|_| !self.has_failed)
+        all.into_iter().flatten().min()
     }
 
     fn covers(&mut self, each: &mut dyn FnMut(&mut Cover, Activity)) {

@@ -129,7 +129,10 @@ impl Simulation {
                 self.is_started[index] = true;
                 self.net.lives[index] += 1;
                 match place {
-                    Place::Site(site) => self.sites.start(&mut self.net, site),
+                    Place::Site(site) => {
+                        self.fronts.note_start(site);
+                        self.sites.start(&mut self.net, site);
+                    }
                     _ => self.fronts.start(&mut self.net, place),
                 }
             } else if self.net.truth.runs(place) {
