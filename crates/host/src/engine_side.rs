@@ -172,6 +172,13 @@ impl<E: EngineCore> EngineSide<E> {
             {
                 return;
             }
+            // It may follow a call that is being handed back, and would find the old state.
+            engine::Input::Gate(GateMessage::Forwarded { message, .. })
+                if self.hold.is_stale() && message.telling.is_none() =>
+            {
+                self.hold.dropped += 1;
+                return;
+            }
             _ => {}
         }
         self.core.handle_input(now, input);
