@@ -90,8 +90,14 @@ impl Carrier {
             numbers: Default::default(),
         });
         let (one, other) = (cast.moment(), cast.moment());
-        let from = if cast.rng.chance(600) { Duration::ZERO } else { one.min(other) };
-        let until = if cast.rng.chance(300) { Duration::MAX } else { one.max(other) };
+        let (start, at_start) = (Duration::ZERO, Duration::from_secs(5));
+        let (from, until) = cast.rng.pick(&[
+            (start, at_start),
+            (start, at_start),
+            (start, Duration::MAX),
+            (one.min(other), one.max(other)),
+            (one, Duration::MAX),
+        ]);
         Self {
             seat,
             calls: (0..CALLS).map(|call| (Self::call(cast, seat, call), None)).collect(),
