@@ -3,8 +3,8 @@
 //!
 //! An [`Engine`] works on calls that the replicas keep. It is a value without socket, clock or
 //! thread, and knows no connections: the crate `node` carries datagrams and messages, and looks
-//! host names up. After each [`Engine::handle_input`], the caller drains [`Engine::poll_output`] until
-//! [`Output::WakeAt`].
+//! host names up. After each [`Engine::handle_input`], the caller drains [`Engine::poll_output`]
+//! until [`Output::WakeAt`].
 //!
 //! ```text
 //! datagram ─ ingress ─ find_call ─ turn ───────────────────────────────► effects

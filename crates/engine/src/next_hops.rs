@@ -341,7 +341,7 @@ impl Hops {
         waited
     }
 
-    /// Whether [`Self::take_asks`] or [`Self::take_picture`] has something that is not due to a wake.
+    /// Whether [`Self::take_asks`] or [`Self::take_picture`] has news between two wakes.
     pub(crate) fn has_outputs(&self) -> bool {
         !self.names.asks.is_empty() || !self.news.is_empty()
     }

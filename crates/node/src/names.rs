@@ -68,7 +68,9 @@ impl Names {
                 tracing::debug!(%name, "only addresses of another IP version are found");
                 let host = String::from_utf8_lossy(&name.name);
                 let name = crate::discreet::host(&host);
-                tracing::warn!(%name, "a host has no address of the IP version that SIP is sent by");
+                tracing::warn!(
+                    %name, "a host has no address of the IP version that SIP is sent by"
+                );
             }
             // The owner is gone only when the process ends.
             drop(events.send(Event::Resolved { name, found }).await);

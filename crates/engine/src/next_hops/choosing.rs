@@ -44,7 +44,7 @@ impl Hops {
             }
         }
         all.sort_by_key(|address| self.doubts(now, *address));
-        // A carrier may take calls only where the trunk is registered, so no doubt goes before that.
+        // A carrier may take calls only where the trunk is registered, however that server seems.
         let registrar = self.registrars.get(wanted.name).filter(|_| !wanted.registers_trunk);
         let first = wanted.wish.map(|wish| wish.addr).or(registrar.copied());
         if let Some(at) = first.and_then(|first| position(&all, first)) {

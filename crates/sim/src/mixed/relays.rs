@@ -108,7 +108,7 @@ impl Desk {
     /// Probes each relay. It is called each [`relays::PAUSE`] while the process runs.
     pub(super) fn probe(&mut self, net: &mut Net) {
         let here = Place::Site(self.site);
-        for relay in 0..NAMES.len() {
+        for (relay, name) in NAMES.iter().enumerate() {
             let (farm, (known, missed)) = (self.farm.borrow(), &mut self.probed[relay]);
             let is_reached = net.truth.are_joined(here, Place::Outside);
             let (life, death) = (farm.life(net.now, relay), farm.death(net.now, relay));
@@ -122,7 +122,7 @@ impl Desk {
             };
             let label = self.health.note(net.clock(here), relay, found);
             if let Some(label) = label.filter(|_| net.bug != Some(Bug::NoNudge)) {
-                net.note(format_args!("{here} finds relay {} {found:?}", NAMES[relay]));
+                net.note(format_args!("{here} finds relay {name} {found:?}"));
                 self.tell(net, engine::Input::Nudge(label));
             }
         }

@@ -67,6 +67,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "order",
             "quarantine",
             "reading",
+            "sending",
             "site_inbox",
             "turn",
             "turns",

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use vocab::Instant;
+use wire::{Clock, Frame, Message, Reader};
 
 use crate::line::Line;
+use crate::next_hop::Tried;
 use crate::reliable::state::{Heard, Repeating, Sending, Series};
 use crate::tests::{World, key};
 use crate::way_back::WayBack;
-use crate::{Call, Connection, Destination, Flow, Peer, Transport};
+use crate::{Call, Connection, Destination, Flow, Peer, Place, Transport};
 
 fn read(schema: u32, name: &str, now: Instant) -> Call {
     let [crossing, local] = ["crossing", "local"].map(|section| {
@@ -67,6 +69,27 @@ fn add_reliable_responses(call: &mut Call, now: Instant) {
         is_tied: true,
         is_behind: true,
     }];
+}
+
+#[test]
+fn golden_bytes_of_the_addresses_of_a_name_are_read() {
+    let now = World::new().now;
+    let frame = |bytes: &[&[u8]]| Frame {
+        bytes: bytes.concat().into(),
+        clock: Clock { now, age: Duration::ZERO },
+    };
+    let place = Place { transport: Transport::Udp, addr: ([192, 0, 2, 1], 5060).into() };
+    let written = b"\x08\x0a\x06\xc0\x00\x02\x01\x13\xc4";
+
+    let to = frame(&[b"\x12\x01a\x18\xc4\x27\xda\x01", written]);
+    let (name, choice) = ("a".into(), crate::Choice::default());
+    let expected = Destination::Host { name, port: 5060, attempt: 0, choice, at: Some(place) };
+    assert_eq!(Destination::read_fields(&Reader::new(&to)), Ok(expected));
+
+    let tried = frame(&[b"\x0a", written, b"\x10\x00\x18\x01"]);
+    let addresses = vec![place];
+    let expected = Tried { addresses, since: now, has_more: true, has_answered: false };
+    assert_eq!(Tried::read_fields(&Reader::new(&tried)), Ok(expected));
 }
 
 /// No real call has all of these fields at once, so they are set by hand.
