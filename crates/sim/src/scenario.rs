@@ -271,6 +271,7 @@ impl Scenario {
         }
         scenario.draw_faults(rng);
         scenario.draw_database(spill_rng);
+        scenario.draw_late_put(spill_rng);
         scenario.in_order();
         scenario
     }
@@ -559,6 +560,33 @@ impl Scenario {
                 let asks = begins + 300 + rng.below(1_500);
                 self.add(asks, Action::AskAt(call, party, engine));
             }
+        }
+    }
+
+    /// Puts are on their way to the primary while a replica joins and is given its copy. Their
+    /// engines die meanwhile, so none is sent again in the new view.
+    fn draw_late_put(&mut self, rng: &mut Rng) {
+        if self.only_store_fails || !rng.chance(100) {
+            return;
+        }
+        let at = 8_000 + rng.below(20_000);
+        self.faults += 2;
+        // Whichever of the two places has the primary, the other one joins its partition.
+        let mut places = [0, usize::from(self.sizes.partitions)].map(Node::State);
+        if rng.chance(500) {
+            places.reverse();
+        }
+        let [joins, stays] = places;
+        self.add(at - 3_000, Action::Kill(joins));
+        self.add(at, Action::Start(joins));
+        for engine in (0..self.sizes.engines).map(Node::Engine) {
+            // Less than the second after which an engine gives a silent link up.
+            self.add(at - 1_500, Action::Slow(engine, stays, ms(700), ms(2_500)));
+            self.add(at + 480, Action::Kill(engine));
+            self.add(at + 3_000, Action::Start(engine));
+        }
+        for call in 0..self.calls.len() {
+            self.add(at - 500 + rng.below(400), Action::Ask(call, Party::Caller, Method::Info));
         }
     }
 
