@@ -25,7 +25,10 @@ const PROOF_SEEDS: u64 = 10_000;
 /// does not find it any more costs that search, which names another.
 const FOUND_BY: &[(Planted, Size, u64)] = &[
     (Planted::NotHereBelieved, Size::Tier, 25),
-    (Planted::OldViewAccepted, Size::Tier, 343),
+    (Planted::OldViewAccepted, Size::Tier, 99),
+    (Planted::DueForgotten, Size::Tier, 30),
+    (Planted::SweepSkipsAbsent, Size::Sites, 21),
+    (Planted::AcknowledgedBeforeStored, Size::Wide, 44),
     (Planted::KeysetOfOnePartition, Size::Wide, 26),
 ];
 /// Seeds are run side by side.
