@@ -63,7 +63,7 @@ pub enum Excuse {
     SoleCopy,
     /// The phones reached no site at all: for longer than a session bears, or during the set-up.
     NoSite,
-    /// Its phones reached only a balancer that was cut off from a site which still served others.
+    /// Its phones reached only a balancer that was cut off from its site, which still served others.
     Parted,
     /// Its site was away, and nobody may order its calls to wake: behind a foreign load balancer,
     /// or with two balancers of which one is silent and no witness. This excuses only timers and
@@ -150,6 +150,8 @@ pub(super) struct Cover {
     copies: Copies,
     /// The site that spoke last.
     pub(super) speaker: Option<usize>,
+    /// The sites that have ever spoken of it. Each may run it without having said so since.
+    has_spoken: [bool; 3],
     /// How often another site than before has spoken.
     pub(super) moves: u64,
     changed_at: Duration,
@@ -171,6 +173,7 @@ impl Cover {
             has_connection: false,
             copies: Copies::Unborn,
             speaker: None,
+            has_spoken: [false; 3],
             moves: 0,
             changed_at: Duration::ZERO,
             was_copying: true,
@@ -188,6 +191,7 @@ impl Cover {
     pub(super) fn hear(&mut self, now: Duration, truth: &Truth, site: usize) {
         self.moves += u64::from(self.speaker.replace(site).is_some_and(|before| before != site));
         (self.copies, self.changed_at) = (Copies::At(site), now);
+        self.has_spoken[site] = true;
         self.was_copying = truth.copies_since(now).is_some();
         // Its last words were on their way when it died.
         if truth.is_dead(Place::Site(site)) {
@@ -270,6 +274,8 @@ impl Cover {
         let out_for = |site| truth.out_for(now, site, side);
         let away = || (0..layout.sites).filter(|site| out_for(*site) >= Some(GIVEN_UP_AFTER));
         if layout.front == Front::Two && !is_dark {
+            let may_run = self.has_spoken.map(|has| has || self.is_shared);
+            let away = || away().filter(|site| may_run[*site]);
             let serves_others = |site| truth.out_for(now, site, 1 - side).is_none();
             self.note(now, Excuse::Parted, away().any(serves_others));
             let own = truth.edge(now, side);
