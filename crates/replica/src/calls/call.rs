@@ -293,9 +293,10 @@ impl Call {
         self.activated_from.filter(|epoch| epoch.n != PROVEN)
     }
 
-    /// Notes a put of a call that was active here and stays so.
-    pub(super) fn note_progress(&mut self, flags: PutFlags) {
-        let had_asked = matches!(self.veto, Some(Veto::ReInvite | Veto::NoAck | Veto::Transaction));
+    /// Notes whether a put completes a transaction that began after the call woke.
+    pub(super) fn note_progress(&mut self, flags: PutFlags, is_moved: bool) {
+        let had_asked = !is_moved
+            && matches!(self.veto, Some(Veto::ReInvite | Veto::NoAck | Veto::Transaction));
         if let Some(from) = self.activated_from.as_mut().filter(|_| had_asked && flags.boundary) {
             from.n = PROVEN;
         }

@@ -87,9 +87,8 @@ impl Calls {
         if is_woken {
             call.activated_from = base.map(|base| base.epoch);
             cx.counts.activated += 1;
-        } else if !is_moved {
-            call.note_progress(flags);
         }
+        call.note_progress(flags, is_moved);
         if !call.is_dormant() && !is_home {
             note_given(&mut cx.counts, call.activated_from, &record.header);
         }

@@ -63,7 +63,7 @@ pub enum Excuse {
     SoleCopy,
     /// The phones reached no site at all: for longer than a session bears, or during the set-up.
     NoSite,
-    /// Its phones reached only a balancer that was cut off from its site, which still served others.
+    /// Its phones reached only a balancer that was cut off from its site, which served others.
     Parted,
     /// Its site was away, and nobody may order its calls to wake: behind a foreign load balancer,
     /// or with two balancers of which one is silent and no witness. This excuses only timers and
