@@ -172,9 +172,14 @@ impl<E: EngineCore> EngineSide<E> {
             {
                 return;
             }
-            // It may follow a call that is being handed back, and would find the old state.
+            // A message may follow a call that is being handed back, and would find the old state.
+            // An event may have been repeated at the other site, and been overtaken since.
             engine::Input::Gate(GateMessage::Forwarded { message, .. })
-                if self.hold.is_stale() && message.telling.is_none() =>
+                if self.hold.is_stale()
+                    && matches!(
+                        message.telling.as_deref(),
+                        None | Some(tier_protocol::Telling::Told { .. })
+                    ) =>
             {
                 self.hold.dropped += 1;
                 return;

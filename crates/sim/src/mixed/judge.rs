@@ -85,10 +85,16 @@ pub enum Excuse {
     /// A data centre was deaf, but phones still heard it through its own balancer, which no fence
     /// could reach.
     Unfenced,
+    /// One of two balancers had lost the way to the phones, but pinged the sites, which went on
+    /// sending through it.
+    BlindEdge,
+    /// The repetition of an INVITE followed it to a site that had been restarted meanwhile, and did
+    /// not serve yet.
+    Starting,
 }
 
 impl Excuse {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 13] = [
         Self::UnderWay,
         Self::SoleCopy,
         Self::NoSite,
@@ -100,18 +106,21 @@ impl Excuse {
         Self::Unheard,
         Self::Alone,
         Self::Unfenced,
+        Self::BlindEdge,
+        Self::Starting,
     ];
 
     fn covers(self, rule: Rule) -> bool {
         match self {
             Self::UnderWay | Self::SoleCopy | Self::Parted | Self::Unheard | Self::Unfenced => true,
-            Self::NoSite | Self::ConnectionBroke => {
+            Self::NoSite | Self::ConnectionBroke | Self::BlindEdge => {
                 !matches!(rule, Rule::ConnectedTwice | Rule::TimerTwice | Rule::OutOfOrder)
             }
             Self::NobodyWakes => {
                 matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold | Rule::NoSound)
             }
             Self::Apart => matches!(rule, Rule::NotTold | Rule::NoService),
+            Self::Starting => rule == Rule::NoService,
             Self::Alone => rule == Rule::TimerTwice,
             Self::NoServices => {
                 matches!(
@@ -197,6 +206,12 @@ impl Cover {
         if truth.is_dead(Place::Site(site)) {
             self.excuses[Excuse::UnderWay as usize] = Some(now);
         }
+    }
+
+    /// A site is about to be judged by what it says.
+    pub(super) fn listen_to(&mut self, now: Duration, truth: &Truth, site: usize) {
+        let is_starting = truth.has_died_lately(site) && !truth.is_dead(Place::Site(site));
+        self.note(now, Excuse::Starting, is_starting && self.copies == Copies::Unborn);
     }
 
     /// Something that began at `since` has worked from end to end, so earlier excuses lapse.
@@ -294,6 +309,7 @@ impl Cover {
         self.note(now, Excuse::ConnectionBroke, self.has_connection && is_broken);
         let is_local = self.is_shared && matches!(self.copies, Copies::At(_));
         self.note(now, Excuse::Apart, is_local && truth.has_cut_between_sites());
+        self.note(now, Excuse::BlindEdge, truth.has_blind_edge());
         self.note(now, Excuse::Unheard, truth.has_unheard_site());
         self.note(now, Excuse::Alone, away().any(|site| truth.is_alone(site)));
         let has_third_party = layout.has_witness && truth.runs(Place::Witness);

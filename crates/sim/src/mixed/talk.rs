@@ -246,6 +246,9 @@ impl Actor for Talk {
     fn hear(&mut self, stage: &mut Stage<'_>, phone: usize, bytes: &Bytes) {
         let Some(line) = self.lines.get_mut(phone) else { return };
         line.receive(stage.now, bytes);
+        if let Some(site) = stage.speaker {
+            self.cover.listen_to(stage.now, stage.truth, site);
+        }
         // What a site says cannot excuse itself, so it is judged before it counts as a change.
         for news in std::mem::take(&mut line.news) {
             self.take(stage, phone, news);

@@ -197,7 +197,8 @@ impl Carrier {
         // The registration's home may live on behind the other balancer.
         let is_parted = truth.layout.front == Front::Two
             && sites.clone().any(|site| is_out(site, side) && !is_out(site, 1 - side));
-        if is_parted || truth.has_unheard_site() || sites.clone().all(|site| is_out(site, side)) {
+        let is_mute = truth.has_unheard_site() || truth.has_blind_edge();
+        if is_parted || is_mute || sites.clone().all(|site| is_out(site, side)) {
             self.excused_at = now;
             self.look_at.take_if(|_| now >= self.closing);
         }

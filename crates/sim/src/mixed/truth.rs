@@ -182,6 +182,17 @@ impl Truth {
         self.layout.front == Front::Foreign && (0..self.layout.sites).any(is_unheard)
     }
 
+    /// Whether one of two balancers cannot send to the phones, but pings a site that serves them.
+    pub(super) fn has_blind_edge(&self) -> bool {
+        let is_blind = |at: usize| {
+            let (edge, other) = (Place::Balancer(at), Place::Balancer(1 - at));
+            let mut sites = (0..self.layout.sites).map(Place::Site);
+            !self.flows(edge, Place::Outside)
+                && sites.any(|site| self.talk(edge, site) && self.talk(other, site))
+        };
+        self.layout.front == Front::Two && (0..2).any(is_blind)
+    }
+
     /// Whether both run and hear each other.
     pub(super) fn talk(&self, a: Place, b: Place) -> bool {
         self.runs(a) && self.runs(b) && self.are_joined(a, b)
