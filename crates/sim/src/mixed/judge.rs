@@ -79,8 +79,8 @@ pub enum Excuse {
     /// A foreign load balancer had lost the way to a site that its backup still heard. The backup
     /// forwards to it, and nobody tells it that its answers are lost.
     Unheard,
-    /// A site ran on that was in touch with no balancer and no site. It cannot know of its fence,
-    /// so its timers fire too, with the same ids.
+    /// A site ran on that nobody could tell of its fence. So its timers fired too, and it asked
+    /// services and relays about calls that had woken elsewhere.
     Alone,
     /// A data centre was deaf, but phones still heard it through its own balancer, which no fence
     /// could reach.
@@ -121,7 +121,7 @@ impl Excuse {
             }
             Self::Apart => matches!(rule, Rule::NotTold | Rule::NoService),
             Self::Starting => rule == Rule::NoService,
-            Self::Alone => rule == Rule::TimerTwice,
+            Self::Alone => matches!(rule, Rule::TimerTwice | Rule::WrongCharge | Rule::NoSound),
             Self::NoServices => {
                 matches!(
                     rule,

@@ -54,14 +54,14 @@ impl Bug {
     /// Each one, its name on the command line, and a seed that has found it. That seed is tried
     /// first; if it fails, a search names another.
     pub const ALL: &[(Self, &str, u64)] = &[
-        (Self::CutLinkWakesCalls, "cut-link-wakes-calls", 0),
-        (Self::FrozenSiteGoesOn, "frozen-site-goes-on", 0),
-        (Self::NoFence, "no-fence", 0),
-        (Self::NoAskAfterPause, "no-ask-after-pause", 0),
+        (Self::CutLinkWakesCalls, "cut-link-wakes-calls", 202),
+        (Self::FrozenSiteGoesOn, "frozen-site-goes-on", 13),
+        (Self::NoFence, "no-fence", 225),
+        (Self::NoAskAfterPause, "no-ask-after-pause", 13),
         (Self::PauseDoublesCalls, "pause-doubles-calls", 0),
-        (Self::NeverRearms, "never-rearms", 0),
-        (Self::NoDoubt, "no-doubt", 0),
-        (Self::SurvivorAwaitsKeyset, "survivor-awaits-keyset", 0),
+        (Self::NeverRearms, "never-rearms", 25),
+        (Self::NoDoubt, "no-doubt", 46),
+        (Self::SurvivorAwaitsKeyset, "survivor-awaits-keyset", 19),
         (Self::BackupRingsNobody, "backup-rings-nobody", 0),
         (Self::BackupChargesNothing, "backup-charges-nothing", 0),
         (Self::BackupTellsNobody, "backup-tells-nobody", 0),

@@ -165,12 +165,14 @@ impl Truth {
         running().any(|a| running().any(|b| !self.flows(a, b)))
     }
 
-    /// Whether a site runs, and is in touch neither with its backup nor with a balancer of ours.
+    /// Whether a site runs, and is in touch neither with its backup nor with a balancer of ours
+    /// that hears the backup.
     pub(super) fn is_alone(&self, site: usize) -> bool {
         let (here, backup) = (Place::Site(site), Place::Site(self.layout.backup_of(site)));
-        let is_pinged = self.layout.front != Front::Foreign
-            && (0..self.layout.balancers()).any(|at| self.talk(Place::Balancer(at), here));
-        self.runs(here) && !self.talk(here, backup) && !is_pinged
+        let mut balancers = (0..self.layout.balancers()).map(Place::Balancer);
+        let is_told = self.layout.front != Front::Foreign
+            && balancers.any(|edge| self.talk(edge, here) && self.talk(edge, backup));
+        self.runs(here) && !self.talk(here, backup) && !is_told
     }
 
     /// Whether a foreign load balancer has lost the way to a site that its backup still hears.
