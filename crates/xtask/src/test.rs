@@ -29,6 +29,9 @@ const SEEDS_FULL: &str = "5000";
 const WIDE_FROM: &str = "10000";
 const WIDE_SEEDS: &str = "100";
 const WIDE_SEEDS_FULL: &str = "1000";
+/// Of the mixed world, and of its hour of flapping links: the same ones in both forms.
+const MIXED_SEEDS: &[&str] = &["--world", "mixed", "--seeds", "120", "--from", "0"];
+const FLAPPING_SEEDS: &[&str] = &["--scenario", "flapping", "--seeds", "2", "--from", "0"];
 /// Property tests, too, draw the same cases in each short run, and fresh ones in the full form.
 const PROPERTY_SEED: &str = "10000";
 /// Storms of deliveries in the full form.
@@ -310,6 +313,11 @@ fn sim(root: &Path, full: bool) -> Result<(), String> {
     wide.args(["--world", "wide", "--from", WIDE_FROM]);
     wide.args(["--seeds", if full { WIDE_SEEDS_FULL } else { WIDE_SEEDS }]);
     run::finish(wide)?;
+    for seeds in [MIXED_SEEDS, FLAPPING_SEEDS] {
+        let mut mixed = programs::program(root, full, "sim");
+        mixed.args(seeds);
+        run::finish(mixed)?;
+    }
     if full {
         // Duplicated, reordered and stale deliveries, a million of each seed.
         let mut storm = programs::program(root, full, "sim");
