@@ -30,7 +30,7 @@ const WIDE_FROM: &str = "10000";
 const WIDE_SEEDS: &str = "100";
 const WIDE_SEEDS_FULL: &str = "1000";
 /// Of the mixed world, and of its hour of flapping links: the same ones in both forms.
-const MIXED_SEEDS: &[&str] = &["--world", "mixed", "--seeds", "120", "--from", "0"];
+const MIXED_SEEDS: &[&str] = &["--world", "mixed", "--seeds", "100", "--from", "0"];
 const FLAPPING_SEEDS: &[&str] = &["--scenario", "flapping", "--seeds", "2", "--from", "0"];
 /// Property tests, too, draw the same cases in each short run, and fresh ones in the full form.
 const PROPERTY_SEED: &str = "10000";

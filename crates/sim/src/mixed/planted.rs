@@ -30,7 +30,7 @@ pub enum Bug {
     BackupRingsNobody,
     /// The second site lacks the charging application.
     BackupChargesNothing,
-    /// The second site serves no event package.
+    /// The second site sends no NOTIFY.
     BackupTellsNobody,
     /// No CANCEL leaves, so the other phones of a fork ring on.
     CancelIsLost,
@@ -58,7 +58,7 @@ impl Bug {
         (Self::FrozenSiteGoesOn, "frozen-site-goes-on", 13),
         (Self::NoFence, "no-fence", 225),
         (Self::NoAskAfterPause, "no-ask-after-pause", 13),
-        (Self::PauseDoublesCalls, "pause-doubles-calls", 0),
+        (Self::PauseDoublesCalls, "pause-doubles-calls", 9),
         (Self::NeverRearms, "never-rearms", 25),
         (Self::NoDoubt, "no-doubt", 46),
         (Self::SurvivorAwaitsKeyset, "survivor-awaits-keyset", 19),
@@ -69,17 +69,16 @@ impl Bug {
         (Self::PrackIsLost, "prack-is-lost", 0),
         (Self::ReferIsLost, "refer-is-lost", 0),
         (Self::BackupWritesNoStream, "backup-writes-no-stream", 0),
-        (Self::AddressForgotten, "address-forgotten", 0),
-        (Self::RegistrarIgnored, "registrar-ignored", 0),
-        (Self::RegisterStays, "register-stays", 0),
-        (Self::NoNudge, "no-nudge", 0),
+        (Self::AddressForgotten, "address-forgotten", 11),
+        (Self::RegistrarIgnored, "registrar-ignored", 4),
+        (Self::RegisterStays, "register-stays", 7),
+        (Self::NoNudge, "no-nudge", 4),
     ];
 
     pub(super) fn in_setting(self, site: usize, setting: &mut Setting) {
         match (self, site) {
             (Self::BackupRingsNobody, 1) => setting.chain.retain(|it| it.name != "rehome.ring"),
             (Self::BackupChargesNothing, 1) => setting.chain.retain(|it| it.name != "meter"),
-            (Self::BackupTellsNobody, 1) => setting.packages.clear(),
             _ => {}
         }
     }
@@ -124,6 +123,7 @@ impl Bug {
             Self::PrackIsLost => message.starts_with(b"PRACK "),
             Self::BackupWritesNoStream => site == 1 && to.transport.is_stream(),
             Self::RegisterStays => message.starts_with(b"REGISTER ") && to.addr.port() != 5060,
+            Self::BackupTellsNobody => site == 1 && message.starts_with(b"NOTIFY "),
             Self::ReferIsLost => message.starts_with(b"REFER "),
             _ => false,
         }
