@@ -546,7 +546,7 @@ impl Balancer {
         let is_too_soon = (registers && is_stream && self.engines.may_be_stalled(now))
             || self.engines.may_answer_yet(now)
             // A fenced site that answers serves again as soon as the other one is judged dead.
-            || self.engines.sites().any(|site| self.policy.is_fenced(site) && self.engines.answers(site))
+            || self.policy.failover.fences.keys().any(|site| self.engines.answers(*site))
             || self.resumed_at.is_some_and(|at| now.since(at) < self.config.down_after);
         let answer = refusal::answer(Refusal::NoEngine, source.addr, &message.bytes, scan);
         match answer.filter(|_| !is_too_soon) {

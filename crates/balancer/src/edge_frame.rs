@@ -56,8 +56,8 @@ const FLAG_FLOWS: u8 = 4;
 /// Of a frame with a message from outside: the same message came before. An older release neither
 /// writes nor reads it.
 const FLAG_REPEATED: u8 = 8;
-/// Of a ping: the balancer reads a [`SiteReport`]. Of a pong: the engine reads [`SitesSeen`]. Either
-/// ends the payload, and the site field holds its length.
+/// Of a ping: the balancer reads a [`SiteReport`]. Of a pong: the engine reads [`SitesSeen`].
+/// Either ends the payload, and the site field holds its length.
 const FLAG_VERDICTS: u8 = 16;
 /// Of a ping: [`Verdict::is_missed`].
 const FLAG_MISSED: u8 = 32;

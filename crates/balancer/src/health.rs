@@ -41,7 +41,7 @@ pub struct Config {
     pub dead_after: Duration,
     /// A site that was dead and that all hear for so long is healthy.
     pub healthy_after: Duration,
-    /// Act upon a death, and undo that when the site is back. Without it, only tell what should be done.
+    /// Act upon a death, and undo that when the site is back. Without it, only advise.
     pub auto_failover: bool,
 }
 

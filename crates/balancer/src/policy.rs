@@ -1,7 +1,7 @@
 //! The routing policy: which site serves the calls of which home, and where new calls go.
 //!
-//! Takeovers lie on top of the routes that an operator has set. Undoing one, in any order, therefore
-//! brings back exactly what the operator had.
+//! Takeovers lie on top of the routes that an operator has set. Undoing one, in any order,
+//! therefore brings back exactly what the operator had.
 
 use std::collections::{BTreeMap, BTreeSet};
 

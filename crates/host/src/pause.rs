@@ -143,7 +143,7 @@ impl<E> EngineSide<E> {
         let is_stale = stale_after.is_some_and(|after| pause >= after);
         if is_stale || pause >= silent_after || self.hold.is_stale {
             let pause_ms = pause.as_millis();
-            tracing::warn!(target: LOG, pause_ms, "this process stood still: it asks before it acts");
+            tracing::warn!(target: LOG, pause_ms, "this process stood still, and asks first");
             let hold = &mut self.hold;
             hold.pauses += 1;
             hold.is_stale |= is_stale;

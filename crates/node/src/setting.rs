@@ -373,7 +373,7 @@ fn next_hop(hop: &config::next_hops::NextHop) -> NextHop {
 }
 
 /// Every group of next hops: those that have a name, and the lists of the routes.
-fn hops(config: &Config) -> Vec<Group> {
+pub(crate) fn hops(config: &Config) -> Vec<Group> {
     let to_hop = |text: &str, weight| {
         let plain = |(name, port)| Query {
             name: host(name).to_string().into(),

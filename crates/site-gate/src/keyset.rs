@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tier_protocol::{KeysetEntry, KeysetKind, MergeMessage, SiteMessage, SiteState, Superseded};
+use tier_protocol::{KeysetEntry, KeysetKind, MergeMessage, SiteMessage, SiteState};
 use vocab::{CallKey, Instant, PartitionId, SiteId};
 
 use crate::Planted;
@@ -94,6 +94,22 @@ impl Keyset {
             };
         }
         self.asked.retain(|_, asked| asked.site != site);
+    }
+
+    /// Notes a question of another site, and returns the number for the partitions. `merge` is the
+    /// number of a site that merges.
+    pub(super) fn note_asked(
+        &mut self,
+        now: Instant,
+        config: &GateConfig,
+        site: SiteId,
+        merge: Option<u64>,
+    ) -> u64 {
+        self.asks += 1;
+        self.asked.retain(|_, it| (it.site, it.merge.is_some()) != (site, merge.is_some()));
+        let (until, pages) = (now + config.pull_wait / 2, BTreeMap::new());
+        self.asked.insert(self.asks, Asked { site, merge, until, pages });
+        self.asks
     }
 
     /// Sites whose keyset is not fetched to its end.
@@ -210,28 +226,8 @@ impl Gate {
         if !self.is_loaded || self.inbox.has_from(site) {
             return self.put_off_page(site);
         }
-        let ask = self.note_asked(now, site, None);
+        let ask = self.keyset.note_asked(now, &self.config, site, None);
         self.tell_primaries(&SiteInput::KeysetAsk { site, cursor, ask });
-    }
-
-    /// A site that merges asks for a page of those of its calls that live here.
-    pub(super) fn moved_asked(
-        &mut self,
-        now: Instant,
-        site: SiteId,
-        merge: u64,
-        cursor: Option<CallKey>,
-    ) {
-        let ask = self.note_asked(now, site, Some(merge));
-        self.tell_primaries(&SiteInput::MovedAsk { site, cursor, ask });
-    }
-
-    fn note_asked(&mut self, now: Instant, site: SiteId, merge: Option<u64>) -> u64 {
-        self.keyset.asks += 1;
-        self.keyset.asked.retain(|_, it| (it.site, it.merge.is_some()) != (site, merge.is_some()));
-        let (until, pages) = (now + self.config.pull_wait / 2, BTreeMap::new());
-        self.keyset.asked.insert(self.keyset.asks, Asked { site, merge, until, pages });
-        self.keyset.asks
     }
 
     fn put_off_page(&mut self, site: SiteId) {
@@ -263,7 +259,7 @@ impl Gate {
             };
             // A partition of an older release lists its dormant copies, too.
             let moved = entries.iter().filter(|entry| entry.kind == KeysetKind::Moved);
-            let calls = moved.map(|it| Superseded { key: it.key, epoch: it.epoch }).collect();
+            let calls = moved.map(|it| (it.key, it.epoch)).collect();
             self.tell_merge(asked.site, MergeMessage::Page { ask, next, calls });
         }
     }

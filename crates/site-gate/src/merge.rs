@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tier_protocol::{
-    Condition, Fenced, KeysetEntry, KeysetKind, MergeMessage, SiteInput, SiteMessage, Superseded,
+    Condition, Fenced, KeysetEntry, KeysetKind, MergeMessage, SiteInput, SiteMessage,
 };
 use vocab::{CallKey, Instant, PartitionId, SiteId};
 
@@ -100,6 +100,35 @@ impl Merges {
         self.with.insert(site, Merge { step, fences, progressed_at: now });
     }
 
+    fn begin_for_fence(&mut self, now: Instant, site: SiteId, id: u64) {
+        let is_begun = self.with.get(&site).is_some_and(|merge| merge.fences.contains(&id));
+        if !is_begun && !self.merged.contains(&id) {
+            self.begin(now, site, Some(id));
+        }
+    }
+
+    /// Returns whether the page answers the question that is open.
+    fn note_page(
+        &mut self,
+        now: Instant,
+        site: SiteId,
+        answered: u64,
+        next: Option<CallKey>,
+    ) -> bool {
+        let Some(merge) = self.with.get_mut(&site) else { return false };
+        let Step::Asked { ask, cursor, until: _ } = merge.step else { return false };
+        if ask != answered {
+            return false;
+        }
+        // A page that does not advance would be asked for for ever.
+        merge.step = match next.filter(|next| cursor.is_none_or(|cursor| *next > cursor)) {
+            Some(next) => Step::ToAsk { cursor: Some(next) },
+            None => Step::Settling { until: now + SETTLES_FOR },
+        };
+        merge.progressed_at = now;
+        true
+    }
+
     fn note_merged(&mut self, id: u64) {
         if !self.merged.contains(&id) {
             self.merged.truncate(FENCES_MAX - 1);
@@ -124,7 +153,10 @@ impl Gate {
     /// A balancer's ping has named this fence.
     pub(super) fn note_fence(&mut self, now: Instant, fenced: Fenced) {
         if fenced.site == self.config.here {
-            return self.merge_for(now, fenced.by, fenced.id);
+            if self.config.peers.contains(&fenced.by) {
+                self.merges.begin_for_fence(now, fenced.by, fenced.id);
+            }
+            return;
         }
         let all = &mut self.merges.of_others;
         if let Some((_, until)) = all.iter_mut().find(|(known, _)| *known == fenced) {
@@ -147,51 +179,30 @@ impl Gate {
         }
     }
 
-    fn merge_for(&mut self, now: Instant, site: SiteId, id: u64) {
-        let is_begun = self.merges.with.get(&site).is_some_and(|merge| merge.fences.contains(&id));
-        if !is_begun && !self.merges.merged.contains(&id) && self.config.peers.contains(&site) {
-            self.merges.begin(now, site, Some(id));
-        }
-    }
-
     pub(super) fn hear_merge(&mut self, now: Instant, site: SiteId, message: MergeMessage) {
         match message {
             MergeMessage::Fenced { id } if self.merges.merged.contains(&id) => {
                 self.tell_merge(site, MergeMessage::Merged { id });
             }
-            MergeMessage::Fenced { id } => self.merge_for(now, site, id),
+            MergeMessage::Fenced { id } => self.merges.begin_for_fence(now, site, id),
             MergeMessage::Merged { id } => self.merges.note_merged(id),
-            MergeMessage::Ask { ask, cursor } => self.moved_asked(now, site, ask, cursor),
-            MergeMessage::Page { ask, next, calls } => self.merge_page(now, site, ask, next, calls),
-        }
-    }
-
-    fn merge_page(
-        &mut self,
-        now: Instant,
-        site: SiteId,
-        answered: u64,
-        next: Option<CallKey>,
-        calls: Vec<Superseded>,
-    ) {
-        let Some(merge) = self.merges.with.get_mut(&site) else { return };
-        let Step::Asked { ask, cursor, until: _ } = merge.step else { return };
-        if ask != answered {
-            return;
-        }
-        // A page that does not advance would be asked for for ever.
-        merge.step = match next.filter(|next| cursor.is_none_or(|cursor| *next > cursor)) {
-            Some(next) => Step::ToAsk { cursor: Some(next) },
-            None => Step::Settling { until: now + SETTLES_FOR },
-        };
-        merge.progressed_at = now;
-        let mut dealt: BTreeMap<PartitionId, Vec<KeysetEntry>> = BTreeMap::new();
-        for Superseded { key, epoch } in calls {
-            let entry = KeysetEntry { key, epoch, kind: KeysetKind::Moved };
-            dealt.entry(self.partition_of(key)).or_default().push(entry);
-        }
-        for (partition, entries) in dealt {
-            self.tell_replica(partition, SiteInput::KeysetPage { entries });
+            MergeMessage::Ask { ask, cursor } => {
+                let ask = self.keyset.note_asked(now, &self.config, site, Some(ask));
+                self.tell_primaries(&SiteInput::MovedAsk { site, cursor, ask });
+            }
+            MergeMessage::Page { ask, next, calls } => {
+                if !self.merges.note_page(now, site, ask, next) {
+                    return;
+                }
+                let mut dealt: BTreeMap<PartitionId, Vec<KeysetEntry>> = BTreeMap::new();
+                for (key, epoch) in calls {
+                    let entry = KeysetEntry { key, epoch, kind: KeysetKind::Moved };
+                    dealt.entry(self.partition_of(key)).or_default().push(entry);
+                }
+                for (partition, entries) in dealt {
+                    self.tell_replica(partition, SiteInput::KeysetPage { entries });
+                }
+            }
         }
     }
 

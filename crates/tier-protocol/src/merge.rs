@@ -1,10 +1,8 @@
 //! The messages by which a site that stood still, or was given up, learns which of its calls have
 //! woken at another site.
 
-use vocab::{CallKey, SiteId};
+use vocab::{CallKey, Epoch, SiteId};
 use wire::{List, element, message};
-
-use crate::site::Superseded;
 
 element! {
     /// A balancer drops the call traffic of `site` until that has merged with `by`.
@@ -42,7 +40,7 @@ message! {
             /// Where the next page starts; `None` after the last.
             next: Option<CallKey> = 4,
             /// The calls, each with its epoch at the speaker.
-            calls: Vec<Superseded> = 5 as List,
+            calls: Vec<(CallKey, Epoch)> = 5 as List,
         },
         /// The speaker has merged since it heard of this fence.
         Merged = 4 {

@@ -51,7 +51,7 @@ impl Balancer {
     }
 
     /// Whether a message that an engine sends is dropped, because its site is fenced. OPTIONS and
-    /// their responses pass: witnesses are to see that the site is back, and the site its next hops.
+    /// their responses pass: witnesses must see the site, and the site its next hops.
     pub(super) fn is_fenced_off(&mut self, engine: SocketAddr, message: &[u8]) -> bool {
         let is_options = |cseq: &[u8]| cseq.trim_ascii_end().ends_with(b"OPTIONS");
         let is_dropped =

@@ -12,6 +12,15 @@ fn addr(text: &str) -> SocketAddr {
     text.parse().expect("an address in a test")
 }
 
+fn heard() -> Verdict {
+    let sites = SitesSeen {
+        dead_after: Duration::from_millis(800),
+        heard: vec![SiteId(2), SiteId(300)],
+        fences: vec![(SiteId(1), crate::Fence { by: SiteId(2), id: u64::MAX })],
+    };
+    Verdict { is_missed: false, sites: Some(sites) }
+}
+
 fn frames() -> Vec<EdgeFrame> {
     let bytes = Bytes::from_static(b"INVITE sip:a@b SIP/2.0\r\n\r\n\0\xff");
     let connection = vocab::Connection::new(u64::MAX);
@@ -19,12 +28,6 @@ fn frames() -> Vec<EdgeFrame> {
         edge::Remote { transport: vocab::Transport::Wss, addr: addr("192.0.2.1:9"), connection };
     let (name, ours) = (Some("a.example".into()), "us.example:5060".into());
     let missed = Verdict { is_missed: true, sites: None };
-    let sites = SitesSeen {
-        dead_after: Duration::from_millis(800),
-        heard: vec![SiteId(2), SiteId(300)],
-        fences: vec![(SiteId(1), crate::Fence { by: SiteId(2), id: u64::MAX })],
-    };
-    let heard = Verdict { is_missed: false, sites: Some(sites) };
     let report = SiteReport {
         is_whole: true,
         is_return_paused: false,
@@ -56,7 +59,7 @@ fn frames() -> Vec<EdgeFrame> {
         EdgeFrame::Outbound { to: addr("192.0.2.1:1"), bytes: Bytes::new() },
         EdgeFrame::Ping { nonce: u64::MAX, routed: Vec::new(), verdict: None },
         EdgeFrame::Ping { nonce: 2, routed: Vec::new(), verdict: Some(missed) },
-        EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)], verdict: Some(heard) },
+        EdgeFrame::Ping { nonce: 1, routed: vec![SiteId(1), SiteId(300)], verdict: Some(heard()) },
         EdgeFrame::Pong {
             knows_flows: true,
             nonce: 7,

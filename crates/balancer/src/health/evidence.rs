@@ -117,7 +117,7 @@ impl Observers {
         }
     }
 
-    /// Whether `observer` hears the site, and for how long it has said so; `None` while it is silent.
+    /// Whether `observer` hears the site, and since when; `None` while it is silent.
     pub(super) fn said(&self, now: Instant, observer: &Observer) -> Option<(bool, Duration)> {
         let said = self.0.get(observer).filter(|said| said.valid_until > now)?;
         Some((said.answers, now.since(said.since)))

@@ -120,7 +120,7 @@ impl Judge {
         missed.map_or(Duration::ZERO, |(_, lasted)| lasted)
     }
 
-    /// Whether the backup of `site` hears it, so that it lives and can still speak through that one.
+    /// Whether the backup of `site` hears it, so that it can still speak through that one.
     pub(crate) fn is_heard_by_backup(&self, now: Instant, site: SiteId) -> bool {
         let said = self.config.backups.get(&site).zip(self.sites.get(&site));
         let said = said.and_then(|(by, site)| site.observers.said(now, &Observer::Peer(*by)));

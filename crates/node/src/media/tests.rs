@@ -105,6 +105,7 @@ impl Desk {
     }
 
     fn relay(&self, index: usize) -> RelayStatus {
-        self.media.relays.all[index].status()
+        let relays = &self.media.relays;
+        relays.health().status(relays.clock.now()).swap_remove(index)
     }
 }

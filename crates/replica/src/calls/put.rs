@@ -113,8 +113,7 @@ impl Calls {
         call.known_elsewhere |= may_be_known;
         call.hear_phase(flags.phase);
         call.life = life_after(call.life, ended && is_home, is_moved);
-        call.broken_locks = 0;
-        call.not_before = Instant(0);
+        (call.broken_locks, call.not_before) = (0, Instant(0));
         if let Some(lock) = &mut call.lock {
             lock.has_put = true;
             lock.expires_at = cx.now + cx.config.pace.lock_lease;

@@ -35,7 +35,7 @@ fn only_the_answer_to_the_question_after_the_pause_ends_the_merge() {
     bench.pass(ms(500));
     assert!(condition(&bench).is_merging);
     let epoch = vocab::Epoch { n: 9, site: THERE };
-    let calls = vec![tier_protocol::Superseded { key: key(1), epoch }];
+    let calls = vec![(key(1), epoch)];
     let said = bench.message(THERE, merge(MergeMessage::Page { ask: 2, next: None, calls }));
     let [SiteInput::KeysetPage { entries }] = &to_replica(&said)[..] else { panic!("{said:?}") };
     assert_eq!((entries[0].key, entries[0].epoch), (key(1), epoch));

@@ -11,6 +11,7 @@ fn a_dead_site_is_told_with_who_says_so_and_what_to_do() {
     let dead = SiteHealth {
         state: HealthState::Dead,
         for_ms: 1_500,
+        fenced: false,
         observers: vec![
             observation("peer", "site 2", false, false),
             observation("balancer", "balancer", false, false),

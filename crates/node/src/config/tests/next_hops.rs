@@ -38,7 +38,8 @@ fn a_next_hop_is_an_address_a_list_or_a_group() {
     let told: Vec<_> = groups
         .iter()
         .map(|group| {
-            let hops = group.hops.iter().map(|hop| (hop.label(), hop.weight)).collect::<Vec<_>>();
+            let hops =
+                group.hops.iter().map(|hop| (hop.at.to_string(), hop.weight)).collect::<Vec<_>>();
             (&group.name[..], hops, group.watch_every)
         })
         .collect();

@@ -46,7 +46,7 @@ fn the_servers_of_a_trunk_keep_their_order_and_weights_and_get_its_transport() {
                 to = [{ at = 'two.test:5071', weight = 2 }, { at = 'one.test', weight = 0 }]\n";
     let (config, _) = parse("site.toml", &(whole() + more), None).expect("it can start");
     let group = crate::setting::hops(&config).remove(0);
-    let hops: Vec<_> = group.hops.iter().map(|hop| (hop.label(), hop.weight)).collect();
+    let hops: Vec<_> = group.hops.iter().map(|hop| (hop.at.to_string(), hop.weight)).collect();
     let expected = [("two.test:5071;transport=tls", 2), ("one.test;transport=tls", 0)];
     assert_eq!(hops, expected.map(|(at, weight)| (at.to_owned(), Some(weight))));
     assert_eq!(group.watch_every, Some(Duration::from_secs(7)));

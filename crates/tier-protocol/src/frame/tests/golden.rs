@@ -268,17 +268,6 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         TierFrame::Hello { role, name, version: 1, dictionary, schema }
     };
     let in_part = EngineMessage::BatchPoison { id, superseded: superseded.clone() };
-    let sites = GateMessage::Sites {
-        here: SiteState::Serving,
-        start: 3,
-        alive: vec![(SiteId(2), SiteState::Returning), (SiteId(3), SiteState::Serving)],
-        wakes_on_message: vec![SiteId(2)],
-        inbox: 4,
-        waiting: Vec::new(),
-        schema: 0,
-        is_refilling: false,
-        condition: None,
-    };
     let engine = EngineMessage::ForwardTo { site: SiteId(2), message: message("192.0.2.1:5060") };
     let bytes = Bytes::from_static(b"batch");
     let view = PartitionView {
@@ -308,7 +297,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
             TierFrame::Engine(EngineMessage::BatchPoison { id, superseded: none }),
         ),
         ("engine_batch_poison_in_part", TierFrame::Engine(in_part)),
-        ("gate_sites", TierFrame::Gate(sites)),
+        ("gate_sites", TierFrame::Gate(gate_sites())),
         (
             "gate_pulled",
             TierFrame::Gate(GateMessage::Pulled { key, turn, answer: PullAnswer::Yours(record()) }),
@@ -326,17 +315,29 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         ("seats", TierFrame::Seats(vec![seat()])),
         ("seats_told", TierFrame::Seats(vec![Seat { partitions: 2, replicas: 3, ..seat() }])),
         ("ping", TierFrame::Ping),
-        (
-            "verdict",
-            TierFrame::Verdict {
-                heard: vec![SiteId(3)],
-                fences: vec![crate::Fenced { site: SiteId(1), by: SiteId(2), id: 9 }],
-                holds: true,
-            },
-        ),
+        ("verdict", verdict()),
         ("routed", TierFrame::Routed { homes: vec![SiteId(1), SiteId(3)] }),
         ("pong", TierFrame::Pong),
     ]
+}
+
+fn gate_sites() -> GateMessage {
+    GateMessage::Sites {
+        here: SiteState::Serving,
+        start: 3,
+        alive: vec![(SiteId(2), SiteState::Returning), (SiteId(3), SiteState::Serving)],
+        wakes_on_message: vec![SiteId(2)],
+        inbox: 4,
+        waiting: Vec::new(),
+        schema: 0,
+        is_refilling: false,
+        condition: None,
+    }
+}
+
+fn verdict() -> TierFrame {
+    let fences = vec![crate::Fenced { site: SiteId(1), by: SiteId(2), id: 9 }];
+    TierFrame::Verdict { heard: vec![SiteId(3)], fences, holds: true }
 }
 
 fn replica() -> TierFrame {
