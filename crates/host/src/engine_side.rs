@@ -8,7 +8,7 @@ use call::Heard;
 use engine::Engine;
 use site_gate::GateInput;
 use tier_protocol::frame::TierFrame;
-use tier_protocol::{Condition, Fenced, GateMessage, SiteState};
+use tier_protocol::{Condition, Doubt, Fenced, GateMessage, Reply, SiteState};
 use vocab::{EngineId, Instant, SiteId};
 
 use crate::LOG;
@@ -151,7 +151,15 @@ impl<E: EngineCore> EngineSide<E> {
         self.trunks.wake(now, self.may_inquire(), pending);
     }
 
-    pub(crate) fn run(&mut self, now: Instant, input: engine::Input, pending: &mut Pending) {
+    pub(crate) fn run(&mut self, now: Instant, mut input: engine::Input, pending: &mut Pending) {
+        // No ping will ever route a dead home to an engine without balancers. So an event that a
+        // program posts here must wake its call, as a SIP message does.
+        if let engine::Input::Reply { reply: Reply::Granted { doubt: Some(doubt), .. }, .. } =
+            &mut input
+            && self.balancers.is_none()
+        {
+            *doubt = Doubt::SeemsDead;
+        }
         match &input {
             engine::Input::Gate(GateMessage::Sites {
                 here,

@@ -30,7 +30,8 @@ pub(crate) fn world(name: &str, members: &[&str], change: impl FnOnce(&mut World
     let mut world = World::new();
     world.config.setting.applications =
         vec![Arc::new(B2bua::new(b2bua::Config { default_next_hop, ..b2bua::Config::default() }))];
-    let hops = members.iter().map(|it| Hop { at: Query::read(it).unwrap(), weight: None });
+    let hops =
+        members.iter().map(|it| Hop { at: Query::read(it).expect("a next hop"), weight: None });
     world.config.next_hops =
         vec![Group { name: "carrier".into(), hops: hops.collect(), watch_every: None }];
     change(&mut world);
@@ -56,7 +57,7 @@ pub(crate) fn answer(world: &mut World, engine: u64, from: SocketAddr, to: &Requ
 }
 
 fn branch(request: &Request) -> Bytes {
-    request.headers.top_branch().unwrap().unwrap()
+    request.headers.top_branch().expect("a Via").expect("a branch")
 }
 
 /// Answers the look-ups that wait with these addresses.
@@ -196,7 +197,7 @@ fn bye_to_a_name() -> (World, Request) {
     let invite = only(&mut world, A);
     let ok = Ua::callee("bob", A, &invite).answer(&invite, 200);
     world.deliver(1, A, crate::ua::replaced(&ok, "@192.0.2.101:5060", "@sip.example:5060"));
-    alice.learn(responses(world.take(ALICE)).last().unwrap());
+    alice.learn(responses(world.take(ALICE)).last().expect("a response"));
     world.deliver(1, ALICE, alice.ack());
     assert_eq!(only(&mut world, A).method, Method::Ack, "only who has answered gets the ACK");
     assert_eq!(world.sent.len(), 0);

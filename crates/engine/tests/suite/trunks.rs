@@ -34,7 +34,7 @@ fn registering() -> (World, Request) {
     let mut world = crate::next_hops::world("carrier", &members, |world| {
         world.config.setting.trunks = vec![Trunk {
             name: "carrier".into(),
-            account: "sip:acme@carrier.example".parse().unwrap(),
+            account: "sip:acme@carrier.example".parse().expect("a URI"),
             has_password: false,
             carrier: Arc::new(NoPassword),
             register: Some(Register { expires_s: 600, is_bulk: false, ping_every: None }),
@@ -52,7 +52,7 @@ fn registering() -> (World, Request) {
 fn standing(world: &mut World, engine: u64) -> Standing {
     world.input(engine, Input::Told(Box::new(inquiry("carrier", 1, false))));
     let Some((_, Heard::Taken { call, .. })) = world.heard.pop() else { panic!("no answer") };
-    serde_json::from_str(&call).unwrap()
+    serde_json::from_str(&call).expect("JSON")
 }
 
 #[test]
