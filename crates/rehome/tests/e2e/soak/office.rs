@@ -39,8 +39,11 @@ const SOON: Duration = Duration::from_secs(30);
 pub(super) fn configuration(carrier: SocketAddr) -> String {
     let user = |index| format!("[[user]]\nname = \"u{index}\"\npassword = \"{PASSWORD}\"\n\n");
     let users: String = (0..USERS).map(user).collect();
+    // A name that is no user's gets 404 unless a route has its prefix.
+    let route = |it| format!("[[b2bua.routes]]\nuser_prefix = '{it}'\nnext_hop = '{carrier}'\n\n");
+    let routes: String = ["s", "p", "l"].into_iter().map(route).collect();
     format!(
-        "[registrar]\ndomains = [\"{DOMAIN}\"]\n\n{users}\
+        "{routes}[registrar]\ndomains = [\"{DOMAIN}\"]\n\n{users}\
          [[trunk]]\nname = \"carrier\"\ndomain = \"{carrier}\"\nuser = \"acme\"\n\
          register = true\nexpires_s = {EXPIRES_S}\ndial = [\"*\"]\n\n"
     )
