@@ -147,9 +147,10 @@ fn a_call_in_which_phones_have_spoken_outlives_its_end_at_a_home_that_was_cut_of
     for (veto, lives) in [(Veto::Transaction, true), (Veto::Application, false)] {
         let mut bench = Bench::linked();
         bench.store_dormant(from_there(1, 1));
-        bench.take_over(key(1), BOUNDARY);
-        bench.turn(key(1), PutFlags { boundary: false, veto: Some(veto), ..BOUNDARY }, |_| {});
-        bench.turn(key(1), BOUNDARY, |_| {});
+        let talks = PutFlags { phase: Some(tier_protocol::Phase::Talking), ..BOUNDARY };
+        bench.take_over(key(1), talks);
+        bench.turn(key(1), PutFlags { boundary: false, veto: Some(veto), ..talks }, |_| {});
+        bench.turn(key(1), talks, |_| {});
         bench.store_tombstone(key(1), stamp(65_536, THERE, 2));
         assert_eq!(bench.held(key(1)).is_some(), lives, "{veto:?}");
     }

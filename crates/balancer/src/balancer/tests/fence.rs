@@ -37,6 +37,7 @@ fn a_site_that_was_given_up_reaches_no_phone_until_it_has_merged() {
     let id = world.balancer.policy().failover.fences[&SITE1].id;
     let seen = world.verdict.clone().and_then(|it| it.sites).expect("the engine reads it");
     assert_eq!((seen.heard, seen.fences[0].1.id), (vec![SITE2], id));
+    world.hears = vec![(SITE1, true)];
     for (merged, is_lifted) in [(id - 1, false), (id, true)] {
         world.report = Some(SiteReport { merged: vec![merged], ..SiteReport::default() });
         world.pass(200);
