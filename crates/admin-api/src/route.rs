@@ -55,6 +55,8 @@ pub struct RouteFailover {
     pub fences: BTreeMap<u16, RouteFence>,
     /// Dead sites that an operator has routed to themselves: they are not taken over.
     pub overruled: Vec<u16>,
+    /// Sites that are taken over, but run their own calls again: only new calls go elsewhere.
+    pub returned: Vec<u16>,
 }
 
 /// A site was given up, and may still run calls that now live at another one.

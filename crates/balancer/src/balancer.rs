@@ -210,6 +210,13 @@ pub struct Balancer {
     ping_at: Instant,
     /// When this balancer last went on after standing still, so that its engines seemed silent.
     resumed_at: Option<Instant>,
+    /// Until then its sockets hold the SIP of a long pause, which another balancer may have passed
+    /// on long ago. Whoever still waits for an answer retransmits.
+    stale_until: Instant,
+    /// When the last datagram came from outside.
+    outside_at: Instant,
+    /// Until then the messages of calls wait for a round of pings.
+    asks_until: Option<Instant>,
     waiting: Waiting,
     not_sip: Window,
     judge: Judge,
@@ -275,6 +282,9 @@ impl Balancer {
             before: None,
             ping_at: now,
             resumed_at: None,
+            stale_until: now,
+            outside_at: now,
+            asks_until: None,
             waiting: Waiting::default(),
             not_sip: Window { opened_at: now, count: 0 },
             judge: Judge::new(
@@ -319,7 +329,12 @@ impl Balancer {
 
     /// Takes one input.
     pub fn handle_input(&mut self, now: Instant, input: Input) {
+        if now.since(self.ping_at) >= 2 * self.config.health.dead_after {
+            self.stale_until = now + self.config.ping_every;
+            self.wake(now);
+        }
         match input {
+            Input::Outside { .. } if now < self.stale_until => self.drops.stale += 1,
             Input::Outside { source, bytes } => self.take_outside(now, source.into(), bytes),
             Input::Edge(input) => self.edge.handle_input(now, input),
             Input::Engine { from, bytes } => self.take_frame(now, from, &bytes),
@@ -421,6 +436,7 @@ impl Balancer {
 
     fn take_outside(&mut self, now: Instant, source: Remote, bytes: Bytes) {
         self.outside_in += 1;
+        self.note_outside(now);
         if bytes.len() > MESSAGE_BYTES_MAX {
             self.drops.too_long += 1;
             return;
@@ -545,6 +561,7 @@ impl Balancer {
         let registers = matches!(scan.kind, Kind::Request { method: b"REGISTER", .. });
         let is_too_soon = (registers && is_stream && self.engines.may_be_stalled(now))
             || self.engines.may_answer_yet(now)
+|| self.asks_until.is_some()
             // A fenced site that answers serves again as soon as the other one is judged dead.
             || self.policy.failover.fences.keys().any(|site| self.engines.answers(*site))
             || self.resumed_at.is_some_and(|at| now.since(at) < self.config.down_after);
@@ -624,6 +641,11 @@ impl Balancer {
             EdgeFrame::Outbound { ref bytes, .. }
             | EdgeFrame::Stream(StreamFrame::Outbound(edge::Outgoing { ref bytes, .. }))
                 if self.is_fenced_off(from, bytes) => {}
+            EdgeFrame::Outbound { .. } | EdgeFrame::Stream(StreamFrame::Outbound(_))
+                if now < self.stale_until =>
+            {
+                self.drops.stale += 1
+            }
             EdgeFrame::Outbound { to, bytes } => {
                 self.engines.note_from(from);
                 match self.edge.wants(&bytes) {

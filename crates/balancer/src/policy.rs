@@ -33,6 +33,8 @@ pub struct Failover {
     pub fences: BTreeMap<SiteId, Fence>,
     /// Dead sites that an operator has routed to themselves: they are not taken over.
     pub overruled: BTreeSet<SiteId>,
+    /// Sites that are taken over, but run their own calls again: only new calls go elsewhere.
+    pub returned: BTreeSet<SiteId>,
 }
 
 /// The routes of a [`Policy`] alone.
@@ -99,6 +101,12 @@ impl Policy {
     #[must_use]
     pub fn serves(&self, home: SiteId) -> SiteId {
         self.serves.get(&home).copied().unwrap_or(home)
+    }
+
+    /// The site that gets the messages of the calls of `home`. Once those are back, they need not
+    /// depend on the link between the sites, although the route has yet to go home.
+    pub(crate) fn runner_of(&self, home: SiteId) -> SiteId {
+        if self.failover.returned.contains(&home) { home } else { self.serves(home) }
     }
 
     /// Whether the call traffic of `site` is dropped.

@@ -62,6 +62,8 @@ pub struct Drops {
     pub old_reports: u64,
     /// Messages of a site that was given up, and has not merged yet.
     pub fenced: u64,
+    /// Messages that waited in a socket while this balancer stood still.
+    pub stale: u64,
     /// On the inner socket: not from a configured engine, or not a frame of ours.
     pub bad_frames: u64,
 }

@@ -51,6 +51,8 @@ pub struct SiteReport {
     pub heard_by_others: Vec<SiteId>,
     /// The fences, by [`Fence::id`], whose site has merged.
     pub merged: Vec<u64>,
+    /// The sites that it has taken over from, and has given all their calls back to.
+    pub returned: Vec<SiteId>,
 }
 
 impl SitesSeen {
@@ -80,7 +82,7 @@ impl SitesSeen {
 
 impl SiteReport {
     /// ```text
-    /// flags|count|sites (2 each)|count|ids (8 each)
+    /// flags|count|sites (2 each)|count|ids (8 each)|count|sites (2 each)
     /// ```
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
         out.put_u8(
@@ -90,6 +92,7 @@ impl SiteReport {
         );
         put_list(&self.heard_by_others, out, |site, out| out.put_u16(site.0));
         put_list(&self.merged, out, |id, out| out.put_u64(*id));
+        put_list(&self.returned, out, |site, out| out.put_u16(site.0));
     }
 
     pub(crate) fn read(mut from: &[u8]) -> Option<Self> {
@@ -100,6 +103,7 @@ impl SiteReport {
             misses_balancer: flags & MISSES_BALANCER != 0,
             heard_by_others: list(&mut from, site)?,
             merged: list(&mut from, |from| from.try_get_u64().ok())?,
+            returned: list(&mut from, site)?,
         })
     }
 }

@@ -5,17 +5,48 @@
 //! §10.3). A BYE would then end a call in which people talk, so the copy expires in silence. Its
 //! applications are not told, because they would end the call at their services. Only the
 //! accounting record is written, which counts after any record of a real end.
+//!
+//! The home has the same doubt while its backup is silent and no balancer vouches for it: the
+//! refreshes and responses that it misses may go to the backup. A timeout then *suspends* the leg's
+//! session timer instead of ending the call. If the call is still here when the doubt is over, a
+//! refresh finds out whether the phone is.
+
+use std::time::Duration;
 
 use servlet::EndReason;
 use vocab::Instant;
 
 use crate::crossing::LegState;
+use crate::local::{Asking, ClientMachine};
 use crate::registrations::of_registrar;
 use crate::session_timer::Refresher;
 use crate::step::{Stepper, stepper};
-use crate::{Call, Effect, Setting, proxy};
+use crate::{Call, Effect, Phase, Setting, proxy};
+
+/// A suspended timer is looked at again after this time, or after a quarter of a short session.
+const SUSPENDED_FOR: Duration = Duration::from_secs(10);
+
+/// Ends a leg whose peer is silent, and the leg that it is linked with. If the call may go on
+/// elsewhere, the leg's timer is suspended instead.
+pub(crate) fn end_for_silence(step: &mut Stepper<'_>, id: u16, why: EndReason) {
+    let leg = step.call.crossing.leg_mut(id).filter(|leg| leg.state == LegState::Confirmed);
+    let timer = leg.and_then(|leg| leg.timer.as_mut()).filter(|_| step.may_be_replaced);
+    let Some(timer) = timer else { return step.end_pair(id, why) };
+    timer.suspend_until(step.now + SUSPENDED_FOR.min(timer.interval / 4));
+}
 
 impl Call {
+    /// Whether it is in set-up, and no callee is known to have its INVITE. The caller may not have
+    /// heard this site either, and its retransmission may have begun the call at another one.
+    #[must_use]
+    pub fn may_be_false_start(&self) -> bool {
+        let is_heard = |it: &Asking| match &it.machine {
+            ClientMachine::Invite(machine) => machine.may_be_cancelled(),
+            ClientMachine::Other(_) => false,
+        };
+        self.phase() == Phase::Ringing && !self.local.askings.iter().any(is_heard)
+    }
+
     /// For a call that is awake and due, and whose old home may live. If it has heard no phone and
     /// now misses a refresh, returns all that is left to do; its record is then to be forgotten.
     #[must_use]
@@ -69,6 +100,7 @@ impl Call {
         let mut clone = self.clone();
         clone.forget_spent(now);
         let mut trial = stepper(&mut clone, now, setting);
+        trial.may_be_replaced = false;
         if !expires(&mut trial) {
             return None;
         }

@@ -43,8 +43,10 @@ impl Known<'_> {
         // §12.2.2: "If the remote sequence number was not empty, but the sequence number of the
         // request is lower than the remote sequence number, the request is out of order and MUST be
         // rejected with a 500 (Server Internal Error) response." An equal one is a repetition that
-        // outlived its transaction.
-        if dialog.remote_cseq.is_some_and(|remote| cseq <= remote) {
+        // outlived its transaction. That of a refresh is passed on again, which does no harm: its
+        // response may have been lost just before the call moved to this site.
+        let is_refresh = request.method == Method::Update && request.body.is_empty();
+        if dialog.remote_cseq.is_some_and(|remote| cseq < remote || cseq == remote && !is_refresh) {
             return Some(Refusal::Final(Answer::new(StatusCode::SERVER_INTERNAL_ERROR)));
         }
         if request.method == Method::Bye {

@@ -357,13 +357,17 @@ impl Stepper<'_> {
     /// A 2xx was never acknowledged: "the dialog is confirmed, but the session SHOULD be
     /// terminated. This is accomplished with a BYE" (§13.3.1.4).
     fn on_no_ack(&mut self, id: u16, leg: Option<u16>) {
+        let mut is_initial = true;
         if let Some(serving) = self.call.local.serving_mut(id) {
-            serving.unacknowledged = None;
+            (serving.unacknowledged, is_initial) = (None, serving.is_initial);
         }
         let Some(leg) = leg.and_then(|leg| self.call.crossing.leg(leg)) else { return };
         let id = leg.id;
         match leg.state {
             LegState::Leaving => self.say_bye(id, None),
+            LegState::Confirmed if !is_initial => {
+                crate::doubt::end_for_silence(self, id, EndReason::Lost);
+            }
             LegState::Opening | LegState::Confirmed => self.end_pair(id, EndReason::Lost),
         }
     }

@@ -13,6 +13,7 @@ use crate::chain::News;
 use crate::compose::{Answer, MAGIC, Outgoing, reversed_routes};
 use crate::contact;
 use crate::crossing::{Dialog, LegState};
+use crate::doubt::end_for_silence;
 use crate::local::{Cancel, ClientMachine, Purpose};
 use crate::phones::keep_alive;
 use crate::step::{Known, Stepper, forms_dialog, kept_request};
@@ -461,10 +462,11 @@ impl Stepper<'_> {
                 if !is_in_dialog {
                     self.forget_pair(id, EndReason::Failed(timeout));
                 } else if is_refresh {
-                    self.end_pair(id, EndReason::Lost);
+                    self.settle_offer(index, timeout);
+                    end_for_silence(self, id, EndReason::Lost);
                 }
             }
-            Purpose::Refresh => self.end_pair(id, EndReason::Lost),
+            Purpose::Refresh => end_for_silence(self, id, EndReason::Lost),
             Purpose::Subscription => crate::subscription::on_response(self, index, None),
             Purpose::Ending => {}
         }

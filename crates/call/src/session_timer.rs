@@ -63,6 +63,16 @@ impl SessionTimer {
         Self { interval, refresher, refresh_at, expire_at: now + (interval - ahead) }
     }
 
+    /// A timer is suspended (see `doubt`) by a refresh that is due just when the session expires.
+    /// An older release reads that as an expiry.
+    pub(crate) fn suspend_until(&mut self, at: Instant) {
+        (self.refresh_at, self.expire_at) = (Some(at), at);
+    }
+
+    fn is_suspended(&self) -> bool {
+        self.refresh_at == Some(self.expire_at)
+    }
+
     /// Begins the same interval again.
     pub(crate) fn restart(&mut self, now: Instant) {
         *self = Self::start(self.interval, self.refresher, now);
@@ -218,8 +228,11 @@ impl Stepper<'_> {
             let Some(timer) = self.call.crossing.leg(id).and_then(|leg| leg.timer) else {
                 continue;
             };
-            if timer.expire_at <= self.now {
-                self.end_pair(id, EndReason::Expired);
+            if timer.expire_at <= self.now && timer.is_suspended() && !self.may_be_replaced {
+                self.start_timer(id, timer.interval, timer.refresher);
+                self.refresh(id);
+            } else if timer.expire_at <= self.now {
+                crate::doubt::end_for_silence(self, id, EndReason::Expired);
             } else if timer.refresh_at.is_some_and(|at| at <= self.now) {
                 self.refresh(id);
             }
@@ -268,7 +281,7 @@ impl Stepper<'_> {
     fn refresh_again(&mut self, id: u16, after: Duration) {
         let at = self.now + after;
         if let Some(timer) = self.call.crossing.leg_mut(id).and_then(|leg| leg.timer.as_mut()) {
-            timer.refresh_at = Some(at);
+            timer.refresh_at = Some(at).filter(|at| *at < timer.expire_at);
         }
     }
 

@@ -64,6 +64,9 @@ pub struct Setting {
     /// The highest schema that all engines of all sites read. A new call that needs a higher one is
     /// refused with 503.
     pub schema_max: u32,
+    /// Another site may have woken its copy of the call that is stepped; the engine says so for each
+    /// step. A timeout then ends no answered call (`doubt`).
+    pub may_be_replaced: bool,
     /// The applications, by [`number_of`] their names, whose calls cross while they ring.
     pub early: BTreeSet<u16>,
     /// Calls that end are written down.
@@ -115,6 +118,7 @@ impl Setting {
             watch: None,
             wall: (Instant(0), WallTime(0)),
             schema_max: crate::SCHEMA,
+            may_be_replaced: false,
             early: BTreeSet::new(),
             accounts: false,
             nat: Nat::default(),

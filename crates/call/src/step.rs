@@ -46,6 +46,8 @@ pub(crate) struct Stepper<'a> {
     /// The request was refused because it met another offer. It has a transaction, but says nothing
     /// about the session.
     pub(crate) has_glared: bool,
+    /// [`Setting::may_be_replaced`], but for a trial of what the call would do without it.
+    pub(crate) may_be_replaced: bool,
     /// What the applications of the chain have yet to hear.
     pub(crate) news: VecDeque<News>,
 }
@@ -244,6 +246,7 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         ended_by: Bytes::new(),
         refused: Vec::new(),
         has_glared: false,
+        may_be_replaced: setting.may_be_replaced,
         news: VecDeque::new(),
     }
 }

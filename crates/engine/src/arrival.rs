@@ -15,7 +15,7 @@ pub(crate) enum Origin {
     /// From outside; the edge offers it here first, and wants it back for this site if it fits
     /// nothing.
     Offered(SiteId),
-    /// From this site's gate: another site forwarded it, so it is never forwarded again.
+    /// From this site's gate: another site forwarded it, so it never goes back there.
     Forwarded(SiteId),
 }
 
@@ -163,9 +163,11 @@ impl Arrival {
         matches!(self.content, Content::Replied(_) | Content::Found)
     }
 
-    /// Whether it is an event that names its record by a name, and begins it if no site has it.
-    pub(crate) fn is_named_event(&self) -> bool {
-        self.kind == Kind::Begins && self.told().is_some()
+    /// Whether it names its record by a name, and begins it if no site has it: an event or a
+    /// REGISTER.
+    pub(crate) fn is_named(&self) -> bool {
+        let registers = || self.request().is_some_and(|it| it.method == Method::Register);
+        self.kind == Kind::Begins && (self.told().is_some() || registers())
     }
 
     /// Whether it is an event for an application's call. Trunks and resources are served by any

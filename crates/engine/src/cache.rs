@@ -84,6 +84,10 @@ impl Cache {
         self.calls.remove(&key).map(|(_, cached)| cached)
     }
 
+    pub(crate) fn clear(&mut self) {
+        *self = Self::new(self.calls_max);
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.calls.len()
     }

@@ -181,6 +181,13 @@ impl Engine {
             Input::Found { query, servers } => sending::on_found(self, now, &query, servers),
             Input::Refused(address) => sending::on_refused(self, now, address),
             Input::Registered { trunk, at } => self.hops.note_registrar(trunk, at),
+            Input::MayBeReplaced(may) => {
+                // A cached header may not say yet that its call has crossed.
+                if may {
+                    self.cache.clear();
+                }
+                self.sites.note_doubt(now, may);
+            }
             Input::Clock(wall) => self.config.setting.wall = (now, wall),
             Input::Drain(true) => self.takes = Takes::Nothing,
             Input::Drain(false) => self.takes = Takes::All,
@@ -261,7 +268,12 @@ impl Engine {
         match message {
             GateMessage::Sites { schema, .. } => {
                 self.config.setting.schema_max = schema.clamp(SCHEMA_FIRST, call::SCHEMA);
+                let outranked = self.sites.outranks_any();
                 self.sites.note(message);
+                // A cached header lacks the newest acknowledgements, which say what has crossed.
+                if self.sites.outranks_any() && !outranked {
+                    self.cache.clear();
+                }
             }
             GateMessage::Pulled { key, turn, answer } if self.is_read(key, turn) => {
                 self.on_read(now, key, turn, Answer::Sites(answer));

@@ -89,6 +89,8 @@ pub enum Input {
         /// The server that has the registration, if any has.
         at: Option<SocketAddr>,
     },
+    /// From now on, or no longer: see [`call::Setting::may_be_replaced`].
+    MayBeReplaced(bool),
     /// What the wall clock shows at this moment.
     Clock(WallTime),
     /// Takes no calls that begin while `true`.

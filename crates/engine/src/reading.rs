@@ -1,4 +1,4 @@
-//! Turns that read a record while they hold the lock of their own call. There are three reasons.
+//! Turns that read a record while they hold the lock of their own call. There are four reasons.
 //!
 //! A watcher is to be told the state of its resource: see `news`.
 //!
@@ -7,11 +7,14 @@
 //! the phone knows its own dialogs better, and refuses a request for a dialog that it does not
 //! have.
 //!
-//! Or an event of a program is about to begin a record, which another site may have or be
-//! beginning. The turn *claims* the key: it holds the empty lock here while it asks the other
-//! sites, and a site where the key is locked answers "ask later". So of two sites that claim a key
-//! at once, at least one sees the other. The site with the lowest number keeps its lock; any other
-//! lets go, and seeks the record.
+//! A call in set-up is due at a site that phones may not have heard lately. If the caller's
+//! retransmission has begun its *twin* at another site, it is dropped before the callee rings twice.
+//!
+//! Or an event of a program, or a REGISTER at one of three sites, is about to begin a record, which
+//! another site may have or be beginning. The turn *claims* the key: it holds the empty lock here
+//! while it asks the other sites, and a site where the key is locked answers "ask later". So of two
+//! sites that claim a key at once, at least one sees the other. The site with the lowest number
+//! keeps its lock; any other lets go, and seeks the record.
 //!
 //! Deliberately absent: any stored state about the question. If this engine dies, the phone or the
 //! program repeats its request.
@@ -47,18 +50,29 @@ pub(crate) enum Purpose {
     Aim(CallKey),
     /// The turn's own record is to begin, unless another site has it.
     Claim,
+    /// The turn's own call is in set-up, and another site may have begun it too.
+    Twin,
     /// The call watches this resource.
     News(CallKey, Scope),
 }
 
 impl Purpose {
     /// What the turn has yet to read before its call is stepped.
-    pub(crate) fn of(turn: &Turn, work: &Work<'_>, sites: &Sites) -> Option<Self> {
+    pub(crate) fn of(now: Instant, turn: &Turn, work: &Work<'_>, sites: &Sites) -> Option<Self> {
         if let Some((of, scope)) = turn.inquiry.as_ref().and_then(|inquiry| inquiry.open()) {
             return Some(Self::News(of, scope));
         }
+        if sites.may_have_twins(now)
+            && turn.seek.has_twin.is_none()
+            && (work.due || turn.arrivals.iter().all(Arrival::is_reply))
+            && step::may_be_false_start(work.key, work.start, now)
+        {
+            return Some(Self::Twin);
+        }
+        // Of two sites, each has a copy of the other's registrations, and need not ask.
+        let is_claimed = |it: &Arrival| it.is_named() && (it.told().is_some() || sites.has_third());
         let claims = matches!(work.start, Start::Begin { .. })
-            && turn.arrivals.first().is_some_and(Arrival::is_named_event)
+            && turn.arrivals.first().is_some_and(is_claimed)
             && turn.seek.claimed != Some(work.grant.token)
             && sites.has_gate();
         match claims {
@@ -86,7 +100,7 @@ impl Engine {
         let (of, scope) = match purpose {
             Purpose::Aim(of) => (of, Scope::Anywhere),
             Purpose::News(of, scope) => (of, scope),
-            Purpose::Claim => (work.key, Scope::Elsewhere),
+            Purpose::Claim | Purpose::Twin => (work.key, Scope::Elsewhere),
         };
         let reader = Reader::start(&mut self.asking(), of, scope);
         let reading = Reading { reader, purpose, believed, since: now };
@@ -175,10 +189,17 @@ impl Engine {
         match (purpose, found) {
             (Purpose::Aim(of), found) => self.aim(now, &mut turn, of, found),
             (Purpose::News(..), found) => hear_news(self, now, key, &mut turn, found),
+            (Purpose::Twin, found) => {
+                let here = self.config.here;
+                let is_twin = matches!(found, Found::Record(it) if it.header.origin != here && it.header.home() != here);
+                turn.seek.has_twin = Some(is_twin);
+            }
             (Purpose::Claim, Found::Nothing) => turn.seek.claimed = believed.token(),
             (Purpose::Claim, Found::Record(_) | Found::Unknown) => {
                 self.turn_away(&turn.arrivals, &Heard::NotNow);
                 turn.arrivals.retain(|arrival| arrival.told().is_none());
+                // A user is registered all the same, as behind a cut link.
+                turn.seek.claimed = believed.token();
             }
         }
         believed.grow_older(now.since(since));

@@ -11,7 +11,7 @@ use vocab::{CallKey, Instant, SiteId};
 
 use sip_message::StatusCode;
 
-use crate::arrival::{Arrival, Content, Kind};
+use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::engine::{Engine, Takes};
 use crate::forward;
 use crate::homing::is_stub;
@@ -80,7 +80,7 @@ impl Engine {
     /// Goes on with a call that is not here, by what the other sites, if asked, said of it.
     pub(crate) fn seek(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
         let since = *turn.seek.since.get_or_insert(now);
-        turn.let_events_seek(true);
+        turn.let_named_seek(true);
         turn.seek.tries += 1;
         if turn.seek.tries > TRIES_MAX {
             return self.give_up(now, key, turn);
@@ -180,14 +180,18 @@ impl Engine {
 
     /// No site that answers holds the call.
     fn no_such(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
-        turn.let_events_seek(turn.seek.is_known);
+        turn.let_named_seek(turn.seek.is_known);
+        // The registration that another site has forwarded a REGISTER to has expired meanwhile.
+        let registers =
+            |it: &&mut Arrival| it.is_named() && it.told().is_none() && it.was_forwarded();
+        turn.arrivals.iter_mut().filter(registers).for_each(|it| it.origin = Origin::Outside);
         let (mut sought, others) = split(std::mem::take(&mut turn.arrivals), Arrival::is_sought);
         let ghost = sought.iter().position(|arrival| arrival.kind == Kind::Answer);
         let ghost = ghost.map(|index| sought.remove(index));
         for arrival in sought {
             self.reject(now, arrival);
         }
-        if ghost.is_none() && others.iter().any(Arrival::is_named_event) {
+        if ghost.is_none() && others.iter().any(Arrival::is_named) {
             // The turn goes on, so that its bounds hold however often its claim fails.
             turn.arrivals = others;
             turn.seek.is_denied = false;
@@ -212,7 +216,7 @@ impl Engine {
         if let Some(site) = arrival.bounces_to() {
             return self.bounce(arrival, site);
         }
-        if arrival.begins() {
+        if arrival.begins() || arrival.is_named() && arrival.told().is_none() {
             return self.refuse_closed(&arrival);
         }
         match arrival.kind {
@@ -230,8 +234,8 @@ impl Engine {
         }
     }
 
-    /// The call lives at a site that answers. What that site, or another, forwarded here already
-    /// is not sent on: the record is asked for.
+    /// The call lives at a site that answers. What was forwarded here already is sent on only
+    /// after all sites have been asked, and never back.
     pub(crate) fn send_away(
         &mut self,
         now: Instant,
@@ -256,7 +260,7 @@ impl Engine {
     /// The call lived at a site that does not answer, and only that is known here.
     pub(crate) fn seek_beyond_stub(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
         turn.seek.is_known = true;
-        turn.let_events_seek(true);
+        turn.let_named_seek(true);
         let (sought, others) = split(std::mem::take(&mut turn.arrivals), Arrival::is_sought);
         for arrival in others {
             self.reject(now, arrival);
@@ -268,7 +272,7 @@ impl Engine {
     }
 
     fn forward(&mut self, key: CallKey, arrival: &Arrival, site: SiteId) {
-        if arrival.was_forwarded() || !self.sites.is_alive(site) {
+        if arrival.origin == Origin::Forwarded(site) || !self.sites.is_alive(site) {
             self.stats.dropped_homeless += 1;
             return self.turn_away([arrival], &Heard::NotNow);
         }

@@ -3,10 +3,16 @@
 //!
 //! An engine without a gate serves as if there were no other site.
 
-use tier_protocol::{GateMessage, SiteState};
-use vocab::{Epoch, SiteId};
+use std::time::Duration;
 
-#[derive(Clone)]
+use tier_protocol::resource::Role;
+use tier_protocol::{Condition, GateMessage, RecordHeader, SiteState};
+use vocab::{Epoch, Instant, SiteId};
+
+/// Every call in set-up has had a turn within this time: the longest pause of timer A.
+const TURN_WITHIN: Duration = Duration::from_secs(16);
+
+#[derive(Clone, Debug)]
 pub(crate) struct Sites {
     here: SiteId,
     state: SiteState,
@@ -16,6 +22,9 @@ pub(crate) struct Sites {
     inbox: u64,
     waiting: Vec<SiteId>,
     has_gate: bool,
+    condition: Condition,
+    /// Until then a call in set-up may have been begun at another site too.
+    twins_until: Instant,
 }
 
 impl Sites {
@@ -30,13 +39,23 @@ impl Sites {
             inbox: 0,
             waiting: Vec::new(),
             has_gate: false,
+            condition: Condition::default(),
+            twins_until: Instant(0),
         }
     }
 
     /// Takes over `GateMessage::Sites`; other messages say nothing of the sites.
     pub(crate) fn note(&mut self, message: GateMessage) {
-        if let GateMessage::Sites { here, start, alive, wakes_on_message, inbox, waiting, .. } =
-            message
+        if let GateMessage::Sites {
+            here,
+            start,
+            alive,
+            wakes_on_message,
+            inbox,
+            waiting,
+            condition,
+            ..
+        } = message
         {
             self.state = here;
             self.start = start;
@@ -46,6 +65,7 @@ impl Sites {
             self.inbox = inbox;
             self.waiting = waiting;
             self.has_gate = true;
+            self.condition = condition.unwrap_or_default();
         }
     }
 
@@ -71,6 +91,44 @@ impl Sites {
     /// Whether no site that answers has a lower number than this one.
     pub(crate) fn is_lowest(&self) -> bool {
         self.alive.iter().all(|site| *site > self.here)
+    }
+
+    /// Whether there are more than two sites, so that some keep no copies of each other.
+    pub(crate) fn has_third(&self) -> bool {
+        self.alive.len().max(self.wakes_on_message.len()) > 1
+    }
+
+    /// This site may be replaced from now on, or no longer.
+    pub(crate) fn note_doubt(&mut self, now: Instant, begins: bool) {
+        self.twins_until = if begins { Instant::NEVER } else { now + TURN_WITHIN };
+    }
+
+    /// Whether another site may be running a call in this one's place. That needs a copy, which a
+    /// call lacks that began here and has never crossed.
+    pub(crate) fn may_be_replaced(&self, header: &RecordHeader) -> bool {
+        let has_stayed = || header.origin == self.here && header.stamp.epoch == self.first_epoch();
+        self.twins_until == Instant::NEVER && !(header.crossed.is_empty() && has_stayed())
+    }
+
+    /// Whether a site that can be asked may have begun one of the calls that are in set-up here.
+    pub(crate) fn may_have_twins(&self, now: Instant) -> bool {
+        now < self.twins_until && !self.alive.is_empty()
+    }
+
+    pub(crate) fn outranks_any(&self) -> bool {
+        !self.condition.outranks.is_empty()
+    }
+
+    /// The epoch that an active call rises to with its next put, if it has to. The site that this
+    /// one has taken over from may have woken the call before, and phones hear that site no more.
+    /// A resource stays as it is, because its epoch follows its version.
+    pub(crate) fn outranking_epoch(&self, header: &RecordHeader) -> Option<Epoch> {
+        let above = |site: &SiteId| {
+            let copy = header.crossed_to(*site)?.epoch;
+            Some(self.woken_at(*site, copy).woken_at(self.here))
+        };
+        let is_resource = || header.topic().is_some_and(|topic| topic.role == Role::Holds);
+        self.condition.outranks.iter().filter_map(above).max().filter(|_| !is_resource())
     }
 
     /// Whether there is a gate that can ask other sites.
@@ -114,11 +172,27 @@ impl Sites {
     /// before its last start. What a site that was given the call has put since it woke it may come
     /// late, and is older, too.
     pub(crate) fn waking_epoch(&self, epoch: Epoch) -> Epoch {
-        let last = match epoch.is_given_away(self.here) {
-            true => epoch.woken_at(epoch.site),
+        let last = match self.may_wake_at_home(epoch) {
+            true => self.woken_at(epoch.site, epoch),
             false => epoch,
         };
         last.woken_at(self.here).max(self.first_epoch())
+    }
+
+    /// Whether a call of this epoch may be dormant at its home too, and wake there unnoticed: it was
+    /// given to that site, or that site has restarted and fetched it.
+    pub(crate) fn may_wake_at_home(&self, epoch: Epoch) -> bool {
+        epoch.is_given_away(self.here) || self.restart_of(epoch.site) > Some(epoch)
+    }
+
+    /// The epoch with which another site would wake a call of this epoch.
+    fn woken_at(&self, site: SiteId, epoch: Epoch) -> Epoch {
+        let next = epoch.woken_at(site);
+        self.restart_of(site).map_or(next, |first| first.max(next))
+    }
+
+    fn restart_of(&self, site: SiteId) -> Option<Epoch> {
+        self.condition.restarts.iter().copied().find(|first| first.site == site)
     }
 }
 

@@ -36,6 +36,7 @@ impl Standby {
             | Input::TierDown { .. }
             | Input::NewView(_)
             | Input::Clock(_)
+            | Input::MayBeReplaced(_)
             | Input::Changed(_)
             | Input::Drain(_)
             | Input::TakeOnlyEmergencies => true,

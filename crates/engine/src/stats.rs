@@ -121,6 +121,8 @@ pub struct Stats {
     pub read_nothing: u64,
     /// Of them, those dropped because the record could not be read in time.
     pub dropped_unread: u64,
+    /// Calls in set-up that were dropped because another site had begun them too.
+    pub false_starts: u64,
     /// Events that programs told, here or at a site that forwarded them.
     pub told: u64,
     /// Of them, those that the engine refused or gave up itself.

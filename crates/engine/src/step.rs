@@ -20,6 +20,7 @@ use vocab::{CallKey, Instant, Label, TokenSecret};
 use crate::arrival::{Arrival, Content};
 use crate::bounds::{Bounds, Hindrance};
 use crate::cache::{Cached, Lent};
+use crate::sites::Sites;
 
 /// A deadline is never nearer than this: a call that stays due cannot keep an engine busy without
 /// time passing.
@@ -49,6 +50,7 @@ pub(crate) struct Job<'a> {
     pub(crate) now: Instant,
     pub(crate) setting: &'a Setting,
     pub(crate) bounds: &'a Bounds,
+    pub(crate) sites: &'a Sites,
     pub(crate) start: Start<'a>,
     /// A deadline has passed.
     pub(crate) due: bool,
@@ -80,6 +82,11 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
+    /// Of a call that ends here without a message to its parties.
+    pub(crate) fn forgotten(effects: Vec<Effect>) -> Self {
+        Self { effects, next: Next::Forgotten, ..Self::of_lapse() }
+    }
+
     fn of_lapse() -> Self {
         Self {
             effects: Vec::new(),
@@ -97,7 +104,7 @@ impl Outcome {
 pub(crate) enum Next {
     /// Nothing is left of it.
     Over,
-    /// It has expired here, but may go on at its old home.
+    /// It is over here, but may go on at another site.
     Forgotten,
     /// The state that is stored explains all: nothing is to be put.
     Same(Box<Call>),
@@ -241,6 +248,36 @@ pub(crate) fn published(record: &Record, now: Instant) -> Option<call::News> {
     news.ok().flatten()
 }
 
+/// The last effects of a copy in doubt that expires in silence, if this one does.
+pub(crate) fn expiry_in_doubt(
+    key: CallKey,
+    start: Start<'_>,
+    now: Instant,
+    setting: &Setting,
+) -> Result<Option<Vec<Effect>>, Failure> {
+    let expiry = catch_unwind(AssertUnwindSafe(|| {
+        Ok(match start {
+            Start::Active(record) => decode(key, record, now)?.0.expiry_in_doubt(now, setting),
+            Start::Cached(cached) => cached.call.expiry_in_doubt(now, setting),
+            Start::Wake(record) => decode(key, record, now)?.0.expiry_before_waking(now, setting),
+            Start::Begin { .. } | Start::Ghost | Start::Lent(_) => None,
+        })
+    }));
+    expiry.unwrap_or_else(|panic| {
+        Err(Failure::Panicked { over: None, what: shortened(said(&*panic)) })
+    })
+}
+
+/// [`Call::may_be_false_start`] of a call that is active here.
+pub(crate) fn may_be_false_start(key: CallKey, start: Start<'_>, now: Instant) -> bool {
+    let may_be = catch_unwind(AssertUnwindSafe(|| match start {
+        Start::Active(it) => decode(key, it, now).is_ok_and(|(call, _)| call.may_be_false_start()),
+        Start::Cached(cached) => cached.call.may_be_false_start(),
+        Start::Begin { .. } | Start::Ghost | Start::Lent(_) | Start::Wake(_) => false,
+    }));
+    may_be.unwrap_or(false)
+}
+
 /// Whether the record is of a call that rings. One that cannot be read does not.
 pub(crate) fn rings(key: CallKey, record: &Record, now: Instant) -> bool {
     let rings = catch_unwind(AssertUnwindSafe(|| {
@@ -299,6 +336,13 @@ impl Job<'_> {
                 Some(&kept)
             }
         };
+        let active = self.start.header().filter(|_| self.start.is_active());
+        if active.is_some_and(|header| self.sites.outranking_epoch(header).is_some()) {
+            // Once for what the other site has left out, and once for what it has used.
+            call.step_over(self.setting);
+            call.step_over(self.setting);
+            take(call::Step { effects: Vec::new(), changed: Changed::Crossing });
+        }
         let statuses = call.statuses();
         call.forget_spent(self.now);
         let mut left: Vec<usize> = (done..self.arrivals.len()).collect();
@@ -357,22 +401,10 @@ impl Job<'_> {
         if !resume && self.has_lapsed() {
             return Ok(Some(Outcome::of_lapse()));
         }
-        let forgotten = |effects| Outcome { effects, next: Next::Forgotten, ..Outcome::of_lapse() };
-        Ok(self.expiry_in_doubt()?.map(forgotten))
-    }
-
-    /// The last effects of a copy that expires in silence, if this one does.
-    fn expiry_in_doubt(&self) -> Result<Option<Vec<Effect>>, Failure> {
         if !self.is_in_doubt {
             return Ok(None);
         }
-        let Self { key, now, setting, .. } = *self;
-        Ok(match self.start {
-            Start::Active(record) => decode(key, record, now)?.0.expiry_in_doubt(now, setting),
-            Start::Cached(cached) => cached.call.expiry_in_doubt(now, setting),
-            Start::Wake(record) => decode(key, record, now)?.0.expiry_before_waking(now, setting),
-            Start::Begin { .. } | Start::Ghost | Start::Lent(_) => None,
-        })
+        Ok(expiry_in_doubt(self.key, self.start, self.now, self.setting)?.map(Outcome::forgotten))
     }
 
     /// The call that the messages are stepped on, and the unreleased effects of its record.
@@ -397,7 +429,7 @@ impl Job<'_> {
             Start::Lent(lent) => lent.call.take().ok_or(Failure::Spent)?,
             Start::Wake(record) => {
                 let (mut call, _) = decode(self.key, record, self.now)?;
-                if record.header.stamp.epoch.is_given_away(self.setting.here) {
+                if self.sites.may_wake_at_home(record.header.stamp.epoch) {
                     call.step_over(self.setting);
                 }
                 take(call.step(self.now, call::Input::Activate, self.setting));

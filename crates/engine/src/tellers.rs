@@ -4,7 +4,7 @@
 //! A ticket is the number that matches an outcome with its sender. Different engines may choose the
 //! same number, so each event gets a new ticket while this engine works on it.
 //!
-//! Deliberately absent: any memory of events that were forwarded. If the event or its answer is
+//! Deliberately absent: any memory of own events that were forwarded. If the event or its answer is
 //! lost between the sites, the program hears nothing and tells it again.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -20,6 +20,8 @@ use crate::tier::Tier;
 
 /// Marks the tickets under which calls wait, apart from those of programs.
 const OF_CALL: u64 = 1 << 63;
+/// Marks the tickets under which an event that another site has forwarded is forwarded once more.
+const PASSED_ON: u64 = 1 << 61;
 
 /// One who waits.
 pub(crate) struct Teller {
@@ -72,6 +74,9 @@ impl Tellers {
 
     /// The answer to a program at this engine. One for a call waits for [`Self::take_reply`].
     pub(crate) fn answer_here(&mut self, ticket: u64, heard: Heard) -> Option<Output> {
+        if ticket & (OF_CALL | PASSED_ON) == PASSED_ON {
+            return self.answer(ticket & !PASSED_ON, heard);
+        }
         if ticket & OF_CALL == 0 {
             return Some(Output::Heard { ticket, heard });
         }
@@ -116,7 +121,12 @@ impl Tellers {
         engine: EngineId,
         site: SiteId,
     ) -> Option<Output> {
-        let Teller { key: record, ticket, forwarder: _ } = self.waiting.remove(&told.ticket)?;
+        let teller = self.waiting.remove(&told.ticket)?;
+        let (record, mut ticket) = (teller.key, teller.ticket);
+        if teller.forwarder.is_some() {
+            ticket = told.ticket | PASSED_ON;
+            self.waiting.insert(told.ticket, teller);
+        }
         let Told { ticket: _, application, key, idempotency_key, body } = told.clone();
         let telling = Telling::Told { engine, ticket, application, key, idempotency_key, body };
         Some(to_site(site, record, telling))

@@ -136,6 +136,8 @@ pub(crate) struct Seek {
     pub(crate) is_known: bool,
     /// The empty lock under which the other sites denied the call: an event may begin it.
     pub(crate) claimed: Option<LockToken>,
+    /// Whether another site has begun the same call; `None` until they are asked.
+    pub(crate) has_twin: Option<bool>,
 }
 
 /// A put or removal on its way.
@@ -223,8 +225,8 @@ impl Turn {
     }
 
     /// Has the events that name their record seek it at other sites, or lets them begin it.
-    pub(crate) fn let_events_seek(&mut self, seeks: bool) {
-        for arrival in self.arrivals.iter_mut().filter(|arrival| arrival.is_named_event()) {
+    pub(crate) fn let_named_seek(&mut self, seeks: bool) {
+        for arrival in self.arrivals.iter_mut().filter(|arrival| arrival.is_named()) {
             arrival.has_token = seeks;
         }
     }

@@ -245,28 +245,43 @@ impl Engine {
         }
     }
 
+    /// Reads what the turn needs of other records, and then steps its call.
+    fn step(&mut self, now: Instant, key: CallKey, turn: Turn, grant: Grant, start: Start<'_>) {
+        let active = start.is_active();
+        let resume = active && (grant.resume || grant.cause == Cause::Resume);
+        let expires = || step::expiry_in_doubt(key, start, now, &self.config.setting);
+        let (due, is_in_doubt) =
+            by_time(&grant, active, turn.arrivals.is_empty() && !resume, expires);
+        let work = Work { key, grant, start, due, resume };
+        if let Some(purpose) = Purpose::of(now, &turn, &work, &self.sites) {
+            self.read(now, turn, &work, purpose);
+        } else if turn.seek.has_twin == Some(true) && step::may_be_false_start(key, start, now) {
+            self.stats.false_starts += 1;
+            self.conclude(now, turn, &work, Outcome::forgotten(Vec::new()), false);
+        } else {
+            self.step_messages(now, turn, work, is_in_doubt);
+        }
+    }
+
     /// Steps the turn's messages. One that panics is dropped, and the others are stepped anew.
-    fn step(&mut self, now: Instant, key: CallKey, mut turn: Turn, grant: Grant, start: Start<'_>) {
+    fn step_messages(&mut self, now: Instant, mut turn: Turn, work: Work<'_>, is_in_doubt: bool) {
+        let Work { key, grant, start, due, resume } = work;
         let active = start.is_active();
         let nudged = active && grant.cause == Cause::Nudged;
-        let resume = active && (grant.resume || grant.cause == Cause::Resume);
-        let (due, is_in_doubt) = by_time(&grant, active, turn.arrivals.is_empty() && !resume);
-        let work = Work { key, grant, start, due, resume };
-        if let Some(purpose) = Purpose::of(&turn, &work, &self.sites) {
-            return self.read(now, turn, &work, purpose);
-        }
+        self.config.setting.may_be_replaced =
+            start.header().is_some_and(|it| self.sites.may_be_replaced(it));
         loop {
             let news = turn.inquiry.as_ref().and_then(|inquiry| inquiry.news());
             if active && turn.arrivals.is_empty() && !due && !nudged && !resume && news.is_none() {
                 return self.unlock(key, grant.token);
             }
-            let setting = &self.config.setting;
+            let (setting, sites) = (&self.config.setting, &self.sites);
             let restores = resume && !self.tier.map.is_alone(key);
             let (arrivals, bounds, room) = (&turn.arrivals, &self.bounds, &self.room);
             #[rustfmt::skip]
             let job = Job {
-                key, now, setting, bounds, start, due, is_in_doubt, nudged, news, restores,
-                arrivals, room,
+                key, now, setting, bounds, start, due, is_in_doubt, sites, nudged, news,
+                restores, arrivals, room,
             };
             self.on_step.iter().for_each(|tell| tell(Some((key, grant.token))));
             let worked = step::work(&job, resume, &mut self.hops);
@@ -481,7 +496,10 @@ impl Engine {
         let held = work.grant.base.unwrap_or(before);
         let version = Version(before.version.max(held.version).0 + 1);
         let epoch = match work.start.is_active() {
-            true => before.epoch,
+            true => {
+                let header = work.start.header();
+                header.and_then(|it| self.sites.outranking_epoch(it)).unwrap_or(before.epoch)
+            }
             false => self.sites.waking_epoch(before.epoch.max(held.epoch)),
         };
         Stamp { epoch, token, version }
@@ -526,9 +544,15 @@ pub(crate) struct Work<'a> {
 }
 
 /// Whether the turn fires the call's deadlines, and whether it may forget a call that is in doubt.
-/// The deadlines of such a call wait for a turn that has nothing else to do (`is_idle`).
-fn by_time(grant: &Grant, is_active: bool, is_idle: bool) -> (bool, bool) {
-    let due = is_active && grant.cause == Cause::Due && (is_idle || grant.doubt.is_none());
+/// If such a call `expires`, that waits for a turn that has nothing else to do (`is_idle`).
+fn by_time(
+    grant: &Grant,
+    is_active: bool,
+    is_idle: bool,
+    expires: impl FnOnce() -> Result<Option<Vec<Effect>>, Failure>,
+) -> (bool, bool) {
+    let may_fire = || is_idle || grant.doubt.is_none() || !matches!(expires(), Ok(Some(_)));
+    let due = is_active && grant.cause == Cause::Due && may_fire();
     (due, is_idle && grant.doubt.is_some())
 }
 

@@ -22,7 +22,7 @@ pub struct Balancers {
     all: Vec<BalancerSeen>,
     ours: Bytes,
     pub(crate) bad_frames: u64,
-    /// When this process last went on after standing still, in which time it could hear nobody.
+    /// When this process started or last went on after a pause. It could hear nobody before.
     pub(crate) awake_at: Instant,
 }
 
@@ -46,11 +46,11 @@ impl BalancerSeen {
 }
 
 impl Balancers {
-    pub(crate) fn new(EdgeConfig { secret, balancers, ours }: EdgeConfig) -> Self {
+    pub(crate) fn new(now: Instant, EdgeConfig { secret, balancers, ours }: EdgeConfig) -> Self {
         let seen =
             |address| BalancerSeen { address, heard_at: None, in_touch_at: None, verdict: None };
         let all = balancers.into_iter().map(seen).collect();
-        Self { secret, all, ours, bad_frames: 0, awake_at: Instant(0) }
+        Self { secret, all, ours, bad_frames: 0, awake_at: now }
     }
 
     /// Returns whether the ping came from a balancer of the configuration.
@@ -84,6 +84,26 @@ impl Balancers {
         fresh.flat_map(|seen| &seen.fences).any(|(fenced, _)| *fenced == site)
     }
 
+    /// How many balancers hear this engine, and how many there are.
+    pub(crate) fn in_touch(&self, now: Instant) -> (usize, usize) {
+        let all = self.all.iter().filter(|it| is_within(it.in_touch_at, HEARD_WITHIN, now));
+        (all.count(), self.all.len())
+    }
+
+    /// Whether a balancer has just said that it hears `site`.
+    pub(crate) fn hears(&self, now: Instant, site: SiteId) -> bool {
+        let mut fresh = self.all.iter().filter_map(|seen| seen.said_within(HEARD_WITHIN, now));
+        fresh.any(|seen| seen.heard.contains(&site))
+    }
+
+    /// Whether a ping with this verdict ends a silence of its balancer, or the balancer's of this
+    /// engine, that was long enough for a takeover.
+    pub(crate) fn is_return(&self, now: Instant, from: SocketAddr, verdict: &Verdict) -> bool {
+        let Some(seen) = self.all.iter().find(|seen| seen.address == from) else { return false };
+        let last = if verdict.is_missed { seen.heard_at } else { seen.in_touch_at };
+        self.dead_after().zip(last).is_some_and(|(span, at)| now.since(at) > span)
+    }
+
     /// Whether the balancers have just said that phones may hear `site`.
     pub(crate) fn lets_speak(&self, now: Instant, site: SiteId) -> bool {
         self.all.iter().any(|seen| seen.said_within(HEARD_WITHIN, now).is_some())
@@ -92,10 +112,9 @@ impl Balancers {
 
     /// Whether no balancer has been in touch for as long as one waits before it takes a detour.
     pub(crate) fn is_cut_off(&self, now: Instant) -> bool {
-        self.dead_after().is_some_and(|span| {
-            now.since(self.awake_at) > span
-                && !self.all.iter().any(|seen| is_within(seen.in_touch_at, span, now))
-        })
+        let span = self.dead_after().unwrap_or(HEARD_WITHIN);
+        now.since(self.awake_at) > span
+            && !self.all.iter().any(|seen| is_within(seen.in_touch_at, span, now))
     }
 
     /// Whether a balancer other than `asker` is silent, and which sites the others hear.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use bytes::Bytes;
 use call::Heard;
@@ -14,12 +15,16 @@ use vocab::{EngineId, Instant, SiteId};
 use crate::LOG;
 use crate::balancers::Balancers;
 use crate::config::{EngineConfig, SiteConfig};
+use crate::doubt::HomeDoubt;
 use crate::input_output::{LinkEvent, Output};
 use crate::pause::Hold;
 use crate::pending::Pending;
 use crate::planted::Planted;
 use crate::trunks::Trunks;
 use crate::uplinks::{News, Uplinks};
+
+/// A site that runs has dialled one that starts, and has greeted it, within this time.
+pub(crate) const GREETED_WITHIN: Duration = Duration::from_millis(1_500);
 
 /// What a host takes for an engine: the real one, one on a thread of its own, or one that a test
 /// plays.
@@ -71,9 +76,13 @@ pub(crate) struct EngineSide<E> {
     pub(crate) condition: Option<Condition>,
     pub(crate) is_refilling: bool,
     pub(crate) hold: Hold,
+    pub(crate) doubt: HomeDoubt,
     /// Messages that left through another site, and that were sent for another one.
     pub(crate) detoured: [u64; 2],
     pub(crate) planted: Option<Planted>,
+    /// Until then a process that has just started waits for the other sites, so that sites which
+    /// start together do not all register a trunk. [`Instant::NEVER`] when the wait is over.
+    greeted_by: Instant,
     wake_at: Instant,
 }
 
@@ -89,7 +98,7 @@ impl<E: EngineCore> EngineSide<E> {
             core,
             id,
             uplinks: (!has_tier).then(|| Uplinks::new(now, id, name, &connect, pending)),
-            balancers: edge.map(Balancers::new),
+            balancers: edge.map(|edge| Balancers::new(now, edge)),
             is_serving: false,
             is_draining: false,
             is_busy: false,
@@ -103,8 +112,10 @@ impl<E: EngineCore> EngineSide<E> {
             condition: None,
             is_refilling: false,
             hold: Hold::default(),
+            doubt: HomeDoubt::default(),
             detoured: [0; 2],
             planted: None,
+            greeted_by: now + GREETED_WITHIN,
             // An engine watches its next hops before it has had any input.
             wake_at: now,
         }
@@ -116,7 +127,7 @@ impl<E: EngineCore> EngineSide<E> {
         match input {
             // An engine that has not heard the gate would not ask the other sites for the call,
             // and a fenced one may have an old copy of it.
-            engine::Input::Told(told) if !self.is_serving || self.hold.is_fenced() => {
+            engine::Input::Told(told) if !self.is_serving || self.hold.refuses_events() => {
                 let heard = engine::Output::Heard { ticket: told.ticket, heard: Heard::NotNow };
                 pending.say(Output::Engine(heard));
             }
@@ -133,13 +144,13 @@ impl<E: EngineCore> EngineSide<E> {
 
     /// An inquiry about a trunk may make it register, which is as good as a deadline.
     fn may_inquire(&self) -> bool {
-        self.is_serving && !self.hold.is_active()
+        self.is_serving && !self.hold.is_active() && self.greeted_by == Instant::NEVER
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
         let own =
             self.wake_at.min(self.trunks.wake_at(self.may_inquire())).min(self.hold.wake_at());
-        own.min(self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at))
+        own.min(self.greeted_by).min(self.uplinks.as_ref().map_or(Instant::NEVER, Uplinks::wake_at))
     }
 
     pub(crate) fn wake(&mut self, now: Instant, pending: &mut Pending) {
@@ -147,6 +158,9 @@ impl<E: EngineCore> EngineSide<E> {
         silent.into_iter().flatten().for_each(|news| self.take_news(news, pending));
         if self.wake_at <= now || self.core.has_outputs() {
             pending.for_engine(engine::Input::Wake);
+        }
+        if self.greeted_by <= now {
+            self.greeted_by = Instant::NEVER;
         }
         self.trunks.wake(now, self.may_inquire(), pending);
     }
@@ -171,6 +185,7 @@ impl<E: EngineCore> EngineSide<E> {
                 self.is_serving = *here == SiteState::Serving;
                 (self.is_refilling, self.condition) = (*is_refilling, condition.clone());
                 self.note_alive(alive);
+                self.renew_doubt(now, pending);
                 if condition.as_ref().is_some_and(|it| it.is_merging) {
                     self.hold.begin(now);
                 }
@@ -209,6 +224,9 @@ impl<E: EngineCore> EngineSide<E> {
         }
         for (site, is_heard) in &mut self.peers {
             *is_heard = heard.clone().any(|heard| heard == *site);
+        }
+        if self.peers.iter().all(|(_, is_heard)| *is_heard) {
+            self.greeted_by = Instant::NEVER;
         }
     }
 

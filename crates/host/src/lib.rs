@@ -22,6 +22,7 @@
 mod balancers;
 mod config;
 mod detour;
+mod doubt;
 mod engine_side;
 mod host;
 mod input_output;

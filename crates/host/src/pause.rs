@@ -6,12 +6,14 @@
 
 use std::time::Duration;
 
+use call::Heard;
 use tier_protocol::frame::TierFrame;
 use vocab::Instant;
 
 use crate::LOG;
-use crate::engine_side::{EngineCore, EngineSide};
+use crate::engine_side::{EngineCore, EngineSide, GREETED_WITHIN};
 use crate::host::Host;
+use crate::input_output::Output;
 use crate::pending::Pending;
 use crate::planted::Planted;
 
@@ -31,6 +33,9 @@ pub(crate) struct Hold {
     resumed_at: Option<Instant>,
     /// The pause was so long that the SIP which waited has been sent to another site as well.
     is_stale: bool,
+    /// A balancer is back that was out of reach while the backup site was silent. It may know that
+    /// this site was replaced, so no SIP is taken until it could say so.
+    is_back: bool,
     /// The gate asks other sites, or a balancer has fenced this one.
     is_site_held: bool,
     is_fenced: bool,
@@ -51,8 +56,8 @@ impl Hold {
         self.is_active
     }
 
-    pub(crate) fn is_fenced(&self) -> bool {
-        self.is_fenced
+    pub(crate) fn refuses_events(&self) -> bool {
+        self.is_fenced || self.is_stale
     }
 
     /// Has the host look at the reasons to hold back, in its next turn.
@@ -60,6 +65,12 @@ impl Hold {
         if !self.is_active {
             (self.is_active, self.tell_at) = (true, now);
         }
+    }
+
+    /// Holds back as after a pause, because a balancer is in reach again.
+    pub(crate) fn come_back(&mut self, now: Instant) {
+        self.is_back = true;
+        (self.resumed_at, self.is_active, self.tell_at) = (Some(now), true, now);
     }
 
     pub(crate) fn wake_at(&self) -> Instant {
@@ -70,10 +81,11 @@ impl Hold {
     pub(crate) fn admit(&mut self, input: engine::Input) -> Option<engine::Input> {
         use engine::Input::{Datagram, Nudge, Repeats, Replied, Told};
         match input {
-            Datagram { .. } if self.is_stale => self.dropped += 1,
-            Repeats if self.is_stale => {}
-            // A fence may stand for long, so the program is answered at once.
-            Told(_) if self.is_fenced => return Some(input),
+            Datagram { .. } if self.is_stale || self.is_back => self.dropped += 1,
+            Repeats if self.is_stale || self.is_back => {}
+            // A fence may stand for long, and the program may have gone to another site during the
+            // pause. So it is answered at once.
+            Told(_) if self.refuses_events() => return Some(input),
             Replied { .. } | Nudge(_) | Told(_)
                 if self.is_active && self.deferred.len() < DEFERRED_MAX =>
             {
@@ -109,6 +121,7 @@ impl<E: EngineCore> Host<E> {
     pub(crate) fn hold(&mut self, now: Instant) {
         let Some(side) = &mut self.engine else { return };
         let holds = side.renew_hold(now, &mut self.pending);
+        side.renew_doubt(now, &mut self.pending);
         let (heard, fences) = std::mem::take(&mut side.verdicts);
         if !holds && heard.is_empty() && fences.is_empty() {
             return;
@@ -151,17 +164,37 @@ impl<E> EngineSide<E> {
         }
     }
 
+    /// Whether the backup site lives, and its link may be about to come back too.
+    fn is_linking(&self, now: Instant) -> bool {
+        let (Some(backup), Some(balancers)) = (self.backup_to, &self.balancers) else {
+            return false;
+        };
+        self.doubt.is_alone()
+            && balancers.hears(now, backup)
+            && self.hold.resumed_at.is_some_and(|at| now < at + GREETED_WITHIN)
+    }
+
     /// Returns whether the replicas are to be told now that they must hold their deadlines back.
     fn renew_hold(&mut self, now: Instant, pending: &mut Pending) -> bool {
         let is_merging = self.condition.as_ref().is_some_and(|it| it.is_merging);
         let is_fenced = self.balancers.as_ref().is_some_and(|it| it.is_fenced(now, self.here));
         let is_fenced = is_fenced && self.planted != Some(Planted::NoAskAfterPause);
+        let is_linking = self.hold.is_back && self.is_linking(now);
         let hold = &mut self.hold;
         let was_held = std::mem::replace(&mut hold.is_site_held, is_merging || is_fenced);
         hold.is_fenced = is_fenced;
         let is_in_grace = hold.resumed_at.is_some_and(|at| now < at + GRACE);
         hold.is_stale &= is_in_grace || is_merging;
-        hold.is_active = hold.is_site_held || is_in_grace;
+        hold.is_back &= is_in_grace || is_merging || is_linking;
+        hold.is_active = hold.is_site_held || is_in_grace || hold.is_back;
+        if hold.refuses_events() {
+            hold.deferred.retain(|input| {
+                let engine::Input::Told(told) = input else { return true };
+                let heard = engine::Output::Heard { ticket: told.ticket, heard: Heard::NotNow };
+                pending.say(Output::Engine(heard));
+                false
+            });
+        }
         if !hold.is_active {
             hold.deferred.drain(..).for_each(|input| pending.for_engine(input));
             return false;
@@ -170,6 +203,6 @@ impl<E> EngineSide<E> {
         if is_due {
             hold.tell_at = now + HOLD_EVERY;
         }
-        is_due && hold.is_site_held
+        is_due && (hold.is_site_held || hold.is_back)
     }
 }

@@ -39,6 +39,10 @@ impl<E> EngineSide<E> {
                 inbound(source.by(from), offered_by, bytes);
             }
             Ok(EdgeFrame::Ping { nonce, routed, verdict }) => {
+                let is_return = |verdict| balancers.is_return(now, from, verdict);
+                if self.doubt.is_alone() && verdict.as_ref().is_some_and(is_return) {
+                    self.hold.come_back(now);
+                }
                 if !balancers.note_ping(now, from, verdict.as_ref()) {
                     return;
                 }
@@ -88,6 +92,7 @@ impl<E> EngineSide<E> {
                 misses_balancer,
                 heard_by_others,
                 merged: condition.merged.clone(),
+                returned: condition.returned.clone(),
             }
         });
         let pong = EdgeFrame::Pong {

@@ -68,6 +68,7 @@ impl Whole {
             census,
             over,
             load: _,
+            returned: _,
         } = one;
         self.censuses.push(census);
         self.over += over;

@@ -38,6 +38,7 @@ impl From<&Policy> for Route {
             manual_serves: sites(&manual.serves),
             manual_weights: shares(&manual.weights),
             fences: failover.fences.iter().map(fence).collect(),
+            returned: failover.returned.iter().map(|site| site.0).collect(),
             overruled: failover.overruled.iter().map(|site| site.0).collect(),
         };
         Self { version: *version, serves: sites(serves), weights: shares(weights), failover }
@@ -54,6 +55,7 @@ impl From<Route> for Policy {
             manual: (!it.takeovers.is_empty()).then_some(manual),
             takeovers: sites(it.takeovers),
             fences: it.fences.into_iter().map(fence).collect(),
+            returned: it.returned.into_iter().map(SiteId).collect(),
             overruled: it.overruled.into_iter().map(SiteId).collect(),
         };
         Self { version, serves: sites(serves), weights: shares(weights), failover }

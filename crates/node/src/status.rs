@@ -310,6 +310,7 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
         read,
         read_nothing,
         dropped_unread,
+        false_starts,
         pulls,
         pulled,
         ghosts,
@@ -511,6 +512,7 @@ pub(crate) fn of_balancer(
         bad_frames,
         old_reports,
         fenced,
+        stale,
     );
     map.insert("balancer_probes_dropped".into(), stats.drops.probes);
     status

@@ -318,12 +318,15 @@ impl Outbound {
     /// received, and below the one that was given. So it does not end a call that has woken there
     /// meanwhile.
     fn void_old_copy(&mut self, cx: &mut Context, calls: &Calls, key: CallKey, site: SiteId) {
-        let Some(backup) = cx.config.backup_to.filter(|backup| *backup != site) else {
-            return;
-        };
-        let stamp = calls.get(key).filter(|call| call.is_given()).and_then(|call| call.stamp());
-        if let Some(stamp) = stamp.filter(|stamp| stamp.epoch.site == site) {
-            self.void(cx, backup, key, stamp);
+        let Some(call) = calls.get(key).filter(|call| call.is_given()) else { return };
+        let Some(stamp) = call.stamp().filter(|stamp| stamp.epoch.site == site) else { return };
+        // The site that the call was taken over from may only be paused, and no merge would list it.
+        let taken_from = call.activated_from().map(|epoch| epoch.site);
+        let holders: BTreeSet<SiteId> = cx.config.backup_to.into_iter().chain(taken_from).collect();
+        for holder in holders {
+            if holder != site && holder != cx.config.here {
+                self.void(cx, holder, key, stamp);
+            }
         }
     }
 

@@ -227,7 +227,13 @@ impl Gate {
             GateInput::Steered { .. } => {}
             GateInput::LinkUp { site } => self.link_up(now, site),
             GateInput::LinkDown { site } => self.link_down(now, site),
-            GateInput::FromSite { site, message } => self.hear_site(now, site, message),
+            GateInput::FromSite { site, message } => {
+                let silent = self.peers.silent_start(now, self.config.silent_after, site);
+                self.hear_site(now, site, message);
+                if silent.is_some() && silent == self.peers.merging_start(site) {
+                    self.merges.hear_again(now, site);
+                }
+            }
             GateInput::EngineUp { engine, dictionary, schema } => {
                 self.engines.add(engine, dictionary, schema);
                 self.note_engines();
@@ -313,6 +319,7 @@ impl Gate {
                 if self.peers.greeted(site, Greeting { start, state, dictionary, course, refills })
                 {
                     self.keyset.forget(now, site);
+                    self.merges.note_restart(site);
                 }
                 self.note_schemas(&[(site, schema)]);
                 self.ask_sweeps();

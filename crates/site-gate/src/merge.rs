@@ -1,19 +1,19 @@
-//! The merge: a site that stood still, or that a balancer has given up, asks another site which of
-//! its calls have woken there, and yields those. It keeps all others.
+//! The merge: a site that stood still, that a balancer has given up, or that hears a silent site
+//! again, asks that site which of its calls have woken there, and yields those. It keeps all others.
 //!
 //! ```text
-//!   resumed, or fenced ─► ToAsk ◄─► Asked ──last page──► Settling ──► Applying ──► merged
+//!   resumed, fenced, or heard ─► ToAsk ◄─► Asked ──last page──► Settling ──► Applying ──► merged
 //! ```
 //! A call that has woken and ended at the other site is on no page. Its removal crosses in a batch
 //! as soon as that site hears this one, so the merge ends only after such batches are applied.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use tier_protocol::{
     Condition, Fenced, KeysetEntry, KeysetKind, MergeMessage, SiteInput, SiteMessage,
 };
-use vocab::{CallKey, Instant, PartitionId, SiteId};
+use vocab::{CallKey, Epoch, Instant, PartitionId, SiteId};
 
 use crate::Gate;
 
@@ -60,6 +60,12 @@ struct Merge {
 pub(super) struct Merges {
     with: BTreeMap<SiteId, Merge>,
     asks: u64,
+    /// The sites that may have woken calls of this one in a pause, cut or fence, until a merge.
+    owed: BTreeSet<SiteId>,
+    /// The silent sites whose calls were ordered to wake here.
+    activated: BTreeSet<SiteId>,
+    /// The sites that were ever fenced in favour of this one.
+    taken_over: BTreeSet<SiteId>,
     /// The fences of other sites, each with the end of its validity.
     of_others: VecDeque<(Fenced, Instant)>,
     merged: VecDeque<u64>,
@@ -103,8 +109,19 @@ impl Merges {
     fn begin_for_fence(&mut self, now: Instant, site: SiteId, id: u64) {
         let is_begun = self.with.get(&site).is_some_and(|merge| merge.fences.contains(&id));
         if !is_begun && !self.merged.contains(&id) {
+            self.owed.insert(site);
             self.begin(now, site, Some(id));
         }
+    }
+
+    /// A site has lost its memory, and with it any call of this one that it had woken.
+    pub(super) fn note_restart(&mut self, site: SiteId) {
+        self.owed.remove(&site);
+    }
+
+    /// A site answers again that did not for a while, and that has not restarted.
+    pub(super) fn hear_again(&mut self, now: Instant, site: SiteId) {
+        self.begin(now, site, None);
     }
 
     /// Returns whether the page answers the question that is open.
@@ -146,6 +163,7 @@ impl Gate {
             self.peers.hear(now, status.site);
             self.merges.begin(now, status.site, None);
         }
+        self.merges.owed.extend(&self.config.peers);
         // The pause is no reason to stop waiting.
         self.merges.with.values_mut().for_each(|merge| merge.progressed_at = now);
     }
@@ -158,6 +176,9 @@ impl Gate {
             }
             return;
         }
+        if fenced.by == self.config.here && self.config.peers.contains(&fenced.site) {
+            self.merges.taken_over.insert(fenced.site);
+        }
         let all = &mut self.merges.of_others;
         if let Some((_, until)) = all.iter_mut().find(|(known, _)| *known == fenced) {
             *until = now + FENCED_FOR;
@@ -165,6 +186,10 @@ impl Gate {
         }
         all.truncate(FENCES_MAX - 1);
         all.push_front((fenced, now + FENCED_FOR));
+        // A fence follows a death at once. After a longer silence this site may have been cut off.
+        if self.peers.silent_for(now, fenced.site) > Some(4 * self.config.silent_after) {
+            self.merges.owed.insert(fenced.site);
+        }
         self.tell_fences(fenced.site);
     }
 
@@ -209,6 +234,8 @@ impl Gate {
     /// Goes on with each merge.
     pub(super) fn merge(&mut self, now: Instant) {
         self.merges.of_others.retain(|(_, until)| *until > now);
+        self.merges.activated.extend(&self.steering.standing.activating);
+        self.merges.activated.retain(|it| !self.peers.is_alive(now, self.config.silent_after, *it));
         if self.merges.with.is_empty() {
             return;
         }
@@ -217,6 +244,7 @@ impl Gate {
             let is_applied = |row| !self.inbox.has_from(site) || !self.inbox.has_up_to(row);
             if matches!(merge.step, Step::Applying { row } if row.is_none_or(is_applied)) {
                 self.stats.merges += 1;
+                self.merges.owed.remove(&site);
                 for id in merge.fences {
                     self.merges.note_merged(id);
                     self.tell_merge(site, MergeMessage::Merged { id });
@@ -253,10 +281,40 @@ impl Gate {
         }
     }
 
+    /// Whether every partition has last reported that no call of `site` goes on here.
+    fn has_returned(&self, site: SiteId) -> bool {
+        let mut reports = self.partitions.iter().map(|(partition, _)| self.progress.get(partition));
+        reports.all(|report| report.is_some_and(|it| it.returned.contains(&site)))
+    }
+
+    /// Whether a balancer may be waiting to hear that a site has all its calls back.
+    pub(super) fn awaits_returns(&self) -> bool {
+        let is_out = |site: &SiteId| self.merges.is_fenced(*site) || !self.has_returned(*site);
+        self.merges.taken_over.iter().any(|site| self.peers.is_linked(*site) && is_out(site))
+    }
+
     /// What engines are told.
     pub(super) fn condition(&self) -> Condition {
         let is_awaited = |merge: &Merge| self.now < merge.progressed_at + PATIENCE;
+        let fenced = self.merges.of_others.iter().filter(|(it, _)| it.by == self.config.here);
+        let fenced: BTreeSet<SiteId> = fenced.map(|(it, _)| it.site).collect();
+        let is_owed = |site: &&SiteId| {
+            self.merges.owed.contains(site) && !self.merges.with.get(site).is_some_and(is_awaited)
+        };
+        let restart = |site: &SiteId| {
+            Some(Epoch::of_start(*site, self.peers.start_of(*site).filter(|start| *start > 1)?))
+        };
         Condition {
+            restarts: self.config.peers.iter().filter_map(restart).collect(),
+            outranks: fenced.iter().filter(is_owed).copied().collect(),
+            activated: self.merges.activated.iter().copied().collect(),
+            returned: self
+                .merges
+                .taken_over
+                .iter()
+                .copied()
+                .filter(|it| self.has_returned(*it))
+                .collect(),
             is_merging: self.merges.with.values().any(is_awaited),
             merged: self.merges.merged.iter().copied().collect(),
             is_return_paused: !self.returns(),

@@ -71,6 +71,21 @@ impl Peers {
         self.peers.get(&site)?.last_start
     }
 
+    pub(super) fn silent_for(&self, now: Instant, site: SiteId) -> Option<Duration> {
+        self.peers.get(&site).map(|peer| now.since(peer.heard_at))
+    }
+
+    /// The start that a site last named, if it does not answer now.
+    pub(super) fn silent_start(&self, now: Instant, after: Duration, site: SiteId) -> Option<u64> {
+        self.start_of(site).filter(|_| !self.is_alive(now, after, site))
+    }
+
+    /// The start that a site has named on its present link, if its release answers a merge.
+    pub(super) fn merging_start(&self, site: SiteId) -> Option<u64> {
+        let greeting = self.peers.get(&site).filter(|peer| peer.is_linked)?.greeting?;
+        greeting.refills.map(|_| greeting.start)
+    }
+
     fn set_link(&mut self, site: SiteId, is_linked: bool) -> bool {
         let Some(peer) = self.peers.get_mut(&site) else {
             return false;

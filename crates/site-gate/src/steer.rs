@@ -78,7 +78,11 @@ impl Gate {
     /// Whether the gate asks for the progress at intervals, even if no other site is linked.
     pub(super) fn asks_progress(&self) -> bool {
         let awaits_backup = self.steering.backup_to.is_some() && !self.is_backed_up;
-        self.config.is_shared || awaits_backup || self.awaits_orders() || self.refills_left() > 0
+        self.config.is_shared
+            || awaits_backup
+            || self.awaits_orders()
+            || self.refills_left() > 0
+            || self.awaits_returns()
     }
 
     pub(super) fn progressed(&mut self, partition: PartitionId, progress: Progress) {

@@ -64,5 +64,13 @@ message! {
         pub evacuates: bool = 4,
         /// After a silence of so many milliseconds, other sites may wake this one's calls.
         pub silent_after_ms: u64 = 5,
+        /// The silent sites whose calls this one was ordered to wake.
+        pub activated: Vec<SiteId> = 6 as List,
+        /// The sites that are fenced in favour of this one, and may have woken its calls before.
+        pub outranks: Vec<SiteId> = 7 as List,
+        /// The sites that are known to have no call going on at this one.
+        pub returned: Vec<SiteId> = 8 as List,
+        /// The first epoch of the last known start of each other site that has restarted.
+        pub restarts: Vec<Epoch> = 9 as List,
     }
 }

@@ -155,6 +155,8 @@ message! {
         /// What the process of the primary carries. That process fills it in, not the replica. At
         /// most one; a list keeps all other messages small.
         pub load: Vec<Load> = 14,
+        /// Sites whose calls among `moved` have all ended, or that have none there.
+        pub returned: Vec<SiteId> = 15 as List,
     }
 }
 

@@ -45,6 +45,12 @@ impl Epoch {
         Self { n: start * Self::PER_START, site }
     }
 
+    /// Whether it is one that calls begin with.
+    #[must_use]
+    pub fn is_first(self) -> bool {
+        self.n.is_multiple_of(Self::PER_START)
+    }
+
     /// The epoch of a call of this one that wakes at `site`: the next even `n`.
     ///
     /// Waking and giving never share an `n`: behind a cut one site may give a call away while the

@@ -45,7 +45,9 @@ impl Balancer {
     fn lost_to(&self, site: SiteId) -> Vec<SiteId> {
         let mut homes = self.policy.routed_to(site);
         homes.retain(|home| {
-            self.engines.sites().any(|known| known == *home) && !self.engines.is_healthy(*home)
+            self.engines.sites().any(|known| known == *home)
+                && !self.engines.is_healthy(*home)
+                && self.policy.runner_of(*home) == site
         });
         homes
     }

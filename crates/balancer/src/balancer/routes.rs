@@ -59,9 +59,26 @@ impl Balancer {
         self.edge.hurry(now);
     }
 
+    /// A datagram has come from outside. If it ends a silence while other sites seem dead, it may
+    /// be this data centre that was cut off. A round of pings shows that.
+    pub(super) fn note_outside(&mut self, now: Instant) {
+        let silence = now.since(std::mem::replace(&mut self.outside_at, now));
+        let (engines, health) = (&self.engines, &self.config.health);
+        let hears_nobody = || {
+            engines.sites().any(|it| engines.is_silent(it))
+                && !engines.sites().any(|it| engines.answers(it))
+        };
+        if silence >= health.dead_after
+            && health.auto_failover
+            && (self.judge.doubts_any(now) || hears_nobody())
+        {
+            self.asks_until = Some(now + 2 * self.config.ping_every);
+        }
+    }
+
     /// The site that can serve the calls of `home` at this moment, if one can.
     pub(super) fn server_of(&self, now: Instant, home: SiteId) -> Option<SiteId> {
-        let routed = self.policy.serves(home);
+        let routed = self.policy.runner_of(home);
         if self.engines.is_healthy(routed) {
             return (!self.judge.awaits_order(now, home)).then_some(routed);
         }
@@ -73,14 +90,14 @@ impl Balancer {
     }
 
     pub(super) fn send_home(&mut self, now: Instant, home: SiteId, message: Message) {
-        if let Some(site) = self.server_of(now, home) {
-            self.detoured += u64::from(site != self.policy.serves(home));
+        if let Some(site) = self.server_of(now, home).filter(|_| self.asks_until.is_none()) {
+            self.detoured += u64::from(site != self.policy.runner_of(home));
             return self.send_to_site(site, None, message);
         }
         self.drops.no_engine += 1;
         // The edge repeats what came over a connection.
         if self.config.health.auto_failover && !message.source.transport.is_stream() {
-            let missed = self.policy.serves(home);
+            let missed = self.policy.runner_of(home);
             let missed = (!self.engines.is_healthy(missed)).then_some(missed);
             self.waiting.keep(now, (home, missed), message.source, &message.bytes);
         }
@@ -88,6 +105,11 @@ impl Balancer {
 
     /// Sends the datagrams that waited to the sites that can serve them by now.
     pub(super) fn send_waiting(&mut self, now: Instant) {
+        if self.asks_until.take_if(|until| *until <= now).is_some() {
+            self.edge.hurry(now);
+        } else if self.asks_until.is_some() {
+            return;
+        }
         let mut waiting = std::mem::take(&mut self.waiting);
         for datagram in waiting.take(now, |home| self.server_of(now, home).is_some()) {
             // A site that is back gets the repetitions of the phones.
@@ -126,8 +148,8 @@ impl Balancer {
             return (pin.changes == self.changes).then_some(pin);
         }
         // A CANCEL that waits does no harm, and one that gets 481 is not repeated. A site
-        // that its backup hears may have begun the call, and will answer through that one.
-        let is_alive = self.judge.is_heard_by_backup(now, pin.site);
+        // that another one hears may have begun the call, and will answer through that one.
+        let is_alive = self.judge.peer_that_hears(now, pin.site).is_some();
         let patience = self.config.health.dead_after * if is_cancel || is_alive { 2 } else { 1 };
         let may_be_stalled = self.engines.is_silent(pin.site)
             && self.policy.serves(pin.site) == pin.site

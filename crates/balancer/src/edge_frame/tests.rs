@@ -34,6 +34,7 @@ fn frames() -> Vec<EdgeFrame> {
         misses_balancer: true,
         heard_by_others: vec![SiteId(1)],
         merged: vec![3, u64::MAX],
+        returned: vec![SiteId(2)],
     };
     vec![
         EdgeFrame::Stream(StreamFrame::Inbound(to, None, bytes.clone())),

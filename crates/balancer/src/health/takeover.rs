@@ -5,8 +5,8 @@
 //!   at home ──────────────────► taken over ─────────────► taken over ─────────────────► at home
 //!                               and fenced
 //! ```
-//! A site whose death is in doubt, or that only its backup hears, keeps its route in the policy:
-//! only this balancer sends its messages on a *detour* to the backup, for as long as that lasts.
+//! A site whose death is in doubt, or that only another site hears, keeps its route in the policy:
+//! only this balancer sends its messages on a *detour*, for as long as that lasts.
 
 use std::time::Duration;
 
@@ -28,6 +28,8 @@ const ORDER_AWAITED_FOR: Duration = Duration::from_millis(500);
 /// A backup takes over when it has been heard for so long. When the balancer's own network is back,
 /// the site that answers first must not take over from the one that answers a moment later.
 const BACKUP_HEARD_FOR: Duration = Duration::from_millis(300);
+/// The last calls that were given back have arrived after this time.
+const RETURNED_FOR: Duration = Duration::from_secs(1);
 /// A site that is taken over again within this time has had a relapse.
 const RELAPSE_WITHIN: Duration = Duration::from_secs(3_600);
 /// Each relapse doubles the wait for the way home, so many times at most.
@@ -48,11 +50,11 @@ pub(super) enum Order {
     Failed { why: String },
 }
 
-/// Why the messages of a site go to its backup although the policy does not say so.
+/// Why the messages of a site go to another one although the policy does not say so.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Detour {
-    /// The backup hears it, and passes messages on in both directions.
-    HeardByBackup,
+    /// That site hears it, and passes messages on in both directions.
+    HeardByPeer,
     /// It may be serving another balancer.
     InDoubt,
 }
@@ -64,6 +66,8 @@ pub(super) struct History {
     pub(super) order: Option<(SiteId, Order)>,
     /// Since when nobody who counts has missed the site, while it is taken over or fenced.
     in_touch_since: Option<Instant>,
+    /// Since when the site that took over has said that it has given all calls back.
+    returned_since: Option<Instant>,
     given_back_at: Option<Instant>,
     relapses: u32,
 }
@@ -80,6 +84,7 @@ impl Judge {
             self.note_touch(now, site);
             self.fence(now, site);
             self.give_back(now, site);
+            self.note_return(now, site);
         }
         if before != (self.policy.version, self.policy.failover.revision) {
             self.note_away();
@@ -95,6 +100,15 @@ impl Judge {
         self.detour_of(now, site).map(|(to, _)| to)
     }
 
+    /// Whether a site seems dead that may be serving another balancer.
+    pub(crate) fn doubts_any(&self, now: Instant) -> bool {
+        let is_doubted = |site: &SiteId| {
+            self.policy.runner_of(*site) == *site
+                && matches!(self.detour_of(now, *site), Some((_, Detour::InDoubt)))
+        };
+        self.ids.iter().any(is_doubted)
+    }
+
     pub(super) fn detour_of(&self, now: Instant, site: SiteId) -> Option<(SiteId, Detour)> {
         let to = self.config.backups.get(&site).copied().filter(|_| self.config.auto_failover)?;
         if self.missed_for(now, site) < self.config.dead_after
@@ -105,7 +119,7 @@ impl Judge {
         if self.is_dead(site) {
             return self.is_in_doubt(now, site, to).then_some((to, Detour::InDoubt));
         }
-        self.is_heard_by_backup(now, site).then_some((to, Detour::HeardByBackup))
+        self.peer_that_hears(now, site).map(|peer| (peer, Detour::HeardByPeer))
     }
 
     /// Whether the messages of `home` are to wait for the answer to the order that wakes its calls.
@@ -120,11 +134,12 @@ impl Judge {
         missed.map_or(Duration::ZERO, |(_, lasted)| lasted)
     }
 
-    /// Whether the backup of `site` hears it, so that it can still speak through that one.
-    pub(crate) fn is_heard_by_backup(&self, now: Instant, site: SiteId) -> bool {
-        let said = self.config.backups.get(&site).zip(self.sites.get(&site));
-        let said = said.and_then(|(by, site)| site.observers.said(now, &Observer::Peer(*by)));
-        said.is_some_and(|(answers, _)| answers)
+    /// A site that hears `site`, so that it can still speak through that one. Its backup comes first.
+    pub(crate) fn peer_that_hears(&self, now: Instant, site: SiteId) -> Option<SiteId> {
+        let observers = &self.sites.get(&site)?.observers;
+        let hears =
+            |by: &SiteId| observers.said(now, &Observer::Peer(*by)).is_some_and(|(is, _)| is);
+        std::iter::once(self.config.backups.get(&site)?).chain(&self.ids).copied().find(hears)
     }
 
     pub(super) fn heard_for(&self, now: Instant, site: SiteId) -> Option<Duration> {
@@ -204,16 +219,40 @@ impl Judge {
         *since = is_in_touch.then(|| since.unwrap_or(now));
     }
 
+    /// Notes in the policy whether a site that is taken over runs its own calls again.
+    fn note_return(&mut self, now: Instant, home: SiteId) {
+        let by = self.policy.failover.takeovers.get(&home).filter(|_| !self.policy.is_fenced(home));
+        let is_on_probation = by.is_some();
+        let has_returned =
+            by.and_then(|by| self.report(*by)).is_some_and(|it| it.returned.contains(&home))
+                && self.in_touch_for(now, home).is_some()
+                && self.is_way_home_open(home);
+        let since = &mut self.site_mut(home).history.returned_since;
+        *since = has_returned.then(|| since.unwrap_or(now));
+        let is_due = since.is_some_and(|since| now.since(since) >= RETURNED_FOR);
+        let failover = &mut self.policy.failover;
+        let has_changed = match is_on_probation {
+            true => is_due && failover.returned.insert(home),
+            false => failover.returned.remove(&home),
+        };
+        failover.revision += u64::from(has_changed);
+    }
+
     fn in_touch_for(&self, now: Instant, home: SiteId) -> Option<Duration> {
         self.sites[&home].history.in_touch_since.map(|since| now.since(since))
     }
 
-    /// Whether a site is dead, or is taken over by one that misses it. Calls go home before their
-    /// route does. Behind a cut their messages would wake them again while the home runs them too.
+    /// Whether a site is dead, or is taken over by one that misses it. While calls are going
+    /// home, their messages would wake them again behind a cut, and the home would run them too.
     fn is_lost(&self, now: Instant, home: SiteId) -> bool {
-        let by = self.policy.failover.takeovers.get(&home).map(|by| Observer::Peer(*by));
-        let is_missed = |by| self.sites[&home].observers.missing(now).any(|it| *it == by);
-        self.is_dead(home) || by.is_some_and(is_missed)
+        let Some(&by) = self.policy.failover.takeovers.get(&home) else {
+            return self.is_dead(home);
+        };
+        let mut missing = self.sites[&home].observers.missing(now);
+        if self.policy.runner_of(home) == home {
+            return self.is_dead(home) && !self.is_in_doubt(now, home, by);
+        }
+        self.is_dead(home) || missing.any(|it| *it == Observer::Peer(by))
     }
 
     /// Fences a dead site whose calls another one serves, by order or not, and lifts the fence.
@@ -262,7 +301,9 @@ impl Judge {
     }
 
     fn give_back(&mut self, now: Instant, home: SiteId) {
+        // A balancer that is cut off with the site must not undo what the others have done since.
         let is_due = self.policy.failover.takeovers.contains_key(&home)
+            && self.heard_for(now, self.policy.serves(home)).is_some()
             && self.in_touch_for(now, home).is_some_and(|it| it >= self.way_home_after(home))
             && self.is_way_home_open(home)
             && !self.policy.is_fenced(home)
@@ -277,7 +318,7 @@ impl Judge {
     /// restart: the one that took over may have died before it could.
     fn order(&mut self, now: Instant, home: SiteId) {
         let to = self.policy.failover.takeovers.get(&home).copied();
-        let is_lost = self.is_lost(now, home);
+        let is_lost = self.is_lost(now, home) && self.policy.runner_of(home) != home;
         let is_orderable = to.is_some_and(|to| self.config.orderable.contains(&to));
         let held = &mut self.site_mut(home).history.order;
         // Calls may have gone home since the last order, so a second death needs another one.

@@ -17,6 +17,7 @@ fn the_kept_policy_counts_until_the_configured_one_changes() {
         manual: Some(Routes { serves: [(one, one)].into(), weights: [(one, 4)].into() }),
         fences: [(one, Fence { by: two, id: u64::MAX })].into(),
         overruled: [two].into(),
+        returned: [two].into(),
     };
     let away = Policy { version: 7, serves: [(one, two)].into(), failover, ..configured.clone() };
     file.keep(&away);

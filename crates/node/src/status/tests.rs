@@ -15,6 +15,7 @@ fn a_balancer_tells_why_it_dropped() {
         probes: 7,
         old_reports: 8,
         fenced: 9,
+        stale: 10,
     };
     let stats = balancer::Stats {
         policy_version: 1,
@@ -36,7 +37,7 @@ fn a_balancer_tells_why_it_dropped() {
     };
     let status = of_balancer(&stats, &[], Duration::ZERO);
     let told: u64 = status.counters.values().sum();
-    assert_eq!(told, 45, "each cause once: {:?}", status.counters);
+    assert_eq!(told, 55, "each cause once: {:?}", status.counters);
     let page = metrics::print(&status, None);
     assert!(page.contains("rehome_events_total{name=\"balancer_too_long\"} 5\n"), "{page}");
 }

@@ -264,6 +264,10 @@ impl Call {
         self.lock.is_none() && !self.unreleased
     }
 
+    pub(crate) fn is_known_elsewhere(&self) -> bool {
+        self.known_elsewhere
+    }
+
     /// Nothing is left that another site could resume.
     pub(crate) fn has_ended(&self) -> bool {
         self.life != Life::Lives

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tier_protocol::{Progress, Return, Standing, Steering};
 use vocab::SiteId;
 
+use crate::calls::call::Call;
 use crate::calls::{Calls, census};
 use crate::context::Context;
 use crate::homes::Homes;
@@ -147,12 +148,15 @@ impl Homes {
         let is_waking = calls.is_waking() || is_fetching;
         let standing = &self.steering.standing;
         let census = census::of(calls);
+        let has_ended = |key| calls.get(key).is_some_and(Call::has_ended);
+        let has_returned = |site: &SiteId| calls.moved_after(*site, None).all(has_ended);
         Progress {
             census: Some(census),
             // Another site that misses the end of a call would wake it.
             over: census.probes + census.lingering.saturating_sub(outbound.removals_len()),
             load: Vec::new(),
             active: calls.active_len() as u64,
+            returned: starts.clone().filter(has_returned).collect(),
             moved: some(&mut starts.map(|site| (site, calls.moved_len(site) as u64))),
             refills: self.refill.len() as u64,
             dormant: some(&mut calls.dormant_by_home().into_iter()),

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use tier_protocol::{DormantOutcome, Newer, Phase, Record, RecordHeader, Tombstone};
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version};
 
-use crate::calls::call::Standing;
+use crate::calls::call::{Call, Standing};
 use crate::partition::Partition;
 
 /// Schema number of a stub: a record without content, which tells only where the call lives.
@@ -62,7 +62,7 @@ impl Partition {
         // Without a record there is only the lock of a call that begins. Its holder's put is then
         // refused as not made from the newest.
         if let Some(held) = call.stamp() {
-            if held.epoch > stamp.epoch {
+            if held.epoch > stamp.epoch && !is_false_start(call, &record) {
                 self.note_known(key);
                 return DormantOutcome::Superseded { held: held.epoch };
             }
@@ -127,7 +127,9 @@ impl Partition {
         // home may have ended one for want of what came here.
         let is_own =
             self.calls.watchers().is_resource(key) || call.counts_as() == Some(Phase::Registered);
-        if is_active && activated_from == Some(epoch) && !is_own {
+        let is_of_old_home =
+            activated_from.is_some_and(|from| from.site == epoch.site && from <= epoch);
+        if is_active && is_of_old_home && !is_own {
             // The call had ended at its old home when it was taken over here: nobody is left to
             // talk to, so it goes without a message to its parties. A call in which phones have
             // spoken since stays: its home was cut off, and ended it for want of their refreshes.
@@ -182,6 +184,18 @@ impl Partition {
         self.calls.take_in(self.cx.now, record, row, is_stub);
         self.free_if_unlocked(key);
     }
+}
+
+/// Whether `held` and `copy` began at two sites with one INVITE, and only the copy was answered.
+/// That happens when a site hears the INVITE but cannot send, so that its repetition goes to the
+/// other one. The epochs of such calls say nothing about which of them the phones have.
+fn is_false_start(held: &Call, copy: &Record) -> bool {
+    let has_stayed = |it: &RecordHeader| it.origin == it.home() && it.stamp.epoch.is_first();
+    let is_unanswered = !held.was_at_boundary() || held.has_ended() && !held.is_known_elsewhere();
+    held.is_active()
+        && is_unanswered
+        && held.header().is_some_and(|it| has_stayed(it) && it.origin != copy.header.origin)
+        && has_stayed(&copy.header)
 }
 
 /// Has a call removed as soon as it is unlocked, without a message to its parties.

@@ -1,0 +1,75 @@
+//! Decides whether this site may have been replaced. The engine then ends no call for a timeout.
+//!
+//! That is so while it is fenced or out of date after a pause, and while another site is silent
+//! and nobody vouches for it. Balancers of ours vouch if all of them hear it. Without balancers only
+//! an operator's order to wake that site's calls says as much.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use vocab::{Instant, SiteId};
+
+use crate::engine_side::EngineSide;
+use crate::pending::Pending;
+
+/// A site that is silent for so long counts as dead, so that calls whose phones are all gone
+/// do end.
+const DOUBTED_FOR: Duration = Duration::from_secs(4 * 3_600);
+/// The doubt outlasts its cause by more than T2, so that retransmissions have their chance.
+const LINGERS_FOR: Duration = Duration::from_secs(5);
+
+/// What an engine knows of the silence of other sites.
+#[derive(Default)]
+pub(crate) struct HomeDoubt {
+    /// The sites that were ever heard. Any other has no copy that this process has made.
+    heard: BTreeSet<SiteId>,
+    silent_since: Option<Instant>,
+    /// One of several balancers was out of touch during that silence. It may have sent messages to
+    /// the other site without a fence, and only a merge can tell.
+    was_parted: bool,
+    /// `None` without doubt, and [`Instant::NEVER`] while its cause lasts.
+    ends_at: Option<Instant>,
+}
+
+impl HomeDoubt {
+    /// Whether the doubt's cause lasts, and another site cannot be asked.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.ends_at == Some(Instant::NEVER) && self.silent_since.is_some()
+    }
+}
+
+impl<E> EngineSide<E> {
+    /// Tells the engine when the doubt begins or ends. It is called before any deadline is worked.
+    pub(crate) fn renew_doubt(&mut self, now: Instant, pending: &mut Pending) {
+        let ends_at = match self.has_cause_for_doubt(now) {
+            true => Some(Instant::NEVER),
+            false => self.doubt.ends_at.map(|at| at.min(now + LINGERS_FOR)).filter(|at| now < *at),
+        };
+        if std::mem::replace(&mut self.doubt.ends_at, ends_at).is_some() != ends_at.is_some() {
+            pending.for_engine(engine::Input::MayBeReplaced(ends_at.is_some()));
+        }
+    }
+
+    fn has_cause_for_doubt(&mut self, now: Instant) -> bool {
+        let (Some(condition), doubt) = (&self.condition, &mut self.doubt) else { return false };
+        doubt
+            .heard
+            .extend(self.peers.iter().filter(|(_, is_heard)| *is_heard).map(|(site, _)| site));
+        let mut silent = doubt.heard.iter().filter(|site| self.peers.contains(&(**site, false)));
+        let is_silent = silent.clone().next().is_some();
+        doubt.silent_since = is_silent.then(|| doubt.silent_since.unwrap_or(now));
+        doubt.was_parted &= is_silent;
+        if self.hold.refuses_events() || condition.is_merging && doubt.ends_at.is_some() {
+            return true;
+        }
+        if doubt.silent_since.is_none_or(|since| now.since(since) >= DOUBTED_FOR) {
+            return false;
+        }
+        let Some(balancers) = &self.balancers else {
+            return !silent.all(|site| condition.activated.contains(site));
+        };
+        let (in_touch, all) = balancers.in_touch(now);
+        doubt.was_parted |= in_touch < all && all > 1;
+        in_touch < all || doubt.was_parted && !silent.all(|site| balancers.is_fenced(now, *site))
+    }
+}
