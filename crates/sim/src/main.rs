@@ -62,6 +62,12 @@ struct Cli {
     /// deliveries of batches, and `all` is all of them but `flapping`, an hour of the mixed world.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
+    /// In the mixed world: runs only the seeds whose deployment or story has these words.
+    #[arg(long, value_name = "WORDS", conflicts_with = "replay")]
+    only: Option<String>,
+    /// In a replay of the mixed world: shows each input of the sites' cores between these seconds.
+    #[arg(long, value_name = "FROM-TO", requires = "replay", value_parser = seconds)]
+    inputs: Option<Range<Duration>>,
     /// Puts a bug back; an unknown name lists them.
     #[arg(long)]
     mutation: Option<String>,
@@ -131,11 +137,17 @@ fn mixed(cli: &Cli, weather: Weather) -> bool {
     } else if cli.prove_the_tester {
         sweep::prove()
     } else if let Some(seed) = cli.replay {
-        sweep::replay(seed, weather, bug)
+        sweep::replay(seed, weather, bug, cli.inputs.clone().unwrap_or_default())
     } else {
         let from = cli.from.unwrap_or_else(fresh);
-        sweep::search(from..from + cli.seeds, weather, bug)
+        sweep::search(from..from + cli.seeds, weather, bug, cli.only.as_deref().unwrap_or_default())
     }
+}
+
+fn seconds(text: &str) -> Result<Range<Duration>, &'static str> {
+    let one = |text: &str| Duration::try_from_secs_f64(text.parse().ok()?).ok();
+    let both = text.split_once('-').and_then(|(from, to)| Some(one(from)?..one(to)?));
+    both.ok_or("write two times in seconds, such as 41.5-42")
 }
 
 /// A first seed that no run before had: milliseconds of the wall clock.

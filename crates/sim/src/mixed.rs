@@ -43,6 +43,9 @@ pub use judge::{Excuse, Rule};
 pub use planted::Bug;
 pub use report::{Complaint, Report};
 
+use std::ops::Range;
+use std::time::Duration;
+
 use crate::rng::Rng;
 use crate::trace::Trace;
 use actor::Cast;
@@ -64,8 +67,6 @@ pub enum Weather {
 /// What one run came to.
 #[derive(Debug)]
 pub struct Outcome {
-    /// The deployment and the kind of faults, in a few words.
-    pub about: String,
     /// What nothing excuses, in the order of time.
     pub complaints: Vec<Complaint>,
     /// What was exercised.
@@ -74,9 +75,7 @@ pub struct Outcome {
     pub trace: Trace,
 }
 
-/// Runs one seed.
-#[must_use]
-pub fn run(seed: u64, weather: Weather, bug: Option<Bug>, keeps_lines: bool) -> Outcome {
+fn draw(seed: u64, weather: Weather) -> (Rng, Layout, Script) {
     let mut rng = Rng::new(seed);
     let mut layout = Layout::draw(&mut rng);
     if weather == Weather::Flapping && layout.front == Front::Foreign {
@@ -86,6 +85,26 @@ pub fn run(seed: u64, weather: Weather, bug: Option<Bug>, keeps_lines: bool) -> 
         Weather::Stories => Script::draw(&mut rng, &layout),
         Weather::Flapping => Script::flapping(&mut rng, &layout),
     };
+    (rng, layout, script)
+}
+
+/// The deployment and the kind of faults of a seed, in a few words.
+#[must_use]
+pub fn about(seed: u64, weather: Weather) -> String {
+    let (_, layout, script) = draw(seed, weather);
+    format!("{}; {}", layout.names().join(", "), script.story)
+}
+
+/// Runs one seed. With `shown`, the trace keeps its lines, and has the inputs of the sites' cores
+/// during that time.
+#[must_use]
+pub fn run(
+    seed: u64,
+    weather: Weather,
+    bug: Option<Bug>,
+    shown: Option<Range<Duration>>,
+) -> Outcome {
+    let (mut rng, layout, script) = draw(seed, weather);
     let mut draws = rng.fork();
     let mut cast = Cast::new(&mut draws, &layout, &script);
     calls::cast(&mut cast, if weather == Weather::Flapping { 10 } else { 5 });
@@ -100,12 +119,11 @@ pub fn run(seed: u64, weather: Weather, bug: Option<Bug>, keeps_lines: bool) -> 
         }
     }
     let Cast { setup, actors, .. } = cast;
-    let net = net::Net::new(rng, layout, bug, Trace::new(keeps_lines));
+    let net = net::Net::new(rng, layout, bug, shown);
     let mut outcome = world::Simulation::new(net, setup, actors, &script).run();
     for name in layout.names().into_iter().chain([script.story]) {
         outcome.report.runs.insert(name, 1);
     }
-    outcome.about = format!("{}; {}", layout.names().join(", "), script.story);
     outcome
 }
 

@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use sim::mixed::{Bug, FALSE_ALARMS, Outcome, Report, Weather, run};
+use sim::mixed::{Bug, FALSE_ALARMS, Outcome, Report, Weather, about, run};
 
 use crate::WORKERS;
 
@@ -21,12 +21,21 @@ pub(crate) fn bug(name: &str) -> Option<Bug> {
     Bug::ALL.iter().find(|(_, its, _)| *its == name).map(|(bug, ..)| *bug)
 }
 
-pub(crate) fn replay(seed: u64, weather: Weather, bug: Option<Bug>) -> bool {
-    let outcome = run(seed, weather, bug, true);
+pub(crate) fn replay(
+    seed: u64,
+    weather: Weather,
+    bug: Option<Bug>,
+    inputs: Range<Duration>,
+) -> bool {
+    let outcome = run(seed, weather, bug, Some(inputs));
     for line in outcome.trace.lines() {
         println!("{line}");
     }
-    println!("seed {seed} of mixed ({}): trace {:016x}", outcome.about, outcome.trace.hash());
+    println!(
+        "seed {seed} of mixed ({}): trace {:016x}",
+        about(seed, weather),
+        outcome.trace.hash()
+    );
     for complaint in &outcome.complaints {
         println!("VIOLATION {complaint}");
     }
@@ -50,15 +59,19 @@ fn run_all(seeds: Range<u64>, each: impl Fn(u64) -> bool + Sync) {
     });
 }
 
-pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>) -> bool {
+pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>, only: &str) -> bool {
     let started = Instant::now();
     let which = match weather {
         Weather::Stories => "--world mixed",
         Weather::Flapping => "--scenario flapping",
     };
-    let sums = Mutex::new((Report::default(), 0, 0));
+    let sums = Mutex::new((Report::default(), 0, 0, 0_u64));
     run_all(seeds.clone(), |seed| {
-        let Outcome { about, complaints, report, .. } = run(seed, weather, bug, false);
+        let about = about(seed, weather);
+        if !about.contains(only) {
+            return true;
+        }
+        let Outcome { complaints, report, .. } = run(seed, weather, bug, None);
         if let Some(first) = complaints.first() {
             println!(
                 "seed {seed} ({about}): VIOLATION {first}\n  replay: cargo xtask sim {which} \
@@ -69,18 +82,18 @@ pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>) -> b
         sums.0 += report;
         sums.1 += u64::from(!complaints.is_empty());
         sums.2 += complaints.len();
-        let done = seed + 1 - seeds.start;
+        sums.3 += 1;
+        let done = sums.3;
         if done.is_multiple_of(PROGRESS_EVERY) {
             println!("sim mixed: {done} seeds, {} violations", sums.1);
         }
         true
     });
-    let (report, violations, complaints) = sums.into_inner().expect("every worker is done");
+    let (report, violations, complaints, done) = sums.into_inner().expect("every worker is done");
     let hours = report.lasted.as_secs_f64() / 3_600.0;
     println!(
-        "{report}sim mixed: {} seeds from {}, {violations} violations; {hours:.1} h of virtual \
+        "{report}sim mixed: {done} seeds from {}, {violations} violations; {hours:.1} h of virtual \
          time in {:.1} s",
-        seeds.end - seeds.start,
         seeds.start,
         started.elapsed().as_secs_f64()
     );
@@ -90,7 +103,10 @@ pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>) -> b
             "{FLAPPING}: {hours:.1} h, {alarms} false alarms, {complaints} protected calls lost"
         );
     }
-    violations == 0
+    if done == 0 {
+        eprintln!("error: no seed was run; `--only` takes words of a report's lines `runs:`");
+    }
+    violations == 0 && done > 0
 }
 
 /// Puts each bug back in turn, and says whether each was found.
@@ -115,7 +131,7 @@ pub(crate) fn prove() -> bool {
 fn find(seeds: Range<u64>, bug: Bug) -> Option<(u64, String)> {
     let found = Mutex::new(Vec::new());
     run_all(seeds, |seed| {
-        let complaints = |bug| run(seed, Weather::Stories, bug, false).complaints;
+        let complaints = |bug| run(seed, Weather::Stories, bug, None).complaints;
         let first = complaints(Some(bug)).first().map(ToString::to_string);
         let Some(first) = first.filter(|_| complaints(None).is_empty()) else { return true };
         found.lock().expect("nothing panics while this is held").push((seed, first));

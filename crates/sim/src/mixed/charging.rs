@@ -13,7 +13,7 @@ use sip_message::Bytes;
 
 use super::actor::{Actor, Cast, Stage};
 use super::calls::between_peers;
-use super::judge::{Activity, Cover, Rule};
+use super::judge::{Activity, Cover, Excuse, Rule};
 use super::talk::{Phase, Talk};
 
 const SERVICE: &str = "books";
@@ -101,7 +101,17 @@ impl Actor for Charged {
     fn serve(&mut self, stage: &mut Stage<'_>, question: &Question, body: &Value) -> Value {
         let what = body["what"].as_str().unwrap_or_default();
         let is_unit = what.starts_with("unit");
+        let is_alone = |site| stage.truth.was_alone_lately(stage.now, site);
         match self.books.get(what) {
+            // A site that was cut off has begun the call too, and settles that false start.
+            None if what == "end"
+                && self.talk.phase == Phase::Talking
+                && stage.speaker != self.talk.cover.speaker
+                && stage.speaker.is_some_and(is_alone) =>
+            {
+                *stage.report.excused.entry(Excuse::Alone).or_default() += 1;
+                return json!({});
+            }
             None => {
                 self.books.insert(what.into(), (question.id, body["at"].clone()));
                 self.is_settled |= what == "end";

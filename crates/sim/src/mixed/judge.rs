@@ -5,15 +5,11 @@
 
 use std::time::Duration;
 
-use balancer::FAILOVER_AFTER;
-
 use super::layout::{Front, Place};
 use super::truth::Truth;
 
 /// A change has crossed when nothing has happened for so long: a quarter of a second, and the way.
 const CROSSES_WITHIN: Duration = Duration::from_millis(350);
-/// A site that is away for so long may be given up: the silence began with its last heartbeat.
-const GIVEN_UP_AFTER: Duration = FAILOVER_AFTER.saturating_sub(Duration::from_millis(400));
 /// A session of 90 s is refreshed after 45 s and ended after 60 s. An outage of this length, with
 /// the pauses between repetitions, uses that up.
 const SESSIONS_BEAR: Duration = Duration::from_secs(7);
@@ -74,7 +70,7 @@ pub enum Excuse {
     /// A phone's connection broke with its balancer, or with the way there.
     ConnectionBroke,
     /// A registration or a resource was changed at one of two running sites that did not hear each
-    /// other, and was needed at the other one.
+    /// other, and was needed at the other one. Or it was needed at a third site that heard neither.
     Apart,
     /// A foreign load balancer had lost the way to a site that its backup still heard. The backup
     /// forwards to it, and nobody tells it that its answers are lost.
@@ -91,10 +87,16 @@ pub enum Excuse {
     /// The repetition of an INVITE followed it to a site that had been restarted meanwhile, and did
     /// not serve yet.
     Starting,
+    /// A site spoke that nobody could tell of its fence, or that could be told only a moment ago.
+    /// The phone refuses that one request, and the call is judged on.
+    Unaware,
+    /// One fault had sent its messages to another site without a fence, and a second one kept two
+    /// sites apart that both served. Both may run the call, but neither may hang up.
+    Split,
 }
 
 impl Excuse {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 15] = [
         Self::UnderWay,
         Self::SoleCopy,
         Self::NoSite,
@@ -108,6 +110,8 @@ impl Excuse {
         Self::Unfenced,
         Self::BlindEdge,
         Self::Starting,
+        Self::Unaware,
+        Self::Split,
     ];
 
     fn covers(self, rule: Rule) -> bool {
@@ -120,6 +124,8 @@ impl Excuse {
                 matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold | Rule::NoSound)
             }
             Self::Apart => matches!(rule, Rule::NotTold | Rule::NoService),
+            Self::Unaware => matches!(rule, Rule::OutOfOrder | Rule::ConnectedTwice),
+            Self::Split => rule != Rule::UncausedBye,
             Self::Starting => rule == Rule::NoService,
             Self::Alone => matches!(rule, Rule::TimerTwice | Rule::WrongCharge | Rule::NoSound),
             Self::NoServices => {
@@ -161,6 +167,11 @@ pub(super) struct Cover {
     pub(super) speaker: Option<usize>,
     /// The sites that have ever spoken of it. Each may run it without having said so since.
     has_spoken: [bool; 3],
+    /// Its messages may have gone to another site than its home, which nobody has fenced.
+    has_strayed: bool,
+    /// Why it went back to a site without the last changes of another. A request in one direction
+    /// does not show that the CSeq of the other direction is high enough.
+    set_back_by: Option<Excuse>,
     /// How often another site than before has spoken.
     pub(super) moves: u64,
     changed_at: Duration,
@@ -183,6 +194,8 @@ impl Cover {
             copies: Copies::Unborn,
             speaker: None,
             has_spoken: [false; 3],
+            has_strayed: false,
+            set_back_by: None,
             moves: 0,
             changed_at: Duration::ZERO,
             was_copying: true,
@@ -212,10 +225,13 @@ impl Cover {
     pub(super) fn listen_to(&mut self, now: Duration, truth: &Truth, site: usize) {
         let is_starting = truth.has_died_lately(site) && !truth.is_dead(Place::Site(site));
         self.note(now, Excuse::Starting, is_starting && self.copies == Copies::Unborn);
+        self.excuses[Excuse::Unaware as usize] = truth.was_alone_lately(now, site).then_some(now);
     }
 
     /// Something that began at `since` has worked from end to end, so earlier excuses lapse.
     pub(super) fn prove(&mut self, since: Duration) {
+        let is_lasting = |it: &Excuse| *it != Excuse::Unaware && self.moves > 1;
+        self.set_back_by = self.excuse(Rule::OutOfOrder).filter(is_lasting).or(self.set_back_by);
         for excuse in &mut self.excuses {
             excuse.take_if(|at| *at < since);
         }
@@ -229,7 +245,10 @@ impl Cover {
     }
 
     pub(super) fn excuse(&self, rule: Rule) -> Option<Excuse> {
-        Excuse::ALL.into_iter().find(|it| self.excuses[*it as usize].is_some() && it.covers(rule))
+        Excuse::ALL
+            .into_iter()
+            .find(|it| self.excuses[*it as usize].is_some() && it.covers(rule))
+            .or(self.set_back_by.filter(|_| rule == Rule::OutOfOrder))
     }
 
     /// A site has lost its memory.
@@ -266,10 +285,13 @@ impl Cover {
         }
         let (layout, side) = (truth.layout, self.side);
         let out_for = |site| truth.out_for(now, site, side);
-        let is_away = |site| out_for(site).is_some_and(|time| time >= GIVEN_UP_AFTER);
+        let is_away = |site| truth.is_away(now, site, side);
         let away = || (0..layout.sites).filter(|site| is_away(*site));
         let is_exposed = match self.copies {
-            Copies::At(site) => is_away(site),
+            Copies::At(site) => {
+                is_away(site) && !truth.is_relayed(now, site, side)
+                    || truth.is_denied_by_witness(now, site)
+            }
             Copies::Either | Copies::Two => away().count() > 1 && layout.sites > 2,
             Copies::Unborn => false,
         };
@@ -278,6 +300,14 @@ impl Cover {
             self.expose(now);
         }
         self.survey_dark(now, passed, is_dark, activity);
+        let is_local = self.is_shared && matches!(self.copies, Copies::At(_));
+        self.note(
+            now,
+            Excuse::Apart,
+            is_local && truth.had_cut_lately(now) || self.is_shared && truth.has_lone_third(),
+        );
+        // A foreign load balancer keeps a dialog where it has moved it.
+        self.has_strayed &= layout.front == Front::Foreign || truth.copies_since(now).is_none();
         if truth.faults > 0 {
             self.survey_cuts(now, truth, is_dark);
         }
@@ -287,7 +317,7 @@ impl Cover {
     fn survey_cuts(&mut self, now: Duration, truth: &Truth, is_dark: bool) {
         let (layout, side) = (truth.layout, self.side);
         let out_for = |site| truth.out_for(now, site, side);
-        let away = || (0..layout.sites).filter(|site| out_for(*site) >= Some(GIVEN_UP_AFTER));
+        let away = || (0..layout.sites).filter(|site| truth.is_away(now, *site, side));
         if layout.front == Front::Two && !is_dark {
             let may_run = self.has_spoken.map(|has| has || self.is_shared);
             let away = || away().filter(|site| may_run[*site]);
@@ -299,16 +329,16 @@ impl Cover {
             let speaks = |site| is_loud && truth.talk(Place::Site(site), other);
             self.note(now, Excuse::Unfenced, away().any(speaks));
         }
-        let is_mute =
-            |site| out_for(site).is_none() && !truth.are_joined(Place::Site(site), Place::Outside);
+        let is_mute = |site| {
+            (out_for(site).is_none() || truth.is_relayed(now, site, side))
+                && !truth.are_joined(Place::Site(site), Place::Outside)
+        };
         self.note(now, Excuse::NoServices, self.needs_services && (0..layout.sites).any(is_mute));
         let edge = Place::Balancer(side);
         let is_broken = truth.is_dead(edge)
             || !truth.are_joined(edge, Place::Outside)
             || truth.edge(now, side) != side;
         self.note(now, Excuse::ConnectionBroke, self.has_connection && is_broken);
-        let is_local = self.is_shared && matches!(self.copies, Copies::At(_));
-        self.note(now, Excuse::Apart, is_local && truth.has_cut_between_sites());
         self.note(now, Excuse::BlindEdge, truth.has_blind_edge());
         self.note(now, Excuse::Unheard, truth.has_unheard_site());
         self.note(now, Excuse::Alone, away().any(|site| truth.is_alone(site)));
@@ -319,6 +349,8 @@ impl Cover {
             Front::Foreign => true,
         };
         self.note(now, Excuse::NobodyWakes, is_unsure && away().next().is_some());
+        self.has_strayed |= truth.lets_calls_stray(now);
+        self.note(now, Excuse::Split, self.has_strayed && truth.is_split());
     }
 
     fn survey_dark(&mut self, now: Duration, passed: Duration, is_dark: bool, activity: Activity) {

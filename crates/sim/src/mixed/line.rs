@@ -15,7 +15,7 @@ pub(super) const PASSWORD: &str = "a password";
 const T1: Duration = Duration::from_millis(500);
 /// A request that has had a provisional answer is given up after this time.
 const PATIENCE: Duration = Duration::from_secs(40);
-/// A request that met another one is sent again so often (RFC 3261 §14.1).
+/// A request that is challenged is sent so often.
 const TRIES_MAX: u8 = 6;
 
 /// How a phone behaves.
@@ -251,7 +251,7 @@ impl Line {
             code == 491 || code == 500 && text(&response.headers, "Retry-After").is_some();
         if matches!(code, 401 | 407) && pending.tries < TRIES_MAX {
             return self.send(now, Some(response));
-        } else if must_wait && pending.tries < TRIES_MAX {
+        } else if must_wait {
             // The two phones of a call have different ports, and so wait for different times.
             let own = u64::from(self.agent.local.port() % 4);
             pending.again_at = Some(now + Duration::from_millis(2_100 - 600 * own));
@@ -321,7 +321,7 @@ impl Line {
         match self.remote_cseq {
             // The repetition of a request that was lost may come behind the next request.
             Some((last, at))
-                if cseq.number < last && now < at + PATIENCE && last - cseq.number < 3 => {}
+                if cseq.number < last && now < at + PATIENCE && last - cseq.number < 8 => {}
             Some((last, _)) if cseq.number <= last && request.method != Method::Bye => {
                 self.news.push(News::OutOfOrder);
                 return StatusCode::SERVER_INTERNAL_ERROR;

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 use std::fmt;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 use call::{Heard, Question};
@@ -60,7 +61,7 @@ pub(super) enum Event {
     Survey,
 }
 
-struct Due(Duration, u64, Event);
+struct Due(Duration, u64, Box<Event>);
 
 impl Ord for Due {
     fn cmp(&self, other: &Self) -> Ordering {
@@ -91,6 +92,8 @@ pub(super) struct Net {
     pub(super) bug: Option<Bug>,
     pub(super) report: Report,
     pub(super) trace: Trace,
+    /// When the trace shows each input of each core of a site.
+    inputs_during: Range<Duration>,
     /// How often each process has been started.
     pub(super) lives: [u64; PLACES],
     /// When each process is woken next.
@@ -100,7 +103,12 @@ pub(super) struct Net {
 }
 
 impl Net {
-    pub(super) fn new(rng: Rng, layout: Layout, bug: Option<Bug>, trace: Trace) -> Self {
+    pub(super) fn new(
+        rng: Rng,
+        layout: Layout,
+        bug: Option<Bug>,
+        shown: Option<Range<Duration>>,
+    ) -> Self {
         Self {
             now: Duration::ZERO,
             rng,
@@ -108,7 +116,8 @@ impl Net {
             truth: Truth::new(layout),
             bug,
             report: Report::default(),
-            trace,
+            trace: Trace::new(shown.is_some()),
+            inputs_during: shown.unwrap_or_default(),
             lives: [0; PLACES],
             wakes: [None; PLACES],
             agenda: BinaryHeap::new(),
@@ -118,14 +127,14 @@ impl Net {
 
     pub(super) fn at(&mut self, at: Duration, event: Event) {
         self.added += 1;
-        self.agenda.push(Due(at.max(self.now), self.added, event));
+        self.agenda.push(Due(at.max(self.now), self.added, Box::new(event)));
     }
 
     /// Moves the clock to the next event.
     pub(super) fn next(&mut self) -> Option<Event> {
         let Due(at, _, event) = self.agenda.pop()?;
         self.now = at;
-        Some(event)
+        Some(*event)
     }
 
     /// Gives something to the present life of a process, after a time.
@@ -160,6 +169,12 @@ impl Net {
         if at != Instant::NEVER && self.wakes[place.index()].is_none_or(|set| wanted < set) {
             self.wakes[place.index()] = Some(wanted);
             self.give(wanted - self.now, place, Mail::Wake);
+        }
+    }
+
+    pub(super) fn note_input(&mut self, place: Place, input: &host::CoreInput) {
+        if self.inputs_during.contains(&self.now) {
+            self.note(format_args!("{place} takes {input:?}"));
         }
     }
 

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use call::{Peer, Question, Replied, Whom};
-use host::{Host, Input, Output, QueueNews, QueueOrder};
+use host::{CoreInput, Host, Input, Output, QueueNews, QueueOrder};
 use sip_message::Bytes;
 use site_gate::QueuedBatch;
+use tier_protocol::{GateMessage, Telling};
 use vocab::{SiteId, WallTime};
 
-use super::layout::{Front, Place, engine_address, place_at};
+use super::layout::{Front, Place, engine_address, place_at, site_of};
 use super::links::Links;
 use super::net::{Datagram, Mail, Net};
 use super::relays::Desk;
@@ -100,18 +101,26 @@ impl Sites {
             return;
         };
         loop {
-            match host.poll_output() {
+            let mut author = site;
+            let output = host.poll_output_seen(|input| {
+                net.note_input(here, input);
+                author = sent_for(input).unwrap_or(site);
+            });
+            match output {
+                Output::Engine(engine::Output::Transmit { to, bytes, .. }) => {
+                    transmit(net, (site, author), host, to, bytes);
+                }
                 Output::Engine(engine::Output::Ask(order))
                     if is_for(&order, call::media::SERVICE) =>
                 {
                     relays.as_mut().expect("only a site with relays orders").ask(net, order);
                 }
                 Output::Engine(output) => {
-                    if let Some(input) = obey_engine(net, (site, host), &self.setup, output) {
+                    if let Some(input) = obey_engine(net, site, &self.setup, output) {
                         host.handle_input(net.clock(here), Input::Engine(input));
                     }
                 }
-                Output::Edge { to, bytes } => to_balancer(net, site, to, bytes),
+                Output::Edge { to, bytes } => to_balancer(net, (site, site), to, bytes),
                 Output::Dial(link, _) => self.links.dial(net, site, link),
                 Output::Close(link) => self.links.close(net, site, link, true),
                 Output::HangUp(link) => self.links.close(net, site, link, false),
@@ -161,15 +170,12 @@ fn obey_queue(
 /// Carries an output out. Returns what the process answers itself.
 fn obey_engine(
     net: &mut Net,
-    (site, host): (usize, &Host),
+    site: usize,
     setup: &Setup,
     output: engine::Output,
 ) -> Option<engine::Input> {
     let here = Place::Site(site);
     match output {
-        engine::Output::Transmit { to, bytes, .. } => {
-            transmit(net, (site, host), to, bytes);
-        }
         engine::Output::LookUp { query, .. } => {
             net.give(LOOK_UP, here, Mail::Host(Box::new(Input::Engine(setup.find(query)))));
         }
@@ -201,7 +207,16 @@ fn is_for(question: &Question, name: &str) -> bool {
     matches!(&question.whom, Whom::Service { service, .. } if service == name)
 }
 
-fn transmit(net: &mut Net, (site, host): (usize, &Host), to: Peer, bytes: Bytes) {
+/// The site for which this input has a message sent.
+fn sent_for(input: &CoreInput) -> Option<usize> {
+    let CoreInput::Engine(engine::Input::Gate(GateMessage::Forwarded { from, message })) = input
+    else {
+        return None;
+    };
+    matches!(message.telling.as_deref(), Some(Telling::Send { .. })).then(|| site_of(*from))
+}
+
+fn transmit(net: &mut Net, (site, author): (usize, usize), host: &Host, to: Peer, bytes: Bytes) {
     let here = Place::Site(site);
     if net.bug.is_some_and(|bug| bug.swallows(site, to, &bytes)) {
         return;
@@ -212,12 +227,17 @@ fn transmit(net: &mut Net, (site, host): (usize, &Host), to: Peer, bytes: Bytes)
         return net.carry(here, Place::Balancer(0), Mail::Datagram(datagram));
     };
     if let Some((balancer, frame)) = balancers.frame(net.clock(here), to, None, bytes) {
-        to_balancer(net, site, balancer, frame);
+        to_balancer(net, (site, author), balancer, frame);
     }
 }
 
-fn to_balancer(net: &mut Net, site: usize, to: std::net::SocketAddr, bytes: Bytes) {
-    let datagram = Datagram { from: engine_address(site), to, bytes, speaker: Some(site) };
+fn to_balancer(
+    net: &mut Net,
+    (site, author): (usize, usize),
+    to: std::net::SocketAddr,
+    bytes: Bytes,
+) {
+    let datagram = Datagram { from: engine_address(site), to, bytes, speaker: Some(author) };
     if let Some(balancer) = place_at(to) {
         net.carry(Place::Site(site), balancer, Mail::Datagram(datagram));
     }

@@ -7,7 +7,7 @@ use sip_message::{Bytes, Method};
 
 use super::actor::{Actor, Cast, Seat, Stage};
 use super::faults::Script;
-use super::judge::{Activity, Cover, Rule};
+use super::judge::{Activity, Cover, Excuse, Rule};
 use super::line::{Line, Manner, News, State};
 
 /// A request of one phone has reached the other one within this time: 64 T1.
@@ -106,7 +106,9 @@ impl Talk {
         if self.phase != Phase::Broken {
             stage.complain(&self.cover, rule, format!("{}: {what}", self.name));
         }
-        self.give_up();
+        if self.cover.excuse(rule) != Some(Excuse::Unaware) {
+            self.give_up();
+        }
     }
 
     pub(super) fn give_up(&mut self) {

@@ -175,7 +175,9 @@ impl Carrier {
         } else {
             screen(stage, self.seat.phone(server), Some(Trouble::Full), request);
         }
-        let is_known = |it: &&Binding| now >= it.known_since + HEARD_WITHIN && now < it.until;
+        let is_settled = stage.truth.copies_since(now).is_some();
+        let is_known =
+            |it: &&Binding| is_settled && now >= it.known_since + HEARD_WITHIN && now < it.until;
         match self.binding.as_ref().filter(is_known).filter(|_| is_first && self.look_at.is_some())
         {
             Some(binding) if binding.server != server && !is_refused => {

@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use balancer::FAILOVER_AFTER;
+
 use super::faults::Fault;
 use super::layout::{Front, Layout, PLACES, Place};
 
@@ -15,6 +17,19 @@ const GREETING: Duration = Duration::from_secs(3);
 const RETURN_WAIT: Duration = Duration::from_secs(33);
 /// Links are made again and copies are refilled within this time after a fault.
 const REFILL: Duration = Duration::from_secs(5);
+/// A site that is away for so long may be given up: the silence began with its last heartbeat. The
+/// second time is that of a balancer's pings alone.
+const GIVEN_UP_AFTER: [Duration; 2] = [
+    FAILOVER_AFTER.saturating_sub(Duration::from_millis(400)),
+    FAILOVER_AFTER.saturating_sub(Duration::from_millis(550)),
+];
+/// After a pause of this length, a site takes no SIP until the others have answered, or for so long.
+const STALE_AFTER: Duration = Duration::from_millis(700);
+const ASKS_FOR: Duration = Duration::from_millis(2_200);
+/// After a cut, a site has been pinged within this time, which includes one survey.
+const PINGED_WITHIN: Duration = Duration::from_millis(300);
+/// It has dialled its backup again, and has merged, within this one.
+const RELINKS_WITHIN: Duration = Duration::from_millis(1_700);
 
 #[derive(Debug)]
 pub(super) struct Truth {
@@ -32,6 +47,8 @@ pub(super) struct Truth {
     apart_since: Option<Duration>,
     /// Since when they do.
     linked_since: Option<Duration>,
+    /// When two running sites last could not hear each other.
+    cut_at: Option<Duration>,
     /// From when on a change is copied without delay.
     copies_from: Duration,
 }
@@ -41,6 +58,10 @@ struct SiteTruth {
     /// `None` while it is dead.
     started_at: Option<Duration>,
     is_ready: bool,
+    paused_since: Option<Duration>,
+    asks_until: Duration,
+    /// When [`Truth::is_alone`] last held.
+    alone_at: Option<Duration>,
     killed_at: Option<Duration>,
     /// Nothing else was wrong when it was killed.
     was_killed_alone: bool,
@@ -60,6 +81,7 @@ impl Truth {
             edge_down_since: [None; 2],
             apart_since: None,
             linked_since: Some(Duration::ZERO),
+            cut_at: None,
             copies_from: GREETING,
         }
     }
@@ -95,6 +117,9 @@ impl Truth {
             let backlog = if is_new { REFILL } else { REFILL.min(2 * (now - began)) };
             self.copies_from = self.copies_from.max(now + backlog);
         }
+        if is_apart && self.has_cut_between_sites() {
+            self.cut_at = Some(now);
+        }
         self.apart_since = since(self.apart_since, is_apart);
         self.linked_since = since(self.linked_since, !is_apart);
         for balancer in 0..self.layout.balancers() {
@@ -102,15 +127,31 @@ impl Truth {
             self.edge_down_since[balancer] = since(self.edge_down_since[balancer], is_down);
         }
         for site in all {
+            if self.is_alone(site) {
+                self.sites[site].alone_at = Some(now);
+            }
             let is_ready = self.note_life(now, site);
+            let is_asking = self.note_pause(now, site);
             for side in 0..self.layout.balancers() {
                 let edge = Place::Balancer(self.edge(now, side));
                 let serves = is_ready
+                    && !is_asking
                     && self.talk(Place::Outside, edge)
                     && self.talk(edge, Place::Site(site));
                 self.sites[site].out_since[side] = since(self.sites[site].out_since[side], !serves);
             }
         }
+    }
+
+    /// Notes the pause of a site, and says whether it may still be waiting for an answer since.
+    fn note_pause(&mut self, now: Duration, site: usize) -> bool {
+        let is_paused = self.is_paused(Place::Site(site));
+        let it = &mut self.sites[site];
+        if it.paused_since.is_some_and(|since| now - since >= STALE_AFTER) {
+            it.asks_until = now + ASKS_FOR;
+        }
+        it.paused_since = it.paused_since.or(Some(now)).filter(|_| is_paused);
+        now < it.asks_until && self.apart_since.is_some()
     }
 
     /// Notes the start of a site, and says whether it must be serving by now.
@@ -165,6 +206,69 @@ impl Truth {
         running().any(|a| running().any(|b| !self.flows(a, b)))
     }
 
+    /// The same, or their link has yet to be made again.
+    pub(super) fn had_cut_lately(&self, now: Duration) -> bool {
+        self.cut_at.is_some_and(|at| now <= at + RELINKS_WITHIN)
+    }
+
+    /// Whether a site has been away from the phones of a side for so long that it may be given up.
+    /// That is sooner if another site had missed it already.
+    pub(super) fn is_away(&self, now: Duration, site: usize, side: usize) -> bool {
+        self.sites[site].out_since[side].is_some_and(|since| {
+            let was_missed = self.apart_since.is_some_and(|apart| apart < since);
+            now - since >= GIVEN_UP_AFTER[usize::from(was_missed)]
+        })
+    }
+
+    /// Whether a balancer of ours can reach a site through another one, over a link that stands.
+    pub(super) fn is_relayed(&self, now: Duration, site: usize, side: usize) -> bool {
+        let relays = |by| {
+            self.talk(Place::Site(site), Place::Site(by)) && self.out_for(now, by, side).is_none()
+        };
+        self.layout.front != Front::Foreign
+            && self.copies_since(now).is_some()
+            && (0..self.layout.sites).any(relays)
+    }
+
+    /// Whether one of two balancers and the witness miss a site, which may serve the other one.
+    pub(super) fn is_denied_by_witness(&self, now: Duration, site: usize) -> bool {
+        let sees = |at: usize| self.talk(Place::Witness, Place::Balancer(at));
+        let denies = |side| self.is_away(now, site, side) && sees(side) && !sees(1 - side);
+        self.layout.front == Front::Two && self.layout.has_witness && (0..2).any(denies)
+    }
+
+    /// Whether messages may be going to another site than their call's, without a fence that every
+    /// balancer knows.
+    pub(super) fn lets_calls_stray(&self, now: Duration) -> bool {
+        let is_given_up = |site| {
+            (0..self.layout.balancers()).all(|side| self.is_away(now, site, side))
+                || self.is_denied_by_witness(now, site)
+        };
+        let has_given_up = || (0..self.layout.sites).any(is_given_up);
+        match self.layout.front {
+            Front::One => false,
+            Front::Two => !self.talk(Place::Balancer(0), Place::Balancer(1)) && has_given_up(),
+            Front::Foreign => self.is_dead(Place::Balancer(0)) || has_given_up(),
+        }
+    }
+
+    /// Whether phones reach two sites that do not hear each other.
+    pub(super) fn is_split(&self) -> bool {
+        let edges = (0..self.layout.balancers()).map(Place::Balancer);
+        let edges = edges.filter(|edge| self.talk(Place::Outside, *edge));
+        let sites = (0..self.layout.sites).map(Place::Site);
+        let reached = sites.filter(|site| edges.clone().any(|edge| self.talk(edge, *site)));
+        reached.clone().any(|a| reached.clone().any(|b| !self.flows(a, b)))
+    }
+
+    /// Whether one of three sites serves, and hears neither of the others.
+    pub(super) fn has_lone_third(&self) -> bool {
+        let hears = |a, step| self.talk(Place::Site(a), Place::Site((a + step) % 3));
+        let serves =
+            |site: usize| self.sites[site].out_since[..self.layout.balancers()].contains(&None);
+        self.layout.sites == 3 && (0..3).any(|it| serves(it) && !hears(it, 1) && !hears(it, 2))
+    }
+
     /// Whether a site runs, and is in touch neither with its backup nor with a balancer of ours
     /// that hears the backup.
     pub(super) fn is_alone(&self, site: usize) -> bool {
@@ -173,6 +277,13 @@ impl Truth {
         let is_told = self.layout.front != Front::Foreign
             && balancers.any(|edge| self.talk(edge, here) && self.talk(edge, backup));
         self.runs(here) && !self.talk(here, backup) && !is_told
+    }
+
+    /// Whether a site is alone, or cannot have heard yet what happened while it was.
+    pub(super) fn was_alone_lately(&self, now: Duration, site: usize) -> bool {
+        let within =
+            if self.layout.front == Front::Foreign { RELINKS_WITHIN } else { PINGED_WITHIN };
+        self.sites[site].alone_at.is_some_and(|at| now <= at + within)
     }
 
     /// Whether a foreign load balancer has lost the way to a site that its backup still hears.

@@ -41,6 +41,8 @@ struct Watched {
     sent: u64,
     taken: u64,
     told: u64,
+    /// When the newest version was first sent.
+    sent_at: Duration,
     /// The site that the program asks next, and when it repeats its PUT.
     site: usize,
     again_at: Option<Duration>,
@@ -69,6 +71,7 @@ impl Watched {
             sent: 0,
             taken: 0,
             told: 0,
+            sent_at: Duration::ZERO,
             site: cast.rng.below(2) as usize,
             again_at: None,
             due_at: None,
@@ -159,6 +162,7 @@ impl Actor for Watched {
         stage.send_all(&mut self.agent);
         if self.taken == self.sent && self.puts.pop_if(|at| *at <= now).is_some() {
             self.sent += 1;
+            self.sent_at = now;
             self.put(stage);
         } else if self.again_at.is_some_and(|at| at <= now) {
             self.put(stage);
@@ -168,7 +172,7 @@ impl Actor for Watched {
         } else if *self.due_at.get_or_insert(now + WITHIN) <= now {
             let Self { sent, taken, told, .. } = *self;
             self.due_at = None;
-            if taken == sent {
+            if taken == sent || now < self.sent_at + WITHIN {
                 return self.fail(
                     stage,
                     Rule::NotTold,

@@ -79,7 +79,7 @@ impl Simulation {
         }
         let Net { mut report, trace, now, .. } = self.net;
         report.lasted = now;
-        Outcome { about: String::new(), complaints: self.complaints, report, trace }
+        Outcome { complaints: self.complaints, report, trace }
     }
 
     fn survey(&mut self) {
@@ -96,7 +96,7 @@ impl Simulation {
 
     fn survey_covers(&mut self) {
         let Net { now, truth, .. } = &self.net;
-        for (actor, ..) in self.actors.iter_mut().filter(|(.., at)| at.is_some()) {
+        for (actor, ..) in &mut self.actors {
             actor.covers(&mut |cover, activity| cover.survey(*now, truth, activity));
         }
     }
