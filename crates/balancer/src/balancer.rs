@@ -561,7 +561,7 @@ impl Balancer {
         let registers = matches!(scan.kind, Kind::Request { method: b"REGISTER", .. });
         let is_too_soon = (registers && is_stream && self.engines.may_be_stalled(now))
             || self.engines.may_answer_yet(now)
-|| self.asks_until.is_some()
+            || self.asks_until.is_some()
             // A fenced site that answers serves again as soon as the other one is judged dead.
             || self.policy.failover.fences.keys().any(|site| self.engines.answers(*site))
             || self.resumed_at.is_some_and(|at| now.since(at) < self.config.down_after);

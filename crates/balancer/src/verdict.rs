@@ -103,7 +103,7 @@ impl SiteReport {
             misses_balancer: flags & MISSES_BALANCER != 0,
             heard_by_others: list(&mut from, site)?,
             merged: list(&mut from, |from| from.try_get_u64().ok())?,
-            returned: list(&mut from, site)?,
+            returned: list(&mut from, site).unwrap_or_default(),
         })
     }
 }

@@ -64,8 +64,8 @@ pub struct Setting {
     /// The highest schema that all engines of all sites read. A new call that needs a higher one is
     /// refused with 503.
     pub schema_max: u32,
-    /// Another site may have woken its copy of the call that is stepped; the engine says so for each
-    /// step. A timeout then ends no answered call (`doubt`).
+    /// Another site may have woken its copy of the call that is stepped. A timeout then ends no
+    /// answered call (`doubt`). The engine sets this for each step.
     pub may_be_replaced: bool,
     /// The applications, by [`number_of`] their names, whose calls cross while they ring.
     pub early: BTreeSet<u16>,

@@ -2,7 +2,6 @@
 //! the call's own history. A closed list; `docs/operating/hints.md` tells it to operators.
 
 use servlet::Hint;
-use sip_message::Method;
 
 use crate::Call;
 use crate::crossing::LegState;
@@ -82,9 +81,7 @@ impl Veto {
                 crossing.legs.iter().any(|leg| leg.is_steered) || !crossing.proxied.is_empty();
             let is_passed_over = move |one: &Asking| {
                 one.is_abandoned() && crossing.leg(one.leg).is_some()
-                    || goes_on
-                        && !one.is_in_dialog
-                        && (one.cancel != Cancel::No || *one.method() == Method::Cancel)
+                    || goes_on && !one.is_in_dialog && one.cancel != Cancel::No
             };
             let all = local.askings.iter().filter(|one| one.is_pending());
             let all = all.filter(move |one| !is_passed_over(one));

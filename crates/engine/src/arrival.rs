@@ -170,6 +170,12 @@ impl Arrival {
         self.kind == Kind::Begins && (self.told().is_some() || registers())
     }
 
+    /// Whether it makes its record anew if only a silent site has that. A trunk, a user or a
+    /// resource would otherwise be out of service for as long as that site is.
+    pub(crate) fn renews(&self) -> bool {
+        self.is_named() && !self.is_event_for_call() && !self.was_forwarded()
+    }
+
     /// Whether it is an event for an application's call. Trunks and resources are served by any
     /// site that does not hear their home, so their events are not.
     pub(crate) fn is_event_for_call(&self) -> bool {

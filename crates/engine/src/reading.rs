@@ -8,7 +8,8 @@
 //! have.
 //!
 //! A call in set-up is due at a site that phones may not have heard lately. If the caller's
-//! retransmission has begun its *twin* at another site, it is dropped before the callee rings twice.
+//! retransmission has begun its *twin* at another site, it is dropped, or the callee would ring
+//! twice.
 //!
 //! Or an event of a program, or a REGISTER at one of three sites, is about to begin a record, which
 //! another site may have or be beginning. The turn *claims* the key: it holds the empty lock here
@@ -21,7 +22,7 @@
 
 use call::Heard;
 use sip_message::Message;
-use tier_protocol::Command;
+use tier_protocol::{Command, RecordHeader};
 use vocab::{CallKey, Instant, PartitionId};
 
 use crate::arrival::{Arrival, Content};
@@ -191,8 +192,9 @@ impl Engine {
             (Purpose::News(..), found) => hear_news(self, now, key, &mut turn, found),
             (Purpose::Twin, found) => {
                 let here = self.config.here;
-                let is_twin = matches!(found, Found::Record(it) if it.header.origin != here && it.header.home() != here);
-                turn.seek.has_twin = Some(is_twin);
+                let is_twin = |it: &RecordHeader| it.origin != here && it.home() != here;
+                turn.seek.has_twin =
+                    Some(matches!(found, Found::Record(it) if is_twin(&it.header)));
             }
             (Purpose::Claim, Found::Nothing) => turn.seek.claimed = believed.token(),
             (Purpose::Claim, Found::Record(_) | Found::Unknown) => {

@@ -119,12 +119,18 @@ impl Sites {
         !self.condition.outranks.is_empty()
     }
 
-    /// The epoch that an active call rises to with its next put, if it has to. The site that this
+    /// The epoch that a call of ours rises to with its next put, if it has to. The site that this
     /// one has taken over from may have woken the call before, and phones hear that site no more.
     /// A resource stays as it is, because its epoch follows its version.
     pub(crate) fn outranking_epoch(&self, header: &RecordHeader) -> Option<Epoch> {
+        let epoch = header.stamp.epoch;
+        let is_asleep_at_home =
+            || header.home() == self.here && (epoch.is_given() || epoch < self.first_epoch());
         let above = |site: &SiteId| {
-            let copy = header.crossed_to(*site)?.epoch;
+            let copy = match is_asleep_at_home() {
+                true => self.waking_epoch(epoch),
+                false => header.crossed_to(*site).filter(|_| header.home() == self.here)?.epoch,
+            };
             Some(self.woken_at(*site, copy).woken_at(self.here))
         };
         let is_resource = || header.topic().is_some_and(|topic| topic.role == Role::Holds);
@@ -179,8 +185,8 @@ impl Sites {
         last.woken_at(self.here).max(self.first_epoch())
     }
 
-    /// Whether a call of this epoch may be dormant at its home too, and wake there unnoticed: it was
-    /// given to that site, or that site has restarted and fetched it.
+    /// Whether a call of this epoch may be dormant at its home too, and wake there unnoticed: it
+    /// was given to that site, or that site has restarted and fetched it.
     pub(crate) fn may_wake_at_home(&self, epoch: Epoch) -> bool {
         epoch.is_given_away(self.here) || self.restart_of(epoch.site) > Some(epoch)
     }

@@ -336,8 +336,7 @@ impl Job<'_> {
                 Some(&kept)
             }
         };
-        let active = self.start.header().filter(|_| self.start.is_active());
-        if active.is_some_and(|header| self.sites.outranking_epoch(header).is_some()) {
+        if self.start.header().is_some_and(|header| self.sites.outranking_epoch(header).is_some()) {
             // Once for what the other site has left out, and once for what it has used.
             call.step_over(self.setting);
             call.step_over(self.setting);

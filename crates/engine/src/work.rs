@@ -167,6 +167,13 @@ impl Engine {
                 self.unlock(key, grant.token);
                 self.send_away(now, key, turn, site, record);
             }
+            Homing::Seek
+                if turn.seek.is_denied && turn.arrivals.iter().all(Arrival::renews) && !idle =>
+            {
+                turn.let_named_seek(false);
+                turn.seek.claimed = Some(grant.token);
+                self.work_nothing(now, key, turn, grant);
+            }
             Homing::Seek => {
                 self.unlock(key, grant.token);
                 self.seek_beyond_stub(now, key, turn);
@@ -489,20 +496,19 @@ impl Engine {
     pub(crate) fn next_stamp(&self, work: &Work<'_>) -> Stamp {
         let token = work.grant.token;
         let Some(before) = work.start.header().map(|header| header.stamp) else {
-            let epoch = self.sites.beginning_epoch(work.grant.floor);
+            let above_stub = work.grant.base.map(|stub| self.sites.waking_epoch(stub.epoch));
+            let epoch = above_stub.unwrap_or_else(|| self.sites.beginning_epoch(work.grant.floor));
             return Stamp { epoch, token, version: Version(1) };
         };
         // A record that another site gave may be newer than the one held here, or older.
         let held = work.grant.base.unwrap_or(before);
         let version = Version(before.version.max(held.version).0 + 1);
         let epoch = match work.start.is_active() {
-            true => {
-                let header = work.start.header();
-                header.and_then(|it| self.sites.outranking_epoch(it)).unwrap_or(before.epoch)
-            }
+            true => before.epoch,
             false => self.sites.waking_epoch(before.epoch.max(held.epoch)),
         };
-        Stamp { epoch, token, version }
+        let outranking = work.start.header().and_then(|it| self.sites.outranking_epoch(it));
+        Stamp { epoch: outranking.map_or(epoch, |it| it.max(epoch)), token, version }
     }
 
     pub(crate) fn record(

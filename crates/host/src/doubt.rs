@@ -1,13 +1,12 @@
 //! Decides whether this site may have been replaced. The engine then ends no call for a timeout.
 //!
-//! That is so while it is fenced or out of date after a pause, and while another site is silent
-//! and nobody vouches for it. Balancers of ours vouch if all of them hear it. Without balancers only
-//! an operator's order to wake that site's calls says as much.
+//! That is so while it is fenced or out of date after a pause, and while another site is silent and
+//! nobody vouches for this one. Balancers of ours vouch if all of them hear it. Without balancers
+//! only an operator's order to wake that site's calls says as much.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use vocab::{Instant, SiteId};
+use vocab::Instant;
 
 use crate::engine_side::EngineSide;
 use crate::pending::Pending;
@@ -21,8 +20,6 @@ const LINGERS_FOR: Duration = Duration::from_secs(5);
 /// What an engine knows of the silence of other sites.
 #[derive(Default)]
 pub(crate) struct HomeDoubt {
-    /// The sites that were ever heard. Any other has no copy that this process has made.
-    heard: BTreeSet<SiteId>,
     silent_since: Option<Instant>,
     /// One of several balancers was out of touch during that silence. It may have sent messages to
     /// the other site without a fence, and only a merge can tell.
@@ -52,11 +49,8 @@ impl<E> EngineSide<E> {
 
     fn has_cause_for_doubt(&mut self, now: Instant) -> bool {
         let (Some(condition), doubt) = (&self.condition, &mut self.doubt) else { return false };
-        doubt
-            .heard
-            .extend(self.peers.iter().filter(|(_, is_heard)| *is_heard).map(|(site, _)| site));
-        let mut silent = doubt.heard.iter().filter(|site| self.peers.contains(&(**site, false)));
-        let is_silent = silent.clone().next().is_some();
+        let mut silent = self.peers.iter().filter(|(_, is_heard)| !is_heard).map(|(site, _)| site);
+        let is_silent = self.greeted_by == Instant::NEVER && silent.clone().next().is_some();
         doubt.silent_since = is_silent.then(|| doubt.silent_since.unwrap_or(now));
         doubt.was_parted &= is_silent;
         if self.hold.refuses_events() || condition.is_merging && doubt.ends_at.is_some() {

@@ -65,6 +65,8 @@ pub(crate) struct EngineSide<E> {
     configured: Vec<SiteId>,
     /// Other sites that are configured or were heard of, and whether the gate hears them now.
     pub(crate) peers: Vec<(SiteId, bool)>,
+    /// Those that are heard, and do not serve yet.
+    pub(crate) returning: Vec<SiteId>,
     /// Homes that pings have named, of which the replicas have yet to hear.
     pub(crate) routed: BTreeSet<SiteId>,
     pub(crate) trunks: Trunks,
@@ -82,7 +84,7 @@ pub(crate) struct EngineSide<E> {
     pub(crate) planted: Option<Planted>,
     /// Until then a process that has just started waits for the other sites, so that sites which
     /// start together do not all register a trunk. [`Instant::NEVER`] when the wait is over.
-    greeted_by: Instant,
+    pub(crate) greeted_by: Instant,
     wake_at: Instant,
 }
 
@@ -104,6 +106,7 @@ impl<E: EngineCore> EngineSide<E> {
             is_busy: false,
             configured: site.peers.keys().copied().collect(),
             peers: Vec::new(),
+            returning: Vec::new(),
             routed: BTreeSet::new(),
             trunks: Trunks::default(),
             verdicts: Default::default(),
@@ -216,6 +219,11 @@ impl<E: EngineCore> EngineSide<E> {
     /// A site of which nothing was ever heard, and that is no peer, is not told of: silence would
     /// be taken for its death.
     fn note_alive(&mut self, alive: &[(SiteId, SiteState)]) {
+        self.returning = alive
+            .iter()
+            .filter(|(_, state)| *state == SiteState::Returning)
+            .map(|(site, _)| *site)
+            .collect();
         let heard = alive.iter().map(|(site, _)| *site);
         for site in self.configured.iter().copied().chain(heard.clone()) {
             if self.peers.iter().all(|(known, _)| *known != site) {

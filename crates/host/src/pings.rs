@@ -95,13 +95,19 @@ impl<E> EngineSide<E> {
                 returned: condition.returned.clone(),
             }
         });
+        // A site that has restarted may wait in vain for its backup, while a third one hears it.
+        let is_empty = |site| self.peers.len() > 1 && self.returning.contains(site);
         let pong = EdgeFrame::Pong {
             nonce,
             engine: self.id,
             serving: self.is_serving && !self.is_draining && !self.hold.is_stale(),
             knows_flows: true,
             reads_verdicts: true,
-            peers: self.peers.clone(),
+            peers: self
+                .peers
+                .iter()
+                .map(|(site, is_heard)| (*site, *is_heard && !is_empty(site)))
+                .collect(),
             report,
         };
         pending.say(Output::Edge { to, bytes: pong.encode(&balancers.secret) });

@@ -320,7 +320,7 @@ impl Outbound {
     fn void_old_copy(&mut self, cx: &mut Context, calls: &Calls, key: CallKey, site: SiteId) {
         let Some(call) = calls.get(key).filter(|call| call.is_given()) else { return };
         let Some(stamp) = call.stamp().filter(|stamp| stamp.epoch.site == site) else { return };
-        // The site that the call was taken over from may only be paused, and no merge would list it.
+        // The site that the call was taken over from may only be paused, and no merge lists it.
         let taken_from = call.activated_from().map(|epoch| epoch.site);
         let holders: BTreeSet<SiteId> = cx.config.backup_to.into_iter().chain(taken_from).collect();
         for holder in holders {

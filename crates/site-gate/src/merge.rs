@@ -1,5 +1,5 @@
 //! The merge: a site that stood still, that a balancer has given up, or that hears a silent site
-//! again, asks that site which of its calls have woken there, and yields those. It keeps all others.
+//! again, asks that site which of its calls have woken there, and yields only those.
 //!
 //! ```text
 //!   resumed, fenced, or heard ─► ToAsk ◄─► Asked ──last page──► Settling ──► Applying ──► merged

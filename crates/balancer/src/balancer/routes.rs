@@ -64,10 +64,7 @@ impl Balancer {
     pub(super) fn note_outside(&mut self, now: Instant) {
         let silence = now.since(std::mem::replace(&mut self.outside_at, now));
         let (engines, health) = (&self.engines, &self.config.health);
-        let hears_nobody = || {
-            engines.sites().any(|it| engines.is_silent(it))
-                && !engines.sites().any(|it| engines.answers(it))
-        };
+        let hears_nobody = || !engines.sites().any(|site| engines.answers(site));
         if silence >= health.dead_after
             && health.auto_failover
             && (self.judge.doubts_any(now) || hears_nobody())

@@ -68,6 +68,8 @@ pub(super) struct History {
     in_touch_since: Option<Instant>,
     /// Since when the site that took over has said that it has given all calls back.
     returned_since: Option<Instant>,
+    /// Since when this balancer has known the site as fenced.
+    fenced_since: Option<Instant>,
     given_back_at: Option<Instant>,
     relapses: u32,
 }
@@ -134,7 +136,7 @@ impl Judge {
         missed.map_or(Duration::ZERO, |(_, lasted)| lasted)
     }
 
-    /// A site that hears `site`, so that it can still speak through that one. Its backup comes first.
+    /// A site that hears `site`, and can pass its messages on; its backup if possible.
     pub(crate) fn peer_that_hears(&self, now: Instant, site: SiteId) -> Option<SiteId> {
         let observers = &self.sites.get(&site)?.observers;
         let hears =
@@ -211,7 +213,9 @@ impl Judge {
     fn note_touch(&mut self, now: Instant, home: SiteId) {
         let by = self.policy.serves(home);
         let is_peer = |observer: &Observer| *observer == Observer::Peer(by);
+        // A balancer that is cut off with the site must not undo what the others have done since.
         let is_in_touch = by != home
+            && self.heard_for(now, by).is_some()
             && self.heard_for(now, home).is_some()
             && !self.sites[&home].observers.missing(now).any(is_peer)
             && !self.is_missed_by_witness(now, home, by);
@@ -259,6 +263,8 @@ impl Judge {
     fn fence(&mut self, now: Instant, home: SiteId) {
         let by = self.policy.serves(home);
         let before = self.policy.failover.fences.get(&home).copied();
+        let since = &mut self.site_mut(home).history.fenced_since;
+        *since = before.map(|_| since.unwrap_or(now));
         let fresh = Fence { by, id: (now.0 / 1_000) << 16 | u64::from(home.0) };
         let next = match before {
             _ if by == home || self.planted == Some(Planted::NoFence) => None,
@@ -278,8 +284,14 @@ impl Judge {
     fn may_lift(&self, now: Instant, home: SiteId, fence: Fence) -> bool {
         let reports = [self.report(home), self.report(fence.by)];
         let has_merged = reports.iter().flatten().any(|it| it.merged.contains(&fence.id));
-        // It is the last one alive.
-        let is_needed = self.is_dead(fence.by) && self.heard_for(now, home).is_some();
+        // It is the last one alive. A fence that comes as a cut ends is newer than that view.
+        let is_needed = self.is_dead(fence.by)
+            && self.heard_for(now, home).is_some()
+            && self.sites[&home]
+                .history
+                .fenced_since
+                .is_some_and(|at| now.since(at) >= BACKUP_HEARD_FOR)
+            && !reports[0].is_some_and(|it| it.heard_by_others.contains(&fence.by));
         // A site of an older release does not merge on demand, but replication does it in time.
         let can_merge = reports.iter().all(Option::is_some);
         let wait = if can_merge { self.config.healthy_after } else { Duration::ZERO };
@@ -301,9 +313,7 @@ impl Judge {
     }
 
     fn give_back(&mut self, now: Instant, home: SiteId) {
-        // A balancer that is cut off with the site must not undo what the others have done since.
         let is_due = self.policy.failover.takeovers.contains_key(&home)
-            && self.heard_for(now, self.policy.serves(home)).is_some()
             && self.in_touch_for(now, home).is_some_and(|it| it >= self.way_home_after(home))
             && self.is_way_home_open(home)
             && !self.policy.is_fenced(home)

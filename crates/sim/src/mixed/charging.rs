@@ -106,7 +106,7 @@ impl Actor for Charged {
             // A site that was cut off has begun the call too, and settles that false start.
             None if what == "end"
                 && self.talk.phase == Phase::Talking
-                && stage.speaker != self.talk.cover.speaker
+                && (stage.speaker != self.talk.cover.speaker || self.talk.cover.moves > 0)
                 && stage.speaker.is_some_and(is_alone) =>
             {
                 *stage.report.excused.entry(Excuse::Alone).or_default() += 1;

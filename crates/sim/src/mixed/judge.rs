@@ -218,6 +218,8 @@ impl Cover {
         // Its last words were on their way when it died.
         if truth.is_dead(Place::Site(site)) {
             self.excuses[Excuse::UnderWay as usize] = Some(now);
+        } else if truth.may_be_given_up(now, site, self.side) {
+            self.expose(now);
         }
     }
 
@@ -288,10 +290,7 @@ impl Cover {
         let is_away = |site| truth.is_away(now, site, side);
         let away = || (0..layout.sites).filter(|site| is_away(*site));
         let is_exposed = match self.copies {
-            Copies::At(site) => {
-                is_away(site) && !truth.is_relayed(now, site, side)
-                    || truth.is_denied_by_witness(now, site)
-            }
+            Copies::At(site) => truth.may_be_given_up(now, site, side),
             Copies::Either | Copies::Two => away().count() > 1 && layout.sites > 2,
             Copies::Unborn => false,
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use balancer::FAILOVER_AFTER;
 
-use super::faults::Fault;
+use super::faults::{Fault, OPENING};
 use super::layout::{Front, Layout, PLACES, Place};
 
 /// The network has moved the shared address away from a balancer that is gone for so long.
@@ -23,9 +23,12 @@ const GIVEN_UP_AFTER: [Duration; 2] = [
     FAILOVER_AFTER.saturating_sub(Duration::from_millis(400)),
     FAILOVER_AFTER.saturating_sub(Duration::from_millis(550)),
 ];
-/// After a pause of this length, a site takes no SIP until the others have answered, or for so long.
+/// After a pause of this length, a site takes no SIP until the others answer, or for so long.
 const STALE_AFTER: Duration = Duration::from_millis(700);
 const ASKS_FOR: Duration = Duration::from_millis(2_200);
+/// A site has its calls back within this time after its return. Until then a balancer fences it
+/// again as soon as its backup misses it.
+const RETURNS_WITHIN: Duration = Duration::from_secs(7);
 /// After a cut, a site has been pinged within this time, which includes one survey.
 const PINGED_WITHIN: Duration = Duration::from_millis(300);
 /// It has dialled its backup again, and has merged, within this one.
@@ -49,6 +52,8 @@ pub(super) struct Truth {
     linked_since: Option<Duration>,
     /// When two running sites last could not hear each other.
     cut_at: Option<Duration>,
+    /// When the line between two data centres with balancers was last cut.
+    parted_at: Option<Duration>,
     /// From when on a change is copied without delay.
     copies_from: Duration,
 }
@@ -58,6 +63,8 @@ struct SiteTruth {
     /// `None` while it is dead.
     started_at: Option<Duration>,
     is_ready: bool,
+    /// When [`Truth::is_away`] last held.
+    away_at: Option<Duration>,
     paused_since: Option<Duration>,
     asks_until: Duration,
     /// When [`Truth::is_alone`] last held.
@@ -82,6 +89,7 @@ impl Truth {
             apart_since: None,
             linked_since: Some(Duration::ZERO),
             cut_at: None,
+            parted_at: None,
             copies_from: GREETING,
         }
     }
@@ -117,6 +125,9 @@ impl Truth {
             let backlog = if is_new { REFILL } else { REFILL.min(2 * (now - began)) };
             self.copies_from = self.copies_from.max(now + backlog);
         }
+        if is_apart && !self.are_joined(Place::Balancer(0), Place::Balancer(1)) {
+            self.parted_at = Some(now);
+        }
         if is_apart && self.has_cut_between_sites() {
             self.cut_at = Some(now);
         }
@@ -133,6 +144,9 @@ impl Truth {
             let is_ready = self.note_life(now, site);
             let is_asking = self.note_pause(now, site);
             for side in 0..self.layout.balancers() {
+                if self.is_away(now, site, side) && now > OPENING {
+                    self.sites[site].away_at = Some(now);
+                }
                 let edge = Place::Balancer(self.edge(now, side));
                 let serves = is_ready
                     && !is_asking
@@ -215,9 +229,23 @@ impl Truth {
     /// That is sooner if another site had missed it already.
     pub(super) fn is_away(&self, now: Duration, site: usize, side: usize) -> bool {
         self.sites[site].out_since[side].is_some_and(|since| {
-            let was_missed = self.apart_since.is_some_and(|apart| apart < since);
+            let was_missed =
+                self.apart_since.is_some_and(|apart| apart < since || self.copies_from > since);
             now - since >= GIVEN_UP_AFTER[usize::from(was_missed)]
         })
+    }
+
+    /// Whether another site may be running the calls of this one.
+    pub(super) fn may_be_given_up(&self, now: Duration, site: usize, side: usize) -> bool {
+        let was_returning = self.sites[site]
+            .away_at
+            .zip(self.apart_since)
+            .is_some_and(|(away, apart)| away < apart && apart < away + RETURNS_WITHIN);
+        self.is_away(now, site, side) && !self.is_relayed(now, site, side)
+            || self.is_denied_by_witness(now, site)
+            || was_returning
+                && self.layout.front != Front::Foreign
+                && !self.talk(Place::Site(site), Place::Site(self.layout.backup_of(site)))
     }
 
     /// Whether a balancer of ours can reach a site through another one, over a link that stands.
@@ -231,7 +259,7 @@ impl Truth {
     }
 
     /// Whether one of two balancers and the witness miss a site, which may serve the other one.
-    pub(super) fn is_denied_by_witness(&self, now: Duration, site: usize) -> bool {
+    fn is_denied_by_witness(&self, now: Duration, site: usize) -> bool {
         let sees = |at: usize| self.talk(Place::Witness, Place::Balancer(at));
         let denies = |side| self.is_away(now, site, side) && sees(side) && !sees(1 - side);
         self.layout.front == Front::Two && self.layout.has_witness && (0..2).any(denies)
@@ -247,7 +275,8 @@ impl Truth {
         let has_given_up = || (0..self.layout.sites).any(is_given_up);
         match self.layout.front {
             Front::One => false,
-            Front::Two => !self.talk(Place::Balancer(0), Place::Balancer(1)) && has_given_up(),
+            Front::Two if !self.talk(Place::Balancer(0), Place::Balancer(1)) => has_given_up(),
+            Front::Two => self.parted_at.is_some_and(|at| now <= at + PINGED_WITHIN),
             Front::Foreign => self.is_dead(Place::Balancer(0)) || has_given_up(),
         }
     }
