@@ -4,6 +4,8 @@
 //! changed, because nodes of that version exist. When a message gets another encoding, its line
 //! moves to `older.txt`, and must still be readable.
 
+mod gate;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -515,62 +517,7 @@ fn partitions() -> Vec<(&'static str, TierFrame)> {
     to.chain(
         from.into_iter().map(|(name, message)| (name, TierFrame::ToGate { partition, message })),
     )
-    .chain(of_gatekeepers_and_sweeps())
-    .collect()
-}
-
-fn of_gatekeepers_and_sweeps() -> Vec<(&'static str, TierFrame)> {
-    let (ask, site, partition, view) = (11, SiteId(2), PARTITION, VIEW);
-    let swept = Sweep { slots_left: 9, done: 8, found: 7, repaired: 6, unanswered: 5, ended_ms: 4 };
-    let progress = Progress { swept: vec![(site, swept)], ..Progress::default() };
-    let message = SweepMessage::Same { slot: vocab::Slot(5) };
-    let status = SiteInput::Status {
-        view,
-        here: SiteState::Serving,
-        alive: Vec::new(),
-        waiting: Vec::new(),
-        steering: Steering::default(),
-        schemas: Vec::new(),
-    };
-    let standing = Standing {
-        number: 7,
-        activating: [site].into(),
-        forced: [(site, 3)].into(),
-        deleting: [SiteId(3)].into(),
-        stopped: [site, SiteId(3)].into(),
-    };
-    let ordered = SiteInput::Status {
-        view,
-        here: SiteState::Serving,
-        alive: Vec::new(),
-        waiting: Vec::new(),
-        steering: Steering { standing, ..Steering::default() },
-        schemas: Vec::new(),
-    };
-    let going = Progress {
-        heard: Some(7),
-        activating: vec![site],
-        deleting: vec![SiteId(3)],
-        ..Progress::default()
-    };
-    let to = [
-        ("status_in_view", status),
-        ("status_of_standing_orders", ordered),
-        ("link_down_in_view", SiteInput::LinkDown { view, site }),
-        ("keeper_ask", SiteInput::GatekeeperAsk { gatekeeper: ReplicaId(1000), ask }),
-        ("compare", SiteInput::Order(SiteOrder::Sweep { site })),
-        ("sweep_word", SiteInput::Sweep { site, ask, message: message.clone() }),
-    ];
-    let from = [
-        ("gate_progress_swept", GateBound::Progress(Box::new(progress))),
-        ("gate_progress_of_orders", GateBound::Progress(Box::new(going))),
-        ("gate_sweep_word", GateBound::Sweep { site, ask, message }),
-        ("gate_keeper", GateBound::Gatekeeper { ask, is_confirmed: true }),
-    ];
-    let to = to.into_iter().map(|(name, message)| (name, TierFrame::ToPartition(message)));
-    to.chain(
-        from.into_iter().map(|(name, message)| (name, TierFrame::ToGate { partition, message })),
-    )
+    .chain(gate::of_gatekeepers_and_sweeps())
     .collect()
 }
 
