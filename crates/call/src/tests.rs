@@ -5,6 +5,7 @@
 mod accounting;
 mod basic;
 mod cancelling;
+mod doubt;
 mod failing;
 mod forking;
 mod hostile;

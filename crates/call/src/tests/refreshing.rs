@@ -5,7 +5,7 @@ use sip_message::{HeaderName, Method};
 use super::*;
 
 /// A call whose legs agreed on what `alice` and `bob` say of session timers.
-fn refreshed(alice: &str, bob: &str, update: bool) -> (World, Response, Request) {
+pub(super) fn refreshed(alice: &str, bob: &str, update: bool) -> (World, Response, Request) {
     let mut world = World::new();
     let mut invite = world.invite();
     if !alice.is_empty() {

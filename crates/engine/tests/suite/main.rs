@@ -24,6 +24,7 @@ mod poison;
 mod quarantine;
 mod refused;
 mod registrations;
+mod replaced;
 mod resources;
 mod resume;
 mod shared;

@@ -379,3 +379,65 @@ fn a_grant_that_has_waited_is_older_and_a_reply_goes_before_its_deadline() {
         assert!(String::from_utf8_lossy(&record.crossing).contains(told));
     }
 }
+
+#[test]
+fn with_three_sites_a_register_claims_its_key() {
+    for (others, is_elsewhere, records) in
+        [(&[2, 3][..], true, 0), (&[2, 3], false, 1), (&[2], true, 1)]
+    {
+        let mut worlds = sites();
+        worlds[0].sites(others, others, 0);
+        if is_elsewhere {
+            worlds[1].deliver(1, ALICE, register("bob", 1, 600));
+            worlds[1].sent.clear();
+        }
+        worlds[0].deliver(1, ALICE, register("bob", 2, 600));
+        assert_eq!(worlds[0].puts.is_empty(), others.len() > 1, "the others are asked first");
+        exchange(&mut worlds);
+        assert_eq!(worlds[0].calls(), records);
+        let answers = worlds.each_mut().map(|world| world.take(ALICE)).concat();
+        assert_eq!(crate::ua::names(&answers), ["200"]);
+    }
+}
+
+/// Carries the message that one site has just forwarded to the other.
+#[track_caller]
+fn carry(from: &mut World, to: &mut World) {
+    let Some(EngineMessage::ForwardTo { site, message }) = from.messages.pop() else {
+        panic!("nothing is forwarded")
+    };
+    assert_eq!(site, to.here);
+    to.gate(1, GateMessage::Forwarded { from: from.here, message });
+}
+
+#[test]
+fn a_forwarded_event_is_passed_on_but_never_back_and_is_answered() {
+    let lives_at = |world: &mut World, site| {
+        let Some(EngineMessage::Pull { key, turn }) = world.messages.pop() else {
+            panic!("the call is not sought")
+        };
+        let answer = PullAnswer::Lives(vocab::Epoch::of_start(SiteId(site), 1));
+        world.gate(1, GateMessage::Pulled { key, turn, answer });
+    };
+    for named in [3, 1] {
+        let [mut first, mut second, mut third] = [1, 2, 3].map(site);
+        tell(&mut third, "name", "1", NOTHING);
+        let (call, _) = taken(&mut third);
+        first.sites(&[2, 3], &[], 0);
+        second.sites(&[1, 3], &[], 0);
+        third.sites(&[1, 2], &[], 0);
+        tell(&mut first, &call, "2", NOTHING);
+        lives_at(&mut first, 2);
+        carry(&mut first, &mut second);
+        lives_at(&mut second, named);
+        let mut expected = Heard::NotNow;
+        if named == 3 {
+            carry(&mut second, &mut third);
+            carry(&mut third, &mut second);
+            expected = Heard::Taken { call, is_repeated: false };
+        }
+        carry(&mut second, &mut first);
+        assert_eq!(heard(&mut first), expected);
+        assert!(second.heard.is_empty());
+    }
+}

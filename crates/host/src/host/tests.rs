@@ -42,8 +42,16 @@ fn secret() -> TokenSecret {
 
 /// An engine behind the balancer at port 9; without a tier, it dials two state processes.
 fn host(has_tier: bool) -> Host<Played> {
-    let site = SiteConfig { here: SiteId(1), peers: BTreeMap::new(), backup_to: None };
-    let edge = Some(EdgeConfig { secret: secret(), balancers: vec![at(9)], ours: Bytes::new() });
+    host_with(has_tier, &[9], &[])
+}
+
+/// The same behind the balancers at these ports, with these other sites in its configuration.
+fn host_with(has_tier: bool, ports: &[u16], peers: &[u16]) -> Host<Played> {
+    let peers: BTreeMap<_, _> = peers.iter().map(|site| (SiteId(*site), Vec::new())).collect();
+    let site = SiteConfig { here: SiteId(1), peers, backup_to: None };
+    let balancers = ports.iter().copied().map(at).collect();
+    let edge = EdgeConfig { secret: secret(), balancers, ours: Bytes::new() };
+    let edge = (!ports.is_empty()).then_some(edge);
     let (core, id, connect) = (Played::default(), EngineId(4), vec![at(1), at(2)]);
     let engine = Some(EngineConfig { core, id, name: String::new(), connect, edge });
     let tier = has_tier.then(|| site.lone_tier(1));
@@ -85,7 +93,10 @@ fn tell_state(host: &mut Host<Played>, replica: u64, here: SiteState) {
 
 /// An engine that is linked to the replicas 1 and 2, and that gatekeeper 1 has told to serve.
 fn linked() -> Host<Played> {
-    let mut host = host(false);
+    link(host(false))
+}
+
+fn link(mut host: Host<Played>) -> Host<Played> {
     for number in [1, 2] {
         give(&mut host, Input::Tier(LinkId::State(number), LinkEvent::Up { named: None }));
         let (replica, partition, name) = (ReplicaId(number), PARTITION, String::new());

@@ -439,3 +439,80 @@ fn a_stub_goes_when_its_site_came_back_without_the_call() {
     bench.site(SiteInput::Pulled { from, key: key(2), answer: PullAnswer::Lives(later) });
     assert_eq!(bench.held(key(2)).map(|stamp| stamp.epoch), Some(later));
 }
+
+#[test]
+fn a_false_start_yields_to_its_answered_twin_of_a_lower_epoch() {
+    let (held, first) = (Epoch::of_start(HERE, 2), Epoch::PER_START);
+    for (flags, n, origin, yields) in [
+        (BUSY, first, THERE, true),
+        (ENDED, first, THERE, true),
+        (BOUNDARY, first, THERE, false),
+        (BUSY, first + 2, THERE, false),
+        (BUSY, first, HERE, false),
+    ] {
+        let mut bench = Bench::new();
+        bench.turn(key(1), flags, |record| record.header.stamp.epoch = held);
+        let outcome = bench.store_dormant(record(key(1), stamp(n, THERE, 1), origin));
+        let expected =
+            if yields { DormantOutcome::Stored } else { DormantOutcome::Superseded { held } };
+        assert_eq!(outcome, expected, "{flags:?} {n} {origin:?}");
+        assert_eq!(bench.story(key(1)).summary.is_dormant, yields);
+    }
+}
+
+#[test]
+fn a_site_has_returned_when_none_of_its_calls_goes_on_here() {
+    let returned = |bench: &mut Bench| match &bench.site(SiteInput::ProgressAsk)[..] {
+        [Output::Gate(GateBound::Progress(progress))] => progress.returned.clone(),
+        other => panic!("{other:?}"),
+    };
+    let mut bench = Bench::new();
+    bench.alive(&[THERE, THIRD]);
+    bench.alive(&[]);
+    moved(&mut bench, 1, BOUNDARY);
+    assert_eq!(returned(&mut bench), [THIRD]);
+    bench.turn(key(1), ENDED, |_| {});
+    assert_eq!(returned(&mut bench), [THERE, THIRD]);
+}
+
+#[test]
+fn a_removal_by_the_restarted_home_ends_a_woken_call_unless_phones_have_spoken() {
+    let restart = Epoch::of_start(THERE, 2);
+    for (by, is_proven, ends) in [(THERE, false, true), (THERE, true, false), (THIRD, false, false)]
+    {
+        let mut bench = Bench::new();
+        bench.store_dormant(from_there(1, 1));
+        bench.turn(key(1), BOUNDARY, |record| {
+            record.header.stamp.epoch = restart.woken_at(HERE);
+            record.header.hints = vec![(OF_CALLS, Hint::Steady)];
+        });
+        if is_proven {
+            let veto = Some(tier_protocol::Veto::Transaction);
+            bench.turn(key(1), PutFlags { veto, ..BUSY }, |_| {});
+            bench.turn(key(1), BOUNDARY, |_| {});
+        }
+        bench.store_tombstone(key(1), stamp(restart.n, by, 2));
+        assert_eq!(bench.held(key(1)).is_none(), ends, "{by:?} {is_proven}");
+    }
+}
+
+#[test]
+fn a_call_that_is_handed_back_is_void_at_the_site_that_it_was_taken_from() {
+    for taken_from in [THIRD, THERE] {
+        let mut bench = Bench::new();
+        let before = stamp(65_538, taken_from, 1);
+        bench.store_dormant(record(key(1), before, THERE));
+        bench.take_over(key(1), BOUNDARY);
+        let said = [bench.alive(&[THERE]), bench.pass(ms(1_000))].concat();
+        bench.acknowledge(&said);
+        let (key, token, old) = hand_backs(&said).pop().expect("it goes to its origin");
+        bench.give(key, token, old, THERE);
+        let said = [bench.said.clone(), bench.pass(ms(1_000))].concat();
+        bench.acknowledge(&said);
+        let said = [bench.alive(&[THERE, THIRD]), bench.pass(ms(1_000))].concat();
+        let is_voided = batches(&said).iter().any(|(site, _, entries)| {
+            *site == THIRD && matches!(entries[..], [Entry::Tombstone(it)] if it.stamp > before)
+        });
+        assert_eq!(is_voided, taken_from == THIRD);
+    }
+}

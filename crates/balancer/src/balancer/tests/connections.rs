@@ -11,7 +11,7 @@ fn invite_over_tcp(world: &mut World) -> Vec<Sent> {
     over_tcp(world, INVITE.into())
 }
 
-fn over_tcp(world: &mut World, request: String) -> Vec<Sent> {
+pub(super) fn over_tcp(world: &mut World, request: String) -> Vec<Sent> {
     let id = world.balancer.number();
     let events = [
         SocketEvent::Accepted { listener: 0, addr: caller() },
@@ -22,9 +22,11 @@ fn over_tcp(world: &mut World, request: String) -> Vec<Sent> {
     events.into_iter().flat_map(tell).collect()
 }
 
-fn repeated_within(world: &mut World, ms: u64) -> Vec<Sent> {
+pub(super) fn repeated_within(world: &mut World, ms: u64) -> Vec<Sent> {
     let tick = |_| {
         world.now = Instant(world.now.0 + 10 * MS);
+        // A round of pings may make a repetition due at once, which takes a second wake.
+        world.balancer.handle_input(world.now, Input::Wake);
         world.input(Input::Wake)
     };
     (0..ms / 10).flat_map(tick).collect()

@@ -131,3 +131,18 @@ fn repetitions_and_cancel_stay_with_a_stalled_site_for_a_bounded_time() {
         assert_eq!(world.outside(&cancel), [Sent::In(SITE2, None)], "the call began there");
     }
 }
+
+#[test]
+fn a_site_that_has_its_calls_back_gets_their_messages_but_no_new_calls() {
+    for (returned, runner) in [(vec![SITE1], SITE1), (vec![], SITE2)] {
+        let mut world = taken_over();
+        let merged = vec![world.balancer.policy().failover.fences[&SITE1].id];
+        world.hears = vec![(SITE1, true), (SITE2, true)];
+        world.start(SITE1);
+        world.report = Some(SiteReport { is_whole: true, merged, returned, ..Default::default() });
+        world.pass(3_000);
+        assert_eq!(world.outside(&bye(SITE1)), [Sent::In(runner, None)]);
+        let sent = world.outside(&request("INVITE", 7, None));
+        assert_eq!(sent, [Sent::In(SITE1, Some(SITE2))], "it is only offered to the old route");
+    }
+}

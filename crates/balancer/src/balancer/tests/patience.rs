@@ -1,6 +1,7 @@
 //! A balancer that does not know its engines' health yet refuses nothing, and a datagram follows a
 //! new route without a retransmission.
 
+use super::connections::{over_tcp, repeated_within};
 use super::*;
 
 fn invite(world: &mut World) -> Vec<Sent> {
@@ -79,4 +80,47 @@ fn what_came_for_a_missing_site_follows_the_route_once() {
     (0..2_000).for_each(|call| assert_eq!(world.outside(&bye(call)), []));
     assert_eq!(world.input(Input::SetPolicy(all_to(6, SITE2))).len(), 1_024);
     assert_eq!(world.balancer.stats().rerouted, 2 + 1_024);
+}
+
+#[test]
+fn the_sip_that_waited_through_a_long_pause_is_dropped_in_both_directions() {
+    for (dead_afters, stale) in [(1, 0), (3, 2)] {
+        let mut world = World::new();
+        world.now = world.now + world.balancer.config.health.dead_after * dead_afters;
+        world.input(Input::Wake);
+        let frame = EdgeFrame::Outbound { to: caller(), bytes: bye(SITE1).into() };
+        let (from, bytes) = (engine(SITE1, 0), frame.encode(&secret()));
+        let passed = world.input(Input::Engine { from, bytes }).len() + invite(&mut world).len();
+        assert_eq!((passed as u64, world.balancer.stats().drops.stale), (2 - stale, stale));
+        world.pass(200);
+        assert_eq!(invite(&mut world), [Sent::In(SITE1, None)]);
+    }
+}
+
+/// Site 1 seems dead but may be serving another balancer, and no phone has been heard for long.
+fn cut_off() -> World {
+    let mut world = World::with(acting());
+    world.report = Some(crate::SiteReport { misses_balancer: true, ..Default::default() });
+    world.pass(6_000);
+    world.hears = vec![(SITE1, false)];
+    world.kill(SITE1);
+    world.pass(10_000);
+    world
+}
+
+#[test]
+fn the_first_message_after_a_silence_waits_for_a_round_of_pings() {
+    for (is_stream, is_back) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut world = cut_off();
+        let framed = bye(SITE1).replace("UDP", "TCP").replace("\r\n\r\n", "\r\nl: 0\r\n\r\n");
+        let sent =
+            if is_stream { over_tcp(&mut world, framed) } else { world.outside(&bye(SITE1)) };
+        assert_eq!(sent, []);
+        world.dead.retain(|_| !is_back);
+        let server = [Sent::In(if is_back { SITE1 } else { SITE2 }, None)];
+        // A site that is back gets a datagram only when the phone retransmits it.
+        let expected = if is_back && !is_stream { &[][..] } else { &server };
+        assert_eq!(repeated_within(&mut world, 400), expected, "{is_stream} {is_back}");
+        assert_eq!(world.outside(&bye(SITE1)), server, "the next one does not wait");
+    }
 }

@@ -150,3 +150,64 @@ fn a_dead_site_that_an_operator_routes_away_is_fenced() {
     world.order(S1, S1);
     assert!(!world.judge.policy.is_fenced(S1));
 }
+
+/// Site 1 was taken over, and has just merged. Site 2 reports whose calls it has given back.
+fn merged(returned: &[SiteId]) -> World {
+    let mut world = World::new(true);
+    world.report(S1, whole());
+    world.fail_over(S1);
+    let merged = vec![world.judge.policy.failover.fences[&S1].id];
+    world.revive(S1);
+    world.pass(200);
+    world.report(S2, SiteReport { merged, returned: returned.to_vec(), ..whole() });
+    world.acts.clear();
+    world
+}
+
+#[test]
+fn a_cut_fences_no_site_that_has_had_its_calls_back_for_a_second() {
+    for (returned, ms, is_fenced) in
+        [(&[S1][..], 1_200, false), (&[S1], 500, true), (&[], 1_200, true)]
+    {
+        let mut world = merged(returned);
+        world.pass(ms);
+        world.set(S1, Says { peer: Some(false), ..ALL_HEAR });
+        world.pass(10 * SECOND);
+        assert_eq!(world.judge.policy.is_fenced(S1), is_fenced);
+        assert_eq!(world.acts.contains(&Output::Activate { home: S1, at: S2 }), is_fenced);
+    }
+}
+
+#[test]
+fn a_second_death_fences_a_site_that_has_its_calls_back() {
+    let mut world = merged(&[S1]);
+    world.pass(2 * SECOND);
+    assert_eq!(world.judge.policy.runner_of(S1), S1);
+    world.fail_over(S1);
+    assert_eq!((world.judge.policy.runner_of(S1), world.judge.policy.is_fenced(S1)), (S2, true));
+    assert_eq!(world.acts.last(), Some(&Output::Activate { home: S1, at: S2 }));
+}
+
+#[test]
+fn no_route_goes_home_while_the_site_that_took_over_is_unheard() {
+    let mut world = merged(&[S1]);
+    world.set(S2, Says { balancer: Some(false), ..ALL_HEAR });
+    world.pass(60 * SECOND);
+    assert_eq!(world.judge.policy.serves(S1), S2);
+    world.set(S2, ALL_HEAR);
+    world.pass(SECOND);
+    assert_eq!(world.judge.policy.serves(S1), S1);
+    assert!(world.judge.policy.failover.returned.is_empty());
+}
+
+#[test]
+fn a_detour_leads_through_a_third_site_unless_the_backup_hears_the_home() {
+    let mut world = World::of(&[S1, S2, S3], [(S1, S3)].into(), true);
+    world.set(S1, Says { balancer: Some(false), ..ALL_HEAR });
+    world.pass(6 * SECOND);
+    for (answers, through) in [(false, S2), (true, S3)] {
+        let (observer, valid_for) = (Observer::Peer(S3), Duration::from_secs(2));
+        world.input(Input::Observed { observer, site: S1, answers, valid_for });
+        assert_eq!(world.judge.detour(world.now, S1), Some(through));
+    }
+}

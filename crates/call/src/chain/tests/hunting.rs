@@ -180,3 +180,17 @@ fn a_hunt_that_crosses_early_goes_on_at_the_other_site() {
     stage.hears("a", "failed desk 486", &ring(&["mobile"]));
     assert_eq!(stage.responds("mobile", Invite, 200), "200>alice");
 }
+
+#[test]
+fn a_cancelled_invite_without_its_487_keeps_no_answered_call_from_crossing() {
+    let mut stage = Stage::called(&["a"]);
+    stage.world.setting.chain[0].events.remove(&EventKind::Request);
+    stage.hears("a", "begin", &ring(&["desk", "mobile"]));
+    stage.responds("mobile", Invite, 180);
+    assert_eq!(stage.responds("desk", Invite, 200), "200>alice CANCEL>mobile");
+    assert_eq!(stage.sends("alice", Ack), "ACK>desk");
+    stage.responds("mobile", Cancel, 200);
+    assert_eq!(stage.world.call.veto(), None);
+    assert_eq!(stage.sends("alice", Info), "INFO>desk");
+    assert_eq!(stage.world.call.veto(), Some(crate::Veto::Transaction));
+}

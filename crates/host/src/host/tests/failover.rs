@@ -1,5 +1,7 @@
 //! What an engine's process does after a pause, behind a fence, and when no balancer hears it.
 
+mod doubt;
+
 use std::time::Duration;
 
 use balancer::{Fence, SitesSeen, Verdict};
@@ -24,6 +26,15 @@ impl Rig {
         rig
     }
 
+    /// It has heard neither site 2 nor the balancers at these ports yet.
+    fn started(ports: &[u16]) -> Self {
+        Self { host: link(host_with(false, ports, &[2])), now: NOW }
+    }
+
+    fn has_got(&self, is: fn(&engine::Input) -> bool) -> bool {
+        self.host.engine().unwrap().heard.iter().any(is)
+    }
+
     fn give(&mut self, input: Input) -> Vec<Output> {
         self.host.handle_input(self.now, input);
         let next = || Some(self.host.poll_output()).filter(|it| !matches!(it, Output::WakeAt(_)));
@@ -35,27 +46,35 @@ impl Rig {
     }
 
     fn tell(&mut self, is_merging: bool) {
+        self.tell_of(&[2], Condition { is_merging, ..Condition::default() });
+    }
+
+    fn tell_of(&mut self, alive: &[u16], condition: Condition) {
         self.say_as_gate(GateMessage::Sites {
             here: SiteState::Serving,
             start: 1,
-            alive: vec![(SiteId(2), SiteState::Serving)],
+            alive: alive.iter().map(|site| (SiteId(*site), SiteState::Serving)).collect(),
             wakes_on_message: Vec::new(),
             inbox: 0,
             waiting: Vec::new(),
             schema: 0,
             is_refilling: false,
-            condition: Some(Condition { is_merging, silent_after_ms: 600, ..Condition::default() }),
+            condition: Some(Condition { silent_after_ms: 600, ..condition }),
         });
     }
 
     fn ping(&mut self, fenced: &[u16]) -> Vec<Output> {
+        self.ping_from(9, fenced)
+    }
+
+    fn ping_from(&mut self, port: u16, fenced: &[u16]) -> Vec<Output> {
         let fence = |site: &u16| (SiteId(*site), Fence { by: SiteId(3 - site), id: 5 });
         let (dead_after, heard) = (Duration::from_millis(DEAD_AFTER_MS), Vec::new());
         let sites =
             Some(SitesSeen { dead_after, heard, fences: fenced.iter().map(fence).collect() });
         let verdict = Some(Verdict { is_missed: false, sites });
         let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict }.encode(&secret());
-        self.give(Input::Edge { from: at(9), bytes })
+        self.give(Input::Edge { from: at(port), bytes })
     }
 
     /// The process runs, and its state tier answers. Returns whether replicas were told to hold.
@@ -157,5 +176,69 @@ fn what_no_balancer_may_get_leaves_through_a_site_that_finds_the_sender_unfenced
                 if to.addr == at(5060) && bytes == "BYE")
         });
         assert_eq!(sent, is_sent);
+    }
+}
+
+#[test]
+fn a_site_that_never_heard_a_balancer_takes_the_detour_after_a_second() {
+    let mut rig = Rig::started(&[9]);
+    rig.tell(false);
+    rig.run(1_000);
+    assert_eq!(rig.transmit(), None);
+    rig.run(50);
+    assert!(rig.transmit().is_some());
+}
+
+#[test]
+fn an_event_that_waits_for_a_merge_is_refused_once_the_site_is_fenced() {
+    let is_refusal = |output: &Output| {
+        let Output::Engine(engine::Output::Heard { ticket, heard }) = output else { return false };
+        (*ticket, heard) == (7, &call::Heard::NotNow)
+    };
+    for (fenced, is_refused) in [(1, true), (2, false)] {
+        let mut rig = Rig::new();
+        rig.tell(true);
+        let told = Box::new(call::trunk::inquiry("carrier", 7, false));
+        assert!(!rig.give(Input::Engine(engine::Input::Told(told))).iter().any(is_refusal));
+        assert_eq!(rig.ping(&[fenced]).iter().any(is_refusal), is_refused);
+        rig.tell(false);
+        rig.ping(&[]);
+        rig.run(500);
+        assert_eq!(rig.has_got(|it| matches!(it, engine::Input::Told(_))), !is_refused);
+    }
+}
+
+#[test]
+fn what_was_forwarded_during_a_long_pause_is_dropped() {
+    for (pause_ms, is_taken) in [(700, true), (DEAD_AFTER_MS, false)] {
+        let mut rig = Rig::new();
+        rig.stand_still(pause_ms);
+        let message = tier_protocol::ForwardedMessage {
+            key: CallKey([1; 16]),
+            source: at(5060),
+            bytes: Bytes::from_static(b"BYE"),
+            edge: None,
+            telling: None,
+            connected: None,
+        };
+        rig.say_as_gate(GateMessage::Forwarded { from: SiteId(2), message });
+        rig.run(500);
+        let got =
+            rig.has_got(|it| matches!(it, engine::Input::Gate(GateMessage::Forwarded { .. })));
+        assert_eq!(got, is_taken);
+    }
+}
+
+#[test]
+fn trunks_wait_for_the_greeting_of_the_other_sites_for_a_bounded_time() {
+    for (alive, waits_ms) in [(&[2][..], 200), (&[], 1_450)] {
+        let mut rig = Rig::started(&[9]);
+        let trunk = crate::Trunk { name: "carrier".into(), registers: true, edition: 1 };
+        rig.give(Input::Trunks(vec![trunk]));
+        rig.run(waits_ms);
+        assert!(!rig.has_got(|it| matches!(it, engine::Input::Told(_))));
+        rig.tell_of(alive, Condition::default());
+        rig.run(50);
+        assert!(rig.has_got(|it| matches!(it, engine::Input::Told(_))));
     }
 }
