@@ -308,7 +308,7 @@ impl Engines {
 
     pub(crate) fn pinged(&self) -> impl Iterator<Item = Pinged> + '_ {
         self.table.iter().map(|engine| {
-            let is_missed = engine.state == State::Down;
+            let is_missed = matches!(engine.state, State::Down | State::Unknown);
             // An older release may have been started at the address of an engine that is down.
             let reads_verdicts = engine.reads_verdicts && !is_missed;
             Pinged { site: engine.site, addr: engine.addr, is_missed, reads_verdicts }

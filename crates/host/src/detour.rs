@@ -15,7 +15,7 @@ use crate::input_output::Output;
 use crate::pending::Pending;
 
 impl<E> EngineSide<E> {
-    /// Gives another site a copy of a message that leaves, if no balancer may get the original.
+    /// Gives the other sites a copy of a message that leaves, if no balancer may get the original.
     pub(crate) fn send_by_detour(
         &mut self,
         now: Instant,
@@ -25,8 +25,6 @@ impl<E> EngineSide<E> {
         if !self.balancers.as_ref().is_some_and(|balancers| balancers.is_cut_off(now)) {
             return;
         }
-        let heard = self.peers.iter().filter(|(_, is_heard)| *is_heard).map(|(site, _)| *site);
-        let Some(site) = heard.max_by_key(|site| Some(*site) == self.backup_to) else { return };
         let connection = to.connection().map_or(0, |connection| connection.0.get());
         let telling =
             Telling::Send { name: name.clone().unwrap_or_default(), bytes: bytes.clone() };
@@ -38,14 +36,19 @@ impl<E> EngineSide<E> {
             telling: Some(Box::new(telling)),
             connected: Some(Connected { transport: to.transport, connection, mark: None }),
         };
-        self.detoured[0] += 1;
-        let message = EngineMessage::ForwardTo { site, message };
-        match &self.uplinks {
-            Some(up) => {
-                let output = up.gatekeeper().and_then(|to| up.to(to, TierFrame::Engine(message)));
-                output.into_iter().for_each(|output| pending.say(output));
+        // Any one of them may be cut off from the balancers too. A peer takes the second copy for a
+        // retransmission.
+        for (site, _) in self.peers.iter().filter(|(_, is_heard)| *is_heard) {
+            self.detoured[0] += 1;
+            let message = EngineMessage::ForwardTo { site: *site, message: message.clone() };
+            match &self.uplinks {
+                Some(up) => {
+                    let output =
+                        up.gatekeeper().and_then(|to| up.to(to, TierFrame::Engine(message)));
+                    output.into_iter().for_each(|output| pending.say(output));
+                }
+                None => pending.for_gate(GateInput::FromEngine { engine: self.id, message }),
             }
-            None => pending.for_gate(GateInput::FromEngine { engine: self.id, message }),
         }
     }
 

@@ -298,15 +298,12 @@ impl Gate {
         let is_awaited = |merge: &Merge| self.now < merge.progressed_at + PATIENCE;
         let fenced = self.merges.of_others.iter().filter(|(it, _)| it.by == self.config.here);
         let fenced: BTreeSet<SiteId> = fenced.map(|(it, _)| it.site).collect();
-        let is_owed = |site: &&SiteId| {
-            self.merges.owed.contains(site) && !self.merges.with.get(site).is_some_and(is_awaited)
-        };
         let restart = |site: &SiteId| {
             Some(Epoch::of_start(*site, self.peers.start_of(*site).filter(|start| *start > 1)?))
         };
         Condition {
             restarts: self.config.peers.iter().filter_map(restart).collect(),
-            outranks: fenced.iter().filter(is_owed).copied().collect(),
+            outranks: fenced.intersection(&self.merges.owed).copied().collect(),
             activated: self.merges.activated.iter().copied().collect(),
             returned: self
                 .merges
