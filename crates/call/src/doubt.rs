@@ -47,6 +47,13 @@ impl Call {
         self.phase() == Phase::Ringing && !self.local.askings.iter().any(is_heard)
     }
 
+    /// Whether its parties are gone, and services have yet to be told so.
+    #[must_use]
+    pub fn only_settles(&self) -> bool {
+        let questions = &self.crossing.chain.questions;
+        !self.has_parties() && !questions.is_empty()
+    }
+
     /// For a call that is awake and due, and whose old home may live. If it has heard no phone and
     /// now misses a refresh, returns all that is left to do; its record is then to be forgotten.
     #[must_use]

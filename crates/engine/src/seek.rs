@@ -14,6 +14,7 @@ use sip_message::StatusCode;
 use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::engine::{Engine, Takes};
 use crate::forward;
+use crate::held::Grant;
 use crate::homing::is_stub;
 use crate::input_output::Output;
 use crate::step;
@@ -258,7 +259,19 @@ impl Engine {
     }
 
     /// The call lived at a site that does not answer, and only that is known here.
-    pub(crate) fn seek_beyond_stub(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
+    pub(crate) fn seek_beyond_stub(
+        &mut self,
+        now: Instant,
+        key: CallKey,
+        mut turn: Turn,
+        grant: Grant,
+    ) {
+        if turn.seek.is_denied && turn.arrivals.iter().all(Arrival::renews) {
+            turn.let_named_seek(false);
+            turn.seek.claimed = Some(grant.token);
+            return self.work_nothing(now, key, turn, grant);
+        }
+        self.unlock(key, grant.token);
         turn.seek.is_known = true;
         turn.let_named_seek(true);
         let (sought, others) = split(std::mem::take(&mut turn.arrivals), Arrival::is_sought);

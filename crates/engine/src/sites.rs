@@ -103,11 +103,15 @@ impl Sites {
         self.twins_until = if begins { Instant::NEVER } else { now + TURN_WITHIN };
     }
 
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.twins_until == Instant::NEVER
+    }
+
     /// Whether another site may be running a call in this one's place. That needs a copy, which a
     /// call lacks that began here and has never crossed.
     pub(crate) fn may_be_replaced(&self, header: &RecordHeader) -> bool {
         let has_stayed = || header.origin == self.here && header.stamp.epoch == self.first_epoch();
-        self.twins_until == Instant::NEVER && !(header.crossed.is_empty() && has_stayed())
+        self.is_in_doubt() && !(header.crossed.is_empty() && has_stayed())
     }
 
     /// Whether a site that can be asked may have begun one of the calls that are in set-up here.

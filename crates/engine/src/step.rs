@@ -336,12 +336,7 @@ impl Job<'_> {
                 Some(&kept)
             }
         };
-        if self.start.header().is_some_and(|header| self.sites.outranking_epoch(header).is_some()) {
-            // Once for what the other site has left out, and once for what it has used.
-            call.step_over(self.setting);
-            call.step_over(self.setting);
-            take(call::Step { effects: Vec::new(), changed: Changed::Crossing });
-        }
+        self.outrank(&mut call, &mut take);
         let statuses = call.statuses();
         call.forget_spent(self.now);
         let mut left: Vec<usize> = (done..self.arrivals.len()).collect();
@@ -380,6 +375,16 @@ impl Job<'_> {
             }
         };
         Ok(Outcome { effects, unreleased, unsent, changed, next, ahead: left, answered })
+    }
+
+    /// Skips the numbers of a site that this one outranks: once for what that site has left out,
+    /// and once for what it has used.
+    fn outrank(&self, call: &mut Call, mut take: impl FnMut(call::Step)) {
+        if self.start.header().is_some_and(|header| self.sites.outranking_epoch(header).is_some()) {
+            call.step_over(self.setting);
+            call.step_over(self.setting);
+            take(call::Step { effects: Vec::new(), changed: Changed::Crossing });
+        }
     }
 
     /// Whether the header alone says that the call is over now. That is so in the last turn of
@@ -498,7 +503,11 @@ impl Job<'_> {
         });
         let unreleased = all.as_deref().unwrap_or(effects);
         let form = form(call, self.now, unreleased, &mut self.room.borrow_mut());
-        Next::Lives(Box::new(Form { gained, ..form }))
+        // What is left of a false start must not cross, or its epoch could replace the real call.
+        let is_unknown =
+            |it: &RecordHeader| self.sites.is_in_doubt() && !self.sites.may_be_replaced(it);
+        let stays = self.start.header().is_some_and(is_unknown) && form.call.only_settles();
+        Next::Lives(Box::new(Form { gained, boundary: form.boundary && !stays, ..form }))
     }
 
     /// Whether this message can wait for one that its peer sent before it. What woke a call cannot:

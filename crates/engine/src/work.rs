@@ -167,17 +167,7 @@ impl Engine {
                 self.unlock(key, grant.token);
                 self.send_away(now, key, turn, site, record);
             }
-            Homing::Seek
-                if turn.seek.is_denied && turn.arrivals.iter().all(Arrival::renews) && !idle =>
-            {
-                turn.let_named_seek(false);
-                turn.seek.claimed = Some(grant.token);
-                self.work_nothing(now, key, turn, grant);
-            }
-            Homing::Seek => {
-                self.unlock(key, grant.token);
-                self.seek_beyond_stub(now, key, turn);
-            }
+            Homing::Seek => self.seek_beyond_stub(now, key, turn, grant),
             Homing::Asleep => {
                 self.unlock(key, grant.token);
                 for arrival in &turn.arrivals {

@@ -64,8 +64,8 @@ pub(super) struct Merges {
     owed: BTreeSet<SiteId>,
     /// The silent sites whose calls were ordered to wake here.
     activated: BTreeSet<SiteId>,
-    /// The sites that were ever fenced in favour of this one.
-    taken_over: BTreeSet<SiteId>,
+    /// The sites that were ever fenced in favour of this one, and whether each has its calls back.
+    taken_over: BTreeMap<SiteId, bool>,
     /// The fences of other sites, each with the end of its validity.
     of_others: VecDeque<(Fenced, Instant)>,
     merged: VecDeque<u64>,
@@ -112,6 +112,18 @@ impl Merges {
             self.owed.insert(site);
             self.begin(now, site, Some(id));
         }
+    }
+
+    /// Takes what the partitions have last reported: whether no call of a site goes on here.
+    pub(super) fn note_returns(&mut self, has_returned: impl Fn(SiteId) -> bool) {
+        self.taken_over.iter_mut().for_each(|(site, is_back)| *is_back = has_returned(*site));
+    }
+
+    /// The sites of which a balancer may be waiting to hear that they have all their calls back.
+    pub(super) fn awaited_returns(&self) -> impl Iterator<Item = SiteId> {
+        let out =
+            self.taken_over.iter().filter(|(site, is_back)| !**is_back || self.is_fenced(**site));
+        out.map(|(site, _)| *site)
     }
 
     /// A site has lost its memory, and with it any call of this one that it had woken.
@@ -177,7 +189,7 @@ impl Gate {
             return;
         }
         if fenced.by == self.config.here && self.config.peers.contains(&fenced.site) {
-            self.merges.taken_over.insert(fenced.site);
+            self.merges.taken_over.entry(fenced.site).or_default();
         }
         let all = &mut self.merges.of_others;
         if let Some((_, until)) = all.iter_mut().find(|(known, _)| *known == fenced) {
@@ -281,18 +293,6 @@ impl Gate {
         }
     }
 
-    /// Whether every partition has last reported that no call of `site` goes on here.
-    fn has_returned(&self, site: SiteId) -> bool {
-        let mut reports = self.partitions.iter().map(|(partition, _)| self.progress.get(partition));
-        reports.all(|report| report.is_some_and(|it| it.returned.contains(&site)))
-    }
-
-    /// Whether a balancer may be waiting to hear that a site has all its calls back.
-    pub(super) fn awaits_returns(&self) -> bool {
-        let is_out = |site: &SiteId| self.merges.is_fenced(*site) || !self.has_returned(*site);
-        self.merges.taken_over.iter().any(|site| self.peers.is_linked(*site) && is_out(site))
-    }
-
     /// What engines are told.
     pub(super) fn condition(&self) -> Condition {
         let is_awaited = |merge: &Merge| self.now < merge.progressed_at + PATIENCE;
@@ -309,8 +309,8 @@ impl Gate {
                 .merges
                 .taken_over
                 .iter()
-                .copied()
-                .filter(|it| self.has_returned(*it))
+                .filter(|(_, is_back)| **is_back)
+                .map(|(site, _)| *site)
                 .collect(),
             is_merging: self.merges.with.values().any(is_awaited),
             merged: self.merges.merged.iter().copied().collect(),

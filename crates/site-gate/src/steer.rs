@@ -82,12 +82,16 @@ impl Gate {
             || awaits_backup
             || self.awaits_orders()
             || self.refills_left() > 0
-            || self.awaits_returns()
+            || self.merges.awaited_returns().any(|site| self.peers.is_linked(site))
     }
 
     pub(super) fn progressed(&mut self, partition: PartitionId, progress: Progress) {
         self.note_refills(partition, progress.refills);
         self.progress.insert(partition, progress);
+        self.merges.note_returns(|site| {
+            let mut reports = self.partitions.iter().map(|(id, _)| self.progress.get(id));
+            reports.all(|report| report.is_some_and(|it| it.returned.contains(&site)))
+        });
         self.end_finished();
         let ordered = self.steering.backup_to;
         let has_all = |partition: &PartitionId| {

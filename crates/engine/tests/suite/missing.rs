@@ -139,23 +139,25 @@ fn a_call_that_lives_elsewhere_gets_its_message_there() {
 }
 
 #[test]
-fn a_forwarded_message_is_never_forwarded_again() {
-    let mut world = World::new();
-    world.sites(&[2, 3], &[], 0);
-    let message = tier_protocol::ForwardedMessage {
-        key: KEY,
-        source: ALICE,
-        edge: None,
-        connected: None,
-        telling: None,
-        bytes: within("BYE"),
-    };
-    world.gate(1, GateMessage::Forwarded { from: SiteId(2), message });
-    let turn = asked(&mut world);
-    let epoch = Epoch::of_start(SiteId(3), 1);
-    world.gate(1, GateMessage::Pulled { key: KEY, turn, answer: PullAnswer::Lives(epoch) });
-    assert!(world.messages.is_empty() && world.sent.is_empty());
-    assert_eq!(world.count(|stats| stats.dropped_homeless), 1);
+fn a_forwarded_message_is_passed_on_to_a_third_site_but_never_back() {
+    for (home, passed_on) in [(3, 1), (2, 0)] {
+        let mut world = World::new();
+        world.sites(&[2, 3], &[], 0);
+        let message = tier_protocol::ForwardedMessage {
+            key: KEY,
+            source: ALICE,
+            edge: None,
+            connected: None,
+            telling: None,
+            bytes: within("BYE"),
+        };
+        world.gate(1, GateMessage::Forwarded { from: SiteId(2), message });
+        let turn = asked(&mut world);
+        let epoch = Epoch::of_start(SiteId(home), 1);
+        world.gate(1, GateMessage::Pulled { key: KEY, turn, answer: PullAnswer::Lives(epoch) });
+        assert_eq!((world.messages.len() as u64, world.sent.len()), (passed_on, 0));
+        assert_eq!(world.count(|stats| stats.dropped_homeless), 1 - passed_on);
+    }
 }
 
 #[test]

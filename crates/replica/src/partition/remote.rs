@@ -170,6 +170,11 @@ impl Partition {
         if held.and_then(|call| call.stamp()).is_some_and(|held| held.epoch >= epoch) {
             return;
         }
+        // A copy says as much as a stub if it names the same home, and is all that is left of the
+        // call if that site dies before the newer state has crossed.
+        if held.is_some_and(|call| !call.is_stub() && call.home() == Some(epoch.site)) {
+            return;
+        }
         self.cx.counts.yielded += u64::from(held.is_some_and(|call| call.is_active()));
         self.replace(stub(key, epoch, here), true);
     }

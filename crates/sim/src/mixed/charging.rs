@@ -86,8 +86,8 @@ fn entry(call: &mut Call<(u64, u64)>, what: &str) -> Value {
 /// A call, and what the service has heard of it.
 struct Charged {
     talk: Talk,
-    /// The id and the time of each entry.
-    books: BTreeMap<String, (QuestionId, Value)>,
+    /// The id and the time of each entry, and whether its site was cut off.
+    books: BTreeMap<String, (QuestionId, Value, bool)>,
     /// When the next entry is too late.
     due_at: Option<Duration>,
     is_settled: bool,
@@ -101,19 +101,12 @@ impl Actor for Charged {
     fn serve(&mut self, stage: &mut Stage<'_>, question: &Question, body: &Value) -> Value {
         let what = body["what"].as_str().unwrap_or_default();
         let is_unit = what.starts_with("unit");
-        let is_alone = |site| stage.truth.was_alone_lately(stage.now, site);
+        // A site that was cut off may have run the call beside the one that its phones heard.
+        let was_cut_off =
+            stage.speaker.is_some_and(|site| stage.truth.was_cut_off_lately(stage.now, site));
         match self.books.get(what) {
-            // A site that was cut off has begun the call too, and settles that false start.
-            None if what == "end"
-                && self.talk.phase == Phase::Talking
-                && (stage.speaker != self.talk.cover.speaker || self.talk.cover.moves > 0)
-                && stage.speaker.is_some_and(is_alone) =>
-            {
-                *stage.report.excused.entry(Excuse::Alone).or_default() += 1;
-                return json!({});
-            }
             None => {
-                self.books.insert(what.into(), (question.id, body["at"].clone()));
+                self.books.insert(what.into(), (question.id, body["at"].clone(), was_cut_off));
                 self.is_settled |= what == "end";
                 self.due_at = is_unit.then_some(stage.now + UNIT + LATE_MAX);
                 stage.report.count(if is_unit {
@@ -122,10 +115,14 @@ impl Actor for Charged {
                     "other charges"
                 });
             }
-            Some((id, _)) if *id != question.id => {
+            Some((id, at, true)) if *id != question.id || is_unit && *at != body["at"] => {
+                *stage.report.excused.entry(Excuse::Alone).or_default() += 1;
+                self.due_at = None;
+            }
+            Some((id, ..)) if *id != question.id => {
                 self.talk.complain(stage, Rule::WrongCharge, &format!("`{what}` has two ids"));
             }
-            Some((_, at)) if is_unit && *at != body["at"] => {
+            Some((_, at, _)) if is_unit && *at != body["at"] => {
                 self.talk.complain(stage, Rule::TimerTwice, &format!("`{what}` fired twice"));
             }
             Some(_) => stage.report.count("charges that came again with their id"),

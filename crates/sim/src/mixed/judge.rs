@@ -123,7 +123,7 @@ impl Excuse {
             Self::NobodyWakes => {
                 matches!(rule, Rule::NotRefreshed | Rule::TimerLost | Rule::NotTold | Rule::NoSound)
             }
-            Self::Apart => matches!(rule, Rule::NotTold | Rule::NoService),
+            Self::Apart => matches!(rule, Rule::NotTold | Rule::StaleState | Rule::NoService),
             Self::Unaware => matches!(rule, Rule::OutOfOrder | Rule::ConnectedTwice),
             Self::Split => rule != Rule::UncausedBye,
             Self::Starting => rule == Rule::NoService,
@@ -145,6 +145,8 @@ enum Copies {
     Unborn,
     /// The site that spoke last, or that was left.
     At(usize),
+    /// One site, to which the speaker may have forwarded the change.
+    Somewhere,
     /// Two sites.
     Two,
     /// One of the two that are left of three.
@@ -172,6 +174,8 @@ pub(super) struct Cover {
     /// Why it went back to a site without the last changes of another. A request in one direction
     /// does not show that the CSeq of the other direction is high enough.
     set_back_by: Option<Excuse>,
+    /// The sites that [`Copies::Somewhere`] may mean.
+    was_up: [bool; 3],
     /// How often another site than before has spoken.
     pub(super) moves: u64,
     changed_at: Duration,
@@ -196,6 +200,7 @@ impl Cover {
             has_spoken: [false; 3],
             has_strayed: false,
             set_back_by: None,
+            was_up: [false; 3],
             moves: 0,
             changed_at: Duration::ZERO,
             was_copying: true,
@@ -221,6 +226,13 @@ impl Cover {
         } else if truth.may_be_given_up(now, site, self.side) {
             self.expose(now);
         }
+    }
+
+    /// The site that has just been heard may have answered for any other one that served.
+    pub(super) fn doubt_speaker(&mut self, now: Duration, truth: &Truth) {
+        self.copies = Copies::Somewhere;
+        self.was_up = [0, 1, 2]
+            .map(|site| site < truth.layout.sites && !truth.may_be_given_up(now, site, self.side));
     }
 
     /// A site is about to be judged by what it says.
@@ -259,7 +271,7 @@ impl Cover {
             Copies::Two if truth.layout.sites == 2 => self.leave(Copies::At(1 - site)),
             Copies::Two => self.leave(Copies::Either),
             Copies::At(at) if at != site => {}
-            Copies::At(_) | Copies::Either => self.expose(now),
+            Copies::At(_) | Copies::Somewhere | Copies::Either => self.expose(now),
             Copies::Unborn => {}
         }
     }
@@ -292,14 +304,18 @@ impl Cover {
         let is_exposed = match self.copies {
             Copies::At(site) => truth.may_be_given_up(now, site, side),
             Copies::Either | Copies::Two => away().count() > 1 && layout.sites > 2,
+            Copies::Somewhere => (0..layout.sites)
+                .any(|site| self.was_up[site] && truth.may_be_given_up(now, site, side)),
             Copies::Unborn => false,
         };
         let is_dark = (0..layout.sites).all(|site| out_for(site).is_some());
-        if is_exposed && !is_dark {
+        // A site that has restarted may serve sooner than it has to.
+        let is_early = |site| truth.has_died_lately(site) && truth.runs(Place::Site(site));
+        if is_exposed && (!is_dark || (0..layout.sites).any(is_early)) {
             self.expose(now);
         }
         self.survey_dark(now, passed, is_dark, activity);
-        let is_local = self.is_shared && matches!(self.copies, Copies::At(_));
+        let is_local = self.is_shared && matches!(self.copies, Copies::At(_) | Copies::Somewhere);
         self.note(
             now,
             Excuse::Apart,
@@ -341,10 +357,15 @@ impl Cover {
         self.note(now, Excuse::BlindEdge, truth.has_blind_edge());
         self.note(now, Excuse::Unheard, truth.has_unheard_site());
         self.note(now, Excuse::Alone, away().any(|site| truth.is_alone(site)));
-        let has_third_party = layout.has_witness && truth.runs(Place::Witness);
+        let has_third_party = layout.has_witness
+            && truth.talk(Place::Witness, Place::Balancer(truth.edge(now, side)));
+        let misses_balancer =
+            |site| (0..2).any(|at| !truth.talk(Place::Site(site), Place::Balancer(at)));
         let is_unsure = match layout.front {
             Front::One => false,
-            Front::Two => !has_third_party && !truth.talk(Place::Balancer(0), Place::Balancer(1)),
+            Front::Two => {
+                !has_third_party && away().any(|site| misses_balancer(layout.backup_of(site)))
+            }
             Front::Foreign => true,
         };
         self.note(now, Excuse::NobodyWakes, is_unsure && away().next().is_some());

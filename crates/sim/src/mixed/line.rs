@@ -121,6 +121,11 @@ impl Line {
         self.pending.is_some() || self.agent.waiting().next().is_some()
     }
 
+    /// When the request that waits for its answer was first sent.
+    pub(super) fn asks_since(&self) -> Option<Duration> {
+        self.pending.as_ref().map(|pending| pending.since)
+    }
+
     pub(super) fn call(&mut self, now: Duration, from: &str, to: &str) {
         self.dialog = Some(Dialog::outgoing(&mut self.agent, from, to));
         self.state = State::Calling;

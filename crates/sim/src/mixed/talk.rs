@@ -168,7 +168,9 @@ impl Talk {
             }
             (Phase::Talking, Method::Invite) => {
                 stage.report.count("holds that reached the other phone");
-                self.cover.prove(since);
+                self.cover.prove(
+                    self.lines.iter().filter_map(Line::asks_since).fold(since, Duration::min),
+                );
             }
             (Phase::Talking, Method::Refer) => {
                 stage.report.count("REFERs that reached the other phone")

@@ -315,6 +315,13 @@ impl Truth {
         self.sites[site].alone_at.is_some_and(|at| now <= at + within)
     }
 
+    /// The same of a site that ran on behind a cut while it may have been given up.
+    pub(super) fn was_cut_off_lately(&self, now: Duration, site: usize) -> bool {
+        self.was_alone_lately(now, site)
+            && self.had_cut_lately(now)
+            && self.sites[site].away_at.is_some()
+    }
+
     /// Whether a foreign load balancer has lost the way to a site that its backup still hears.
     pub(super) fn has_unheard_site(&self) -> bool {
         let is_unheard = |site| {

@@ -144,6 +144,8 @@ impl Actor for Watched {
             stage.report.count("PUTs taken");
             self.resource.prove(stage.now);
             stage.touch(&mut self.resource);
+            self.resource.doubt_speaker(stage.now, stage.truth);
+            self.resource.survey(stage.now, stage.truth, Activity::Steady);
             (self.taken, self.again_at, self.due_at) = (self.sent, None, None);
         }
     }

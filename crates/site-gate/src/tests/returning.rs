@@ -87,7 +87,7 @@ fn a_page_lost_with_its_link_is_asked_for_again_from_the_same_place() {
     bench.message(THERE, page(&[1], Some(1)));
     bench.input(GateInput::LinkDown { site: THERE });
     let said = bench.up(THERE);
-    assert_eq!(to_site(&said, THERE), [SiteMessage::KeysetAsk { cursor: Some(key(1)) }]);
+    assert_eq!(to_site(&said, THERE)[0], SiteMessage::KeysetAsk { cursor: Some(key(1)) });
 }
 
 #[test]

@@ -29,6 +29,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "compose",
             "contact",
             "crossing",
+            "doubt",
             "ending",
             "identity",
             "ims",
@@ -77,7 +78,17 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
     ),
     (
         "host",
-        &["engine_side", "host", "loads", "orders", "partitions", "pause", "progress", "tier"],
+        &[
+            "doubt",
+            "engine_side",
+            "host",
+            "loads",
+            "orders",
+            "partitions",
+            "pause",
+            "progress",
+            "tier",
+        ],
         "one type, `Host`, and its two halves, whose methods have a file for each subject",
     ),
     (

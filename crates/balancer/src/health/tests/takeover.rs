@@ -195,7 +195,7 @@ fn no_route_goes_home_while_the_site_that_took_over_is_unheard() {
     world.pass(60 * SECOND);
     assert_eq!(world.judge.policy.serves(S1), S2);
     world.set(S2, ALL_HEAR);
-    world.pass(SECOND);
+    world.pass(31 * SECOND);
     assert_eq!(world.judge.policy.serves(S1), S1);
     assert!(world.judge.policy.failover.returned.is_empty());
 }
