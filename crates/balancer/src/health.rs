@@ -99,6 +99,7 @@ pub enum Input {
 
 /// What goes out.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "outputs are rare, and are taken at once")]
 pub enum Output {
     /// Put this policy in force.
     SetPolicy(Policy),

@@ -22,7 +22,7 @@ pub(crate) struct Sites {
     inbox: u64,
     waiting: Vec<SiteId>,
     has_gate: bool,
-    condition: Condition,
+    condition: Box<Condition>,
     /// Until then a call in set-up may have been begun at another site too.
     twins_until: Instant,
 }
@@ -39,7 +39,7 @@ impl Sites {
             inbox: 0,
             waiting: Vec::new(),
             has_gate: false,
-            condition: Condition::default(),
+            condition: Box::default(),
             twins_until: Instant(0),
         }
     }

@@ -129,8 +129,7 @@ impl Engine {
         }
         let homing = find_home(record, grant.dormant, grant.cause, &self.sites);
         if homing != Homing::Ours {
-            let replies = turn.arrivals.extract_if(.., |arrival| arrival.is_reply());
-            self.stats.dropped_replies += replies.count() as u64;
+            leave_to_home(self, &mut turn, record.header.home(), homing);
         }
         if homing == Homing::Wake && grant.doubt == Some(Doubt::MayBeCutOff) {
             turn_events_away(self, &mut turn);
@@ -577,6 +576,17 @@ fn flags_of(form: &Form, turn: &Turn, secret: &TokenSecret) -> PutFlags {
     };
     let Form { boundary, veto, ended, .. } = *form;
     PutFlags { boundary, veto, ended, phase: Some(phase), ..PutFlags::default() }
+}
+
+/// Takes out what must not wake a dormant call: the replies of services, and a request that is only
+/// offered here by a balancer that hears the call's home.
+fn leave_to_home(engine: &mut Engine, turn: &mut Turn, home: SiteId, homing: Homing) {
+    let replies = turn.arrivals.extract_if(.., |arrival| arrival.is_reply());
+    engine.stats.dropped_replies += replies.count() as u64;
+    let is_silent = !matches!(homing, Homing::Away(_));
+    for arrival in turn.arrivals.extract_if(.., |it| is_silent && it.bounces_to() == Some(home)) {
+        engine.bounce(arrival, home);
+    }
 }
 
 /// Refuses the events for a dormant call whose home may be running it, and would not hear of them.

@@ -90,6 +90,13 @@ impl Balancers {
         (all.count(), self.all.len())
     }
 
+    /// Whether the connection of `peer` ends at a balancer that does not hear this engine.
+    pub(crate) fn misses_edge_of(&self, now: Instant, peer: Peer) -> bool {
+        let Some(flow) = peer.flow.filter(|flow| flow.connection.is_some()) else { return false };
+        let its = self.all.iter().find(|seen| seen.address == flow.edge);
+        its.is_some_and(|seen| !is_within(seen.in_touch_at, HEARD_WITHIN, now))
+    }
+
     /// Whether a balancer has just said that it hears `site`.
     pub(crate) fn hears(&self, now: Instant, site: SiteId) -> bool {
         let mut fresh = self.all.iter().filter_map(|seen| seen.said_within(HEARD_WITHIN, now));

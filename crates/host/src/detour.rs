@@ -16,15 +16,30 @@ use crate::pending::Pending;
 
 impl<E> EngineSide<E> {
     /// Gives the other sites a copy of a message that leaves, if no balancer may get the original.
+    /// A message for a connection at a balancer that is out of touch goes that way only, because
+    /// any other balancer would report its flow as failed. Returns whether it did.
     pub(crate) fn send_by_detour(
         &mut self,
         now: Instant,
         (to, name, bytes): (Peer, &Option<Bytes>, &Bytes),
         pending: &mut Pending,
-    ) {
-        if !self.balancers.as_ref().is_some_and(|balancers| balancers.is_cut_off(now)) {
-            return;
+    ) -> bool {
+        let Some(balancers) = &self.balancers else { return false };
+        let is_cut_off = balancers.is_cut_off(now);
+        if !is_cut_off && !balancers.misses_edge_of(now, to) {
+            return false;
         }
+        let serves = |site: &SiteId| {
+            balancers.hears(now, *site)
+                && self.condition.as_ref().is_some_and(|it| it.detours.contains(site))
+        };
+        let heard = self.peers.iter().filter(|(_, is_heard)| *is_heard).map(|(site, _)| *site);
+        // Any one of them may be cut off from the balancers too. A peer takes the second copy for a
+        // retransmission.
+        let sites: Vec<SiteId> = match is_cut_off {
+            true => heard.collect(),
+            false => heard.filter(serves).take(1).collect(),
+        };
         let connection = to.connection().map_or(0, |connection| connection.0.get());
         let telling =
             Telling::Send { name: name.clone().unwrap_or_default(), bytes: bytes.clone() };
@@ -36,9 +51,7 @@ impl<E> EngineSide<E> {
             telling: Some(Box::new(telling)),
             connected: Some(Connected { transport: to.transport, connection, mark: None }),
         };
-        // Any one of them may be cut off from the balancers too. A peer takes the second copy for a
-        // retransmission.
-        for (site, _) in self.peers.iter().filter(|(_, is_heard)| *is_heard) {
+        for site in &sites {
             self.detoured[0] += 1;
             let message = EngineMessage::ForwardTo { site: *site, message: message.clone() };
             match &self.uplinks {
@@ -50,6 +63,7 @@ impl<E> EngineSide<E> {
                 None => pending.for_gate(GateInput::FromEngine { engine: self.id, message }),
             }
         }
+        !is_cut_off && !sites.is_empty()
     }
 
     /// Sends a message that site `from` could not send, unless that site is fenced. Returns whether

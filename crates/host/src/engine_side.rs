@@ -75,7 +75,7 @@ pub(crate) struct EngineSide<E> {
     pub(crate) here: SiteId,
     pub(crate) backup_to: Option<SiteId>,
     /// What the gate last said; `None` of an older release.
-    pub(crate) condition: Option<Condition>,
+    pub(crate) condition: Option<Box<Condition>>,
     pub(crate) is_refilling: bool,
     pub(crate) hold: Hold,
     pub(crate) doubt: HomeDoubt,
@@ -263,8 +263,9 @@ impl<E: EngineCore> EngineSide<E> {
                 self.trunks.hear(now, ticket, &heard, pending);
             }
             engine::Output::Transmit { to, name, bytes } => {
-                self.send_by_detour(now, (to, &name, &bytes), pending);
-                return Some(Output::Engine(engine::Output::Transmit { to, name, bytes }));
+                if !self.send_by_detour(now, (to, &name, &bytes), pending) {
+                    return Some(Output::Engine(engine::Output::Transmit { to, name, bytes }));
+                }
             }
             engine::Output::WakeAt(at, _) => (self.wake_at, self.is_busy) = (at, false),
             output => return Some(Output::Engine(output)),

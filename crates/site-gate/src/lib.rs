@@ -490,7 +490,7 @@ impl Gate {
             waiting: self.inbox.senders(),
             schema: self.schema_everywhere(),
             is_refilling: self.is_refilling(),
-            condition: Some(self.condition()),
+            condition: Some(Box::new(self.condition())),
         };
         self.tell_engine(engine, message);
     }

@@ -303,6 +303,13 @@ impl Gate {
         };
         Condition {
             restarts: self.config.peers.iter().filter_map(restart).collect(),
+            detours: self
+                .config
+                .peers
+                .iter()
+                .copied()
+                .filter(|it| self.peers.merging_start(*it).is_some())
+                .collect(),
             outranks: fenced.intersection(&self.merges.owed).copied().collect(),
             activated: self.merges.activated.iter().copied().collect(),
             returned: self

@@ -72,5 +72,7 @@ message! {
         pub returned: Vec<SiteId> = 8 as List,
         /// The first epoch of the last known start of each other site that has restarted.
         pub restarts: Vec<Epoch> = 9 as List,
+        /// The linked sites whose release sends SIP for another site.
+        pub detours: Vec<SiteId> = 10 as List,
     }
 }

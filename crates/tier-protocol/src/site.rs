@@ -373,7 +373,7 @@ message! {
             /// calls left to fetch. An older release never says so.
             is_refilling: bool = 17,
             /// `None` from an older release, which does not merge on demand.
-            condition: Option<Condition> = 20,
+            condition: Option<Box<Condition>> = 20,
         },
         /// Answer to `EngineMessage::Pull`, after all asked sites answered or fell silent.
         Pulled = 2 {

@@ -41,7 +41,9 @@ pub enum Step {
 pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
     let standing = judge.standing(site)?;
     let served_by = judge.policy.serves(site);
-    if let Some((to, order)) = &judge.sites.get(&site)?.history.order {
+    if let Some((to, order)) = &judge.sites.get(&site)?.history.order
+        && standing == Standing::Dead
+    {
         return Some(done(site, *to, order));
     }
     let (number, by) = (site.0, served_by.0);
@@ -74,7 +76,7 @@ pub(super) fn of(judge: &Judge, now: Instant, site: SiteId) -> Option<Advice> {
             let to = judge.detour(now, site).filter(|_| served_by == site)?.0;
             let what = format!(
                 "this balancer cannot reach site {number}, and site {to} can: its messages pass \
-                 through site {to}"
+                 through site {to}, and are answered only if an engine of site {number} runs"
             );
             Some(Advice { what, steps: Vec::new() })
         }
@@ -93,13 +95,16 @@ fn fail_over(judge: &Judge, now: Instant, site: SiteId) -> Advice {
     let mut what = format!("site {number} is dead");
     if judge.heard_for(now, to).is_none() {
         what += &format!(", and site {}, which keeps its copies, is not healthy", to.0);
+        if judge.standing(to) == Some(Standing::Dead) {
+            return Advice { what: what + ": start either", steps: Vec::new() };
+        }
     } else if judge.policy.failover.overruled.contains(&site) {
         what += ", and its calls were sent back to it by order";
     } else if judge.detour_of(now, site) == Some((to, Detour::InDoubt)) {
         what += &format!(
             ", or only cut off together with another balancer, which no witness can tell. Its \
-             messages go to site {} and wake their calls; quiet calls sleep until you have made \
-             sure that it is dead, and give these orders",
+             messages go to site {} and wake their calls, unless its `activation` forbids that; \
+             quiet calls sleep until you have made sure that it is dead, and give these orders",
             to.0
         );
     }

@@ -30,6 +30,8 @@ const ORDER_AWAITED_FOR: Duration = Duration::from_millis(500);
 const BACKUP_HEARD_FOR: Duration = Duration::from_millis(300);
 /// The last calls that were given back have arrived after this time.
 const RETURNED_FOR: Duration = Duration::from_secs(1);
+/// A link between two sites that is cut for so long does not merely flap.
+const APART_FOR: Duration = Duration::from_secs(3);
 /// A site that is taken over again within this time has had a relapse.
 const RELAPSE_WITHIN: Duration = Duration::from_secs(3_600);
 /// Each relapse doubles the wait for the way home, so many times at most.
@@ -312,9 +314,20 @@ impl Judge {
             && !is_paused(self.policy.serves(home))
     }
 
+    /// Whether a site has its calls and registrations back, and the site that gets its new calls
+    /// has lost the link to it. New calls would not find those registrations up to date.
+    fn is_apart(&self, now: Instant, home: SiteId) -> bool {
+        let by = self.policy.serves(home);
+        let said = self.sites[&home].observers.said(now, &Observer::Peer(by));
+        self.policy.failover.returned.contains(&home)
+            && said.is_some_and(|(answers, lasted)| !answers && lasted >= APART_FOR)
+            && [home, by].iter().all(|site| self.heard_for(now, *site) >= Some(APART_FOR))
+    }
+
     fn give_back(&mut self, now: Instant, home: SiteId) {
         let is_due = self.policy.failover.takeovers.contains_key(&home)
-            && self.in_touch_for(now, home).is_some_and(|it| it >= self.way_home_after(home))
+            && (self.in_touch_for(now, home) >= Some(self.way_home_after(home))
+                || self.is_apart(now, home))
             && self.is_way_home_open(home)
             && !self.policy.is_fenced(home)
             && self.planted != Some(Planted::NeverRearms);

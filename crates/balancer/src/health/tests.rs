@@ -370,6 +370,7 @@ fn the_last_living_site_is_never_given_up() {
     assert_eq!(world.acts, []);
     let advice = world.advice(S1).expect("it is told");
     assert!(advice.what.contains("site 2, which keeps its copies, is not healthy"));
+    assert_eq!(advice.steps, [], "no route to a dead site helps");
 }
 
 #[test]

@@ -134,7 +134,7 @@ impl Hearing<'_, '_, '_> {
             Action::Request { leg, method, to, body } => self.request(&leg, method, &to, &body)?,
             Action::End {} => {
                 self.chain.blame(at);
-                self.chain.member(at).timers.clear();
+                self.chain.member(at).stop_timers(&[]);
                 self.chain.hang_up_all(at, Why::Application, None);
             }
         }

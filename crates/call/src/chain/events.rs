@@ -392,7 +392,7 @@ impl Hearing<'_, '_, '_> {
             && member.had_legs
             && member.ends.is_empty()
         {
-            member.timers.retain(|name, _| timers.contains(name));
+            member.stop_timers(&timers);
             (member.had_legs, member.is_busy) = (false, false);
         }
     }

@@ -261,6 +261,13 @@ impl Applications {
 }
 
 impl Member {
+    /// Stops all timers but those that were just set. One that has fired and was not heard yet is
+    /// stopped too, because its application would set it again for a call that is over.
+    pub(crate) fn stop_timers(&mut self, just_set: &[String]) {
+        self.timers.retain(|name, _| just_set.contains(name));
+        self.waiting.retain(|it| !matches!(it.event, Happened::Timer { .. }));
+    }
+
     pub(super) fn end(&self, name: &str) -> Option<&End> {
         self.ends.iter().find(|end| end.name == name)
     }

@@ -23,7 +23,7 @@ fn doubt(world: &mut World, begins: bool) {
 fn tell(world: &mut World, told: Condition) {
     let mut message = sites(SiteState::Serving, &[], &[3 - world.here.0], 0);
     if let GateMessage::Sites { condition, .. } = &mut message {
-        *condition = Some(told);
+        *condition = Some(Box::new(told));
     }
     [1, 2].into_iter().for_each(|engine| world.gate(engine, message.clone()));
 }

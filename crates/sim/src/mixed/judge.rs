@@ -69,7 +69,7 @@ pub enum Excuse {
     NoServices,
     /// A phone's connection broke with its balancer, or with the way there.
     ConnectionBroke,
-    /// A registration or a resource was changed at one of two running sites that did not hear each
+    /// A registration or a resource was changed at one of two living sites that did not hear each
     /// other, and was needed at the other one. Or it was needed at a third site that heard neither.
     Apart,
     /// A foreign load balancer had lost the way to a site that its backup still heard. The backup
@@ -91,7 +91,8 @@ pub enum Excuse {
     /// The phone refuses that one request, and the call is judged on.
     Unaware,
     /// One fault had sent its messages to another site without a fence, and a second one kept two
-    /// sites apart that both served. Both may run the call, but neither may hang up.
+    /// sites apart that both served. Or a replaced site took a request before it could learn of
+    /// that. Both may run the call, but neither may hang up.
     Split,
 }
 
@@ -240,6 +241,10 @@ impl Cover {
         let is_starting = truth.has_died_lately(site) && !truth.is_dead(Place::Site(site));
         self.note(now, Excuse::Starting, is_starting && self.copies == Copies::Unborn);
         self.excuses[Excuse::Unaware as usize] = truth.was_alone_lately(now, site).then_some(now);
+        if truth.is_just_back(now, site) {
+            let is_new = self.copies == Copies::Unborn;
+            self.note(now, if is_new { Excuse::UnderWay } else { Excuse::Split }, true);
+        }
     }
 
     /// Something that began at `since` has worked from end to end, so earlier excuses lapse.
@@ -316,11 +321,9 @@ impl Cover {
         }
         self.survey_dark(now, passed, is_dark, activity);
         let is_local = self.is_shared && matches!(self.copies, Copies::At(_) | Copies::Somewhere);
-        self.note(
-            now,
-            Excuse::Apart,
-            is_local && truth.had_cut_lately(now) || self.is_shared && truth.has_lone_third(),
-        );
+        let is_frozen = matches!(self.copies, Copies::At(at) if truth.is_paused(Place::Site(at)));
+        self.note(now, Excuse::Apart, is_local && (truth.had_cut_lately(now) || is_frozen));
+        self.note(now, Excuse::Apart, self.is_shared && truth.has_lone_third());
         // A foreign load balancer keeps a dialog where it has moved it.
         self.has_strayed &= layout.front == Front::Foreign || truth.copies_since(now).is_none();
         if truth.faults > 0 {
@@ -337,7 +340,11 @@ impl Cover {
             let may_run = self.has_spoken.map(|has| has || self.is_shared);
             let away = || away().filter(|site| may_run[*site]);
             let serves_others = |site| truth.out_for(now, site, 1 - side).is_none();
-            self.note(now, Excuse::Parted, away().any(serves_others));
+            self.note(
+                now,
+                Excuse::Parted,
+                away().any(|site| serves_others(site) && !truth.is_relayed(now, site, side)),
+            );
             let own = truth.edge(now, side);
             let (own, other) = (Place::Balancer(own), Place::Balancer(1 - own));
             let is_loud = !truth.talk(own, other) && truth.flows(other, Place::Outside);

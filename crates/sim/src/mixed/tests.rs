@@ -1,4 +1,4 @@
-//! The mixed world is a function of its seed.
+//! The mixed world is a function of its seed, and the seeds that found rare faults are clean.
 
 use super::{Weather, run};
 
@@ -8,4 +8,22 @@ fn two_runs_of_one_seed_are_the_same() {
     assert_eq!(one.trace.hash(), other.trace.hash());
     assert_eq!(one.report, other.report);
     assert_ne!(one.trace.hash(), third.trace.hash());
+}
+
+#[test]
+fn rare_sequences_of_faults_harm_no_call() {
+    for (seed, what) in [
+        (23_309, "a restarted home and its backup both wake a call"),
+        (58_677, "a site takes over from its own replacement"),
+        (81_090, "a site restarts that only a third one hears"),
+        (84_602, "only a stub is left of a trunk's registration"),
+        (92_372, "a fence reaches a balancer as its cut ends"),
+        (99_618, "a balancer restarts deaf"),
+        (101_549, "two of three sites have lost the balancer"),
+        (203_753, "a site dies just after it has woken a call that was given back"),
+        (204_520, "a false start has a charge to settle"),
+    ] {
+        let complaints = run(seed, Weather::Stories, None, None).complaints;
+        assert!(complaints.is_empty(), "{what}: {complaints:?}");
+    }
 }

@@ -322,6 +322,16 @@ impl Truth {
             && self.sites[site].away_at.is_some()
     }
 
+    /// Whether phones have just got the way back to a site that was cut off, and may be replaced.
+    /// One balancer of ours would have fenced it.
+    pub(super) fn is_just_back(&self, now: Duration, site: usize) -> bool {
+        let SiteTruth { away_at, out_since, .. } = self.sites[site];
+        self.layout.front != Front::One
+            && self.was_cut_off_lately(now, site)
+            && out_since == [None; 2]
+            && away_at.is_some_and(|at| now <= at + RELINKS_WITHIN)
+    }
+
     /// Whether a foreign load balancer has lost the way to a site that its backup still hears.
     pub(super) fn has_unheard_site(&self) -> bool {
         let is_unheard = |site| {

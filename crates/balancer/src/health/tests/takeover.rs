@@ -95,6 +95,7 @@ fn a_cut_before_the_route_is_home_fences_the_site_again() {
     world.set(S1, Says { peer: Some(false), ..ALL_HEAR });
     world.pass(SECOND);
     assert!(world.judge.policy.is_fenced(S1));
+    assert!(world.advice(S1).expect("it is told").what.contains("is fenced"));
     assert_eq!(world.acts.last(), Some(&Output::Activate { home: S1, at: S2 }));
 }
 
@@ -210,4 +211,15 @@ fn a_detour_leads_through_a_third_site_unless_the_backup_hears_the_home() {
         world.input(Input::Observed { observer, site: S1, answers, valid_for });
         assert_eq!(world.judge.detour(world.now, S1), Some(through));
     }
+}
+
+#[test]
+fn new_calls_follow_the_registrations_when_the_link_stays_cut() {
+    let mut world = merged(&[S1]);
+    world.pass(2 * SECOND);
+    world.set(S1, Says { peer: Some(false), ..ALL_HEAR });
+    world.pass(2 * SECOND);
+    assert_eq!(world.judge.policy.serves(S1), S2);
+    world.pass(2 * SECOND);
+    assert_eq!((world.judge.policy.serves(S1), world.judge.policy.is_fenced(S1)), (S1, false));
 }

@@ -194,3 +194,19 @@ fn a_cancelled_invite_without_its_487_keeps_no_answered_call_from_crossing() {
     assert_eq!(stage.sends("alice", Info), "INFO>desk");
     assert_eq!(stage.world.call.veto(), Some(crate::Veto::Transaction));
 }
+
+#[test]
+fn a_timer_that_fires_while_the_end_waits_to_be_heard_is_stopped() {
+    let mut stage = Stage::called(&["a"]);
+    stage.hears("a", "begin", &[]);
+    stage.responds("bob", Invite, 200);
+    stage.sends("alice", Ack);
+    stage.hears("a", "answered next", &[timer(1)]);
+    stage.sends("alice", Bye);
+    stage.responds("bob", Bye, 200);
+    stage.after(1);
+    stage.hears("a", "ended caller hung_up", &[]);
+    stage.hears("a", "ended next other_hung_up", &[]);
+    assert_eq!(stage.step("a"), None);
+    assert!(stage.world.call.has_ended());
+}

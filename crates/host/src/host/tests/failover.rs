@@ -59,7 +59,7 @@ impl Rig {
             waiting: Vec::new(),
             schema: 0,
             is_refilling: false,
-            condition: Some(Condition { silent_after_ms: 600, ..condition }),
+            condition: Some(Box::new(Condition { silent_after_ms: 600, ..condition })),
         });
     }
 
@@ -240,5 +240,26 @@ fn trunks_wait_for_the_greeting_of_the_other_sites_for_a_bounded_time() {
         rig.tell_of(alive, Condition::default());
         rig.run(50);
         assert!(rig.has_got(|it| matches!(it, engine::Input::Told(_))));
+    }
+}
+
+#[test]
+fn a_connection_at_a_balancer_out_of_touch_is_reached_through_a_site_that_can_do_so() {
+    for (edge, detours, is_detoured) in
+        [(8, vec![SiteId(2)], true), (9, vec![SiteId(2)], false), (8, vec![], false)]
+    {
+        let mut rig = Rig::started(&[8, 9]);
+        rig.tell_of(&[2], Condition { detours, ..Condition::default() });
+        let sites = Some(SitesSeen { heard: vec![SiteId(2)], ..SitesSeen::default() });
+        let verdict = Some(Verdict { is_missed: false, sites });
+        let bytes = EdgeFrame::Ping { nonce: 7, routed: Vec::new(), verdict }.encode(&secret());
+        rig.give(Input::Edge { from: at(9), bytes });
+        let flow = Some(vocab::Flow { edge: at(edge), connection: vocab::Connection::new(1) });
+        let to = Peer { transport: vocab::Transport::Tcp, addr: at(5060), flow };
+        let transmit = engine::Output::Transmit { to, name: None, bytes: "BYE".into() };
+        rig.host.engine_mut().unwrap().says.push_back(transmit);
+        let said = rig.give(Input::Engine(engine::Input::Wake));
+        assert_eq!(said.len(), 1, "{said:?}");
+        assert_eq!(matches!(said[0], Output::Tier(..)), is_detoured);
     }
 }

@@ -63,7 +63,7 @@ fn reports_of_takeovers_keep_their_bytes() {
     let sites = |told| {
         let mut message = gate_sites();
         if let GateMessage::Sites { condition, .. } = &mut message {
-            *condition = Some(told);
+            *condition = Some(Box::new(told));
         }
         TierFrame::Gate(message)
     };
