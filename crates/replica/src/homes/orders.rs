@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tier_protocol::{Progress, Return, Standing, Steering};
-use vocab::SiteId;
+use vocab::{Instant, SiteId};
 
 use crate::calls::call::Call;
 use crate::calls::{Calls, census};
@@ -11,6 +11,9 @@ use crate::context::Context;
 use crate::homes::Homes;
 use crate::outbound::Outbound;
 use crate::stats::BulkKind;
+
+/// A link on which a record waits for longer may be cut in one direction.
+const CROSSES_WITHIN_NS: u64 = 500_000_000;
 
 impl Homes {
     /// The gatekeeper tells what operators ordered.
@@ -149,7 +152,12 @@ impl Homes {
         let standing = &self.steering.standing;
         let census = census::of(calls);
         let has_ended = |key| calls.get(key).is_some_and(Call::has_ended);
-        let has_returned = |site: &SiteId| calls.moved_after(*site, None).all(has_ended);
+        // A call that was given back is not there yet while the link stalls.
+        let stalled_before = Instant(cx.now.0.saturating_sub(CROSSES_WITHIN_NS));
+        let has_returned = |site: &SiteId| {
+            calls.moved_after(*site, None).all(has_ended)
+                && !outbound.waits_since(*site, stalled_before)
+        };
         Progress {
             census: Some(census),
             // Another site that misses the end of a call would wake it.

@@ -13,6 +13,7 @@ fn two_runs_of_one_seed_are_the_same() {
 #[test]
 fn rare_sequences_of_faults_harm_no_call() {
     for (seed, what) in [
+        (1_222, "calls are given back over a link that is cut in that direction"),
         (23_309, "a restarted home and its backup both wake a call"),
         (58_677, "a site takes over from its own replacement"),
         (81_090, "a site restarts that only a third one hears"),
