@@ -82,7 +82,13 @@ impl Stepper<'_> {
         let mut passed: Vec<&mut Instant> = Vec::new();
         let crossing = &mut self.call.crossing;
         for timer in crossing.legs.iter_mut().filter_map(|leg| leg.timer.as_mut()) {
+            let is_overdue = timer.refresh_at.is_none_or(|at| at <= now);
+            let third = timer.expire_at.since(now) / 3;
             match timer.refresher {
+                // The phone ends the session when it expires, so the refresh cannot wait as long.
+                Refresher::Us if is_overdue && !third.is_zero() && third < spread => {
+                    timer.refresh_at = Some(now + offsets(key, third, 1)[0]);
+                }
                 // A refresh that was on its way when the old home died has no answer to wait for.
                 Refresher::Us => passed.push(timer.refresh_at.get_or_insert(now)),
                 Refresher::Peer => passed.push(&mut timer.expire_at),

@@ -120,9 +120,12 @@ impl Merges {
     }
 
     /// The sites of which a balancer may be waiting to hear that they have all their calls back.
-    pub(super) fn awaited_returns(&self) -> impl Iterator<Item = SiteId> {
-        let out =
-            self.taken_over.iter().filter(|(site, is_back)| !**is_back || self.is_fenced(**site));
+    /// A report that they have is not final while records are on their way there (`is_crossing`).
+    pub(super) fn awaited_returns(&self, is_crossing: bool) -> impl Iterator<Item = SiteId> {
+        let out = self
+            .taken_over
+            .iter()
+            .filter(move |(site, is_back)| !**is_back || is_crossing || self.is_fenced(**site));
         out.map(|(site, _)| *site)
     }
 

@@ -78,11 +78,12 @@ impl Gate {
     /// Whether the gate asks for the progress at intervals, even if no other site is linked.
     pub(super) fn asks_progress(&self) -> bool {
         let awaits_backup = self.steering.backup_to.is_some() && !self.is_backed_up;
+        let is_crossing = self.progress.values().any(|it| !it.at_risk.is_empty());
         self.config.is_shared
             || awaits_backup
             || self.awaits_orders()
             || self.refills_left() > 0
-            || self.merges.awaited_returns().any(|site| self.peers.is_linked(site))
+            || self.merges.awaited_returns(is_crossing).any(|site| self.peers.is_linked(site))
     }
 
     pub(super) fn progressed(&mut self, partition: PartitionId, progress: Progress) {

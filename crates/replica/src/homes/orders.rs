@@ -1,9 +1,10 @@
 //! The operators' orders about the active and dormant calls here, and the progress of each order.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use tier_protocol::{Progress, Return, Standing, Steering};
-use vocab::{Instant, SiteId};
+use vocab::SiteId;
 
 use crate::calls::call::Call;
 use crate::calls::{Calls, census};
@@ -13,7 +14,7 @@ use crate::outbound::Outbound;
 use crate::stats::BulkKind;
 
 /// A link on which a record waits for longer may be cut in one direction.
-const CROSSES_WITHIN_NS: u64 = 500_000_000;
+const CROSSES_WITHIN: Duration = Duration::from_millis(500);
 
 impl Homes {
     /// The gatekeeper tells what operators ordered.
@@ -153,7 +154,7 @@ impl Homes {
         let census = census::of(calls);
         let has_ended = |key| calls.get(key).is_some_and(Call::has_ended);
         // A call that was given back is not there yet while the link stalls.
-        let stalled_before = Instant(cx.now.0.saturating_sub(CROSSES_WITHIN_NS));
+        let stalled_before = cx.now - CROSSES_WITHIN;
         let has_returned = |site: &SiteId| {
             calls.moved_after(*site, None).all(has_ended)
                 && !outbound.waits_since(*site, stalled_before)

@@ -28,3 +28,9 @@ fn rare_sequences_of_faults_harm_no_call() {
         assert!(complaints.is_empty(), "{what}: {complaints:?}");
     }
 }
+
+#[test]
+fn a_call_that_wakes_again_and_again_is_refreshed_in_time() {
+    let complaints = run(5_134, Weather::Flapping, None, None).complaints;
+    assert!(complaints.is_empty(), "{complaints:?}");
+}
