@@ -25,7 +25,13 @@ impl Partition {
             return;
         }
         let call = self.calls.get(key).filter(|it| it.record().is_some() && !it.is_stub());
+        let is_ours = call.and_then(|call| call.home()) == Some(self.cx.config.here);
         match call.map(|call| (call.teardown(), call.is_dormant())) {
+            // Without a tombstone, the copy at the other site would sleep for good.
+            Some((Teardown::None, true)) if is_ours => {
+                self.quarantine.set_aside(&mut self.cx, &self.calls, key);
+                self.remove_condemned(key);
+            }
             Some((Teardown::None, dormant)) => {
                 self.quarantine.set_aside(&mut self.cx, &self.calls, key);
                 self.condemn(key, dormant, Teardown::Pending);
