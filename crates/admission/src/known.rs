@@ -150,6 +150,12 @@ impl Known {
         user.is_some_and(|user| self.remembered(now, *user, sender) != Nearness::Elsewhere)
     }
 
+    /// The domain of the user whose phone has last registered from the sender's host.
+    pub(crate) fn domain_at(&self, now: Instant, sender: SocketAddr) -> Option<&str> {
+        let (_, user) = self.users.get(*self.hosts.get(self.host_key(sender.ip()))?)?;
+        self.has_phone_at(now, sender).then_some(user.domain.as_str())
+    }
+
     /// How near the sender is to a phone of this user. Another engine or site may have taken the
     /// REGISTER, so the user's record is read if this one remembers none.
     pub(crate) fn nearness(

@@ -132,7 +132,9 @@ impl Admission {
         stats.emergencies += u64::from(identity.is_emergency);
         if let Some(number) = emergency.filter(|_| !is_open || !request.uri.is_sip())
             && !(is_ims && request.uri.scheme().eq_ignore_ascii_case(b"tel"))
-            && let Some(uri) = emergency::uri(number, &request.uri, &config)
+            && let of_host = self.known.domain_at(arrived.now, sender(request, arrived, &config))
+            && let domain = emergency::domain(request, identity, of_host, &config)
+            && let Some(uri) = emergency::uri(number, domain, &config)
         {
             request.uri = uri;
         }

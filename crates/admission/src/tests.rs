@@ -112,7 +112,7 @@ impl Office {
             (Question::WhoIs(name), Some(users)) => {
                 let hashes = Hashes::of(&name.name, &name.domain, RIGHT);
                 let dial = if name.name == "bob" { vec!["+44".into()] } else { Vec::new() };
-                let user = User { hashes, dial, ..User::default() };
+                let user = User { hashes, dial, domain: name.domain.clone(), ..User::default() };
                 self.stage.is(self.now, &name, users.contains(&&*name.name).then(|| user.into()));
             }
             (Question::WhereIs(name), Some(_)) => self.stage.is_at(self.now, &name, &[]),
