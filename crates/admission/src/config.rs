@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sip_message::{Host, Uri};
+use telephone::{Number, Plan};
 
 use crate::digest::Algorithm;
 use crate::peers::Peers;
@@ -33,6 +34,8 @@ pub struct Config {
     pub wait: Duration,
     /// What becomes of a From that is not the user's.
     pub wrong_from: WrongFrom,
+    /// How numbers are dialled in the country of the users and peers.
+    pub plan: Plan,
     /// The destinations of every user.
     pub home_prefixes: Vec<String>,
     /// Numbers of at most so many digits are offered to the applications.
@@ -76,6 +79,7 @@ impl Default for Config {
             wrong_passwords_max: 10,
             wait: Duration::from_secs(60),
             wrong_from: WrongFrom::Refused,
+            plan: Plan::default(),
             home_prefixes: Vec::new(),
             extension_digits: 4,
             internal: Vec::new(),
@@ -97,6 +101,12 @@ impl Config {
     /// Whether a number has so few digits that it counts as an extension.
     pub(crate) fn is_short(&self, number: &str) -> bool {
         number.bytes().filter(u8::is_ascii_digit).count() <= self.extension_digits
+    }
+
+    /// Whether a number is one of `internal`, in any spelling.
+    pub(crate) fn is_internal(&self, number: &str) -> bool {
+        let dialled = Number::dialled(number, self.plan);
+        dialled.is_some_and(|dialled| self.internal.iter().any(|known| dialled.is_written(known)))
     }
 
     /// The domain of ours that a URI is in.
@@ -133,6 +143,6 @@ impl Config {
     /// Whether a user with this `dial` may call a URI outside the office.
     #[must_use]
     pub fn may_dial(&self, dial: &[String], uri: &Uri) -> bool {
-        crate::destination::allows(&[&self.home_prefixes, dial], uri, self.is_ours(uri))
+        crate::destination::allows(&[&self.home_prefixes, dial], uri, self.is_ours(uri), self.plan)
     }
 }

@@ -31,7 +31,7 @@ mod verdict;
 
 pub use challenge::Challenge;
 pub use config::{Config, WrongFrom};
-pub use destination::is_destination;
+pub use destination::read_destination;
 pub use digest::{Algorithm, answer, hex};
 pub use peers::{Network, Peers, TrustedPeer};
 pub use stage::Admission;

@@ -193,7 +193,7 @@ impl Admission {
 
     fn of_peer(&self, request: &Request, peer: &TrustedPeer) -> Admitted {
         let is_barred = match &peer.dial {
-            Some(dial) => !allows(&[dial], &request.uri, true),
+            Some(dial) => !allows(&[dial], &request.uri, true, self.config.plan),
             None => self.config.has_users(),
         };
         let asserted = claims::asserted(&request.headers);
@@ -286,13 +286,14 @@ impl Admission {
         let before = *stats;
         let (name, user) = self.prove(request, arrived, stats)?;
         let mut admitted = proven(&name, &user);
-        if !allows(&[&self.config.home_prefixes, &user.dial], target, self.config.is_ours(target)) {
+        if !self.config.may_dial(&user.dial, target) {
             // The trunk may dial a short number of a REFER itself, so the bars hold for those, too.
             let may_be_short = request.method != Method::Refer
                 || allows(
                     &[&["*".to_owned()], &self.config.home_prefixes, &user.dial],
                     target,
                     true,
+                    self.config.plan,
                 );
             let kind = (may_be_short, request.method == Method::Refer);
             let is_inside = self.is_inside(target, &name.domain, kind, arrived, stats);
@@ -329,8 +330,7 @@ impl Admission {
         match Dialled::by(target) {
             Dialled::Name => return Ok(true),
             Dialled::Number { number, context: None }
-                if may_be_short && config.is_short(&number)
-                    || config.internal.contains(&number) =>
+                if may_be_short && config.is_short(&number) || config.is_internal(&number) =>
             {
                 return Ok(true);
             }

@@ -43,7 +43,7 @@ pub struct User {
     pub hashes: Hashes,
     /// How many calls the user may make.
     pub bounds: Bounds,
-    /// Destinations besides the home prefixes; see [`is_destination`](crate::is_destination).
+    /// Destinations besides the home prefixes; see [`read_destination`](crate::read_destination).
     pub dial: Vec<String>,
 }
 

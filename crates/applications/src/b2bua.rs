@@ -5,11 +5,14 @@
 //! application does not register or authenticate users, and does not fork. Which addresses a next
 //! hop has, and which of them is tried first, is decided outside of it.
 
+mod table;
 mod target;
 
 use servlet::{Application, Cx, Decision, NextHop, OutboundLeg, Reply};
 use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
+use telephone::Plan;
 
+pub use table::Table;
 pub use target::Domain;
 
 /// The methods that this application understands, for `Allow`.
@@ -27,6 +30,8 @@ pub struct Config {
     pub default_host: Option<Domain>,
     /// Refuse what no route matches and no default covers.
     pub is_closed: bool,
+    /// How numbers are dialled. With a country, they are passed on without separators.
+    pub plan: Plan,
 }
 
 /// One line of the routing table.
@@ -57,42 +62,32 @@ impl Match {
         let plain = uri.and_then(|uri| String::from_utf8(uri.decoded_user()?.into_owned()).ok());
         Self::UserPrefix(plain.unwrap_or_else(|| text.to_owned()))
     }
-
-    fn holds(&self, request: &Request) -> bool {
-        match self {
-            Self::UserPrefix(prefix) => {
-                target::called(&request.uri).is_some_and(|user| user.starts_with(prefix.as_bytes()))
-            }
-            Self::Domain(domain) => {
-                request.uri.host().is_some_and(|host| host.to_string().eq_ignore_ascii_case(domain))
-            }
-        }
-    }
 }
 
 /// The application.
 #[derive(Clone, Debug, Default)]
 pub struct B2bua {
     config: Config,
+    table: Table,
 }
 
 impl B2bua {
     /// Takes its routing table.
     #[must_use]
     pub fn new(config: Config) -> Self {
-        Self { config }
+        let table = Table::new(config.routes.iter().map(|route| route.when.clone()), config.plan);
+        Self { config, table }
     }
 
     fn route(&self, request: &Request) -> Decision {
-        let route = self.config.routes.iter().find(|route| route.when.holds(request));
+        let route = self.table.find(&request.uri).map(|place| &self.config.routes[place]);
         let (next_hop, host) = match route {
             Some(route) => (Some(&route.next_hop), &route.host),
             None => (self.config.default_next_hop.as_ref(), &self.config.default_host),
         };
-        let target = match host {
-            Some(host) => host.applied_to(&request.uri),
-            None => request.uri.clone(),
-        };
+        let plain = target::as_judged(&request.uri, self.config.plan);
+        let uri = plain.as_ref().unwrap_or(&request.uri);
+        let target = host.as_ref().map_or_else(|| uri.clone(), |host| host.applied_to(uri));
         let leg = OutboundLeg::new(target);
         match next_hop {
             Some(next_hop) => Decision::BackToBack(leg.via(next_hop.clone())),

@@ -21,6 +21,7 @@ pub mod menu;
 pub mod mistake;
 pub mod next_hops;
 pub mod notifier;
+mod numbers;
 mod prompts;
 pub mod queue;
 mod reading;
@@ -214,6 +215,7 @@ fn parse_part(
     resolve::database_password(&mut config, &mut findings);
     resolve::queue_secrets(&mut config, &mut findings);
     closed::read_tokens(&mut config, &mut findings);
+    numbers::read(&mut config, &mut findings);
     services::check(&mut config, &mut findings);
     storage::check(&mut config, &mut findings);
     config.application_names = applications::names(&config, compiled);

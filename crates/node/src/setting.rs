@@ -300,6 +300,7 @@ fn install(config: &Config, setting: &mut Setting) {
 fn applications(config: &Config) -> Vec<Arc<dyn Application>> {
     let registrar = config.registrar.as_ref();
     let b2bua = config.b2bua.as_ref().map(b2bua_config);
+    let b2bua = b2bua.map(|routes| applications::b2bua::Config { plan: config.plan, ..routes });
     // Without routes, calls that no other application takes are refused.
     let has_others =
         registrar.is_some() || config.notifier.is_some() || !config.installed.0.is_empty();
@@ -332,6 +333,7 @@ pub(crate) fn b2bua_config(b2bua: &file::B2bua) -> applications::b2bua::Config {
         is_closed: true,
         default_next_hop: b2bua.next_hop.as_ref().map(next_hop),
         default_host: host(&b2bua.host),
+        ..Default::default()
     }
 }
 

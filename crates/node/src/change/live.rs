@@ -77,11 +77,12 @@ pub(super) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
 
 /// Whether phones begin or cease to log in, or do so in other domains. That needs a restart, and
 /// the rest of the file may rely on it: a new trunk must not be open to all until then.
+/// The same holds for another country, on which the bars rely.
 fn changes_login(running: &Config, new: &Config) -> bool {
     let domains = |config: &Config| {
         config.users.as_ref().and(config.registrar.as_ref()).map(|it| it.domains.clone())
     };
-    running.role.has_engine() && domains(running) != domains(new)
+    running.plan != new.plan || running.role.has_engine() && domains(running) != domains(new)
 }
 
 /// A new site needs a restart of the balancer, and so do regions that are at home there.

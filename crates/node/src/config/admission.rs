@@ -4,7 +4,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use admission::{Algorithm, Bounds, Network, Peers, TrustedPeer, is_destination};
+use admission::{Algorithm, Bounds, Network, Peers, TrustedPeer};
 use serde::Deserialize;
 
 use super::check::{Findings, split_host_port};
@@ -160,6 +160,7 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
             WrongFrom::Refuse => admission::WrongFrom::Refused,
             WrongFrom::Correct => admission::WrongFrom::Corrected,
         },
+        plan: config.plan,
         home_prefixes: config.users.iter().flat_map(|it| it.home_prefixes.clone()).collect(),
         extension_digits: section.extension_digits,
         pickup: super::notifier::lines(config).and_then(|lines| lines.pickup),
@@ -191,9 +192,6 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     if let Some(section) = &config.admission {
         check_section(section, findings);
     }
-    if let Some(users) = &config.users {
-        check_destinations(&["users", "home_prefixes"], &users.home_prefixes, findings);
-    }
     let mut taken = Vec::new();
     for (index, peer) in config.peer.iter().enumerate() {
         let number = index.to_string();
@@ -217,7 +215,6 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
             findings.mistake(&path("ims"), what, "remove `login` or `ims`");
         }
         check_addresses(&path("address"), peer.address.all(), &mut taken, findings);
-        check_destinations(&path("dial"), peer.dial.as_deref().unwrap_or_default(), findings);
     }
 }
 
@@ -244,17 +241,6 @@ pub(super) fn check_addresses(
             findings.warning(path, "everybody is this peer, and is believed whom a call is from");
         }
         taken.push(network);
-    }
-}
-
-pub(super) fn check_destinations(path: &[&str], list: &[String], findings: &mut Findings<'_>) {
-    for wrong in list.iter().filter(|text| !is_destination(text)) {
-        findings.mistake(
-            path,
-            format!("{wrong:?} is no destination"),
-            "write a prefix like \"+49\", a barred one like \"!0900\", a domain like \
-             \"@example.org\", or \"*\" for everything",
-        );
     }
 }
 
@@ -296,11 +282,5 @@ fn check_section(section: &Admission, findings: &mut Findings<'_>) {
             format!("{:?} cannot be offered", section.algorithms),
             "list \"SHA-256\", \"MD5\", or both, the preferred one first",
         );
-    }
-    for (key, numbers) in [("emergency", &section.emergency), ("internal", &section.internal)] {
-        for wrong in numbers.iter().filter(|it| !is_destination(it) || it.starts_with(['!', '@'])) {
-            let remedy = "write the whole number without spaces, like \"112\"";
-            findings.mistake(&["admission", key], format!("{wrong:?} is no number"), remedy);
-        }
     }
 }

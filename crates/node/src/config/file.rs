@@ -79,6 +79,11 @@ pub struct Config {
     /// What the process does; `--role` overrides it.
     #[serde(default)]
     pub role: Role,
+    /// Whose dialling plan numbers are read by, which is put into `plan`.
+    pub country: Option<String>,
+    /// How numbers are dialled.
+    #[serde(skip)]
+    pub plan: telephone::Plan,
     /// The site.
     pub site: Site,
     /// SIP towards the outside.

@@ -18,7 +18,15 @@ use crate::config::tests::{node_config, node_text};
 use crate::stir_certificate::{self as certificate, TnAuthList, now_s};
 
 fn numbers(rules: &[(&str, &str)]) -> Numbers {
-    Numbers(rules.iter().map(|(dialled, whole)| ((*dialled).into(), (*whole).into())).collect())
+    let rules = rules.iter().map(|(dialled, whole)| ((*dialled).into(), (*whole).into()));
+    Numbers(rules.collect(), telephone::Plan::default())
+}
+
+#[test]
+fn the_country_makes_numbers_international_where_no_rule_is_given() {
+    let numbers = Numbers::of(&crate::config::tests::node_config("country = 'US'"));
+    let signed = ["2125550100", "011442079460000", "911"].map(|it| numbers.canonical(it).unwrap());
+    assert_eq!(signed, ["12125550100", "442079460000", "911"]);
 }
 
 #[test]
