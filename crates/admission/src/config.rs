@@ -24,6 +24,11 @@ pub struct Config {
     pub is_for_peers_only: bool,
     /// What a challenge offers, in this order.
     pub algorithms: Vec<Algorithm>,
+    /// The first challenge offers MD5 alone, since many clients give up at any other. A user who
+    /// has no hash for it is then challenged by SHA-256.
+    pub is_md5_first: bool,
+    /// Credentials without `qop` (RFC 2069) are taken, each nonce for one request.
+    pub is_qop_optional: bool,
     /// Phones whose User-Agent begins with one of these are offered MD5 alone.
     pub md5_agents: Vec<String>,
     /// For how long a nonce is good.
@@ -74,6 +79,8 @@ impl Default for Config {
             peers: Peers::default(),
             is_for_peers_only: false,
             algorithms: vec![Algorithm::Sha256, Algorithm::Md5],
+            is_md5_first: true,
+            is_qop_optional: false,
             md5_agents: vec!["SIPp".into(), "baresip v1.0".into()],
             nonce_life: Duration::from_secs(60),
             wrong_passwords_max: 10,

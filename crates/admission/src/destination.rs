@@ -85,7 +85,7 @@ impl Dialled {
         }
         let number = keys(user)?;
         let context = match context {
-            Some(text) if text.contains([';', '%']) => return None,
+            Some(text) if text.contains([';', '%', '"']) => return None,
             // A global number needs no context (RFC 3966 §5.1.5).
             Some(_) if number.starts_with('+') => None,
             Some(text) if text.contains('+') => Some(keys(&text)?),

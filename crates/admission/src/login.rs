@@ -22,6 +22,9 @@ use crate::verdict::{Arrived, Refusal, Stop, forbidden};
 const CREDENTIALS_MAX: usize = 8;
 /// What a password is checked against when there is no user, so that it takes as long.
 const NO_HASH: &str = "----------------------------------------------------------------";
+/// These bits of a nonce's request are set when it comes with the challenge by SHA-256 that follows
+/// one by MD5. A client that answers by MD5 again is then refused, and does not loop.
+const SECOND_CHALLENGE: u64 = u32::MAX as u64;
 
 pub(crate) struct Login {
     config: Arc<Config>,
@@ -46,6 +49,17 @@ pub(crate) fn sender(request: &Request, arrived: &Arrived, config: &Config) -> S
         Some(SocketAddr::new(via.received().or(via.host.ip())?, port))
     });
     behind.unwrap_or(arrived.source)
+}
+
+fn is_second(nonce: Nonce) -> bool {
+    nonce.request & SECOND_CHALLENGE == SECOND_CHALLENGE
+}
+
+fn credentials_of(request: &Request) -> impl Iterator<Item = Fields<'_>> {
+    let lines = request.headers.iter().filter(|(name, _)| {
+        matches!(name, HeaderName::Authorization | HeaderName::ProxyAuthorization)
+    });
+    lines.take(CREDENTIALS_MAX).filter_map(|(_, value)| Fields::read(value))
 }
 
 impl Login {
@@ -74,9 +88,11 @@ impl Login {
         let source = known.host_key(sender.ip());
         let next = Nonce { made_s: arrived.wall_s, source, request: arrived.id };
         let Some(Offered { fields, algorithm, nonce, name }) = self.offered(request) else {
-            return Err(self.challenge(request, next, false, stats));
+            return Err(self.without_credentials(request, next, stats).into());
         };
-        let parts = ["use", &fields.nonce, &fields.nc, &fields.username].map(str::as_bytes);
+        // Without `qop` the digest does not cover the count, so a replay could raise that.
+        let count: &str = if fields.qop.is_empty() { "" } else { &fields.nc };
+        let parts = ["use", &fields.nonce, count, &fields.username].map(str::as_bytes);
         let (credentials, content) =
             (self.secret.authenticate(&parts), self.content(request, arrived));
         let used_by = self.used.by(credentials);
@@ -87,7 +103,7 @@ impl Login {
         };
         if is_replayed || !is_in_time || nonce.source != source {
             *(if is_replayed { &mut stats.replayed } else { &mut stats.stale }) += 1;
-            return Err(self.challenge(request, next, true, stats));
+            return Err(self.challenge(request, next, true, stats).into());
         }
         if !self.is_for(&fields.uri, &request.uri) {
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "Digest Is For Another URI").into());
@@ -107,6 +123,14 @@ impl Login {
                 return Ok((name, user.clone()));
             }
             (Some(_), Some(_)) => stats.wrong_passwords += 1,
+            (Some(user), None)
+                if self.config.is_md5_first
+                    && user.hashes.sha256.is_some()
+                    && !is_second(nonce) =>
+            {
+                let second = Nonce { request: next.request | SECOND_CHALLENGE, ..next };
+                return Err(self.challenge(request, second, true, stats).into());
+            }
             (Some(_), None) => stats.no_hash += 1,
             (None, _) => stats.unknown_users += 1,
         }
@@ -122,19 +146,18 @@ impl Login {
 
     /// The newest and strongest credentials: baresip answers every challenge that it is offered.
     fn offered<'a>(&self, request: &'a Request) -> Option<Offered<'a>> {
-        let lines = request.headers.iter().filter(|(name, _)| {
-            matches!(name, HeaderName::Authorization | HeaderName::ProxyAuthorization)
-        });
-        let all = lines.take(CREDENTIALS_MAX).filter_map(|(_, value)| {
-            let fields = Fields::read(value).filter(Fields::are_complete)?;
-            let domain = self.config.domains.iter().find(|domain| **domain == fields.realm)?;
-            Some(Offered {
-                algorithm: fields.algorithm().filter(|it| self.config.algorithms.contains(it))?,
-                nonce: Nonce::read(&fields.nonce, &self.secret)?,
-                name: Name::new(fields.username.as_bytes(), domain)?,
-                fields,
-            })
-        });
+        let all =
+            credentials_of(request).filter(|it| self.has_known_form(it)).filter_map(|fields| {
+                let domain = self.config.domains.iter().find(|domain| **domain == fields.realm)?;
+                Some(Offered {
+                    algorithm: fields
+                        .algorithm()
+                        .filter(|it| self.config.algorithms.contains(it))?,
+                    nonce: Nonce::read(&fields.nonce, &self.secret)?,
+                    name: Name::new(fields.username.as_bytes(), domain)?,
+                    fields,
+                })
+            });
         let rank = |offered: &Offered<'_>| (offered.nonce.made_s, offered.algorithm);
         let mut best = None;
         for offered in all {
@@ -143,6 +166,34 @@ impl Login {
             }
         }
         best
+    }
+
+    fn has_known_form(&self, fields: &Fields<'_>) -> bool {
+        fields.are_complete() || self.config.is_qop_optional && fields.are_without_qop()
+    }
+
+    /// The answer to a request without usable credentials. If it has tried to answer a challenge of
+    /// ours, the reason phrase says what was wrong, or its user would doubt the password.
+    fn without_credentials(&self, request: &Request, next: Nonce, stats: &mut Stats) -> Refusal {
+        let is_for_us = |fields: &Fields<'_>| Nonce::read(&fields.nonce, &self.secret).is_some();
+        let Config { algorithms, domains, is_qop_optional, .. } = &*self.config;
+        let Some(tried) = credentials_of(request).find(is_for_us) else {
+            return self.challenge(request, next, false, stats);
+        };
+        let reason = if tried.are_without_qop() && !is_qop_optional {
+            // Such a client would answer another challenge in the same way, without end.
+            stats.without_qop += 1;
+            return Refusal::new(StatusCode::FORBIDDEN, "Digest Without qop Is Not Allowed");
+        } else if !self.has_known_form(&tried) {
+            "Digest Needs qop=auth, nc, cnonce, uri And response"
+        } else if !tried.algorithm().is_some_and(|it| algorithms.contains(&it)) {
+            "Digest Algorithm Is Not Offered"
+        } else if !domains.iter().any(|domain| *domain == tried.realm) {
+            "Digest Is For Another Realm"
+        } else {
+            "Digest Has No Usable User Name"
+        };
+        Refusal { reason: reason.into(), ..self.challenge(request, next, false, stats) }
     }
 
     /// Equal for repetitions of a request, but not for a copy that asks for something else.
@@ -216,8 +267,9 @@ impl Login {
         nonce: Nonce,
         is_stale: bool,
         stats: &mut Stats,
-    ) -> Stop {
+    ) -> Refusal {
         stats.challenged += 1;
+        let algorithms = self.algorithms_for(request, nonce);
         let headers = &request.headers;
         let (status, header, is_by_to) = match request.method == Method::Register {
             true => (StatusCode::UNAUTHORIZED, HeaderName::WwwAuthenticate, true),
@@ -234,7 +286,7 @@ impl Login {
         let (nonce, stale) =
             (nonce.print(&self.secret), if is_stale { ", stale=true" } else { "" });
         let mut refusal = Refusal::new(status, status.default_reason());
-        for algorithm in self.algorithms_for(request) {
+        for algorithm in algorithms {
             let parts = [
                 "Digest realm=\"",
                 realm,
@@ -246,18 +298,20 @@ impl Login {
             ];
             refusal.headers.push(header.clone(), parts.concat());
         }
-        refusal.into()
+        refusal
     }
 
     /// PJSIP takes the first challenge, as RFC 8760 §2.4 asks. SIPp reads only the first, and gives
     /// up unless that is MD5. A request that says nothing of its agent is taken for such a script.
-    fn algorithms_for(&self, request: &Request) -> &[Algorithm] {
+    fn algorithms_for(&self, request: &Request, nonce: Nonce) -> &[Algorithm] {
         let Config { algorithms, md5_agents, .. } = &*self.config;
         let begins = |agent: &[u8], text: &String| {
             agent.get(..text.len()).is_some_and(|it| it.eq_ignore_ascii_case(text.as_bytes()))
         };
         match request.headers.get(&HeaderName::UserAgent) {
             _ if algorithms.len() < 2 => algorithms,
+            _ if self.config.is_md5_first && is_second(nonce) => &[Algorithm::Sha256],
+            _ if self.config.is_md5_first => &[Algorithm::Md5],
             Some(agent) if md5_agents.iter().any(|it| begins(agent, it)) => &[Algorithm::Md5],
             None if !request.headers.contains(&HeaderName::Allow) => {
                 &[Algorithm::Md5, Algorithm::Sha256]

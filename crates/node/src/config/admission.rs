@@ -26,8 +26,10 @@ pub struct Admission {
     pub source_calls_max: Option<u32>,
     /// Calls from such an address that begin within a minute.
     pub source_calls_per_minute: Option<u32>,
-    /// What a challenge offers, in this order.
-    pub algorithms: Vec<String>,
+    /// What a challenge offers, in this order. Without it, MD5 is offered wherever it can be used.
+    pub algorithms: Option<Vec<String>>,
+    /// Credentials without `qop` are taken.
+    pub allow_without_qop: bool,
     /// Beginnings of the User-Agent of phones that are offered MD5 alone.
     pub md5_agents: Vec<String>,
     /// For how long a nonce is good.
@@ -58,7 +60,8 @@ impl Default for Admission {
             priority: Vec::new(),
             source_calls_max: None,
             source_calls_per_minute: None,
-            algorithms: default.algorithms.iter().map(|it| it.as_str().into()).collect(),
+            algorithms: None,
+            allow_without_qop: default.is_qop_optional,
             md5_agents: default.md5_agents,
             nonce_s: default.nonce_life.as_secs(),
             wrong_passwords_max: default.wrong_passwords_max,
@@ -151,7 +154,12 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         own_hosts: own_hosts.map(Into::into).collect(),
         peers: Peers(peers.collect()),
         is_for_peers_only: section.peers_only,
-        algorithms: section.algorithms.iter().filter_map(|name| Algorithm::named(name)).collect(),
+        algorithms: match &section.algorithms {
+            Some(names) => names.iter().filter_map(|name| Algorithm::named(name)).collect(),
+            None => admission::Config::default().algorithms,
+        },
+        is_md5_first: section.algorithms.is_none(),
+        is_qop_optional: section.allow_without_qop,
         md5_agents: section.md5_agents,
         nonce_life: Duration::from_secs(section.nonce_s),
         wrong_passwords_max: section.wrong_passwords_max,
@@ -275,11 +283,12 @@ fn check_section(section: &Admission, findings: &mut Findings<'_>) {
         let remedy = "write a namespace like \"ets\", or one value like \"wps.0\"";
         findings.mistake(&["admission", "priority"], format!("{wrong:?} is no priority"), remedy);
     }
-    let named: Vec<_> = section.algorithms.iter().map(|name| Algorithm::named(name)).collect();
+    let Some(algorithms) = &section.algorithms else { return };
+    let named: Vec<_> = algorithms.iter().map(|name| Algorithm::named(name)).collect();
     if !matches!(named[..], [Some(_)]) && !matches!(named[..], [Some(a), Some(b)] if a != b) {
         findings.mistake(
             &["admission", "algorithms"],
-            format!("{:?} cannot be offered", section.algorithms),
+            format!("{algorithms:?} cannot be offered"),
             "list \"SHA-256\", \"MD5\", or both, the preferred one first",
         );
     }

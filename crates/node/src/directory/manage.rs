@@ -97,7 +97,8 @@ impl Listing {
             let slips = office.of_user(&user, &account.forward, &account.dial);
             slips.into_iter().map(move |(_, what)| format!("{address}: {what}"))
         });
-        let of_hashes = rules.algorithms.iter().filter_map(|it| self.without_hash(*it));
+        let offered = if rules.is_md5_first { &[Algorithm::Md5] } else { &rules.algorithms[..] };
+        let of_hashes = offered.iter().filter_map(|it| self.without_hash(*it));
         let mut all = of_hashes.chain(of_ring).chain(of_users);
         let mut told: Vec<String> = all.by_ref().take(MISTAKES_MAX).collect();
         told.extend(Some(all.count()).filter(|it| *it > 0).map(|more| format!("and {more} more")));

@@ -11,3 +11,14 @@ fn peers_and_rules_that_cannot_work_are_told() {
                 [[peer]]\nname = \"c\"\naddress = []\n";
     check_golden("admission", &(whole() + more), None);
 }
+
+#[test]
+fn a_file_that_names_its_algorithms_keeps_them() {
+    let rules = |keys| {
+        let config = super::node_config(&format!("[admission]\n{keys}"));
+        let rules = crate::config::admission::resolved(&config).unwrap();
+        (rules.algorithms.len(), rules.is_md5_first, rules.is_qop_optional)
+    };
+    assert_eq!(rules("algorithms = ['SHA-256', 'MD5']"), (2, false, false));
+    assert_eq!(rules("allow_without_qop = true"), (2, true, true));
+}

@@ -91,10 +91,10 @@ fn the_check_of_users_warns_of_what_fails_at_the_first_call_or_login() {
     };
     let good = "{ name = 'ann', password = 'x' }, { name = 'bbo', forward = ['11', 'voicemail'] }";
     assert_eq!(warnings(good), [""; 0]);
-    let ann = format!("{{ name = 'ann', md5 = '{}', forward = ['bob'] }}", "0".repeat(32));
+    let ann = format!("{{ name = 'ann', sha256 = '{}', forward = ['bob'] }}", "0".repeat(64));
     let all = warnings(&format!("{ann}, {{ name = '112' }}"));
     let wanted = [
-        "users without a hash for SHA-256: 1, such as ann@a.example",
+        "users without a hash for MD5: 1, such as ann@a.example",
         "ring.numbers: `bbo` is no user",
         "112@a.example: whoever dials this user makes an emergency call",
         "ann@a.example: no call is forwarded to `bob`",
