@@ -117,7 +117,7 @@ impl Application for B2bua {
             ),
             // §21.5.2: "This is the appropriate response when a UAS does not recognize the request
             // method and is not capable of supporting it for any user."
-            Method::Other(_) => Decision::Respond(refusal(StatusCode::NOT_IMPLEMENTED)),
+            Method::Other(_) => Decision::Respond(refusal(StatusCode::NOT_IMPLEMENTED, request)),
             // §8.2.1: "If the UAS recognizes but does not support the method of a request, it MUST
             // generate a 405 (Method Not Allowed) response … The UAS MUST also add an Allow header
             // field".
@@ -132,13 +132,16 @@ impl Application for B2bua {
             | Method::Subscribe
             | Method::Publish
             | Method::Ack
-            | Method::Cancel => Decision::Respond(refusal(StatusCode::METHOD_NOT_ALLOWED)),
+            | Method::Cancel => Decision::Respond(refusal(StatusCode::METHOD_NOT_ALLOWED, request)),
         }
     }
 }
 
-fn refusal(status: StatusCode) -> Reply {
-    Reply::new(status).with(HeaderName::Allow, ALLOW)
+/// A method that is only taken within a call is not listed in its own refusal (RFC 3261 §21.4.6).
+fn refusal(status: StatusCode, request: &Request) -> Reply {
+    let refused = request.method.to_string();
+    let others: Vec<_> = ALLOW.split(", ").filter(|method| *method != refused).collect();
+    Reply::new(status).with(HeaderName::Allow, others.join(", "))
 }
 
 #[cfg(test)]

@@ -157,7 +157,11 @@ fn methods_outside_a_dialog_get_their_answer() {
         match Bench::new().initial(&B2bua::default(), &request) {
             Decision::Respond(reply) => {
                 assert_eq!(reply.status, status);
-                assert_eq!(reply.headers.get(&HeaderName::Allow), Some(&ALLOW.into()));
+                let allowed = match request.method {
+                    Method::Message => ALLOW.replace(" MESSAGE,", ""),
+                    _ => ALLOW.into(),
+                };
+                assert_eq!(reply.headers.get(&HeaderName::Allow), Some(&allowed.into()));
             }
             other => panic!("{other:?}"),
         }

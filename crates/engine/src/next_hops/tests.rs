@@ -284,6 +284,7 @@ fn hosts_of_a_group_are_looked_up_and_every_address_is_one_more_to_try() {
     let asked = world.hops.wake(world.now);
     assert_eq!(asked.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [at(1), at(2)]);
     assert!(asked[0].1.starts_with(b"OPTIONS sip:a.example:5060 SIP/2.0\r\n"));
+    assert!(String::from_utf8_lossy(&asked[0].1).contains("\r\nContact: <sip:"));
     let tried: Vec<_> = (0..3).map(|attempt| world.invite(1, attempt)).collect();
     assert_eq!(tried, [Some(at(1)), Some(at(2)), None]);
     let picture = world.hops.picture();
