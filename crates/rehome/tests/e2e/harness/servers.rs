@@ -126,6 +126,19 @@ impl Process {
         let pid = self.child.id().to_string();
         let sent = Command::new("kill").args([signal, &pid]).status();
         assert!(sent.expect("a system has kill").success(), "{signal} to {pid}");
+        // SIGSTOP is handed to one thread. Until that thread gets a processor, the others go on
+        // answering, so on a busy machine a server still works after `kill` has returned.
+        if signal == "-STOP" {
+            wait_for("all threads to stop", START, || self.is_stopped());
+        }
+    }
+
+    fn is_stopped(&self) -> bool {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.child.id()));
+        threads.expect("it is our child").flatten().all(|thread| {
+            let status = std::fs::read_to_string(thread.path().join("status"));
+            status.is_ok_and(|status| status.contains("State:\tT"))
+        })
     }
 
     fn kill(&mut self) {
