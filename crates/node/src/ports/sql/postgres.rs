@@ -24,6 +24,8 @@ use crate::ports::lock;
 
 /// For finding the server and logging in.
 const CONNECT_MAX: Duration = Duration::from_secs(3);
+/// A connection is not used after it was idle for this long: a firewall may have forgotten it.
+const IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// A user who may not create tables can work with one that exists. The lock keeps two connections
 /// from creating it at the same moment.
@@ -49,7 +51,8 @@ const PRUNE: &str = "
 pub(super) struct Postgres {
     servers: Servers,
     places: Semaphore,
-    idle: Mutex<Vec<Session>>,
+    /// Each with the end of its last transaction.
+    idle: Mutex<Vec<(Instant, Session)>>,
 }
 
 /// A connection. Dropping it closes it, and the server takes an open transaction back.
@@ -67,9 +70,7 @@ impl Postgres {
 
     pub(super) async fn run(&self, job: &Job) -> Result<Kept, Failure> {
         let _place = self.places.acquire().await.expect("the semaphore is never closed");
-        let kept =
-            std::iter::from_fn(|| lock(&self.idle).pop()).find(|kept| !kept.client.is_closed());
-        let mut session = match kept {
+        let mut session = match self.kept() {
             Some(session) => session,
             None => self.connect().await?,
         };
@@ -80,8 +81,20 @@ impl Postgres {
             }
             result => result?,
         };
-        lock(&self.idle).push(session);
+        lock(&self.idle).push((Instant::now(), session));
         Ok(kept)
+    }
+
+    /// After one connection has failed, the others are likely to be dead too, or to lead to a
+    /// server that takes no writes any more.
+    pub(super) fn close_idle(&self) {
+        lock(&self.idle).clear();
+    }
+
+    fn kept(&self) -> Option<Session> {
+        let mut idle = lock(&self.idle);
+        idle.retain(|(since, session)| since.elapsed() < IDLE_MAX && !session.client.is_closed());
+        idle.pop().map(|(_, session)| session)
     }
 
     async fn connect(&self) -> Result<Session, Failure> {
