@@ -83,8 +83,8 @@ pub use input_output::{Changed, Effect, Input, Step};
 pub use named_dialog::{forget_names, is_for_a_dialog, named_call};
 pub use next_hop::address::{Chosen, Resolver, Unsent, Wanted};
 pub use outside::{
-    Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told, Watch, Whom,
-    record_of_call,
+    Affinity, Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told,
+    Watch, Whom, record_of_call,
 };
 pub use peer::{Choice, Connection, Destination, Flow, Peer, Place, Transport};
 pub use phones::{KeepAlive, PhoneSetting};

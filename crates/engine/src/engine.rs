@@ -178,7 +178,9 @@ impl Engine {
                     entrance.hear_directory(now, (name, user), &self.config.setting.secret);
                 }
             }
-            Input::Found { query, servers } => sending::on_found(self, now, &query, servers),
+            Input::Found { query, servers, is_partial } => {
+                sending::on_found(self, now, &query, servers, is_partial);
+            }
             Input::Refused(address) => sending::on_refused(self, now, address),
             Input::Registered { trunk, at } => self.hops.note_registrar(trunk, at),
             Input::MayBeReplaced(may) => {

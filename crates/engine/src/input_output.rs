@@ -79,6 +79,8 @@ pub enum Input {
         query: Query,
         /// Those of its servers that SIP can be sent to, by rank; none if it was not found.
         servers: Vec<Server>,
+        /// A DNS question has failed, so the name may have more servers than these.
+        is_partial: bool,
     },
     /// The network says that nobody listens for UDP at this address.
     Refused(SocketAddr),

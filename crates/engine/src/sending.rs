@@ -98,8 +98,14 @@ pub(crate) fn put_off(engine: &mut Engine, key: CallKey, unsent: &[Unsent]) {
 }
 
 /// A name was looked up: what waited for it goes on.
-pub(crate) fn on_found(engine: &mut Engine, now: Instant, name: &Query, found: Vec<Server>) {
-    for Waiting { call, to, bytes } in engine.hops.note_found(now, name, found) {
+pub(crate) fn on_found(
+    engine: &mut Engine,
+    now: Instant,
+    name: &Query,
+    found: Vec<Server>,
+    is_partial: bool,
+) {
+    for Waiting { call, to, bytes } in engine.hops.note_found(now, name, found, is_partial) {
         match call {
             Some(key) => {
                 let arrival = Arrival::of_unsent(bytes, &engine.config.setting.secret);

@@ -97,7 +97,8 @@ impl Tellers {
             let question = self.asked.pop_front()?;
             let Some(told) = Told::for_resource(&question) else {
                 let result = Err("it needs `resource`, and a `body` or null".into());
-                self.replies.push_back((question.key, Replied { id: question.id, result }));
+                self.replies
+                    .push_back((question.key, Replied { id: question.id, result, affinity: None }));
                 continue;
             };
             if self.askers.len() > inputs_max {

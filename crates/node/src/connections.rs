@@ -130,8 +130,8 @@ impl Connections {
         let Some((connector, name)) = &self.tls else { return Connection::over(stream).await };
         let stream = connector.connect(name.clone(), stream).await.map_err(|error| {
             format!(
-                "TLS failed ({error}): the server needs TLS 1.3, and a certificate for this host \
-                 that `ca_file` or the system trusts"
+                "TLS failed ({error}): the server needs TLS 1.2 or 1.3, and a certificate for this \
+                 host that `ca_file` or the system trusts"
             )
         })?;
         Connection::over(stream).await

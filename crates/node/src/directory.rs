@@ -12,6 +12,7 @@
 mod change;
 mod database;
 pub(crate) mod edit;
+mod emptied;
 mod kept;
 mod ldap;
 mod manage;
@@ -155,7 +156,7 @@ impl Directory {
             Some(uri) => Ok(self.describe(&uri)?.to_string().into()),
             None => Err("the question must be {\"user\": \"sip:name@domain\"}".into()),
         };
-        let replied = Replied { id: question.id, result };
+        let replied = Replied { id: question.id, result, affinity: None };
         Some(engine::Input::Replied { key: question.key, replied })
     }
 

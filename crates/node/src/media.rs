@@ -131,7 +131,7 @@ impl Media {
             };
             flight.count(result.as_ref());
             let Some(result) = result else { return };
-            let replied = Replied { id: question.id, result };
+            let replied = Replied { id: question.id, result, affinity: None };
             // It fails only while the process ends.
             drop(media.events.send(Event::Replied { key: question.key, replied }).await);
         });

@@ -374,8 +374,8 @@ impl Site {
                 give(host, now, [engine::Input::Replied { key, replied }]);
             }
             Event::Nudge(label) => give(host, now, [engine::Input::Nudge(label)]),
-            Event::Resolved { name: query, found: servers } => {
-                give(host, now, [engine::Input::Found { query, servers }]);
+            Event::Resolved { name: query, found: servers, is_partial } => {
+                give(host, now, [engine::Input::Found { query, servers, is_partial }]);
             }
             Event::Changed(config, done) => {
                 self.change(now, *config);

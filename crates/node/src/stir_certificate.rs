@@ -8,6 +8,9 @@ const P256: &[u8] = b"\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\x
 /// 1.3.6.1.5.5.7.1.26.
 const TN_AUTH_LIST: &[u8] = b"\x2b\x06\x01\x05\x05\x07\x01\x1a";
 
+/// The extension certificatePolicies begins so if it is critical: 2.5.29.32, and TRUE.
+const CRITICAL_POLICIES: &[u8] = b"\x06\x03\x55\x1d\x20\x01\x01\xff";
+
 /// Seconds since 1970, as certificates and signatures count them.
 pub(crate) fn now_s() -> i64 {
     i64::try_from(crate::clock::wall_time().0 / 1_000).unwrap_or(i64::MAX)
@@ -45,6 +48,26 @@ pub(crate) fn inside(der: &[u8]) -> Option<&[u8]> {
 fn fields(certificate: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
     let signed = inside(certificate).and_then(inside).unwrap_or_default();
     Values(signed).skip_while(|(tag, _)| *tag == 0xa0)
+}
+
+/// The bytes that the signature of a certificate covers.
+pub(crate) fn signed_part(certificate: &[u8]) -> Option<&[u8]> {
+    let all = inside(certificate)?;
+    let mut rest = Values(all);
+    rest.next()?;
+    all.strip_suffix(rest.0)
+}
+
+/// A copy of a certificate in which certificatePolicies is not marked as critical.
+pub(crate) fn with_uncritical_policies(certificate: &[u8]) -> Vec<u8> {
+    let mut copy = certificate.to_vec();
+    let extensions = fields(certificate).find(|(tag, _)| *tag == 0xa3);
+    for (_, extension) in Values(extensions.and_then(|(_, all)| inside(all)).unwrap_or_default()) {
+        if let Some(behind) = extension.strip_prefix(CRITICAL_POLICIES) {
+            copy[behind.as_ptr().addr() - certificate.as_ptr().addr() - 1] = 0;
+        }
+    }
+    copy
 }
 
 /// Its key, if that is a point of P-256.

@@ -33,6 +33,9 @@ use remote::Remote;
 use s3::S3;
 use volume::Volume;
 
+/// Pages that are joined to one list.
+const PAGES_MAX: usize = 100;
+
 /// The folders that this process has open. All parts of it must share the one index of each.
 static VOLUMES: Mutex<BTreeMap<PathBuf, Weak<Volume>>> = Mutex::new(BTreeMap::new());
 
@@ -116,6 +119,19 @@ impl Storage {
             Place::Remote(remote) => remote.list(prefix, after).await,
             Place::S3(bucket) => bucket.list(prefix, after).await,
         }
+    }
+
+    /// All objects whose keys begin with `prefix`.
+    pub(crate) async fn list_all(&self, prefix: &str) -> Result<Vec<Object>, Failure> {
+        let mut all: Vec<Object> = Vec::new();
+        for _ in 0..PAGES_MAX {
+            let page = self.list(prefix, all.last().map_or("", |last| &last.key)).await?;
+            all.extend(page.objects);
+            if !page.has_more {
+                return Ok(all);
+            }
+        }
+        Err(Failure::Rejected(format!("there are more than {} objects", all.len())))
     }
 
     /// It is no failure if there is no such object.

@@ -95,8 +95,17 @@ impl Media<'_, '_> {
             let whom =
                 Whom::Service { service: SERVICE.into(), name: SERVICE.into(), is_tell: false };
             let (id, call, application) = (QuestionId(order.id), call.clone(), SERVICE.into());
-            let question =
-                Question { key, id, call, application, whom, body, within, is_repeated: false };
+            let question = Question {
+                key,
+                id,
+                call,
+                application,
+                whom,
+                body,
+                within,
+                is_repeated: false,
+                affinities: Vec::new(),
+            };
             self.out.push(Effect::Ask(Box::new(question)));
         }
     }

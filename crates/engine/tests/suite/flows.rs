@@ -84,7 +84,8 @@ impl Office {
     fn deliver(&mut self, source: Peer, bytes: bytes::Bytes) {
         self.world.input(1, Input::Datagram { source, bytes, offered_by: None });
         while let Some(question) = self.world.questions.pop() {
-            let replied = Replied { id: question.id, result: Ok(r#"{"known":true}"#.into()) };
+            let replied =
+                Replied { id: question.id, result: Ok(r#"{"known":true}"#.into()), affinity: None };
             self.world.input(2, Input::Replied { key: question.key, replied });
         }
         self.refuse_for_closed();

@@ -108,8 +108,8 @@ fn read_token(
         let what = "both a token and its file are given".into();
         return findings.mistake(path, what, "keep one of the two");
     }
-    let read = std::fs::read_to_string(file);
-    let text = read.as_deref().unwrap_or_default().trim_start_matches('\u{feff}').trim();
+    let read = crate::text_file::read(file);
+    let text = read.as_deref().unwrap_or_default().trim();
     let file = file.display();
     if let Err(error) = &read {
         let what = format!("cannot read {file}: {error}");

@@ -35,7 +35,7 @@ pub(super) fn secret(config: &mut Config, findings: &mut Findings<'_>) {
             );
         }
         (Some(_), None) => "secret",
-        (None, Some(path)) => match std::fs::read_to_string(path) {
+        (None, Some(path)) => match crate::text_file::read(path) {
             Ok(text) => {
                 config.site.secret = Some(Secret(text.trim().into()));
                 "secret_file"
@@ -105,7 +105,7 @@ pub(super) fn queue_secrets(config: &mut Config, findings: &mut Findings<'_>) {
 }
 
 fn read_password(path: &Path, word: &[&str], findings: &mut Findings<'_>) -> Option<Secret> {
-    match std::fs::read_to_string(path) {
+    match crate::text_file::read(path) {
         Ok(text) => Some(Secret(text.trim_end_matches(['\r', '\n']).into())),
         Err(error) => {
             let what = format!("cannot read {}: {error}", path.display());

@@ -294,7 +294,7 @@ impl Source {
         };
         let in_file = || {
             let file = values.get("admin")?.get("token_file")?.as_str()?;
-            Some(std::fs::read_to_string(file).ok()?.trim().to_owned())
+            Some(crate::text_file::read(file).ok()?.trim().to_owned())
         };
         Some((url, token.clone().map(|token| token.0).or_else(in_file)))
     }

@@ -35,7 +35,13 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    pub(super) fn push(&mut self, row: Map<String, Value>, domains: &[String]) {
+    pub(super) fn push(&mut self, mut row: Map<String, Value>, domains: &[String]) {
+        // Kamailio's table has a hash, a password or both. The hash counts, as it does in LDAP.
+        let has =
+            |key| row.get(key).and_then(Value::as_str).is_some_and(|it| !it.trim().is_empty());
+        if has("md5") || has("sha256") {
+            row.remove("password");
+        }
         let name = row.get("name").cloned().unwrap_or_default();
         let why = match account(row, domains) {
             Ok((address, account)) => {

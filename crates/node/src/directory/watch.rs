@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::change::told;
 use super::database::Database;
+use super::emptied::Emptied;
 use super::kept::Kept;
 use crate::config::Mistake;
 use crate::config::users::account::Accounts;
@@ -119,6 +120,7 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
     let kept = Kept::new(database.name.clone());
     let (tried, first_try) = mpsc::channel::<()>();
     let (mut tried, mut last) = (Some(tried), None);
+    let mut emptied = Emptied::default();
     let mut due = Instant::now();
     repeat(&kept, DATABASE_EVERY, move |kept| {
         let began = Instant::now();
@@ -130,6 +132,12 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
         let took = began.elapsed();
         let rest = database.rest(took);
         due = began + took + if read.is_ok() { rest } else { rest.min(took * PAUSE_FACTOR) };
+        let read = read.and_then(|reading| match &reading.1 {
+            Some(rows) if database.is_foreign() => {
+                emptied.check(began, rows.accounts.len()).map(|()| reading)
+            }
+            Some(_) | None => Ok(reading),
+        });
         match read {
             Ok((checksum, None)) => {
                 last = Some(checksum);

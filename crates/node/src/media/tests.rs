@@ -55,6 +55,7 @@ impl Desk {
             body: serde_json::to_vec(&order).unwrap().into(),
             within: SOON,
             is_repeated: false,
+            affinities: Vec::new(),
         });
         let began = Instant::now();
         loop {

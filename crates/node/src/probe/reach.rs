@@ -251,7 +251,7 @@ async fn diameter(url: services::diameter::Url, service: &services::Service) -> 
 
 async fn postgres(mut server: Box<tokio_postgres::Config>, password: Option<&Path>) -> Outcome {
     if let Some(file) = password {
-        let text = std::fs::read_to_string(file).map_err(told)?;
+        let text = crate::text_file::read(file).map_err(told)?;
         server.password(text.trim_end_matches(['\r', '\n']));
     }
     let mode = secure::mode(&server);

@@ -144,7 +144,7 @@ async fn the_cache_is_bounded_and_remembers_what_has_failed() {
     for number in (0..CACHED_MAX + 5).chain([CACHED_MAX]) {
         let identity = Some(identity(&format!("http://a.invalid/{number}")));
         let (caller, callee) = (Some("1".into()), Some("2".into()));
-        let asked = Asked { identity, caller, callee, target: None };
+        let asked = Asked { identity, caller, callee, ..Asked::default() };
         assert_eq!(verifier.verify(&asked).await, Err(Fault::Unavailable));
     }
     let counts = lock(&counts.0).clone();

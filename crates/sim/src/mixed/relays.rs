@@ -156,7 +156,7 @@ impl Desk {
         let (session, Done { relay, is_gone, .. }) = (&order.session, &done);
         net.note(format_args!("{here} orders {task:.9} of {session} at {relay}; gone: {is_gone}"));
         let result = Ok(serde_json::json!(done).to_string().into());
-        let replied = Replied { id: question.id, result };
+        let replied = Replied { id: question.id, result, affinity: None };
         self.tell(net, engine::Input::Replied { key: question.key, replied });
     }
 

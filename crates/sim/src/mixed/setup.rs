@@ -147,7 +147,7 @@ impl Setup {
             weight: None,
         };
         let servers = self.hosts.get(&query.name).into_iter().flatten().map(server).collect();
-        engine::Input::Found { query, servers }
+        engine::Input::Found { query, servers, is_partial: false }
     }
 
     fn admission(&self) -> admission::Config {

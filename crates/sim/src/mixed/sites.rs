@@ -185,8 +185,11 @@ fn obey_engine(
         }
         engine::Output::Ask(question) if is_for(&question, interface::USERS) => {
             let body = serde_json::from_slice(&question.body).unwrap_or_default();
-            let replied =
-                Replied { id: question.id, result: Ok(setup.describe(&body).to_string().into()) };
+            let replied = Replied {
+                id: question.id,
+                result: Ok(setup.describe(&body).to_string().into()),
+                affinity: None,
+            };
             return Some(engine::Input::Replied { key: question.key, replied });
         }
         engine::Output::Ask(question) if net.truth.are_joined(here, Place::Outside) => {

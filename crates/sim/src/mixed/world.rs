@@ -212,7 +212,8 @@ impl Simulation {
         self.net.note(format_args!("#{actor} < site {}: {:?} {body}", site + 1, question.id));
         let mut reply = Value::Null;
         self.play(actor as usize, Some(site), |it, stage| reply = it.serve(stage, question, &body));
-        let replied = Replied { id: question.id, result: Ok(reply.to_string().into()) };
+        let replied =
+            Replied { id: question.id, result: Ok(reply.to_string().into()), affinity: None };
         let input = host::Input::Engine(engine::Input::Replied { key: question.key, replied });
         self.net.carry(Place::Outside, Place::Site(site), Mail::Host(Box::new(input)));
     }

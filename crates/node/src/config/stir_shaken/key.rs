@@ -52,7 +52,7 @@ fn url(sign: &Sign) -> Result<String, Unusable> {
         (Some(url), None) => ("url", Ok(url.clone())),
         (None, Some(file)) => {
             let unread = |error| format!("cannot read {}: {error}", file.display());
-            ("url_file", std::fs::read_to_string(file).map_err(unread))
+            ("url_file", crate::text_file::read(file).map_err(unread))
         }
         _ => ("url", Err("one of `url` and `url_file` is needed, and not both".into())),
     };

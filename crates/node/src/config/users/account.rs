@@ -123,10 +123,8 @@ impl User {
         let password = match (&self.password, &self.password_file, has_hash) {
             (None, None, _) => return Ok(None),
             (Some(password), None, false) => password.0.clone(),
-            (None, Some(file), false) => match std::fs::read_to_string(file) {
-                Ok(text) => {
-                    text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).into()
-                }
+            (None, Some(file), false) => match crate::text_file::read(file) {
+                Ok(text) => text.trim_end_matches(['\r', '\n']).into(),
                 Err(error) => {
                     let what = format!("cannot read {}: {error}", file.display());
                     return unfit(key, what, "make the file readable for this user");
