@@ -276,7 +276,7 @@ fn unit(root: &Path, full: bool) -> Result<(), String> {
             command.env("PROPTEST_RNG_SEED", PROPERTY_SEED);
             command.args(left_out(full).into_iter().flat_map(|name| ["--skip", name]));
         }
-        let (took, status) = times::run(&test.name(), command)?;
+        let (took, status) = times::run(&test.name(), command, limit(full))?;
         if !status.success() {
             failed.push(format!("{} failed: {status}", took.name));
         }
@@ -288,6 +288,11 @@ fn unit(root: &Path, full: bool) -> Result<(), String> {
     }
     let documented = ["test", "--profile", PROFILE, "--quiet", "--workspace", "--doc", "--locked"];
     run::cargo(root, &documented, &[])
+}
+
+/// A test program that runs for longer hangs.
+fn limit(full: bool) -> Duration {
+    Duration::from_mins(if full { 240 } else { 12 })
 }
 
 /// The size that tests run at, as `REHOME_TEST_SIZE` names it.
@@ -343,7 +348,8 @@ fn e2e(root: &Path, full: bool) -> Result<(), String> {
     let is_one_by_one = full || !Uid::effective().is_root();
     let places = if is_one_by_one { 1 } else { PLACES_BY_CPU * cpus };
     let logs = root.join("target/e2e");
-    Turns { places, first: FIRST, left_out: left_out(full), environment, logs }.run(&tests)
+    let (left_out, limit) = (left_out(full), limit(full));
+    Turns { places, first: FIRST, left_out, environment, logs, limit }.run(&tests)
 }
 
 fn demo(root: &Path, full: bool) -> Result<(), String> {

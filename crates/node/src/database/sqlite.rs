@@ -28,7 +28,6 @@ const PROBE_AFTER: Duration = Duration::from_secs(1);
 const READS_PER_TURN: usize = 256;
 
 const PRAGMAS: &str = "
-    PRAGMA journal_mode = WAL;
     PRAGMA synchronous = FULL;
     CREATE TABLE IF NOT EXISTS schema_version (version INTEGER NOT NULL);
 ";
@@ -97,7 +96,7 @@ where
     };
     let mut connection = crate::private::open_sqlite(file).map_err(|error| refused(&error))?;
     connection.busy_timeout(timeout).map_err(|error| refused(&error))?;
-    match migrate(&mut connection) {
+    match switch_to_wal(&connection, timeout).and_then(|()| migrate(&mut connection)) {
         Ok(outcome) => outcome?,
         Err(error) => return Err(refused(&error)),
     }
@@ -109,6 +108,20 @@ where
         .spawn(move || worker.run())
         .map_err(|error| refused(&error))?;
     Ok(Orders(orders))
+}
+
+/// Of two connections that switch a new file at once, SQLite refuses one without waiting, because
+/// both hold a read lock that the other one waits for.
+fn switch_to_wal(connection: &Connection, timeout: Duration) -> rusqlite::Result<()> {
+    let until = Instant::now() + timeout;
+    loop {
+        let outcome = connection.execute_batch("PRAGMA journal_mode = WAL");
+        let code = outcome.as_ref().err().and_then(rusqlite::Error::sqlite_error_code);
+        if code != Some(ErrorCode::DatabaseBusy) || Instant::now() >= until {
+            return outcome;
+        }
+        thread::sleep(Duration::from_millis(1));
+    }
 }
 
 fn migrate(connection: &mut Connection) -> rusqlite::Result<Result<(), OpenError>> {

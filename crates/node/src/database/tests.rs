@@ -61,6 +61,18 @@ fn sqlite_passes_the_suite() {
     conformance::run(&SqliteGround(Scratch::new("database_sqlite")));
 }
 
+#[test]
+fn sqlite_waits_for_another_process_that_opens_a_new_file() {
+    let ground = SqliteGround(Scratch::new("database_sqlite_new"));
+    let settings = Settings { timeout: Duration::from_millis(200), ..ground.settings(1) };
+    ground.hold(1, "", &mut || {
+        let began = std::time::Instant::now();
+        assert!(desk::Desk::try_open(&settings).is_err());
+        assert!(began.elapsed() >= settings.timeout);
+    });
+    desk::Desk::open(&settings);
+}
+
 impl Ground for PostgresServer {
     fn settings(&self, site: u16) -> Settings {
         let place = Place::Postgres { url: Box::new(self.config()), password_file: None };

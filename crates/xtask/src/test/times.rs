@@ -1,8 +1,10 @@
 //! How long tests take: by the clock, and of the processors.
 
 use std::process::{Command, ExitStatus};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 
@@ -24,15 +26,31 @@ pub(super) struct Took {
     pub(super) cpu: Duration,
 }
 
-/// Runs a test to its end.
-pub(super) fn run(name: &str, mut command: Command) -> Result<(Took, ExitStatus), String> {
+/// Runs a test to its end. One that hangs is killed after `limit`, so that the run names it.
+pub(super) fn run(
+    name: &str,
+    mut command: Command,
+    limit: Duration,
+) -> Result<(Took, ExitStatus), String> {
     let began = Instant::now();
     let told = |error: std::io::Error| format!("{name}: {error}");
     let mut child = command.spawn().map_err(told)?;
-    let pid = child.id();
+    let pid = Pid::from_raw(child.id().cast_signed());
     // It has ended then, and is still there to be looked at.
     let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
-    waitid(Id::Pid(Pid::from_raw(pid.cast_signed())), flags).map_err(|error| told(error.into()))?;
+    let (running, ended) = mpsc::channel::<()>();
+    let waited = std::thread::scope(|scope| {
+        scope.spawn(move || {
+            if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout)
+                && kill(pid, Signal::SIGKILL).is_ok()
+            {
+                println!("error: {name} has not ended within {} s", limit.as_secs());
+            }
+        });
+        let _running = running;
+        waitid(Id::Pid(pid), flags)
+    });
+    waited.map_err(|error| told(error.into()))?;
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"));
     let cpu = stat.ok().and_then(|stat| cpu_of(&stat)).unwrap_or_default();
     let status = child.wait().map_err(told)?;
@@ -76,6 +94,14 @@ mod tests {
     fn took(name: &str, seconds: u64) -> Took {
         let time = Duration::from_secs(seconds);
         Took { name: name.into(), time, cpu: time / 2 }
+    }
+
+    #[test]
+    fn a_test_that_hangs_is_killed_and_fails() {
+        let mut hanging = Command::new("sleep");
+        hanging.arg("60");
+        let (_, status) = run("sleep", hanging, Duration::from_millis(10)).unwrap();
+        assert!(!status.success());
     }
 
     #[test]

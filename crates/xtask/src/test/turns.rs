@@ -32,6 +32,8 @@ pub(super) struct Turns {
     pub(super) environment: Vec<(&'static str, OsString)>,
     /// Where the output of a test is.
     pub(super) logs: PathBuf,
+    /// How long one test may run.
+    pub(super) limit: std::time::Duration,
 }
 
 struct Job<'a> {
@@ -129,7 +131,7 @@ impl Turns {
             .stdin(Stdio::null())
             .stdout(output.try_clone().map_err(told)?)
             .stderr(output);
-        let (took, status) = times::run(name, command)?;
+        let (took, status) = times::run(name, command, self.limit)?;
         let said = std::fs::read(&log).map_err(told)?;
         let said = String::from_utf8_lossy(&said);
         let seconds = took.time.as_secs_f64();

@@ -267,8 +267,10 @@ fn race(ground: &dyn Ground, site: u16) {
         for writer in 0..2_u64 {
             let (together, settings) = (&together, ground.settings(site));
             scope.spawn(move || {
-                let mut desk = Desk::open(&settings);
+                // A writer that panicked before the barrier would let the other one wait for ever.
+                let desk = Desk::try_open(&settings);
                 together.wait();
+                let mut desk = desk.unwrap();
                 for round in 0..ROUNDS {
                     let version = 10 + 2 * round + writer;
                     let mut numbers: Vec<u64> = (0..KEYS).collect();
