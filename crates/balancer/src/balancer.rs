@@ -534,6 +534,11 @@ impl Balancer {
         }
         let before = self.before.as_ref().filter(|before| now < before.forget_at);
         let earlier = before.and_then(|before| {
+            // The site that the policy before preferred may have been silent at the first copy.
+            let pinned = self.pins.get(message.call).map(|pin| pin.site);
+            if let Some(site) = healthy(&self.engines, pinned.as_slice()) {
+                return Some(site);
+            }
             let region = of_request(&before.regions, ip, scan);
             let sites = self.sites_under(&before.policy, region, ip, scan);
             healthy(&self.engines, sites.get(..1).unwrap_or_default())
