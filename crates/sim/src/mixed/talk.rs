@@ -97,6 +97,8 @@ impl Talk {
     pub(super) fn activity(&self) -> Activity {
         match self.phase {
             Phase::SetUp => Activity::Beginning,
+            // The BYE is under way until the other phone has it.
+            Phase::HangingUp(_) => Activity::Asking,
             _ if self.lines.iter().any(Line::is_busy) => Activity::Asking,
             _ => Activity::Steady,
         }
