@@ -101,7 +101,9 @@ impl Default for Config {
 }
 
 impl Config {
-    pub(crate) fn has_users(&self) -> bool {
+    /// Whether anybody logs in.
+    #[must_use]
+    pub fn has_users(&self) -> bool {
         !self.domains.is_empty()
     }
 
@@ -117,7 +119,8 @@ impl Config {
     }
 
     /// The domain of ours that a URI is in.
-    pub(crate) fn domain_of(&self, uri: &Uri) -> Option<&str> {
+    #[must_use]
+    pub fn domain_of(&self, uri: &Uri) -> Option<&str> {
         let host = uri.host()?;
         self.domains.iter().map(String::as_str).find(|domain| host.is_written(domain))
     }

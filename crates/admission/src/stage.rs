@@ -170,7 +170,7 @@ impl Admission {
             if !self.config.is_ours(&target) || Dialled::by(&target) != Dialled::Name {
                 let (_, admitted) = self.reach(request, &target, arrived, stats)?;
                 if let Some(uri) =
-                    self.attended(request, &target).filter(|_| admitted.identity.is_barred)
+                    self.config.attended(request, &target).filter(|_| admitted.identity.is_barred)
                 {
                     request.headers.set(HeaderName::ReferTo, format!("<{uri}>"));
                 }
@@ -180,22 +180,8 @@ impl Admission {
         Ok(())
     }
 
-    /// The target of an attended transfer, without its number. The INVITE that follows finds its
-    /// phone by Replaces, so the number need not be one that the user may dial.
-    fn attended(&self, request: &Request, target: &Uri) -> Option<String> {
-        request.headers.to_tag().ok()??;
-        let headers = String::from_utf8_lossy(target.headers()?);
-        let replaces =
-            headers.split('&').any(|it| it.to_ascii_lowercase().starts_with("replaces="));
-        let uri = Uri::sip(Some("transfer"), target.host()?, target.port());
-        (replaces && self.config.is_ours(target)).then(|| format!("{uri}?{headers}"))
-    }
-
     fn of_peer(&self, request: &Request, peer: &TrustedPeer) -> Admitted {
-        let is_barred = match &peer.dial {
-            Some(dial) => !allows(&[dial], &request.uri, true, self.config.plan),
-            None => self.config.has_users(),
-        };
+        let is_barred = !self.config.lets_peer_dial(peer, &request.uri);
         let asserted = claims::asserted(&request.headers);
         let identity = Identity { asserted, is_barred, ..Identity::default() };
         Admitted { identity, bounds: peer.bounds, quotas: Vec::new() }
@@ -301,7 +287,7 @@ impl Admission {
                 // The login is counted when the request is judged again.
                 *stats = before;
             }
-            if !is_inside? && self.attended(request, target).is_none() {
+            if !is_inside? && self.config.attended(request, target).is_none() {
                 stats.barred += 1;
                 return Err(forbidden("Destination Not Allowed"));
             }

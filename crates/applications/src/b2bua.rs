@@ -79,8 +79,11 @@ impl B2bua {
         Self { config, table }
     }
 
-    fn route(&self, request: &Request) -> Decision {
-        let route = self.table.find(&request.uri).map(|place| &self.config.routes[place]);
+    fn route(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
+        let place = self.table.find(&request.uri);
+        // The default next hop counts as the route behind the last one.
+        *cx.route_mut() = Some(place.unwrap_or(self.config.routes.len()));
+        let route = place.map(|place| &self.config.routes[place]);
         let (next_hop, host) = match route {
             Some(route) => (Some(&route.next_hop), &route.host),
             None => (self.config.default_next_hop.as_ref(), &self.config.default_host),
@@ -102,9 +105,9 @@ impl Application for B2bua {
         "b2bua"
     }
 
-    fn on_initial_request(&self, _cx: &mut Cx<'_>, request: &Request) -> Decision {
+    fn on_initial_request(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         match &request.method {
-            Method::Invite => self.route(request),
+            Method::Invite => self.route(cx, request),
             // RFC 3261 §11.2: "The response to an OPTIONS is constructed using the standard rules
             // for a SIP UAS response", and "Allow, Accept, Accept-Encoding, Accept-Language, and
             // Supported header fields SHOULD be present in a 200 (OK) response".

@@ -15,6 +15,7 @@ use crate::line::Line;
 use crate::local::{Asking, Cancel, ClientMachine, Purpose};
 use crate::named_dialog::way_to_a_dialog;
 use crate::next_hop::Fallback;
+use crate::outgoing::{Staged, Withheld};
 use crate::reach::Way;
 use crate::step::{Known, Stepper};
 use crate::transaction::{Client, ClientKey, InviteClient, Packet, Reliability};
@@ -87,6 +88,7 @@ impl Stepper<'_> {
         let to_phone = to_phone.filter(|it| it.is_the_only() && fits(it));
         let (to, outbound, routes) = match way {
             Some((target, routes)) => {
+                self.routed = None;
                 let to = self.aimed_at.clone().or_else(|| destination(&hop(&target, &routes)?));
                 (to, OutboundLeg { target, next_hop: None, ..outbound }, routes)
             }
@@ -241,19 +243,9 @@ impl Stepper<'_> {
     }
 
     /// Sends a request of ours and begins its client transaction.
-    pub(crate) fn launch(&mut self, launch: Launch) {
-        let Launch { mut outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
-        // A first request that goes to its trunk once more has the edits, and the trunk's on top.
-        if let Some(leg) = self.call.crossing.leg(leg)
-            && (is_in_dialog || leg.trunk.is_empty())
-        {
-            headers::apply(&leg.edits, &mut outgoing.request.headers);
-        }
-        let login = crate::trunk::prepare(self, leg, &mut outgoing, is_in_dialog);
-        if !is_in_dialog {
-            crate::stir_shaken::mark(self, leg, purpose, &mut outgoing.request);
-        }
-        let may_leave = is_in_dialog || sips::secure(self.call, purpose, &mut outgoing);
+    pub(crate) fn launch(&mut self, mut launch: Launch) {
+        let Staged { withheld, login, negotiation } = crate::outgoing::request(self, &mut launch);
+        let Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
         let way_back = WayBack::of(self, leg, &outgoing.to);
         let (now, timers) = (self.now, &self.setting.timers);
         let method = outgoing.request.method.clone();
@@ -289,11 +281,12 @@ impl Stepper<'_> {
             tried: None,
             cancelled_by: None,
             way_back,
-            insecure_at: (!may_leave).then_some(now),
+            withheld_at: withheld.map(|_| now),
+            is_barred: withheld == Some(Withheld::ByPolicy),
             newer: Bytes::new(),
         });
-        if may_leave {
-            self.carry_out(&outcome);
+        if let (Some(packet), None) = (outcome.send, withheld) {
+            self.effects.transmit(packet.to, packet.bytes, negotiation);
         }
     }
 

@@ -113,6 +113,8 @@ pub(crate) struct Leg {
     pub(crate) glare_until: Option<Instant>,
     /// Headers that applications have set for what leaves on it.
     pub(crate) edits: Vec<Edit>,
+    /// A route or a servlet has named its next hop. It is only noted for the policy stage.
+    pub(crate) is_routed: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -161,6 +163,10 @@ pub(crate) struct Dialog {
     pub(crate) line: Option<Box<Line>>,
     /// What the peer's Contact says of itself in parameters: [`crate::contact`].
     pub(crate) features: Bytes,
+    /// The peer may not name the place of its first route, so requests go to `at` in spite of it.
+    pub(crate) ignores_routes: bool,
+    /// CSeq of the peer's last REFER that got a 2xx.
+    pub(crate) accepted_refer: Option<u32>,
     pub(crate) newer: Bytes,
 }
 
@@ -324,6 +330,7 @@ impl Crossing {
                 }
                 // A peer counts up in any case; what it repeats finds no transaction there.
                 dialog.remote_cseq = newer.remote_cseq;
+                dialog.accepted_refer = newer.accepted_refer;
             }
         }
         for (state, newer) in told.applications.iter_mut().zip(&self.applications) {
@@ -418,6 +425,8 @@ impl Dialog {
             flow: None,
             line: None,
             features: Bytes::new(),
+            ignores_routes: false,
+            accepted_refer: None,
             newer: Bytes::new(),
         }
     }
@@ -461,6 +470,7 @@ impl Leg {
             has_sound: false,
             glare_until: None,
             edits: Vec::new(),
+            is_routed: false,
             newer: Bytes::new(),
         }
     }

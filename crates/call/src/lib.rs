@@ -45,6 +45,8 @@ pub mod media;
 mod named_dialog;
 mod next_hop;
 mod order;
+mod outbox;
+mod outgoing;
 mod outside;
 mod peer;
 mod phones;

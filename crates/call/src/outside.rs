@@ -167,6 +167,8 @@ pub enum NoticeKind {
     PublicationEvicted,
     /// A call was refused, because an engine of an older release could not read its record.
     OlderEngines,
+    /// The policy stage has kept a message from passing.
+    NotAllowed,
 }
 
 /// Sees each callback of an application, to time it and to name the call in its log lines.

@@ -14,6 +14,7 @@ use sip_message::{Message, Request, Response, StatusCode, parse_printed};
 use vocab::Instant;
 
 use crate::chain::{self, News};
+use crate::outbox::Outbox;
 use crate::phones::keep_alive;
 use crate::transaction::{Outcome, Packet};
 use crate::trunk::{self, registration};
@@ -32,7 +33,13 @@ pub(crate) struct Stepper<'a> {
     pub(crate) is_aimed: bool,
     /// How the phone that has that dialog is reached.
     pub(crate) aimed_at: Option<Destination>,
-    pub(crate) effects: Vec<Effect>,
+    pub(crate) effects: Outbox,
+    /// A servlet has just named the next hop of the leg that is about to begin.
+    pub(crate) routed: Option<Routed>,
+    /// The media stage follows the SIP work of this step.
+    pub(crate) has_media: bool,
+    /// The step sends a request to a trunk once more, with credentials.
+    pub(crate) answers_challenge: bool,
     /// Where the response that is worked came from.
     pub(crate) heard: Option<Peer>,
     /// Sessions that ended in this step, of which their applications have not heard.
@@ -59,6 +66,13 @@ pub(crate) struct Known<'a> {
     pub(crate) setting: &'a Setting,
     pub(crate) is_aimed: bool,
     pub(crate) heard: &'a Option<Peer>,
+}
+
+/// A servlet's choice of a next hop.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Routed {
+    /// The place of the route among those of the B2BUA.
+    pub(crate) route: Option<usize>,
 }
 
 /// A session that ended.
@@ -131,7 +145,7 @@ impl Call {
         way_back::follow_dialogs(&mut stepper);
         crate::phones::reported::after(&mut stepper, before);
         chain::run(&mut stepper);
-        let mut effects = stepper.effects;
+        let mut effects = stepper.effects.into_effects();
         let accounts = stepper.accounts.into_iter();
         effects.extend(accounts.map(|account| Effect::Account(Box::new(account))));
         self.local.prune();
@@ -239,7 +253,10 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         setting,
         is_aimed: false,
         aimed_at: None,
-        effects: Vec::new(),
+        effects: Outbox::default(),
+        routed: None,
+        has_media: false,
+        answers_challenge: false,
         heard: None,
         ended: Vec::new(),
         accounts: Vec::new(),

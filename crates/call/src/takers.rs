@@ -126,7 +126,7 @@ impl Setting {
     fn keeps_state(&self, request: &Request) -> bool {
         matches!(request.method, Method::Subscribe | Method::Publish | Method::Refer)
             && self.takers(&request.method).next().is_some()
-            && (self.is_trusted.is_some() || self.chain.iter().any(|it| it.name == NOTIFIER))
+            && (self.has_users() || self.chain.iter().any(|it| it.name == NOTIFIER))
     }
 
     /// The servlet that takes a request, and the record that it expects the request in.

@@ -90,7 +90,8 @@ pub struct Engine {
 impl Engine {
     /// An engine that has taken nothing in yet.
     #[must_use]
-    pub fn new(config: Config) -> Self {
+    pub fn new(mut config: Config) -> Self {
+        config.share_rules();
         Self {
             entrance: config.admission.clone().map(|it| Entrance::new(it, &config.setting.secret)),
             tier: Tier::new(&config.views, config.limits.tier_patience),
@@ -245,7 +246,8 @@ impl Engine {
         &self.refusals
     }
 
-    fn change(&mut self, now: Instant, config: Config) {
+    fn change(&mut self, now: Instant, mut config: Config) {
+        config.share_rules();
         let Config { mut setting, admission, limits, next_hops, .. } = config;
         let old = &mut self.config;
         self.hops.change(now, next_hops.clone());

@@ -505,7 +505,7 @@ fn engine_shell(
     shell.capture =
         crate::capture::Capture::start(config).named(|| "[capture] cannot be started".into())?;
     shell.trunks = crate::trunks::Trunks::start(config);
-    shell.trusted = crate::config::admission::resolved(config).map(|it| it.peers);
+    shell.has_admission = crate::config::admission::resolved(config).is_some();
     Ok((shell, engine_of_host(config, id, core)))
 }
 

@@ -189,9 +189,6 @@ pub(crate) fn engine(
     setting.trunks = config.trunk.iter().filter_map(|trunk| trunk.resolved(config)).collect();
     setting.media = media(config);
     setting.attests = crate::stir_shaken::attests(config);
-    if let Some(rules) = config.users.as_ref().and(crate::config::admission::resolved(config)) {
-        setting.is_trusted = Some(Arc::new(move |address| rules.peers.at(address).is_some()));
-    }
     if let Some(sip) = &config.sip {
         setting.nat = match sip.nat {
             file::Nat::Auto => Nat::Auto,
@@ -338,23 +335,18 @@ pub(crate) fn b2bua_config(b2bua: &file::B2bua) -> applications::b2bua::Config {
 }
 
 pub(crate) fn media(config: &Config) -> Option<MediaSetting> {
-    let sound = |hop, prefix: Option<&str>, relay: Option<_>, profile: Option<_>| RouteSound {
+    let sound = |hop, relay: Option<_>, profile: Option<_>| RouteSound {
         to: match next_hop(hop) {
             NextHop::Addr(address) => address.into(),
             NextHop::Host { host, port } => call::Destination::host(host.to_string().into(), port),
-        },
-        user_prefix: match prefix.map(Match::prefix) {
-            Some(Match::UserPrefix(decoded)) => decoded,
-            Some(Match::Domain(_)) | None => String::new(),
         },
         relay: relay.or(profile.map(|_| interface::Relay::Always)),
         profile,
     };
     let b2bua = config.b2bua.as_ref();
     let routes = (b2bua.iter().flat_map(|b2bua| &b2bua.routes))
-        .map(|of| sound(&of.next_hop, of.user_prefix.as_deref(), of.relay, of.profile));
-    let default =
-        b2bua.and_then(|of| Some(sound(of.next_hop.as_ref()?, None, of.relay, of.profile)));
+        .map(|of| sound(&of.next_hop, of.relay, of.profile));
+    let default = b2bua.and_then(|of| Some(sound(of.next_hop.as_ref()?, of.relay, of.profile)));
     Some(MediaSetting {
         relay: config.media.as_ref()?.relay,
         routes: routes.chain(default).collect(),

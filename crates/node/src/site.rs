@@ -87,8 +87,8 @@ pub(crate) struct EngineShell {
     /// The next hops, as the engine last told them.
     pub(crate) hops: Vec<engine::next_hops::Seen>,
     pub(crate) trunks: Trunks,
-    /// Who is told asserted identities; `None` without admission, where everybody is.
-    pub(crate) trusted: Option<admission::Peers>,
+    /// The counters of admission are only shown where it is configured.
+    pub(crate) has_admission: bool,
     pub(crate) ports: Ports,
     /// Where calls that ended are written down.
     pub(crate) ledger: Option<Ledger>,
@@ -114,7 +114,7 @@ impl EngineShell {
             hops: Vec::new(),
             ports,
             ledger,
-            trusted: None,
+            has_admission: false,
             capture: None,
             trunks: Trunks::default(),
             transmitted: 0,

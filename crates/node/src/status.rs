@@ -256,7 +256,7 @@ macro_rules! counters {
 }
 
 fn admission_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<String, u64>) {
-    if shell.trusted.is_none() {
+    if !shell.has_admission {
         return;
     }
     let stats = core.stats().admission;

@@ -62,7 +62,9 @@ message! {
         flow: Option<Flow> = 9 as ByEdge,
         features: Bytes = 10,
         line: Option<Box<Line>> = 24,
-        newer: Bytes = 72 as Rest,
+        ignores_routes: bool = 72,
+        accepted_refer: Option<u32> = 73,
+        newer: Bytes = 74 as Rest,
     }
 }
 
@@ -214,7 +216,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { dialogs, sdp, sdp_offset, is_update_allowed, min_se_s, timer, is_early, .. } = leg;
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
     let Leg { bill, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
-    let trunk = &leg.trunk;
+    let Leg { trunk, is_routed, .. } = leg;
     let is_ours = &(*side == Side::Uac);
     write_each!(
         0, out,
@@ -235,7 +237,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
-        streams: u8 = 27, trunk: String = 40
+        streams: u8 = 27, trunk: String = 40, is_routed: bool = 72
     );
     out.put(newer);
 }
@@ -251,8 +253,8 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
-        streams: u8 = 27, trunk: String = 40,
-        newer: Bytes = 72 as Rest
+        streams: u8 = 27, trunk: String = 40, is_routed: bool = 72,
+        newer: Bytes = 73 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -290,6 +292,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         glare_until,
         edits,
         streams,
+        is_routed,
         newer,
     })
 }

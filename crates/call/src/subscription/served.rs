@@ -129,7 +129,7 @@ fn leg_of(step: &mut Stepper<'_>, first: &Accepted) -> Option<Leg> {
 /// One small SUBSCRIBE brings many large NOTIFYs, so only a trusted peer may have them sent to
 /// another host than its own (RFC 6665 §6.3).
 fn hold_to_sender(dialog: &mut Dialog, setting: &Setting, heard: Peer) {
-    let is_trusted = setting.is_trusted.as_ref().is_some_and(|is_trusted| is_trusted(heard.addr));
+    let is_trusted = setting.is_trusted(heard.addr);
     let named = dialog.next_address().map(|next| next.ip().to_canonical());
     if !is_trusted && setting.nat != Nat::Never && named != Some(heard.addr.ip().to_canonical()) {
         dialog.at = Some(heard.addr);

@@ -21,6 +21,7 @@ mod order;
 mod outside;
 mod overload;
 mod poison;
+mod policy;
 mod quarantine;
 mod refused;
 mod registrations;

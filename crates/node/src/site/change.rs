@@ -25,7 +25,7 @@ impl Site {
             shell.trunks.change(&config);
             let view = setting::view(&config, self.start);
             let engine = setting::engine(&config, shell.id, self.start, view);
-            shell.trusted = engine.admission.as_ref().map(|rules| rules.peers.clone());
+            shell.has_admission = engine.admission.is_some();
             give(&mut self.host, now, [engine::Input::Changed(Box::new(engine))]);
         }
         self.tell_trunks(now);

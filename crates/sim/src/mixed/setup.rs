@@ -122,9 +122,8 @@ impl Setup {
 
     fn media(&self) -> MediaSetting {
         let relayed = self.routes.iter().filter(|(prefix, _)| prefix.starts_with(sound::PREFIX));
-        let routes = relayed.map(|(prefix, hop)| RouteSound {
+        let routes = relayed.map(|(_, hop)| RouteSound {
             to: (*hop).into(),
-            user_prefix: prefix.clone(),
             relay: Some(Relay::Always),
             profile: None,
         });

@@ -39,6 +39,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "media",
             "named_dialog",
             "next_hop",
+            "outgoing",
             "phones",
             "proxy",
             "reach",

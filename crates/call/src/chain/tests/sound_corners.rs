@@ -101,8 +101,8 @@ fn a_caller_on_a_websocket_that_makes_no_offer_is_offered_webrtc() {
 #[test]
 fn a_next_hop_is_offered_only_what_its_route_says() {
     let mut stage = Stage::with_relay(Relay::Always, &[]);
-    let (to, user_prefix) = (address("bob").into(), String::new());
-    let route = crate::media::RouteSound { to, user_prefix, relay: None, profile: None };
+    let to = address("bob").into();
+    let route = crate::media::RouteSound { to, relay: None, profile: None };
     stage.world.setting.media.as_mut().expect("[media]").routes.push(route);
     let mut invite = stage.world.invite();
     invite.body = secure(OFFER).into();
@@ -112,12 +112,44 @@ fn a_next_hop_is_offered_only_what_its_route_says() {
     assert_eq!(stage.responds("bob", Method::Invite, 488), "ACK>bob 488>alice");
 }
 
+/// Sends each call to Bob, as the route of this place does. `None`: as an author's servlet does.
+struct ByRoute(Option<usize>);
+
+impl servlet::Application for ByRoute {
+    fn name(&self) -> &str {
+        "b2bua"
+    }
+
+    fn on_initial_request(&self, cx: &mut servlet::Cx<'_>, it: &Request) -> servlet::Decision {
+        *cx.route_mut() = self.0;
+        let leg = servlet::OutboundLeg::new(it.uri.clone());
+        servlet::Decision::BackToBack(leg.via(servlet::NextHop::Addr(address("bob"))))
+    }
+}
+
+#[test]
+fn of_several_routes_to_one_next_hop_the_chosen_one_gives_the_profile() {
+    for (chosen, expected) in
+        [(Some(0), "rtp"), (Some(1), "srtp"), (Some(2), "rtp"), (None, "srtp")]
+    {
+        let mut stage = Stage::with_relay(Relay::Always, &[]);
+        let routes = [None, Some(crate::media::order::Profile::Srtp), None].map(|profile| {
+            crate::media::RouteSound { to: address("bob").into(), relay: None, profile }
+        });
+        stage.world.setting.media.as_mut().expect("[media]").routes = routes.into();
+        stage.world.setting.applications = vec![std::sync::Arc::new(ByRoute(chosen))];
+        let invite = stage.world.invite();
+        stage.request("alice", &invite);
+        assert_eq!(stage.ordered_profile(), expected, "{chosen:?}");
+    }
+}
+
 /// Alice calls Bob, whose route says `profile = "srtp"`.
 fn to_secure_hop(applications: &[&str], offer: &str) -> Stage {
     let mut stage = Stage::with_relay(Relay::Nat, applications);
-    let (to, user_prefix) = (address("bob").into(), String::new());
+    let to = address("bob").into();
     let (relay, profile) = (Some(Relay::Always), Some(crate::media::order::Profile::Srtp));
-    let route = crate::media::RouteSound { to, user_prefix, relay, profile };
+    let route = crate::media::RouteSound { to, relay, profile };
     stage.world.setting.media.as_mut().expect("[media]").routes.push(route);
     let mut invite = stage.world.invite();
     invite.body = offer.to_owned().into();
