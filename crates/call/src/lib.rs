@@ -58,6 +58,7 @@ pub mod registrations;
 mod reliable;
 mod resource;
 mod response;
+mod retry;
 mod routes;
 mod session_description;
 mod session_timer;

@@ -9,7 +9,7 @@ use servlet::EndReason;
 use sip_message::{HeaderName, Headers, Message, Method, Request, Response, StatusCode};
 
 use super::state::{Repeating, Sending, Series};
-use super::{TAG, is_spoken, requires, rseq_of, supports};
+use super::{is_spoken, name_in, requires, rseq_of, supports};
 use crate::call::{from_tag, to_tag};
 use crate::compose::Answer;
 use crate::local::Serving;
@@ -120,7 +120,7 @@ pub(crate) fn take(
     if !described.is_empty() && !std::mem::replace(&mut series.is_described, true) && !is_tied {
         series.promised = described;
     }
-    response.headers.push(HeaderName::Require, TAG);
+    name_in(&mut response.headers, HeaderName::Require);
     let negotiation = crate::outgoing::negotiation_of(step, id, response);
     step.effects.transmit(to, response.print(), negotiation);
     Some(())

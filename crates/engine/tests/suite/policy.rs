@@ -169,3 +169,20 @@ fn the_cseq_of_an_accepted_refer_serves_another_method_and_no_second_transfer() 
         }
     }
 }
+
+#[test]
+fn an_invite_that_answers_a_passed_challenge_has_the_same_call_id_and_tag() {
+    let (mut office, mut near) = (office(), End::calling(CARRIER, "sip:pbx@a.test"));
+    office.ask(&mut near, "INVITE", "");
+    let first = office.request_at(PBX).expect("it arrives");
+    office.answer(PBX, &first, 401, "WWW-Authenticate: Digest realm=\"x\", nonce=\"1\"");
+    let proof = "Authorization: Digest username=\"u\", realm=\"x\", nonce=\"1\", uri=\"sip:x\", \
+                 response=\"00\"\n";
+    let (mut far, second) = office.talk(&mut near, PBX, proof);
+    for name in ["Call-ID", "From"] {
+        assert_eq!(text(&second.headers, name), text(&first.headers, name));
+    }
+    assert_eq!(text(&second.headers, "CSeq"), "2 INVITE");
+    office.ask(&mut far, "BYE", "");
+    assert!(office.request_at(CARRIER).is_some(), "the dialog is whole");
+}

@@ -48,6 +48,7 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
             "reliable",
             "resource",
             "response",
+            "retry",
             "session_timer",
             "sips",
             "step",
