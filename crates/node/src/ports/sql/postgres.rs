@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_postgres::{Client, Config, Error, Statement};
 
 use super::job::{Job, Kept, Rows};
@@ -26,6 +26,8 @@ use crate::ports::lock;
 const CONNECT_MAX: Duration = Duration::from_secs(3);
 /// A connection is not used after it was idle for this long: a firewall may have forgotten it.
 const IDLE_MAX: Duration = Duration::from_secs(30);
+/// A kept connection that does not answer BEGIN within this is replaced, in time for the question.
+const BEGIN_WITHIN: Duration = Duration::from_millis(500);
 
 /// A user who may not create tables can work with one that exists. The lock keeps two connections
 /// from creating it at the same moment.
@@ -70,13 +72,10 @@ impl Postgres {
 
     pub(super) async fn run(&self, job: &Job) -> Result<Kept, Failure> {
         let _place = self.places.acquire().await.expect("the semaphore is never closed");
-        let mut session = match self.kept() {
-            Some(session) => session,
-            None => self.connect().await?,
-        };
+        let mut session = self.begin().await?;
         let kept = match session.transact(job, None).await {
             Err(Failure::Rejected(why)) => {
-                session.client.batch_execute("ROLLBACK").await?;
+                session.client.batch_execute("ROLLBACK; BEGIN").await?;
                 session.transact(job, Some(why)).await?
             }
             result => result?,
@@ -89,6 +88,21 @@ impl Postgres {
     /// server that takes no writes any more.
     pub(super) fn close_idle(&self) {
         lock(&self.idle).clear();
+    }
+
+    /// A connection with an open transaction. BEGIN waits for no lock, so it tells a dead
+    /// connection from a slow statement.
+    async fn begin(&self) -> Result<Session, Failure> {
+        if let Some(session) = self.kept() {
+            let begun = timeout(BEGIN_WITHIN, session.client.batch_execute("BEGIN")).await;
+            if matches!(begun, Ok(Ok(()))) {
+                return Ok(session);
+            }
+            self.close_idle();
+        }
+        let session = self.connect().await?;
+        session.client.batch_execute("BEGIN").await?;
+        Ok(session)
     }
 
     fn kept(&self) -> Option<Session> {
@@ -126,9 +140,9 @@ impl Session {
     }
 
     /// Runs the statements, or only keeps their `rejection`; unless the question has a reply.
+    /// It ends the transaction that the caller has begun.
     async fn transact(&mut self, job: &Job, rejection: Option<String>) -> Result<Kept, Failure> {
         let (claim, keep) = (self.prepare(CLAIM).await?, self.prepare(KEEP).await?);
-        self.client.batch_execute("BEGIN").await?;
         if self.client.execute(&claim, &[&job.id]).await? == 0 {
             let row = self.client.query_one(FIND, &[&job.id]).await?;
             self.client.batch_execute("ROLLBACK").await?;

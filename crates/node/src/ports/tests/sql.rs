@@ -161,4 +161,12 @@ async fn silence_on_one_connection_to_postgres_closes_the_kept_ones() {
     assert_silent(desk.ask(&hasty).await, "no answer within");
     let pid = insist(&mut desk, &nap(0)).await.unwrap()[0]["pid"].to_string();
     assert!(before.lines().all(|old| old != pid), "{pid} in {before}");
+
+    // A kept connection that has fallen silent costs no question.
+    let signal =
+        |name| std::process::Command::new("kill").args([name, pid.as_str()]).status().unwrap();
+    assert!(signal("-STOP").success());
+    let reply = desk.ask(&nap(0)).await;
+    assert!(signal("-CONT").success());
+    assert_ne!(reply.unwrap()[0]["pid"].to_string(), pid);
 }
