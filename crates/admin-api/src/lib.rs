@@ -24,6 +24,7 @@ pub mod registration;
 mod relay;
 mod resource;
 pub mod route;
+pub mod secret;
 pub mod statistics;
 pub mod status;
 pub mod steer;
@@ -57,6 +58,7 @@ pub use registration::{RegisteredPhone, RegistrationsReply};
 pub use relay::RelayStatus;
 pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus};
 pub use route::{Health, RouteFailover, RouteFence, RouteOrder, RouteReply};
+pub use secret::SecretStatus;
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{
     Answers, AtRisk, BalancerStatus, Crossing, CrossingLag, DatabaseStatus, EdgeEngine,

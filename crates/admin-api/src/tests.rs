@@ -51,6 +51,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("DatabaseStatus", &DatabaseStatus::default());
     check("DirectoryStatus", &DirectoryStatus::default());
     check("QueueStatus", &QueueStatus::default());
+    check("SecretStatus", &SecretStatus::default());
     check("StorageStatus", &StorageStatus::default());
     check("VoicemailReply", &VoicemailReply::default());
     check("VoicemailMessage", &VoicemailMessage::default());

@@ -72,6 +72,10 @@ impl Login {
         self.config = config;
     }
 
+    pub(crate) fn set_secret(&mut self, secret: &TokenSecret) {
+        self.secret.clone_from(secret);
+    }
+
     pub(crate) fn has_credentials(&self, request: &Request) -> bool {
         self.offered(request).is_some()
     }
@@ -178,7 +182,11 @@ impl Login {
         let is_for_us = |fields: &Fields<'_>| Nonce::read(&fields.nonce, &self.secret).is_some();
         let Config { algorithms, domains, is_qop_optional, .. } = &*self.config;
         let Some(tried) = credentials_of(request).find(is_for_us) else {
-            return self.challenge(request, next, false, stats);
+            // The nonce may be from before a rotation of the secret. Without `stale`, its phone
+            // could take the challenge for a wrong password (RFC 7616 §3.3).
+            let is_stale = self.secret.current().id() != 0
+                && credentials_of(request).any(|fields| !fields.nonce.is_empty());
+            return self.challenge(request, next, is_stale, stats);
         };
         let reason = if tried.are_without_qop() && !is_qop_optional {
             // Such a client would answer another challenge in the same way, without end.

@@ -54,6 +54,11 @@ impl Admission {
         self.login.change(self.config.clone());
     }
 
+    /// Takes a rotated secret, which has the naming key of the one before.
+    pub fn set_secret(&mut self, secret: &TokenSecret) {
+        self.login.set_secret(secret);
+    }
+
     /// The answer to [`Question::WhoIs`](crate::Question::WhoIs).
     pub fn is(&mut self, now: Instant, name: &Name, user: Option<Arc<User>>) {
         self.known.note_user(now, name, user);

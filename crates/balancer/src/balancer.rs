@@ -134,6 +134,8 @@ pub enum Input {
     Peer(Policy),
     /// The regions of a configuration that was read again.
     SetRegions(Vec<Region>),
+    /// The secret after a step of its rotation.
+    SetSecret(Box<TokenSecret>),
     /// What became of [`Output::Activate`]: calls it is about, or why not.
     Activation {
         /// The dead site.
@@ -350,6 +352,7 @@ impl Balancer {
                     self.send_waiting(now);
                 }
             }
+            Input::SetSecret(secret) => self.config.secret = *secret,
             Input::SetRegions(regions) => self.set_regions(now, regions),
             Input::Activation { home, answer } => {
                 self.judge(now, health::Input::Activation { home, answer });

@@ -51,6 +51,8 @@ pub(crate) struct Crossing {
     /// Requests that applications have sent outside a dialog.
     pub(crate) clients: Vec<Client>,
     pub(crate) resource: Option<Box<Resource>>,
+    /// The id of the signing key that mints its tokens.
+    pub(crate) signing_key: u32,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,
 }
@@ -210,6 +212,7 @@ impl Crossing {
             subscription: None,
             clients: Vec::new(),
             resource: None,
+            signing_key: 0,
             newer: Bytes::new(),
         }
     }

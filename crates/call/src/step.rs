@@ -140,6 +140,7 @@ impl Call {
         run: impl FnOnce(&mut Stepper<'_>),
     ) -> Step {
         self.forget_spent(now);
+        self.follow_secret(&setting.secret);
         let mut stepper = stepper(self, now, setting);
         run(&mut stepper);
         way_back::follow_dialogs(&mut stepper);

@@ -250,6 +250,8 @@ impl Engine {
         config.share_rules();
         let Config { mut setting, admission, limits, next_hops, .. } = config;
         let old = &mut self.config;
+        self.hops.set_secret(&setting.secret);
+        self.entrance.iter_mut().for_each(|it| it.admission.set_secret(&setting.secret));
         self.hops.change(now, next_hops.clone());
         old.next_hops = next_hops;
         // The engine has learnt these while it ran.

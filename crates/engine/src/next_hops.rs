@@ -199,6 +199,10 @@ impl Hops {
         Counts { names_dropped: self.counts.names_dropped + self.names.dropped, ..self.counts }
     }
 
+    pub(crate) fn set_secret(&mut self, secret: &TokenSecret) {
+        self.asker.secret.clone_from(secret);
+    }
+
     /// Takes other groups. What is known of addresses stays.
     pub(crate) fn change(&mut self, now: Instant, groups: Vec<Group>) {
         for (name, known) in &mut self.groups {

@@ -267,12 +267,19 @@ impl Changer {
     /// Puts the live keys of `new` in force, and returns when the next message will meet them.
     fn take(&mut self, new: &Config) -> Vec<ConfigDifference> {
         let (differences, values) = self.compare(new);
+        if !live::keeps_names(&self.running, new) {
+            tracing::warn!(
+                "the site's secret begins with other digits now, and is not taken: a restart with \
+                 it ends all calls and registrations; `docs/security.md` says how to rotate it"
+            );
+        }
         (self.running, self.values) = (live::merged(&self.running, new), Some(values));
+        self.running.site_secret().into_iter().for_each(|it| self.running.keyring().set(it));
         self.first.publish(self.running.clone());
         self.running.listener.iter().for_each(config::listeners::Listener::renew);
         let (done, wait) = oneshot::channel();
         // These fail only while the process ends, and its next start takes the same file.
-        if (self.running.role.is_of_site() || self.running.role == config::Role::Balancer)
+        if self.running.role != config::Role::Tap
             && self
                 .owner
                 .blocking_send(Event::Changed(Box::new(self.running.clone()), done))

@@ -31,6 +31,7 @@ mod resolve;
 pub mod ring;
 pub mod services;
 pub mod site_file;
+mod site_secret;
 pub mod snmp;
 pub mod source;
 pub mod spill;

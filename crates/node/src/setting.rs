@@ -32,7 +32,7 @@ use crate::names::Family;
 const SIP_PORT: u16 = 5060;
 
 pub(crate) fn secret(config: &Config) -> TokenSecret {
-    TokenSecret::new(config.secret_bytes().expect("a checked configuration has a secret"))
+    config.site_secret().expect("a checked configuration has a secret")
 }
 
 pub(crate) fn here(config: &Config) -> SiteId {

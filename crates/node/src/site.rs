@@ -14,6 +14,7 @@ mod open_links;
 mod quarantine;
 mod registrations;
 mod resources;
+mod rotation;
 mod search;
 mod sending;
 mod stores;
@@ -135,6 +136,7 @@ pub(crate) struct Site {
     pub(crate) way_in: way_in::WayIn,
     pub(crate) notices: Notices,
     meter: load::Meter,
+    rotation: rotation::Count,
     backlog: backlog::Backlog,
     /// What the backlog has given to this turn.
     arrived: VecDeque<engine::Input>,
@@ -153,6 +155,7 @@ impl Site {
         Self {
             way_in: way_in::WayIn::new(&config),
             notices: Notices::default(),
+            rotation: rotation::Count::of(&config),
             meter: load::Meter::default(),
             backlog: backlog::Backlog::default(),
             config,
@@ -239,7 +242,10 @@ impl Site {
             .filter(|_| self.is_transport_watched);
         let edge = edge.map_or(Instant::NEVER, |edge| edge.wake_at());
         let trunks = self.engine.as_ref().map_or(Instant::NEVER, |shell| shell.trunks.wake_at());
-        edge.min(self.host.wake_at()).min(trunks).min(self.meter.wake_at())
+        edge.min(self.host.wake_at())
+            .min(trunks)
+            .min(self.meter.wake_at())
+            .min(self.rotation.wake_at)
     }
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
@@ -254,6 +260,7 @@ impl Site {
         self.run(now);
         // After the gate has spoken: a site closes a link that begins without its greeting.
         self.measure(now);
+        self.count_second_secret(now);
         self.flush(now);
         self.backlog.note_turn(now, self.clock.now());
     }
@@ -270,7 +277,7 @@ impl Site {
                 Output::Engine(output) => self.serve_engine(now, output),
                 Output::Edge { to, bytes } => {
                     if let Some(shell) = &mut self.engine {
-                        shell.transport.send_frame(to, bytes);
+                        shell.transport.send_frame(now, to, bytes);
                     }
                 }
                 Output::Dial(link, address) => self.links.dial(link, address),

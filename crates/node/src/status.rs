@@ -92,6 +92,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         links = &site.links.of_sites;
     }
     status.counters.extend(links.failures.counters().map(|(name, count)| (name.to_owned(), count)));
+    site.report_secret(&mut status);
     crate::admin::report(&mut status);
     status
 }

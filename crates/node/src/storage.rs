@@ -11,11 +11,13 @@
 
 mod channel;
 mod folder;
+mod legacy;
 mod object;
 mod remote;
 mod s3;
 mod server;
 pub(crate) mod service;
+mod tls;
 mod volume;
 
 use std::collections::BTreeMap;
@@ -28,6 +30,7 @@ use bytes::Bytes;
 use crate::config::Config;
 use crate::config::storage::Section;
 use crate::failure::Failure;
+use channel::Credentials;
 pub(crate) use object::{OBJECT_BYTES_MAX, Object, Page};
 use remote::Remote;
 use s3::S3;
@@ -54,7 +57,9 @@ impl Config {
     /// The storage, if one is configured. A folder is served for as long as anybody holds it.
     pub(crate) fn opened_storage(&self) -> Result<Option<Storage>, String> {
         let Some(section) = &self.storage else { return Ok(None) };
-        let secret = self.secret_bytes().ok_or("the site has no secret")?;
+        self.site_secret().ok_or("the site has no secret")?;
+        let secret =
+            Credentials { keyring: self.keyring(), requires_tls: self.site.require_encryption };
         Storage::open(section, secret).map(Some)
     }
 }
@@ -66,7 +71,7 @@ pub(crate) fn status(config: &Config) -> Option<StorageStatus> {
 }
 
 impl Storage {
-    fn open(section: &Section, secret: [u8; 32]) -> Result<Self, String> {
+    fn open(section: &Section, secret: Credentials) -> Result<Self, String> {
         if let Some(bucket) = &section.s3 {
             return Ok(Self(Place::S3(Arc::new(S3::new(bucket)?))));
         }
@@ -77,7 +82,7 @@ impl Storage {
         if let Some(volume) = volumes.get(path).and_then(Weak::upgrade) {
             return Ok(Self(Place::Here(volume)));
         }
-        let volume = Volume::start(path, section, secret)
+        let volume = Volume::start(path, section, secret.clone())
             .map_err(|error| format!("`storage.folder` {}: {error}", path.display()))?;
         if let Some(address) = section.listen {
             server::start(address, &volume, secret).map_err(|error| {

@@ -6,6 +6,8 @@
 mod node;
 #[path = "processes/phone.rs"]
 mod phone;
+#[path = "processes/rotation.rs"]
+mod rotation;
 
 use std::net::SocketAddr;
 

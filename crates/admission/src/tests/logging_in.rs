@@ -201,3 +201,16 @@ fn a_challenge_says_why_the_last_answer_was_of_no_use() {
         assert!(office.refusal[2].contains(cause), "{:?}", office.refusal);
     }
 }
+
+#[test]
+fn a_nonce_is_good_while_its_secret_is_accepted_and_stale_afterwards() {
+    let (mut office, text, challenge) = challenged();
+    office.stage.set_secret(&TokenSecret::rotated([7; 16], [9; 32], Some([7; 32])));
+    assert_eq!(office.send(DESK, &text), PASSES);
+    office.stage.set_secret(&TokenSecret::rotated([7; 16], [9; 32], None));
+    let next = office.request("REGISTER sip:d.test", "alice");
+    assert_eq!(office.send(DESK, &sign(&next, &challenge, ("alice", RIGHT), 2)), 401);
+    assert!(office.refusal[0].contains("stale=true"));
+    assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
+    assert!(!office.refusal[0].contains("stale"));
+}

@@ -45,7 +45,8 @@ message! {
         subscription: Option<Box<Subscription>> = 48,
         clients: Vec<Client> = 49,
         resource: Option<Box<Resource>> = 50,
-        newer: Bytes = 72 as Rest,
+        signing_key: u32 = 72 as UnlessDefault,
+        newer: Bytes = 73 as Rest,
     }
 }
 

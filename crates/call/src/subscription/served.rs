@@ -185,7 +185,7 @@ pub(super) fn on_request(
     let status = if is_satisfied { StatusCode::NO_NOTIFICATION } else { StatusCode::OK };
     if granted_s > 0 || is_repeated {
         confirm(step, request, source, status);
-        notifying::go_on(step);
+        go_on_or_migrate(step);
         return Some(());
     }
     let serving = step.serve(request, key.clone(), source, None, NO_SERVLET)?;
@@ -197,6 +197,17 @@ pub(super) fn on_request(
         false => notifying::end(step, "timeout", Owed::State, Why::HungUp),
     }
     Some(())
+}
+
+/// A subscription that is refreshed for ever would need a rotated secret for ever. After
+/// `deactivated`, its watcher "SHOULD retry immediately with a new subscription" (RFC 6665 §4.1.3).
+fn go_on_or_migrate(step: &mut Stepper<'_>) {
+    let crossing = &step.call.crossing;
+    let watches = crossing.subscription.as_ref().is_some_and(|it| it.resource_key.is_some());
+    match watches && crossing.signing_key != step.setting.secret.current().id() {
+        true => notifying::end(step, "deactivated", Owed::State, Why::Expired),
+        false => notifying::go_on(step),
+    }
 }
 
 /// The seconds that a request within the dialog is granted.

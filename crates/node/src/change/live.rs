@@ -91,6 +91,11 @@ fn has_every_home(running: &Config, new: &Config) -> bool {
     new.region.iter().all(|region| sites().any(|site| site.id == region.home))
 }
 
+/// Whether the secret of `new` finds the records that the running one has named.
+pub(super) fn keeps_names(running: &Config, new: &Config) -> bool {
+    running.site_secret().zip(new.site_secret()).is_some_and(|(old, new)| old.names_like(&new))
+}
+
 /// Whether a change of the key counts without a restart. An entry of a list stands in `key` by its
 /// name, or a listener by its address.
 pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
@@ -107,6 +112,7 @@ pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         | ["users", "home_prefixes" | "calls_max" | "calls_per_minute"] => {
             running.role.has_engine()
         }
+        ["site", "secret" | "secret_file"] => keeps_names(running, new),
         ["region", ..] => has_every_home(running, new),
         // These name peers and trunks, and so change with them.
         ["stir_shaken", "sign", "to" | "customers", ..] => both_have(|it| it.sign.is_some()),
@@ -128,6 +134,10 @@ pub(super) fn merged(running: &Config, new: &Config) -> Config {
     let mut next = Config { source: new.source.clone(), ..running.clone() };
     if changes_login(running, new) {
         return next;
+    }
+    if keeps_names(running, new) {
+        next.site.secret.clone_from(&new.site.secret);
+        next.site.secret_file.clone_from(&new.site.secret_file);
     }
     next.b2bua = new.b2bua.clone().or(next.b2bua);
     next.next_hops.clone_from(&new.next_hops);

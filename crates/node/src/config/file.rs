@@ -199,6 +199,9 @@ pub struct Config {
     /// The file that all this was read from.
     #[serde(skip)]
     pub source: super::source::Source,
+    /// Shared by all copies of the configuration of a process.
+    #[serde(skip)]
+    pub(crate) keyring: std::sync::Arc<std::sync::OnceLock<crate::keyring::Keyring>>,
     /// Faults that tests may ask for.
     #[serde(default)]
     pub test: Test,
@@ -213,12 +216,15 @@ pub struct Site {
     pub id: u16,
     /// Start count and inbound queue. Roles `all` and `state`.
     pub data_dir: Option<PathBuf>,
-    /// 64 hexadecimal digits, the same at every site.
+    /// 64 hexadecimal digits, the same at every site; 96 after a rotation.
     pub secret: Option<Secret>,
     /// A file that holds them.
     pub secret_file: Option<PathBuf>,
     /// A dead site is given up within this time: it derives the timers that the file does not set.
     pub failover_after_ms: Option<u64>,
+    /// Refuses plain frames between balancers and engines, and storage connections without TLS.
+    #[serde(default)]
+    pub require_encryption: bool,
 }
 
 /// 64 hexadecimal digits that are never printed.

@@ -257,7 +257,7 @@ impl Source {
             }
         }
         // Only now have the files of secrets been read.
-        let secret = |(process, _): &Examined| process.config.secret_bytes();
+        let secret = |(process, _): &Examined| process.config.site_secret();
         if let Some(other) = parts.iter().find(|part| secret(part) != secret(&parts[0]))
             && found.is_empty()
         {

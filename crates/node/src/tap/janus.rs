@@ -152,6 +152,19 @@ impl Janus {
         Ok(all.map(|member| member["display"].as_str().unwrap_or_default().into()).collect())
     }
 
+    /// Nothing happens if there is no such room, or if its pin is not `old`.
+    pub(super) async fn change_pin(
+        &mut self,
+        room: u64,
+        old: &str,
+        new: &str,
+    ) -> Result<(), String> {
+        let edit = json!({
+            "request": "edit", "room": room, "secret": old, "new_secret": new, "new_pin": new,
+        });
+        self.ask("message", Some(("body", edit))).await.map(drop)
+    }
+
     pub(super) async fn destroy(&mut self, room: u64, pin: &str) -> Result<(), String> {
         let destroy = json!({"request": "destroy", "room": room, "secret": pin});
         self.bridge(destroy, Some(NO_SUCH_ROOM)).await.map(drop)

@@ -14,14 +14,14 @@ use admin_api::{ConferenceRoom, ConferencesReply, MixerStatus};
 use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
-use vocab::TokenSecret;
+use vocab::{SigningKey, TokenSecret};
 
 use super::counters;
 use super::janus::{Janus, Room};
 use super::websocket::Dialler;
 use crate::config::Config;
 use crate::config::tap::Mixer;
-use crate::setting;
+use crate::keyring::Keyring;
 
 const PING_EVERY: Duration = Duration::from_millis(250);
 /// A room that is empty twice in a row is removed: it costs its mixer a thread.
@@ -30,9 +30,13 @@ const PRUNE_EVERY: Duration = Duration::from_secs(5);
 /// `[[media.mixers]]`. Each is known by its place in that list.
 pub(crate) struct Mixers {
     all: Vec<(Mixer, Dialler)>,
-    secret: TokenSecret,
+    secret: Keyring,
     /// Whether each one lives; `None` until that is known.
     pub(super) health: watch::Sender<Vec<Option<bool>>>,
+}
+
+fn pin(key: &SigningKey, room: &str) -> String {
+    format!("{:016x}", key.sign(&[b"room pin", room.as_bytes()]))
 }
 
 impl Mixers {
@@ -42,7 +46,7 @@ impl Mixers {
             all.push((mixer.clone(), Dialler::new(&mixer.url, mixer.ca_file.as_deref())?));
         }
         let health = watch::Sender::new(vec![None; all.len()]);
-        Ok(Arc::new(Self { all, secret: setting::secret(config), health }))
+        Ok(Arc::new(Self { all, secret: config.keyring(), health }))
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -63,7 +67,7 @@ impl Mixers {
     pub(super) fn choose(&self, room: &str, health: &[Option<bool>]) -> Option<usize> {
         let rank = |mixer: &usize| {
             let name = self.name(*mixer).as_bytes();
-            Reverse(self.secret.authenticate(&[b"mixer", room.as_bytes(), name]))
+            Reverse(self.secret.get().authenticate(&[b"mixer", room.as_bytes(), name]))
         };
         let first = (0..self.all.len()).filter(|it| health[*it] != Some(false)).min_by_key(rank);
         first.filter(|mixer| health[*mixer].is_some())
@@ -71,8 +75,35 @@ impl Mixers {
 
     /// The number of a room at Janus, which has 53 bits, and the pin that keeps others out of it.
     pub(super) fn id_and_pin(&self, room: &str) -> (u64, String) {
-        let derive = |what: &[u8]| self.secret.authenticate(&[what, room.as_bytes()]);
-        ((derive(b"room") >> 11).max(1), format!("{:016x}", derive(b"room pin")))
+        let secret = self.secret.get();
+        let id = secret.authenticate(&[b"room", room.as_bytes()]) >> 11;
+        (id.max(1), pin(secret.current(), room))
+    }
+
+    /// As [`Self::id_and_pin`]. During a rotation, another tap may have given the room the pin of
+    /// the second secret, which is replaced here.
+    pub(super) async fn unlock(
+        &self,
+        janus: &mut Janus,
+        room: &str,
+    ) -> Result<(u64, String), String> {
+        let (id, ours) = self.id_and_pin(room);
+        if let Some(second) = self.secret.get().second() {
+            janus.change_pin(id, &pin(second, room), &ours).await?;
+        }
+        Ok((id, ours))
+    }
+
+    /// Gives the current pin to all rooms that have one of `before`.
+    async fn renew_pins(&self, janus: &mut Janus, before: &TokenSecret) -> Result<(), String> {
+        let now = *self.secret.get().current();
+        let earlier: Vec<_> = before.accepted().filter(|key| **key != now).copied().collect();
+        for key in earlier {
+            for Room { id, name, .. } in self.rooms(janus).await? {
+                janus.change_pin(id, &pin(&key, &name), &pin(&now, &name)).await?;
+            }
+        }
+        Ok(())
     }
 
     pub(super) async fn open(&self, mixer: usize) -> Result<Janus, String> {
@@ -107,10 +138,16 @@ impl Mixers {
         self.note(mixer, true);
         tracing::info!(mixer = self.name(mixer), "a mixer is up");
         let mut empty = BTreeSet::new();
+        let mut secret = self.secret.get();
+        self.renew_pins(&mut janus, &secret).await?;
         loop {
             let began = Instant::now();
             while began.elapsed() < PRUNE_EVERY {
                 janus.stay(PING_EVERY).await?;
+                let before = std::mem::replace(&mut secret, self.secret.get());
+                if before != secret {
+                    self.renew_pins(&mut janus, &before).await?;
+                }
             }
             let before = std::mem::take(&mut empty);
             for room in self.rooms(&mut janus).await?.into_iter().filter(|it| it.members == 0) {

@@ -72,7 +72,8 @@ impl Participant {
         let no_way = |error| format!("there is no socket towards the mixer: {error}");
         let mut janus = self.mixers.open(mixer).await?;
         let socket = rtp::socket_to(janus.peer).await.map_err(no_way)?;
-        let ((id, pin), here) = (self.mixers.id_and_pin(&self.room), socket.local_addr());
+        let (id, pin) = self.mixers.unlock(&mut janus, &self.room).await?;
+        let here = socket.local_addr();
         let there = janus.join((id, &self.room, &pin), &self.who, here.map_err(no_way)?).await?;
         counters::SEATS_TAKEN.count();
         socket.connect(there).await.map_err(no_way)?;

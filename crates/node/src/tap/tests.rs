@@ -18,7 +18,6 @@ use crate::rtp::Endpoint;
 use crate::scratch::Scratch;
 use crate::servers::free_port;
 use crate::servers::rtpengine::Rtpengine;
-use crate::setting;
 use crate::tap_link::Client;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -50,7 +49,7 @@ impl Tapped {
         let folder = Some(scratch.path().join("storage"));
         config.storage = Some(config::storage::Section { folder, ..Default::default() });
         super::start(&config).unwrap();
-        Self { relay, client: Client::new(listen, setting::secret(&config)), config }
+        Self { relay, client: Client::new(listen, config.keyring()), config }
     }
 
     async fn ng(&self, command: Value) -> Value {

@@ -32,10 +32,6 @@ use super::sound;
 /// How long a user's phones ring before the call is forwarded.
 pub(super) const RING_S: u32 = 4;
 
-pub(super) fn secret() -> TokenSecret {
-    TokenSecret::new([38; 32])
-}
-
 #[derive(Default)]
 pub(super) struct Setup {
     /// Who may call without a login.
@@ -60,22 +56,9 @@ impl Setup {
     pub(super) fn host(&self, net: &Net, site: usize) -> host::Config {
         let Net { layout, .. } = net;
         let start = net.lives[Place::Site(site).index()];
-        let others = (0..layout.sites).filter(|other| *other != site);
-        let config = host::SiteConfig {
-            here: site_id(site),
-            peers: others.map(|other| (site_id(other), vec![engine_address(other)])).collect(),
-            backup_to: Some(site_id(layout.backup_of(site))),
-        };
-        let id = EngineId(start << 8 | site as u64);
-        let setting = self.setting(site, net.bug);
-        let core = Engine::new(engine::Config {
-            start,
-            backup: config.backup_to,
-            next_hops: self.groups.clone(),
-            admission: Some(self.admission()),
-            ..joined_cores::engine_config(id, config.lone_view(start), setting)
-        });
-        let (name, edge) = (format!("site {}", site + 1), edge(layout));
+        let (config, engine) = (site_config(layout, site), self.engine(net, site));
+        let (name, edge) = (format!("site {}", site + 1), edge(layout, &engine.setting.secret));
+        let (id, core) = (engine.engine, Engine::new(engine));
         let engine = host::EngineConfig { core, id, name, connect: Vec::new(), edge };
         let mut tier = config.lone_tier(start);
         let timers = Timers::of(FAILOVER_AFTER);
@@ -84,7 +67,21 @@ impl Setup {
         host::Config { site: config, start, engine: Some(engine), tier: Some(tier) }
     }
 
-    pub(super) fn setting(&self, site: usize, bug: Option<Bug>) -> Setting {
+    pub(super) fn engine(&self, net: &Net, site: usize) -> engine::Config {
+        let (start, config) =
+            (net.lives[Place::Site(site).index()], site_config(&net.layout, site));
+        let id = EngineId(start << 8 | site as u64);
+        let setting = self.setting(site, net.secret(Place::Site(site)), net.bug);
+        engine::Config {
+            start,
+            backup: config.backup_to,
+            next_hops: self.groups.clone(),
+            admission: Some(self.admission()),
+            ..joined_cores::engine_config(id, config.lone_view(start), setting)
+        }
+    }
+
+    fn setting(&self, site: usize, secret: TokenSecret, bug: Option<Bug>) -> Setting {
         let route = |(prefix, hop): &(String, SocketAddr)| Route {
             when: Match::prefix(prefix),
             next_hop: NextHop::Addr(*hop),
@@ -104,7 +101,7 @@ impl Setup {
         let applications: Vec<Arc<dyn Application>> =
             vec![Arc::new(b2bua), Arc::new(Registrar::new(registrar))];
         let edge = call::Edge { host: Host::Ip(EDGE.ip()), port: EDGE.port() };
-        let mut setting = Setting::new(site_id(site), secret(), edge, applications);
+        let mut setting = Setting::new(site_id(site), secret, edge, applications);
         setting.chain.clone_from(&self.chain);
         setting.trunks.clone_from(&self.trunks);
         setting.media = self.relays.as_ref().map(|_| self.media());
@@ -186,9 +183,18 @@ impl Setup {
     }
 }
 
-fn edge(layout: &Layout) -> Option<host::EdgeConfig> {
+fn site_config(layout: &Layout, site: usize) -> host::SiteConfig {
+    let others = (0..layout.sites).filter(|other| *other != site);
+    host::SiteConfig {
+        here: site_id(site),
+        peers: others.map(|other| (site_id(other), vec![engine_address(other)])).collect(),
+        backup_to: Some(site_id(layout.backup_of(site))),
+    }
+}
+
+fn edge(layout: &Layout, secret: &TokenSecret) -> Option<host::EdgeConfig> {
     (layout.front != Front::Foreign).then(|| host::EdgeConfig {
-        secret: secret(),
+        secret: secret.clone(),
         balancers: (0..layout.balancers()).map(inner_address).collect(),
         ours: EDGE.to_string().into(),
     })

@@ -87,6 +87,10 @@ impl Sites {
                 host.handle_input(now, Input::Edge { from, bytes });
             }
             Mail::Host(input) => host.handle_input(now, *input),
+            Mail::Reload => {
+                let config = Box::new(self.setup.engine(net, site));
+                host.handle_input(now, Input::Engine(engine::Input::Changed(config)));
+            }
             Mail::Wake => host.handle_input(now, Input::Wake),
             Mail::Dial(to) => return self.links.connect(net, site, to),
             Mail::Activate { by, home } => activate(net, host, (site, by), home),

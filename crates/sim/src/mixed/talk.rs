@@ -90,6 +90,13 @@ impl Talk {
         }
     }
 
+    /// Makes it a short call at this time.
+    #[cfg(test)]
+    pub(super) fn move_to(&mut self, at: Duration) {
+        (self.begins_at, self.ends_at) = (at, at + Duration::from_secs(15));
+        self.holds.clear();
+    }
+
     pub(super) fn is_over(&self) -> bool {
         matches!(self.phase, Phase::Ended | Phase::Broken)
     }

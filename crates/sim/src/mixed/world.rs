@@ -47,6 +47,9 @@ impl Simulation {
             net.at(episode.from, Event::Fault(number, true));
             net.at(episode.until, Event::Fault(number, false));
         }
+        for (at, place, _) in net.secrets.clone() {
+            net.at(at, Event::Arrive(place, None, Mail::Reload));
+        }
         net.at(Duration::ZERO, Event::Survey);
         Self {
             net,

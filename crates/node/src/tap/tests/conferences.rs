@@ -93,3 +93,21 @@ async fn callers_of_two_relays_meet_at_one_living_mixer() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_room_outlasts_a_rotation_of_the_secret_and_its_old_pin_does_not() {
+    let scratch = Scratch::new("tap-rotation");
+    let janus = Janus::start(scratch.path(), "m1");
+    let tap = Tapped::start(&scratch, "r1", &janus.section());
+    let mixers = Mixers::of(&tap.config).unwrap();
+    let ((room, old_pin), old, new) = (mixers.id_and_pin("700"), [0x5a; 32], [9; 32]);
+    let mut phones = Vec::new();
+    for (who, current, second) in [("a", old, Some(new)), ("b", new, Some(old)), ("c", new, None)] {
+        tap.config.keyring().set(vocab::TokenSecret::rotated([0x5a; 16], current, second));
+        phones.push(tap.alone(who, 500).await);
+        tap.done(who, join("700", who)).await;
+    }
+    meet(&mixers, "m1", &["a", "b", "c"]).await;
+    let refused = mixers.open(0).await.unwrap().destroy(room, &old_pin).await.unwrap_err();
+    assert!(refused.contains("Unauthorized"), "{refused}");
+}

@@ -208,7 +208,8 @@ async fn refusals(tap: &Tapped, untrusted: &CertificateFiles) {
     assert!(tap.done("unknown", copy(&Endpoint::new(0))).await.is_gone);
     tap.done("unknown", Task::Delete).await;
 
-    let stranger = Client::new(tap.config.tap.as_ref().unwrap().listen, TokenSecret::new([1; 32]));
+    let stranger =
+        Client::new(tap.config.tap.as_ref().unwrap().listen, TokenSecret::new([1; 32]).into());
     let order = Order {
         relay: "r".into(),
         session: "no".into(),
