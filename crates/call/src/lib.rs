@@ -93,6 +93,7 @@ pub use peer::{Choice, Connection, Destination, Flow, Peer, Place, Transport};
 pub use phones::{KeepAlive, PhoneSetting};
 pub use reach::Nat;
 pub use resource::{News, check_part, resource_key};
+pub use session_description::reader as sdp;
 pub use setting::{Attests, CallLimits, Edge, SessionTimers, Setting, number_of};
 pub use stir_shaken::telephone_number;
 pub use subscription::Watching;

@@ -10,6 +10,7 @@ mod keys;
 pub mod order;
 mod ordering;
 mod profiles;
+mod refusals;
 mod sessions;
 pub(crate) mod state;
 mod verbs;

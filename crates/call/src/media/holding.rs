@@ -45,10 +45,8 @@ pub(super) fn with_description(bytes: &Bytes, described: &[u8]) -> Option<Bytes>
 /// An answer has as many streams as were `offered` (RFC 3264 §6). If the phone was sent more, it
 /// has refused them.
 fn without_refused_streams(sent: &Bytes, offered: u8) -> Bytes {
-    match memchr::memmem::find_iter(sent, b"\nm=").nth(offered.max(1).into()) {
-        Some(at) => sdp::raised(&sent.slice(..=at), 0..at + 1, 1),
-        None => sent.clone(),
-    }
+    let kept = sdp::reader::Sdp(sent).with_streams(offered.max(1).into()).0.len();
+    sdp::raised(&sent.slice(..kept), 0..kept, (kept < sent.len()).into())
 }
 
 /// Lets the transactions repeat `new` where they would repeat `old`.
@@ -271,7 +269,7 @@ impl Media<'_, '_> {
     }
 
     /// Sends the first held message, with the relay's description if it has made one.
-    fn release(&mut self, session: u32, rewritten: Option<Bytes>) {
+    pub(super) fn release(&mut self, session: u32, rewritten: Option<Bytes>) {
         let Held { to, mut bytes, carries, leg, .. } = self.sound.held.remove(0);
         if carries != Carries::Nothing {
             let phone = self.sound.phone(leg);

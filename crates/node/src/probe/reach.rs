@@ -88,6 +88,7 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
             tries.http("storage.s3.url", "the bucket", &s3.url, s3.ca_file.as_deref());
         }
     }
+    of_media(config, &mut tries);
     if let Some(snmp) = &config.snmp {
         let attempt = crate::snmp::connect(&snmp.agentx);
         let attempt = attempt.map(|it| it.map(|_| "accepts connections").map_err(told));
@@ -121,6 +122,29 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
     }
     // A name that is still being looked up must not keep the command from ending.
     runtime.shutdown_background();
+}
+
+fn of_media<'a>(config: &'a Config, tries: &mut Tries<'a>) {
+    let media = config.media.iter().filter(|_| config.role.has_engine());
+    for (index, relay) in media.flat_map(|media| &media.relays).enumerate() {
+        let name = format!("the relay `{}` at {}", relay.name, relay.control);
+        tries.add(
+            &format!("media.relays.{index}.control"),
+            name,
+            crate::media::trial::session(relay),
+        );
+    }
+    let has_mixers = config.role.has_engine() || config.tap.is_some();
+    for (index, mixer) in config.mixers().iter().enumerate().filter(|_| has_mixers) {
+        let seat = async move {
+            crate::tap::Mixers::of(config)?.try_seat(index).await.map(|()| "seats a caller")
+        };
+        tries.add(
+            &format!("media.mixers.{index}.url"),
+            format!("the mixer `{}`", mixer.name),
+            seat,
+        );
+    }
 }
 
 fn of_tier<'a>(config: &'a Config, tries: &mut Tries<'a>) {

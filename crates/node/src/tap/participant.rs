@@ -59,6 +59,7 @@ impl Participant {
         let Some(mixer) = mixer else { return std::future::pending().await };
         if let Err(why) = self.sit(mixer).await {
             counters::SEATS_LOST.count();
+            self.mixers.doubts[mixer].notify_one();
             if let Some(left_out) = LOST_LOG.admit() {
                 let (room, mixer) = (crate::discreet::text(&self.room), self.mixers.name(mixer));
                 tracing::warn!(?room, mixer, %why, left_out, "a caller has no seat at a mixer");

@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Half a second of sound.
 const PACKETS: usize = 25;
 /// What engines make the far side of a lone phone.
-const NOBODY: &str = "v=0\r\no=- 1 1 IN IP4 0.0.0.0\r\ns=-\r\nc=IN IP4 0.0.0.0\r\nt=0 0\r\n\
+const NOBODY: &str = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\n\
                       m=audio 9 RTP/AVP 0 101\r\na=rtpmap:101 telephone-event/8000\r\n";
 
 /// A relay and its tap.
@@ -63,7 +63,7 @@ impl Tapped {
                 "command": command, "call-id": session, "from-tag": "a", "to-tag": "b", "sdp": sdp,
                 "flags": ["port-latching"],
             });
-            self.ng(command).await["sdp"].as_str().unwrap().replace("0.0.0.0", "127.0.0.1")
+            self.ng(command).await["sdp"].as_str().unwrap().to_owned()
         };
         let to_b = say("offer", offer).await;
         [say("answer", answer).await, to_b]
@@ -83,6 +83,7 @@ impl Tapped {
             party,
             task,
             renews_dtls: false,
+            ends: Default::default(),
         };
         until(&format!("{order:?}"), async || match self.client.carry(&order).await {
             Ok(done) => Some(Ok(done)),

@@ -216,6 +216,7 @@ async fn refusals(tap: &Tapped, untrusted: &CertificateFiles) {
         party: Party::A,
         task: Task::Delete,
         renews_dtls: false,
+        ends: Default::default(),
     };
     tokio::select! {
         Ok(_) = stranger.carry(&order) => panic!("another secret is as good"),
