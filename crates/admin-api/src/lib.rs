@@ -12,6 +12,7 @@ pub mod conference;
 mod config;
 pub mod connections;
 pub mod directory;
+mod end;
 pub mod health;
 pub mod next_hop;
 mod numbers;
@@ -44,6 +45,7 @@ pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
 pub use config::{ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket};
 pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
+pub use end::{EndKind, EndOrder, EndReply};
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
 pub use next_hop::{HopState, NextHop};
 pub use numbers::{Census, Need, Process, Takeover};
@@ -81,6 +83,7 @@ pub const OPENAPI: &str = include_str!("../openapi.json");
 /// Every route of the admin API: method, path as in the OpenAPI document.
 pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/status"),
+    ("get", "/v1/health"),
     ("get", "/v1/sites"),
     ("get", "/v1/overview"),
     ("get", "/v1/sites/{site}/{process}/v1/{route}"),
@@ -97,6 +100,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
     ("get", "/v1/registrations"),
+    ("post", "/v1/end"),
     ("get", "/v1/resources"),
     ("get", "/v1/resources/{name}/state"),
     ("put", "/v1/resources/{name}/state"),

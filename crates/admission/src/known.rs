@@ -90,6 +90,10 @@ impl Known {
         }
     }
 
+    pub(crate) fn forget_user(&mut self, name: &Name) {
+        self.users.take(self.key(name));
+    }
+
     /// The user of this name. An old answer is used only when no new one comes in time: the user
     /// may have been removed since.
     pub(crate) fn user(

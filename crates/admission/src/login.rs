@@ -6,6 +6,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use interface::identity;
 use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
 use vocab::TokenSecret;
 
@@ -31,6 +32,8 @@ pub(crate) struct Login {
     secret: TokenSecret,
     used: Used,
     guesses: Guesses,
+    /// The fingerprint of the password that the last REGISTER or SUBSCRIBE has proven.
+    fingerprint: u32,
 }
 
 /// Credentials for one of our nonces.
@@ -62,10 +65,14 @@ fn credentials_of(request: &Request) -> impl Iterator<Item = Fields<'_>> {
     lines.take(CREDENTIALS_MAX).filter_map(|(_, value)| Fields::read(value))
 }
 
+fn outlasts_its_login(request: &Request) -> bool {
+    matches!(request.method, Method::Register | Method::Subscribe)
+}
+
 impl Login {
     pub(crate) fn new(config: Arc<Config>, secret: TokenSecret) -> Self {
         let guesses = Guesses::new(config.wrong_passwords_max, config.wait);
-        Self { used: Used::new(config.nonce_life), guesses, config, secret }
+        Self { used: Used::new(config.nonce_life), guesses, config, secret, fingerprint: 0 }
     }
 
     pub(crate) fn change(&mut self, config: Arc<Config>) {
@@ -118,7 +125,10 @@ impl Login {
         let stand_in = if algorithm == Algorithm::Md5 { &NO_HASH[..32] } else { NO_HASH };
         let is_right = fields.prove(algorithm, hash.unwrap_or(stand_in), &request.method.as_str());
         match (&user, hash) {
-            (Some(user), Some(_)) if is_right => {
+            (Some(user), Some(hash)) if is_right => {
+                if outlasts_its_login(request) {
+                    self.fingerprint = crate::user::fingerprint(hash, &self.secret);
+                }
                 self.used.note(arrived, nonce, credentials, content);
                 match algorithm {
                     Algorithm::Md5 => stats.proven_md5 += 1,
@@ -146,6 +156,17 @@ impl Login {
             false => "Wrong User Or Password",
         };
         Err(wait.map_or_else(|| forbidden(reason), Stop::from))
+    }
+
+    /// Adds the fingerprint to the identity of the request that was just proven.
+    pub(crate) fn write_fingerprint(&self, request: &mut Request) {
+        if outlasts_its_login(request)
+            && let Some(words) = request.headers.get(&identity::HEADER)
+        {
+            let (name, value) = (identity::FINGERPRINT.as_bytes(), self.fingerprint.to_string());
+            let words = [&words[..], b" ", name, b"=", value.as_bytes()].concat();
+            request.headers.set(identity::HEADER.clone(), words);
+        }
     }
 
     /// The newest and strongest credentials: baresip answers every challenge that it is offered.

@@ -64,6 +64,17 @@ impl Admission {
         self.known.note_user(now, name, user);
     }
 
+    /// Forgets what the directory has said of a user, so that the next request asks again.
+    pub fn forget(&mut self, name: &Name) {
+        self.known.forget_user(name);
+    }
+
+    /// The user that an address names, if it is of a domain of ours.
+    #[must_use]
+    pub fn name_of(&self, address: &Uri) -> Option<Name> {
+        self.config.name_of(address)
+    }
+
     /// The user who will answer the challenge of a REGISTER. If the directory is asked at once,
     /// that answer does not have to wait, and is judged only once.
     #[must_use]
@@ -152,6 +163,9 @@ impl Admission {
         }
         self.clean(&mut request.headers, arrived.source);
         claims::assert(&mut request.headers, identity);
+        if identity.is_proven {
+            self.login.write_fingerprint(request);
+        }
         if is_ims {
             crate::ims::session(request).write(&mut request.headers);
         }

@@ -100,6 +100,8 @@ pub(crate) struct Leg {
     pub(crate) timer: Option<SessionTimer>,
     /// Of a caller's leg: when it was answered.
     pub(crate) answered_at: Option<Instant>,
+    /// How long the call may last from then on; 0 for no limit.
+    pub(crate) duration_max_s: u32,
     /// The last REFERs that were passed on to this leg.
     pub(crate) refers: Vec<Refer>,
     pub(crate) bill: Option<Box<Bill>>,
@@ -371,7 +373,7 @@ impl Crossing {
             .filter(|leg| leg.state == LegState::Confirmed)
             .filter_map(|leg| leg.glare_until);
         let proxied = self.proxied.iter().map(|proxied| proxied.until);
-        let timers = timers.chain(self.next_deadline_of_events());
+        let timers = timers.chain(self.next_deadline_of_events()).chain(self.next_cut_off());
         sessions.chain(timers).chain(glares).chain(proxied).chain(self.chain.next_deadline()).min()
     }
 
@@ -465,6 +467,7 @@ impl Leg {
             is_early: false,
             timer: None,
             answered_at: None,
+            duration_max_s: 0,
             refers: Vec::new(),
             bill: None,
             is_steered: false,

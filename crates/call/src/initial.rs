@@ -348,7 +348,7 @@ impl Stepper<'_> {
         let now = self.now;
         if let Some(leg) = self.call.crossing.leg_mut(leg) {
             leg.state = LegState::Confirmed;
-            leg.answered_at = Some(now);
+            leg.note_answered(Some(now), self.setting);
             leg.dialogs.retain(|dialog| dialog.fork == fork);
         }
     }

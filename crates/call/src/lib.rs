@@ -70,6 +70,7 @@ mod subscription;
 mod summary;
 mod takers;
 mod tear_down;
+pub mod termination;
 #[cfg(test)]
 mod tests;
 mod transaction;

@@ -7,6 +7,7 @@
 //!
 //! Deliberately absent: recursion on 3xx, and dialogs that are no calls.
 
+pub(crate) mod hang_up;
 pub(crate) mod responses;
 
 use std::time::Duration;
@@ -24,6 +25,7 @@ use crate::headers::{self, Edit};
 use crate::local::{Purpose, ServerMachine};
 use crate::reach::Way;
 use crate::step::Stepper;
+use crate::termination::duration_max_s;
 use crate::transaction::{ServerKey, invite_server};
 use crate::way_back::WayBack;
 use crate::{Account, Destination, Peer, Setting};
@@ -53,6 +55,8 @@ pub(crate) struct Proxied {
     pub(crate) to_callees: Vec<Edit>,
     pub(crate) account: Option<Account>,
     pub(crate) until: Instant,
+    /// How long the call may last after its answer; 0 for no limit.
+    pub(crate) duration_max_s: u32,
     pub(crate) newer: Bytes,
 }
 
@@ -97,6 +101,7 @@ pub(crate) fn begin(step: &mut Stepper<'_>, serving: u16, request: &Request, ord
         callees: Vec::new(),
         to_caller: leg.map(|leg| leg.edits).unwrap_or_default(),
         to_callees: edits,
+        duration_max_s: account.as_ref().map_or(0, |it| duration_max_s(step.setting, &it.identity)),
         account,
         until: step.now + SILENCE_MAX,
         newer: Bytes::new(),

@@ -228,7 +228,7 @@ impl Stepper<'_> {
         let caller = leg.peer;
         if leg.is_steered {
             leg.has_sound = caller.is_some();
-            leg.answered_at = leg.bill.as_ref().map(|_| self.now);
+            leg.note_answered(leg.bill.as_ref().map(|_| self.now), self.setting);
             self.news.push_back(News::Answered { leg: callee });
         }
         self.note_session(callee, &response.headers);

@@ -222,6 +222,8 @@ pub struct CallLimits {
     pub application: servlet::Limits,
     /// Deadlines that passed while a call was dormant fire within this time of its activation.
     pub activation_spread: Duration,
+    /// Seconds after its answer at which a call is ended, unless it is an emergency call; 0: never.
+    pub duration_max_s: u32,
 }
 
 impl Default for CallLimits {
@@ -234,6 +236,7 @@ impl Default for CallLimits {
             sdp_bytes_max: 8192,
             application: servlet::Limits::default(),
             activation_spread: Duration::from_secs(10),
+            duration_max_s: 0,
         }
     }
 }

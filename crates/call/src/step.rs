@@ -121,6 +121,9 @@ impl Call {
             Input::Told(told) if told.application == interface::RESOURCES => {
                 crate::resource::on_told(stepper, told);
             }
+            Input::Told(told) if told.application == crate::termination::APPLICATION => {
+                crate::termination::on_told(stepper, told);
+            }
             Input::News(news) => crate::subscription::notifying::on_news(stepper, news),
             Input::Told(told) => stepper.news.push_back(News::Told(Box::new(told.clone()))),
             Input::Due => stepper.on_due(),
@@ -196,6 +199,7 @@ impl Stepper<'_> {
                 return;
             }
             registration::fire(self);
+            crate::termination::fire(self);
             self.fire_servings();
             self.fire_askings();
             self.fire_sessions();

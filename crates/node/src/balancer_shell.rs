@@ -243,6 +243,7 @@ impl BalancerShell {
 
     fn answer(&mut self, now: Instant, ask: Ask) -> Answer {
         match ask {
+            Ask::Health => Body::healthy(),
             Ask::Status => Body::json(&self.status(now)),
             Ask::Metrics => Ok(Body::metrics(&self.status(now), None)),
             Ask::Sites => {
@@ -250,6 +251,7 @@ impl BalancerShell {
             }
             Ask::Route => Body::json(&self.route(now)),
             Ask::SetRoute(order) => self.set_route(now, order),
+            Ask::End(_) => Err(Refusal::wrong_role("a balancer ends nothing; ask an engine")),
             Ask::Applications | Ask::Tell(_) => {
                 Err(Refusal::wrong_role("a balancer runs no applications; ask an engine"))
             }

@@ -19,7 +19,6 @@ use std::time::{Duration, Instant};
 
 use admin_api::{ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket};
 use axum::Router;
-use axum::extract::rejection::JsonRejection;
 use axum::extract::{DefaultBodyLimit, Json};
 use axum::routing::{MethodRouter, post};
 use serde::de::DeserializeOwned;
@@ -95,8 +94,8 @@ where
     T: DeserializeOwned + Send + 'static,
 {
     let changer = changer.clone();
-    post(move |body: Result<Json<T>, JsonRejection>| async move {
-        let Json(body) = body.map_err(|error| Refusal::bad(error.body_text()))?;
+    post(move |body: crate::admin::Given| async move {
+        let body = crate::admin::given(body)?;
         with(changer, move |changer| step(changer, body)).await?.map(Json)
     })
 }

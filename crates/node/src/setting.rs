@@ -205,6 +205,7 @@ pub(crate) fn engine(
         t4: Duration::from_millis(timers.t4_ms),
         ring_max: Duration::from_secs(timers.ring_max_s),
     };
+    setting.limits.duration_max_s = timers.call_max_s;
     setting.session = SessionTimers {
         session_expires: Duration::from_secs(config.session_timer.expires_s.into()),
         min_se: Duration::from_secs(config.session_timer.min_se_s.into()),

@@ -242,8 +242,10 @@ impl Site {
             .filter(|_| self.is_transport_watched);
         let edge = edge.map_or(Instant::NEVER, |edge| edge.wake_at());
         let trunks = self.engine.as_ref().map_or(Instant::NEVER, |shell| shell.trunks.wake_at());
+        let users = engine.map_or(Instant::NEVER, |shell| shell.ports.directory.wake_at());
         edge.min(self.host.wake_at())
             .min(trunks)
+            .min(users)
             .min(self.meter.wake_at())
             .min(self.rotation.wake_at)
     }
@@ -256,6 +258,9 @@ impl Site {
             self.run(now);
         }
         self.tell_trunks(now);
+        if let Some(shell) = self.engine.as_mut().filter(|it| it.ports.directory.wake_at() <= now) {
+            give(&mut self.host, now, shell.ports.directory.revocations(now));
+        }
         self.host.handle_input(now, Input::Wake);
         self.run(now);
         // After the gate has spoken: a site closes a link that begins without its greeting.
@@ -326,6 +331,7 @@ impl Site {
             }
             engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
             engine::Output::WhoIs(name) => give(host, now, shell.ports.directory.who_is(name)),
+            engine::Output::Verify(login) => give(host, now, shell.ports.directory.verify(login)),
             engine::Output::Notice(notice) if shell.trunks.counts(now, &notice) => {}
             engine::Output::Notice(notice) => self.notices.note(now, *notice),
             engine::Output::Ask(question) if shell.ports.directory.is_asked(&question) => {
@@ -395,6 +401,9 @@ impl Site {
             }
             Event::Admin(Ask::Resource(access), answer) if self.engine.is_some() => {
                 give(host, now, self.way_in.access(&self.config, *access, answer));
+            }
+            Event::Admin(Ask::End(order), answer) if self.engine.is_some() => {
+                give(host, now, self.way_in.end(&self.config, *order, answer));
             }
             Event::Admin(ask, answer) => {
                 let said = self.answer(now, ask);

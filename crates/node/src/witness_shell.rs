@@ -87,6 +87,7 @@ impl WitnessShell {
 
     fn answer(&self, now: Instant, ask: &Ask) -> Answer {
         match ask {
+            Ask::Health => Body::healthy(),
             Ask::Status => Body::json(&self.status(now)),
             Ask::Metrics => Ok(Body::metrics(&self.status(now), None)),
             Ask::Route
@@ -101,6 +102,7 @@ impl WitnessShell {
             | Ask::Registrations { .. }
             | Ask::Resources(_)
             | Ask::Resource(_)
+            | Ask::End(_)
             | Ask::Applications
             | Ask::Tell(_)
             | Ask::Quarantine

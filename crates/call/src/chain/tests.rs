@@ -18,6 +18,7 @@ mod reliable;
 mod sound;
 mod sound_corners;
 mod subscribing;
+mod terminating;
 mod watching;
 
 use std::collections::BTreeMap;

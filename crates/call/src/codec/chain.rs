@@ -148,7 +148,8 @@ message! {
         to_callees: Vec<Edit> = 8,
         account: Option<Account> = 9,
         until: Instant = 10,
-        newer: Bytes = 11 as Rest,
+        duration_max_s: u32 = 11,
+        newer: Bytes = 12 as Rest,
     }
 }
 

@@ -23,7 +23,7 @@ use crate::initial::unsupported;
 use crate::local::ServerMachine;
 use crate::step::Stepper;
 use crate::transaction::{ServerKey, server};
-use crate::{Destination, Effect, Nat, Peer, Setting, resource_key};
+use crate::{Destination, Effect, Nat, Peer, Setting, resource_key, termination};
 
 /// A first request that an application accepts.
 pub(crate) struct Accepted<'a> {
@@ -100,6 +100,8 @@ fn open(step: &mut Stepper<'_>, first: &Accepted) -> Result<Subscription, Refusa
         silences: 0,
         has_answered: false,
         ending: String::new(),
+        user: termination::user_of(first.request),
+        fingerprint: termination::fingerprint_of(first.request),
         newer: Bytes::new(),
     })
 }

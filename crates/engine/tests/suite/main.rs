@@ -30,6 +30,7 @@ mod resources;
 mod resume;
 mod shared;
 mod storm;
+mod terminations;
 mod torture;
 mod transfer;
 mod trunks;

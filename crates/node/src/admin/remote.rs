@@ -42,6 +42,7 @@ const PASSED: &[(&str, &str)] = &[
     ("GET", "trunks"),
     ("PUT", "trunks/*"),
     ("DELETE", "trunks/*"),
+    ("POST", "end"),
     ("POST", "backup/activate"),
     ("POST", "backup/activate/stop"),
     ("POST", "replication"),

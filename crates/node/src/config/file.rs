@@ -228,9 +228,16 @@ pub struct Site {
 }
 
 /// 64 hexadecimal digits that are never printed.
-#[derive(Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(transparent)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Secret(pub String);
+
+/// The usual error would quote a secret that stands without quotes.
+impl<'de> Deserialize<'de> for Secret {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let unquoted = "invalid type: a secret without quotes, expected a string";
+        String::deserialize(from).map(Self).map_err(|_| serde::de::Error::custom(unquoted))
+    }
+}
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -315,11 +322,13 @@ pub struct Timers {
     pub t4_ms: u64,
     /// An unanswered INVITE is cancelled after this.
     pub ring_max_s: u64,
+    /// A call is ended so long after its answer; 0: never.
+    pub call_max_s: u32,
 }
 
 impl Default for Timers {
     fn default() -> Self {
-        Self { t1_ms: 500, t2_ms: 4_000, t4_ms: 5_000, ring_max_s: 180 }
+        Self { t1_ms: 500, t2_ms: 4_000, t4_ms: 5_000, ring_max_s: 180, call_max_s: 0 }
     }
 }
 

@@ -28,6 +28,8 @@ pub(super) type Reading = (u64, Option<Rows>);
 pub(super) struct Rows {
     pub(super) accounts: Accounts,
     pub(super) left_out: u64,
+    /// The names in those rows.
+    pub(super) unusable: BTreeSet<String>,
     /// Why the first of them were left out.
     pub(super) mistakes: Vec<String>,
     /// Users whose rows differ. Rows have no order, so none of them counts.
@@ -56,6 +58,7 @@ impl Rows {
             }
             Err(why) => why,
         };
+        self.unusable.extend(as_in_a_file("name", name.clone()).as_str().map(Into::into));
         self.leave_out(&name, &why);
     }
 

@@ -85,7 +85,7 @@ impl FileWatch {
             let read = self.read();
             self.behind = u32::from(read.is_err());
             match read {
-                Ok(accounts) => kept.replace(accounts, 0),
+                Ok(accounts) => kept.replace(accounts),
                 Err(mistakes) => kept.fail(told(mistakes)),
             }
         }
@@ -97,7 +97,7 @@ pub(super) fn file(file: UsersFile, domains: Vec<String>) -> Result<Arc<Kept>, S
     let kept = Kept::new(file.path.display().to_string());
     let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
     let accounts = if watch.file.is_absent() { Ok(Accounts::new()) } else { watch.read() };
-    kept.replace(accounts.map_err(told)?, 0);
+    kept.replace(accounts.map_err(told)?);
     repeat(&kept, FILE_EVERY, move |kept| watch.look(kept))?;
     Ok(kept)
 }
@@ -107,9 +107,10 @@ pub(super) fn moved(
     file: UsersFile,
     domains: Vec<String>,
     accounts: Accounts,
+    before: &Kept,
 ) -> Result<Arc<Kept>, String> {
-    let kept = Kept::new(file.path.display().to_string());
-    kept.replace(accounts, 0);
+    let kept = before.successor(file.path.display().to_string());
+    kept.replace(accounts);
     let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
     repeat(&kept, FILE_EVERY, move |kept| watch.look(kept))?;
     Ok(kept)
@@ -150,7 +151,7 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
                     tracing::debug!(?first, "the first user that is left out");
                     tracing::warn!(rows, "users are left out: see `rehome users check`");
                 }
-                kept.replace(rows.accounts, rows.left_out);
+                kept.replace_by_rows(rows.accounts, rows.left_out, rows.unusable);
             }
             Err(why) => kept.fail(why),
         }

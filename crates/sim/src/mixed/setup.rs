@@ -49,6 +49,10 @@ pub(super) struct Setup {
     pub(super) users: BTreeMap<String, Vec<String>>,
     /// The applications in front of the one that rings users.
     pub(super) chain: Vec<Deployed>,
+    /// `timers.call_max_s`.
+    pub(super) call_max_s: u32,
+    /// The directory verifies no login, as if it had changed while no engine looked.
+    pub(super) denies_logins: bool,
 }
 
 impl Setup {
@@ -103,6 +107,7 @@ impl Setup {
         let edge = call::Edge { host: Host::Ip(EDGE.ip()), port: EDGE.port() };
         let mut setting = Setting::new(site_id(site), secret, edge, applications);
         setting.chain.clone_from(&self.chain);
+        setting.limits.duration_max_s = self.call_max_s;
         setting.trunks.clone_from(&self.trunks);
         setting.media = self.relays.as_ref().map(|_| self.media());
         setting.packages = applications::packages::all();

@@ -183,6 +183,11 @@ fn obey_engine(
         engine::Output::LookUp { query, .. } => {
             net.give(LOOK_UP, here, Mail::Host(Box::new(Input::Engine(setup.find(query)))));
         }
+        engine::Output::Verify(login) => {
+            let user = setup.who_is(&login.name).filter(|_| !setup.denies_logins);
+            let valid = user.map(|user| user.hashes.clone()).unwrap_or_default();
+            return Some(engine::Input::Verified(login, valid));
+        }
         engine::Output::WhoIs(name) => {
             let user = setup.who_is(&name);
             return Some(engine::Input::Is(name, user));

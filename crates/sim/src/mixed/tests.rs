@@ -1,5 +1,6 @@
 //! The mixed world is a function of its seed, and the seeds that found rare faults are clean.
 
+mod access;
 mod rotation;
 
 use super::{Weather, run};

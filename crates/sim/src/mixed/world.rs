@@ -263,6 +263,10 @@ fn carry_out(net: &mut Net, (actor, edge): (usize, Place), deed: Deed) {
             let mail = if is_stream { Mail::Stream } else { Mail::Datagram };
             net.carry(Place::Outside, edge, mail(datagram));
         }
+        #[cfg(test)]
+        Deed::Directory(site, input) => {
+            net.give(Duration::ZERO, Place::Site(site), Mail::Host(input))
+        }
         Deed::Tell(site, told) => {
             net.note(format_args!("#{actor} > site {}: event {}", site + 1, told.ticket as u32));
             let input = host::Input::Engine(engine::Input::Told(told));

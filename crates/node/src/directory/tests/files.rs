@@ -54,7 +54,7 @@ fn who_logs_in_has_both_hashes_and_the_default_bounds() {
     let name = Name { name: "a".into(), domain: "a.example".into() };
     let told = Office::new("who", users).open().who_is(name);
     let Some(engine::Input::Is(_, Some(user))) = told else { panic!("the user is known") };
-    assert_eq!(user.hashes, Hashes::of("a", "a.example", "x"));
+    assert_eq!(user.hashes, admission::Hashes::of("a", "a.example", "x"));
     assert_eq!(user.bounds, Bounds { calls_max: Some(2), calls_per_minute: Some(3) });
 }
 
