@@ -5,6 +5,7 @@ use bytes::Bytes;
 use interface::identity::Identity;
 use servlet::Reply;
 use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
+use telephone::Number;
 
 use crate::crossing::{Crossing, Leg};
 use crate::headers::Edit;
@@ -61,18 +62,22 @@ pub(crate) fn retarget(request: &mut Request, uri: Uri, setting: &Setting) {
     let callee = |request: &Request| interface::Request::from(request).callee;
     let barred = Identity::of(&request.headers).filter(|identity| identity.is_barred);
     let barred = barred.map(|identity| (identity, callee(request)));
-    request.uri = uri;
+    let before = std::mem::replace(&mut request.uri, uri);
     let Some((identity, dialled)) = barred else { return };
     let is_allowed = setting.rules.as_ref().is_some_and(|rules| {
         let peer = rules.peers.0.iter().find(|peer| identity.peer.as_ref() == Some(&peer.name));
         peer.is_some_and(|peer| !peer.is_for_phones && rules.lets_peer_dial(peer, &request.uri))
     });
-    if is_allowed || !is_respelled(&dialled, &callee(request)) {
+    let plan = setting.rules.as_ref().map(|rules| rules.plan).unwrap_or_default();
+    let is_same = Number::in_uri(&before, plan)
+        .is_some_and(|it| Some(it) == Number::in_uri(&request.uri, plan));
+    if is_allowed || !(is_same || is_respelled(&dialled, &callee(request))) {
         Identity { is_barred: false, ..identity }.rewrite(&mut request.headers);
     }
 }
 
 /// Whether an application has only dropped letters and separators, or changed a leading prefix.
+/// That is found without a country, too.
 fn is_respelled(dialled: &str, chosen: &str) -> bool {
     let mut both = [dialled, chosen].map(|text| -> String {
         text.chars().filter(char::is_ascii_digit).skip_while(|digit| *digit == '0').collect()

@@ -124,13 +124,7 @@ fn of_user(trunk: &Trunk, uri: &Uri) -> Option<String> {
 
 /// The number of a caller who was forwarded, or that a PBX or an application has chosen.
 fn public_number(uri: &Uri) -> Option<String> {
-    let text = match uri.scheme().eq_ignore_ascii_case(b"tel") {
-        true => uri.as_bytes()["tel:".len()..].into(),
-        false => uri.decoded_user()?,
-    };
-    let number = str::from_utf8(&text).ok()?.split(';').next()?.replace(['-', '.', '(', ')'], "");
-    let digits = number.strip_prefix('+').unwrap_or(&number);
-    (digits.len() >= DIGITS_MIN && digits.bytes().all(|it| it.is_ascii_digit())).then_some(number)
+    crate::telephone_number(uri).filter(|number| number.trim_start_matches('+').len() >= DIGITS_MIN)
 }
 
 fn uri_of(trunk: &Trunk, number: &str) -> Option<Uri> {

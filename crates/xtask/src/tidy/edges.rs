@@ -16,7 +16,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("telephone", &["sip-message"]),
     ("servlet", &["vocab", "sip-message"]),
     ("interface", &["sip-message"]),
-    ("call", &["admission", "vocab", "wire", "sip-message", "servlet", "interface"]),
+    ("call", &["admission", "vocab", "wire", "sip-message", "telephone", "servlet", "interface"]),
     ("admission", &["vocab", "sip-message", "telephone", "interface"]),
     ("tier-protocol", &["vocab", "wire"]),
     ("replica", &["vocab", "tier-protocol"]),
