@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use call::Place;
+use connector::staggered::first_success;
 use engine::next_hops::{Query, Server};
 use futures_util::future::join_all;
 use hickory_resolver::config::{NameServerConfig, ResolverConfig, ResolverOpts};
@@ -21,8 +22,6 @@ use hickory_resolver::system_conf::read_system_conf;
 use hickory_resolver::{Hosts, TokioResolver};
 use tokio::time::timeout;
 use vocab::Transport;
-
-use crate::staggered::first_success;
 
 /// The transports with their NAPTR service and their SRV prefix, in the order in which they are
 /// tried for a name without NAPTR records.

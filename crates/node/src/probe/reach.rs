@@ -240,7 +240,7 @@ async fn admin(address: SocketAddr) -> Outcome {
 }
 
 async fn etcd(url: HttpUrl) -> Outcome {
-    let stream = TcpStream::connect(url.host_and_port()).await.map_err(told)?;
+    let stream = connector::tcp::connect(url.host_and_port()).await.map_err(told)?;
     if !url.is_https {
         return Ok("accepts connections");
     }
@@ -256,7 +256,7 @@ async fn accepted(mut stream: impl own::Io) -> Outcome {
 }
 
 async fn http(url: HttpUrl, ca_file: Option<&Path>) -> Outcome {
-    let stream = TcpStream::connect(url.host_and_port()).await.map_err(told)?;
+    let stream = connector::tcp::connect(url.host_and_port()).await.map_err(told)?;
     if !url.is_https {
         return Ok("accepts connections");
     }
@@ -267,7 +267,7 @@ async fn http(url: HttpUrl, ca_file: Option<&Path>) -> Outcome {
 
 /// No capabilities are exchanged, because the peer may have a connection of this name already.
 async fn diameter(url: services::diameter::Url, service: &services::Service) -> Outcome {
-    let stream = TcpStream::connect(url.at.host_and_port()).await.map_err(told)?;
+    let stream = connector::tcp::connect(url.at.host_and_port()).await.map_err(told)?;
     let Some((connector, name)) = url.tls(service)? else { return Ok("accepts connections") };
     connector.connect(name, stream).await.map_err(|error| format!("TLS fails: {error}"))?;
     Ok("has a good certificate")

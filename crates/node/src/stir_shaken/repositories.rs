@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use admission::Network;
+use connector::staggered::first_success;
 use futures_util::TryFutureExt;
 use http_body_util::Full;
 use hyper::header::HOST;
@@ -20,7 +21,6 @@ use tokio_rustls::TlsConnector;
 use crate::config::services::HttpUrl;
 use crate::config::stir_shaken::Verify;
 use crate::connections::{self, Connections};
-use crate::staggered::first_success;
 
 /// Fetches at once. A look-up that hangs keeps its place, so these also bound the threads.
 const FETCHES_MAX: usize = 32;

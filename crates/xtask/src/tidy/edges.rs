@@ -45,7 +45,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
         ],
     ),
     ("user-agent", &["sip-message"]),
-    ("cli", &["admin-api", "sip-message", "user-agent"]),
+    ("connector", &[]),
+    ("cli", &["admin-api", "connector", "sip-message", "user-agent"]),
     // For tests, benches, `sim` and `testkit`: no process that serves calls runs it.
     (
         "joined-cores",
@@ -105,6 +106,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "admin-api",
             "host",
             "cli",
+            "connector",
         ],
     ),
     ("rehome", &["vocab", "sip-message", "servlet", "node", "cli", "interface", "call", "testkit"]),

@@ -5,17 +5,17 @@ use std::io;
 use std::path::Path;
 
 /// The text of a file, without a byte order mark.
-pub(crate) fn read(path: impl AsRef<Path>) -> io::Result<String> {
+pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
     text(&std::fs::read(path)?)
 }
 
 /// The text that the bytes of a file hold.
-pub(crate) fn text(bytes: &[u8]) -> io::Result<String> {
+pub fn text(bytes: &[u8]) -> io::Result<String> {
     String::from_utf8(in_utf8(bytes)?).map_err(|_| no_text())
 }
 
 /// A file of PEM, without the indentation of pasted lines. Its comments may have any encoding.
-pub(crate) fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
+pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
     let text = in_utf8(&std::fs::read(path)?)?;
     // A chain that was joined from several files has a byte order mark before each part.
     let lines = text.split(|byte| *byte == b'\n').map(|line| unmarked(line).trim_ascii());

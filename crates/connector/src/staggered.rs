@@ -11,7 +11,7 @@ use tokio::time::timeout;
 const HEAD_START: Duration = Duration::from_millis(250);
 
 /// The first success, or else the last failure; `none` if there are no attempts.
-pub(crate) async fn first_success<T, E>(
+pub async fn first_success<T, E>(
     attempts: Vec<impl Future<Output = Result<T, E>>>,
     none: E,
 ) -> Result<T, E> {
