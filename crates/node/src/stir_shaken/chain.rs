@@ -94,6 +94,6 @@ pub(super) fn check(
     let path = path.map_err(|error| error.to_string())?;
     let mut lists = vec![TnAuthList::of(leaf).ok_or("it has no TNAuthList")?];
     lists.extend(path.intermediate_certificates().filter_map(|it| TnAuthList::of(&it.der())));
-    let key = certificate::key(leaf).ok_or("its key is not on P-256")?.to_vec();
+    let key = certificate::key(leaf).ok_or("its key is not on P-256")?;
     Ok(Credential { key, lists })
 }

@@ -88,7 +88,7 @@ fn a_certificate_covers_its_numbers_and_ranges_and_a_damaged_one_nothing() {
     params.not_after = rcgen::date_time_ymd(2033, 5, 18);
     let key = KeyPair::generate().unwrap();
     let der = params.self_signed(&key).unwrap().der().to_vec();
-    assert_eq!(certificate::key(&der), Some(key.public_key_raw()));
+    assert_eq!(certificate::key(&der).as_deref(), Some(key.public_key_raw()));
     assert_eq!(certificate::ends_at(&der), Some(1_999_987_200));
     let found = TnAuthList::of(&der).unwrap();
     let all = ["12025550100", "12025550101", "13035550099", "13035550109", "13035550110"];
