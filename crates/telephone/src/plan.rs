@@ -161,7 +161,7 @@ impl Plan {
         {
             match (self.behind_exit(national), self.behind_trunk(national)) {
                 (Some(abroad), _) if !abroad.is_empty() => digits = abroad,
-                (None, Some(rest)) if rest.starts_with(|it| !self.rules.trunk.starts_with(it)) => {
+                (_, Some(rest)) if rest.starts_with(|it| !self.rules.trunk.starts_with(it)) => {
                     return (Scope::National, rest);
                 }
                 _ => return (Scope::National, national),
