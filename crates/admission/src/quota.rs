@@ -45,8 +45,7 @@ impl Quota {
 /// a subscriber.
 pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived, config: &Config) {
     let Admitted { identity, bounds, quotas, .. } = admitted;
-    // Even without a bound, the label is how the subscriptions of a user are found.
-    if request.method == Method::Subscribe {
+    if request.method == Method::Subscribe && config.subscriptions_max.is_some() {
         let bounds = Bounds { calls_max: config.subscriptions_max, ..Bounds::default() };
         quotas.extend(identity.user.iter().map(|it| Quota::new(LabelKind::Subscriber, it, bounds)));
     }

@@ -12,7 +12,6 @@ use interface::{
     Verb,
 };
 use serde::{Deserialize, Serialize};
-use telephone::{Number, Plan};
 
 use crate::ring::{Address, is_voicemail};
 use hours::Hours;
@@ -34,8 +33,6 @@ pub struct Menus {
     pub domains: Vec<String>,
     /// Rehome's own host.
     pub host: String,
-    /// How numbers are dialled.
-    pub plan: Plan,
 }
 
 /// One menu.
@@ -162,7 +159,7 @@ impl Application for Menus {
 
 impl Menus {
     fn is_called(&self, menu: &Menu, request: &Request) -> bool {
-        if !menu.numbers.iter().any(|number| Number::is_same(&request.callee, number, self.plan))
+        if !menu.numbers.contains(&request.callee)
             || request.emergency
             || is_voicemail(&request.uri)
         {

@@ -19,7 +19,6 @@ use interface::{
     Relay, Request, USERS, Value, json,
 };
 use serde::Deserialize;
-use telephone::Plan;
 
 use crate::lamp::{Lamp, Shown};
 pub(crate) use address::is_voicemail;
@@ -45,10 +44,7 @@ pub struct Ring {
     pub ring_s: u32,
     /// Who gets the calls that no target of a user has taken.
     pub last: Option<String>,
-    /// How numbers are dialled.
-    #[serde(skip)]
-    pub plan: Plan,
-    /// The target of each of these numbers; see [`Ring::indexed`].
+    /// The target of each of these numbers.
     pub numbers: BTreeMap<String, String>,
     /// The beginnings of the names that are no users, and are taken behind this application.
     pub routed: Vec<String>,
@@ -74,7 +70,7 @@ impl Application for Ring {
     type State = Option<Hunt>;
 
     fn new(settings: Self) -> Result<Self, String> {
-        Ok(settings.indexed())
+        Ok(settings)
     }
 
     /// A message gets a record of its own, or it would be worked on in that of the registrations.

@@ -16,7 +16,6 @@ use interface::{
     Verb, json,
 };
 use serde::{Deserialize, Serialize};
-use telephone::{Number, Plan};
 
 use crate::ring::{Address, is_voicemail};
 use mailbox::Contents;
@@ -51,9 +50,6 @@ pub struct Voicemail {
     /// Boxes are shown in `message-summary`.
     #[serde(skip)]
     pub has_lamps: bool,
-    /// How numbers are dialled.
-    #[serde(skip)]
-    pub plan: Plan,
 }
 
 impl Default for Voicemail {
@@ -67,7 +63,6 @@ impl Default for Voicemail {
             sounds: Sounds::default(),
             domains: Vec::new(),
             has_lamps: false,
-            plan: Plan::default(),
         }
     }
 }
@@ -135,7 +130,7 @@ impl Application for Voicemail {
         let local = |uri| Address::of(uri).filter(|address| self.domains.contains(&address.domain));
         let owner = if request.emergency {
             return Ok(Begin::Pass);
-        } else if Number::is_same(&request.callee, &self.number, self.plan) {
+        } else if request.callee == self.number {
             match local(&request.caller.uri).filter(|_| request.caller.proven) {
                 Some(owner) => owner,
                 None => return Ok(Begin::Answer(Reply::new(403))),

@@ -48,8 +48,6 @@ impl Standby {
             | Input::Replied { .. }
             | Input::Told(_)
             | Input::Is(..)
-            | Input::Revoked(..)
-            | Input::Verified(..)
             | Input::Nudge(_)
             | Input::Found { .. }
             | Input::Refused(_)

@@ -10,7 +10,6 @@
 
 mod application;
 mod attestation;
-mod chain;
 mod numbers;
 mod passport;
 mod repositories;

@@ -57,7 +57,6 @@ impl Homes {
             | Command::Get { .. }
             | Command::Confirm { .. }
             | Command::Count { .. }
-            | Command::Find { .. }
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
@@ -97,7 +96,6 @@ impl Homes {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
-            | Reply::Found { .. }
             | Reply::Announce { .. }
             | Reply::Dormant { .. } => {}
         }

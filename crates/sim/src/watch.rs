@@ -144,7 +144,6 @@ impl Watch {
             Command::Get { .. }
             | Command::Confirm { .. }
             | Command::Count { .. }
-            | Command::Find { .. }
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
@@ -200,7 +199,6 @@ impl Watch {
             | Command::Get { .. }
             | Command::Confirm { .. }
             | Command::Count { .. }
-            | Command::Find { .. }
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
@@ -246,7 +244,6 @@ impl Watch {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
-            | Reply::Found { .. }
             | Reply::Announce { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
@@ -380,7 +377,6 @@ impl Watch {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
-            | Reply::Found { .. }
             | Reply::Announce { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}

@@ -277,8 +277,7 @@ impl<'a> World<'a> {
         match output {
             Output::Transmit { to, bytes, .. } => self.transmit(to.addr, &bytes),
             Output::LookUp { query, .. } => {
-                let input =
-                    Input::Found { servers: vec![query.at(NAMED)], query, is_partial: false };
+                let input = Input::Found { servers: vec![query.at(NAMED)], query };
                 self.plan(self.now, Arrival { from: "DNS".into(), what: None, input });
             }
             Output::Account { account, .. } => {
@@ -370,8 +369,5 @@ impl<'a> World<'a> {
 }
 
 fn replied(question: &Question, result: Result<Bytes, String>) -> Input {
-    Input::Replied {
-        key: question.key,
-        replied: Replied { id: question.id, result, affinity: None },
-    }
+    Input::Replied { key: question.key, replied: Replied { id: question.id, result } }
 }

@@ -37,16 +37,12 @@ impl Chain<'_, '_> {
         if let Some(reply) = crate::identity::barred(number, request) {
             return self.failed(member, interface::NEXT, reply.into());
         }
-        let (decision, asked) =
+        let (decision, _) =
             self.step.consult(number, None, |servlet, cx| servlet.on_initial_request(cx, request));
         let mut refusal = Answer::new(StatusCode::NOT_FOUND);
         match decision {
             Some(Decision::BackToBack(outbound)) => {
-                let routed = crate::step::Routed { route: asked.route };
-                self.step.routed = outbound.next_hop.as_ref().map(|_| routed);
-                let called = self.call_for(first, request, &outbound);
-                self.step.routed = None;
-                if let Some(leg) = called {
+                if let Some(leg) = self.call_for(first, request, &outbound) {
                     self.point_next(from, To::Leg { leg });
                     return;
                 }

@@ -62,11 +62,7 @@ impl Chain<'_, '_> {
         };
         let mut request = kept_request(kept)?;
         if !first.uri.is_empty() {
-            crate::identity::retarget(
-                &mut request,
-                Uri::parse(&first.uri).ok()?,
-                self.step.setting,
-            );
+            crate::identity::retarget(&mut request, Uri::parse(&first.uri).ok()?);
         }
         headers::apply(&first.edits, &mut request.headers);
         crate::stir_shaken::write_verdict(&first.edits, &mut request.headers);

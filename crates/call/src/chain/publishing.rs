@@ -134,7 +134,6 @@ impl Chain<'_, '_> {
             within,
             until: now + within,
             again_at: now,
-            affinities: Vec::new(),
             newer: Bytes::new(),
         });
         self.all.order = order;

@@ -18,7 +18,6 @@ mod reliable;
 mod sound;
 mod sound_corners;
 mod subscribing;
-mod terminating;
 mod watching;
 
 use std::collections::BTreeMap;
@@ -240,11 +239,7 @@ impl Stage {
     }
 
     fn replies(&mut self, id: QuestionId, body: &Value) -> String {
-        self.input(Input::Replied(&Replied {
-            id,
-            result: Ok(body.to_string().into()),
-            affinity: None,
-        }))
+        self.input(Input::Replied(&Replied { id, result: Ok(body.to_string().into()) }))
     }
 
     fn tell(&mut self, name: &str, key: &str, once: &str) -> Heard {

@@ -16,7 +16,7 @@ use crate::chain::state::{
 use crate::crossing::Dialog;
 use crate::headers::Edit;
 use crate::proxy::Proxied;
-use crate::{Account, Affinity, Destination};
+use crate::{Account, Destination};
 
 message! {
     impl struct Applications {
@@ -54,8 +54,7 @@ message! {
         answered_as: u64 = 23,
         has_used_sound: bool = 24,
         key: String = 48,
-        affinities: Vec<Affinity> = 49,
-        newer: Bytes = 50 as Rest,
+        newer: Bytes = 49 as Rest,
     }
 }
 
@@ -122,8 +121,7 @@ message! {
         within: Duration = 9,
         until: Instant = 10,
         again_at: Instant = 11,
-        affinities: Vec<Affinity> = 12,
-        newer: Bytes = 13 as Rest,
+        newer: Bytes = 12 as Rest,
     }
 }
 
@@ -148,8 +146,7 @@ message! {
         to_callees: Vec<Edit> = 8,
         account: Option<Account> = 9,
         until: Instant = 10,
-        duration_max_s: u32 = 11,
-        newer: Bytes = 12 as Rest,
+        newer: Bytes = 11 as Rest,
     }
 }
 
@@ -164,7 +161,6 @@ message! {
     }
 }
 
-message! { impl struct Affinity { session: u64 = 1, server: Bytes = 2 } }
 message! { impl struct Edit { name: Bytes = 1, value: Option<Bytes> = 2 } }
 choice! { impl OpenKind { Step = 0, Ask = 1, Tell = 2 } }
 

@@ -48,8 +48,7 @@ message! {
         keys_at: Option<Instant> = 15,
         cursor: u64 = 16,
         is_routed: bool = 17,
-        is_untrusted: bool = 18,
-        newer: Bytes = 19 as Rest,
+        newer: Bytes = 18 as Rest,
     }
 }
 

@@ -69,7 +69,6 @@ impl Sought {
             body: body.to_string().into(),
             within,
             is_repeated: false,
-            affinities: Vec::new(),
         }
     }
 

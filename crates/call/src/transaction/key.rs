@@ -90,8 +90,7 @@ impl ServerKey {
 impl ServerId {
     /// **Deviation** from §17.2.3: for RFC 2543 peers the To tag of an ACK is not compared with the
     /// tag of the response. Request-URI, From tag, Call-ID, CSeq and Via name one request of one
-    /// client already, and all of its answers came from us. Nor is sent-by compared, because a
-    /// phone behind NAT writes its public address there once a response has told it that.
+    /// client already, and all of its answers came from us.
     fn same_but_to_tag(&self, other: &Self) -> bool {
         match (self, other) {
             (
@@ -111,8 +110,7 @@ impl ServerId {
                     && cseq == other_cseq
                     && via == other_via
             }
-            (Self::Branch { branch, .. }, Self::Branch { branch: other, .. }) => branch == other,
-            (Self::Branch { .. }, _) | (_, Self::Branch { .. }) => false,
+            (Self::Branch { .. }, _) | (_, Self::Branch { .. }) => self == other,
         }
     }
 }

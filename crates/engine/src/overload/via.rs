@@ -5,7 +5,7 @@ use std::io::Write;
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use vocab::Peer;
+use call::Peer;
 
 use super::glance::{self, parameter};
 use super::pressure::Advice;

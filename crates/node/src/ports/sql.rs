@@ -91,11 +91,7 @@ impl Sql {
         let Whom::Service { name, is_tell, .. } = &question.whom else { return None };
         let within = question.within.min(WAIT_MAX);
         let result = timeout(within, self.run(question, name, *is_tell)).await;
-        let result = result.unwrap_or_else(|_| Err(Failure::late(within)));
-        if let (Err(Failure::Silent(_)), Database::Postgres(postgres)) = (&result, &self.database) {
-            postgres.close_idle();
-        }
-        self.trouble.note(question, result)
+        self.trouble.note(question, result.unwrap_or_else(|_| Err(Failure::late(within))))
     }
 
     async fn run(&self, question: &Question, name: &str, is_tell: bool) -> Result<Bytes, Failure> {

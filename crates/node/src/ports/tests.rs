@@ -75,7 +75,6 @@ fn ask(name: &str, body: &Value) -> Question {
         body: body.to_string().into(),
         within: SOON,
         is_repeated: false,
-        affinities: Vec::new(),
     }
 }
 

@@ -5,18 +5,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
-use super::channel::{self, Answer, Credentials, Request};
+use super::channel::{self, Answer, Request};
 use super::object::Page;
 use crate::failure::Failure;
 
 pub(super) struct Remote {
     servers: Vec<SocketAddr>,
-    secret: Credentials,
+    secret: [u8; 32],
     first: AtomicUsize,
 }
 
 impl Remote {
-    pub(super) fn new(servers: &[SocketAddr], secret: Credentials) -> Self {
+    pub(super) fn new(servers: &[SocketAddr], secret: [u8; 32]) -> Self {
         Self { servers: servers.to_vec(), secret, first: AtomicUsize::new(0) }
     }
 

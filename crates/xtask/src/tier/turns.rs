@@ -144,7 +144,6 @@ impl Turns<'_> {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
-            | Reply::Found { .. }
             | Reply::Announce { .. }
             | Reply::Quarantined { .. }
             | Reply::Dormant { .. } => {}

@@ -87,8 +87,7 @@ impl fmt::Display for HttpUrl {
 pub fn roots(ca_file: &Path) -> Result<RootCertStore, String> {
     let unread = |error: &dyn fmt::Display| format!("cannot read {}: {error}", ca_file.display());
     let mut roots = RootCertStore::empty();
-    let text = crate::text_file::read_pem(ca_file).map_err(|error| unread(&error))?;
-    for certificate in CertificateDer::pem_slice_iter(&text) {
+    for certificate in CertificateDer::pem_file_iter(ca_file).map_err(|error| unread(&error))? {
         roots.add(certificate.map_err(|error| unread(&error))?).map_err(|error| unread(&error))?;
     }
     if roots.is_empty() {
