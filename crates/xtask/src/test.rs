@@ -290,7 +290,7 @@ fn unit(root: &Path, full: bool) -> Result<(), String> {
     run::cargo(root, &documented, &[])
 }
 
-/// A test program that runs for longer hangs.
+/// How long a test program may run before it counts as hung, and is killed.
 fn limit(full: bool) -> Duration {
     Duration::from_mins(if full { 240 } else { 12 })
 }

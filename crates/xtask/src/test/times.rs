@@ -47,6 +47,7 @@ pub(super) fn run(
                 println!("error: {name} has not ended within {} s", limit.as_secs());
             }
         });
+        // The sender is dropped when the wait is over, which ends the watchdog thread.
         let _running = running;
         waitid(Id::Pid(pid), flags)
     });
