@@ -50,8 +50,13 @@ spec:
         - name: rehome
           image: rehome:0.1.0  # where you have pushed it
           args: [serve, --config, /etc/rehome/rehome.toml]
+          env:
+            # If [admin] has a token, put it into this secret: commands in the pod need it.
+            - name: REHOME_TOKEN
+              valueFrom:
+                secretKeyRef: {name: rehome, key: admin.token, optional: true}
           readinessProbe:
-            httpGet: {host: 127.0.0.1, port: 8080, path: /v1/status}
+            httpGet: {host: 127.0.0.1, port: 8080, path: /v1/health}
           resources:
             requests: {cpu: 500m, memory: 256Mi}
           securityContext:
@@ -67,6 +72,7 @@ spec:
             defaultMode: 0440
             sources:
               - configMap: {name: office}
+              - secret: {name: rehome, optional: true}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

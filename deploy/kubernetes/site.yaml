@@ -66,12 +66,17 @@ spec:
         - name: rehome
           image: rehome:0.1.0  # where you have pushed it
           args: [serve, --config, /etc/rehome/rehome.toml]
+          env:
+            # If [admin] has a token, put it into this secret: preStop needs it.
+            - name: REHOME_TOKEN
+              valueFrom:
+                secretKeyRef: {name: rehome, key: admin.token, optional: true}
           lifecycle:
             preStop:
               exec:
                 command: [rehome, evacuate, --from=1, --to=2, --wait]
           readinessProbe:
-            httpGet: {host: 127.0.0.1, port: 8080, path: /v1/status}
+            httpGet: {host: 127.0.0.1, port: 8080, path: /v1/health}
           resources:
             requests: {cpu: 500m, memory: 256Mi}
           securityContext:

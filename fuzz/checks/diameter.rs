@@ -64,7 +64,7 @@ fn converse(data: &[u8]) {
         Input::Wake,
         Input::Connected(link, [127, 0, 0, 1].into()),
         Input::Received(link, Bytes::copy_from_slice(first)),
-        Input::Send { ticket: 1, request, within: time },
+        Input::Send { ticket: 1, request, server: None, within: time },
         Input::Received(link, Bytes::copy_from_slice(rest)),
     ] {
         client.handle_input(Instant(0), input);

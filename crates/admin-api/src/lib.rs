@@ -12,6 +12,7 @@ pub mod conference;
 mod config;
 pub mod connections;
 pub mod directory;
+mod end;
 pub mod health;
 pub mod next_hop;
 mod numbers;
@@ -24,6 +25,7 @@ pub mod registration;
 mod relay;
 mod resource;
 pub mod route;
+pub mod secret;
 pub mod statistics;
 pub mod status;
 pub mod steer;
@@ -43,6 +45,7 @@ pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
 pub use config::{ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket};
 pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
+pub use end::{EndKind, EndOrder, EndReply};
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
 pub use next_hop::{HopState, NextHop};
 pub use numbers::{Census, Need, Process, Takeover};
@@ -57,6 +60,7 @@ pub use registration::{RegisteredPhone, RegistrationsReply};
 pub use relay::RelayStatus;
 pub use resource::{ResourceLine, ResourcesReply, StateReply, SubscriptionStatus};
 pub use route::{Health, RouteFailover, RouteFence, RouteOrder, RouteReply};
+pub use secret::SecretStatus;
 pub use statistics::{Inbound, Outbound, StatisticsReply};
 pub use status::{
     Answers, AtRisk, BalancerStatus, Crossing, CrossingLag, DatabaseStatus, EdgeEngine,
@@ -79,6 +83,7 @@ pub const OPENAPI: &str = include_str!("../openapi.json");
 /// Every route of the admin API: method, path as in the OpenAPI document.
 pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/status"),
+    ("get", "/v1/health"),
     ("get", "/v1/sites"),
     ("get", "/v1/overview"),
     ("get", "/v1/sites/{site}/{process}/v1/{route}"),
@@ -95,6 +100,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
     ("get", "/v1/registrations"),
+    ("post", "/v1/end"),
     ("get", "/v1/resources"),
     ("get", "/v1/resources/{name}/state"),
     ("put", "/v1/resources/{name}/state"),

@@ -24,4 +24,8 @@ pub struct RelayStatus {
     pub full: u64,
     /// How often it died or started again.
     pub losses: u64,
+    /// New sessions that it refused or left without a reply.
+    pub failures: u64,
+    /// Sessions that it has ended by itself since it started.
+    pub timeouts: u64,
 }

@@ -14,6 +14,7 @@ use crate::partitions::ViewStatus;
 use crate::port::PortStatus;
 use crate::relay::RelayStatus;
 use crate::route::Health;
+use crate::secret::SecretStatus;
 use crate::steer::{Evacuation, Retarget, ReturnStatus, SweepStatus};
 use crate::storage::StorageStatus;
 use crate::trunk::TrunkStatus;
@@ -108,6 +109,8 @@ pub struct StatusReply {
     pub queue: Option<QueueStatus>,
     /// The folder of recordings, if this process keeps one.
     pub storage: Option<StorageStatus>,
+    /// The secret of the sites; absent from an older release.
+    pub secret: Option<SecretStatus>,
     /// How long the certificate of `[tls]` or `[sites.tls]` is valid still; absent without TLS.
     pub certificate_ends_in_s: Option<u64>,
     /// The listeners and connections of an edge; absent while it has only spoken UDP.

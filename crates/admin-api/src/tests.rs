@@ -51,6 +51,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("DatabaseStatus", &DatabaseStatus::default());
     check("DirectoryStatus", &DirectoryStatus::default());
     check("QueueStatus", &QueueStatus::default());
+    check("SecretStatus", &SecretStatus::default());
     check("StorageStatus", &StorageStatus::default());
     check("VoicemailReply", &VoicemailReply::default());
     check("VoicemailMessage", &VoicemailMessage::default());
@@ -99,6 +100,8 @@ fn the_schemas_have_the_fields_of_the_types() {
 #[test]
 fn the_schemas_of_orders_have_the_fields_of_the_types() {
     check("ActivateOrder", &ActivateOrder::default());
+    check("EndOrder", &EndOrder::default());
+    check("EndReply", &EndReply::default());
     check("EvacuateOrder", &EvacuateOrder::default());
     check("Evacuation", &Evacuation::default());
     check("ReturnOrder", &ReturnOrder::default());

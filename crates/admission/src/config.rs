@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sip_message::{Host, Uri};
+use telephone::{Number, Plan};
 
 use crate::digest::Algorithm;
 use crate::peers::Peers;
@@ -23,6 +24,11 @@ pub struct Config {
     pub is_for_peers_only: bool,
     /// What a challenge offers, in this order.
     pub algorithms: Vec<Algorithm>,
+    /// The first challenge offers MD5 alone, since many clients give up at any other. A user who
+    /// has no hash for it is then challenged by SHA-256.
+    pub is_md5_first: bool,
+    /// Credentials without `qop` (RFC 2069) are taken, each nonce for one request.
+    pub is_qop_optional: bool,
     /// Phones whose User-Agent begins with one of these are offered MD5 alone.
     pub md5_agents: Vec<String>,
     /// For how long a nonce is good.
@@ -33,6 +39,8 @@ pub struct Config {
     pub wait: Duration,
     /// What becomes of a From that is not the user's.
     pub wrong_from: WrongFrom,
+    /// How numbers are dialled in the country of the users and peers.
+    pub plan: Plan,
     /// The destinations of every user.
     pub home_prefixes: Vec<String>,
     /// Numbers of at most so many digits are offered to the applications.
@@ -71,11 +79,14 @@ impl Default for Config {
             peers: Peers::default(),
             is_for_peers_only: false,
             algorithms: vec![Algorithm::Sha256, Algorithm::Md5],
+            is_md5_first: true,
+            is_qop_optional: false,
             md5_agents: vec!["SIPp".into(), "baresip v1.0".into()],
             nonce_life: Duration::from_secs(60),
             wrong_passwords_max: 10,
             wait: Duration::from_secs(60),
             wrong_from: WrongFrom::Refused,
+            plan: Plan::default(),
             home_prefixes: Vec::new(),
             extension_digits: 4,
             internal: Vec::new(),
@@ -90,7 +101,9 @@ impl Default for Config {
 }
 
 impl Config {
-    pub(crate) fn has_users(&self) -> bool {
+    /// Whether anybody logs in.
+    #[must_use]
+    pub fn has_users(&self) -> bool {
         !self.domains.is_empty()
     }
 
@@ -99,8 +112,15 @@ impl Config {
         number.bytes().filter(u8::is_ascii_digit).count() <= self.extension_digits
     }
 
+    /// Whether a number is one of `internal`, in any spelling.
+    pub(crate) fn is_internal(&self, number: &str) -> bool {
+        let dialled = Number::dialled(number, self.plan);
+        dialled.is_some_and(|dialled| self.internal.iter().any(|known| dialled.is_written(known)))
+    }
+
     /// The domain of ours that a URI is in.
-    pub(crate) fn domain_of(&self, uri: &Uri) -> Option<&str> {
+    #[must_use]
+    pub fn domain_of(&self, uri: &Uri) -> Option<&str> {
         let host = uri.host()?;
         self.domains.iter().map(String::as_str).find(|domain| host.is_written(domain))
     }
@@ -133,6 +153,6 @@ impl Config {
     /// Whether a user with this `dial` may call a URI outside the office.
     #[must_use]
     pub fn may_dial(&self, dial: &[String], uri: &Uri) -> bool {
-        crate::destination::allows(&[&self.home_prefixes, dial], uri, self.is_ours(uri))
+        crate::destination::allows(&[&self.home_prefixes, dial], uri, self.is_ours(uri), self.plan)
     }
 }

@@ -3,31 +3,38 @@
 //! A trunk reads numbers leniently. So every spelling of a number is brought to one form here, and
 //! what could be read in two ways is no number, and matches no prefix.
 
+use std::cmp::Reverse;
+use std::net::Ipv4Addr;
+
 use sip_message::Uri;
+use telephone::{Number, Plan};
 
-/// Whether this can stand in a list of destinations: the beginning of a number, the same behind `!`
-/// to bar it, a domain behind `@`, or `*` for everything.
-#[must_use]
-pub fn is_destination(text: &str) -> bool {
-    match text.strip_prefix('@') {
-        Some(host) => format!("sip:{host}").parse::<Uri>().is_ok_and(|uri| is_at(&uri, host)),
-        None => is_number(text.strip_prefix('!').unwrap_or(text)),
+/// Reads an entry of a list of destinations as a person has typed it, and returns the form that
+/// lists hold. An entry is a prefix, the same behind `!` to bar it, a domain behind `@`, or `*` for
+/// everything.
+///
+/// # Errors
+/// With the reason why it is none of these.
+pub fn read_destination(text: &str) -> Result<String, String> {
+    let text = telephone::trim(text);
+    if let Some(host) = text.strip_prefix('@') {
+        let is_host = format!("sip:{host}").parse::<Uri>().is_ok_and(|uri| is_at(&uri, host));
+        return if is_host { Ok(text.into()) } else { Err("only a host can follow `@`".into()) };
     }
-}
-
-fn is_number(text: &str) -> bool {
-    let keys = text.strip_prefix('+').unwrap_or(text);
-    !text.is_empty() && keys.bytes().all(|key| key.is_ascii_digit() || b"*#".contains(&key))
+    let barred = text.strip_prefix('!');
+    let prefix = Number::prefix(barred.unwrap_or(text), Plan::default());
+    let prefix = prefix.map_err(|cause| cause.to_string())?;
+    Ok(match (barred, prefix.keys()) {
+        (None, keys) => keys.into(),
+        (Some(_), code) if code.starts_with(['*', '#']) => format!("!{code}"),
+        // Whether the last `*` of `!0900*` is a wildcard or a key, `!0900` bars what was meant.
+        (Some(_), keys) => format!("!{}", keys.trim_end_matches('*')),
+    })
 }
 
 fn is_at(uri: &Uri, host: &str) -> bool {
     uri.host().is_some_and(|its| its.to_string().eq_ignore_ascii_case(host))
         && !uri.has_param("maddr")
-}
-
-/// ITU-T E.164 recommends 00 as the prefix that `+` stands for.
-fn with_plus(number: &str) -> String {
-    number.strip_prefix("00").map_or_else(|| number.into(), |rest| format!("+{rest}"))
 }
 
 /// What the user part of a URI is.
@@ -54,15 +61,38 @@ impl Dialled {
         if uri.is_sip() && user.chars().next().is_none_or(char::is_alphabetic) {
             return Self::Name;
         }
-        let plain = |text: &str| text.replace(['-', '.', '(', ')', ' '], "");
-        let (number, context) = user.split_once(";phone-context=").unwrap_or((&user, ""));
-        // Other parameters, such as `rn` and `cic` of RFC 4694, say where the call is routed.
-        let (number, context) = (plain(number), plain(context));
-        let is_routed = uri.has_param("rn") || uri.has_param("cic");
-        match is_number(&number) && !is_routed && !context.contains([';', '%']) {
-            true => Self::Number { number, context: context.starts_with('+').then_some(context) },
-            false => Self::Unclear,
+        Self::of_number(&user, uri).unwrap_or(Self::Unclear)
+    }
+
+    /// Parameters other than the context, such as `rn` and `cic` of RFC 4694, say where the call
+    /// is routed. Carriers also read them among the parameters of a SIP URI.
+    fn of_number(user: &str, uri: &Uri) -> Option<Self> {
+        let keys = |text: &str| Some(Number::dialled(text, Plan::default())?.keys().to_owned());
+        let mut context = match user.split_once(';') {
+            Some((_, parameter)) => Some(parameter.strip_prefix("phone-context=")?.to_owned()),
+            None => None,
+        };
+        for (name, value) in uri.params().iter() {
+            let is = |known: &str| name.eq_ignore_ascii_case(known.as_bytes());
+            if is("rn") || is("cic") || name.contains(&b'%') {
+                return None;
+            } else if is("phone-context") {
+                let named = str::from_utf8(value?).ok()?.to_ascii_lowercase().replace("%2b", "+");
+                if *context.get_or_insert_with(|| named.clone()) != named {
+                    return None;
+                }
+            }
         }
+        let number = keys(user)?;
+        let context = match context {
+            Some(text) if text.contains([';', '%', '"']) => return None,
+            // A global number needs no context (RFC 3966 §5.1.5).
+            Some(_) if number.starts_with('+') => None,
+            Some(text) if text.contains('+') => Some(keys(&text)?),
+            Some(text) if text.parse::<Ipv4Addr>().is_err() => keys(&text),
+            Some(_) | None => None,
+        };
+        Some(Self::Number { number, context })
     }
 
     pub(crate) fn number(&self) -> Option<&str> {
@@ -74,24 +104,35 @@ impl Dialled {
 }
 
 /// Whether the lists allow a URI. Prefixes count only if it `is_ours` to route.
-pub(crate) fn allows(lists: &[&[String]], uri: &Uri, is_ours: bool) -> bool {
+pub(crate) fn allows(lists: &[&[String]], uri: &Uri, is_ours: bool, plan: Plan) -> bool {
     let all = || lists.iter().copied().flatten();
     let is_open =
         all().any(|it| it == "*" || it.strip_prefix('@').is_some_and(|at| is_at(uri, at)));
     let has_bars = all().any(|it| it.starts_with('!'));
-    // The longest prefix decides, and of two that are equally long the later one.
-    let is_allowed = |number: &str| {
-        let number = with_plus(number);
+    // The narrowest prefix decides, and of two equal ones the later.
+    let deciding = |number: &Number<'_>| {
         let matches = all().filter_map(|entry| {
-            let prefix = with_plus(entry.strip_prefix('!').unwrap_or(entry));
-            let is_plain = number.strip_prefix(&prefix)?.bytes().all(|it| it.is_ascii_digit());
-            Some((prefix.len(), !entry.starts_with('!') && (is_open || is_plain && is_ours)))
+            let barred = entry.strip_prefix('!');
+            let prefix = Number::prefix(barred.unwrap_or(entry), plan).ok()?;
+            Some((number.keys_behind(&prefix)?, barred.is_some()))
         });
-        matches.max_by_key(|(length, _)| *length).map_or(is_open, |(_, is_allowed)| is_allowed)
+        matches.max_by_key(|(behind, _)| Reverse(*behind))
+    };
+    let is_barred = |number: &Number<'_>| deciding(number).is_some_and(|(_, is_bar)| is_bar);
+    let is_allowed = |keys: &str, is_open: bool| {
+        let Some(number) = Number::dialled(keys, plan) else { return false };
+        let is_listed = deciding(&number).map_or(is_open, |(behind, is_bar)| {
+            let is_plain = !keys.bytes().rev().take(behind).any(|key| matches!(key, b'*' | b'#'));
+            !is_bar && (is_open || is_plain && is_ours)
+        });
+        is_listed && !(has_bars && number.other_readings().iter().any(is_barred))
     };
     match Dialled::by(uri) {
         Dialled::Number { number, context } => {
-            is_allowed(&number) && context.is_none_or(|prefix| is_allowed(&(prefix + &number)))
+            // A context without `+` is no valid prefix, so it only has to pass the bars.
+            let whole = context.map(|prefix| prefix + &number);
+            is_allowed(&number, is_open)
+                && whole.is_none_or(|it| is_allowed(&it, is_open || !it.starts_with('+')))
         }
         Dialled::Name => is_open,
         Dialled::Unclear => is_open && !has_bars,

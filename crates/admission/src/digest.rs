@@ -1,7 +1,6 @@
 //! The grammar and the arithmetic of digest authentication (RFC 7616 §3.3, §3.4; RFC 8760).
 //!
-//! Deliberately absent: `auth-int`, the `-sess` algorithms, hashed names, and answers without
-//! `qop`, which RFC 8760 §2.6 no longer allows.
+//! Deliberately absent: `auth-int`, the `-sess` algorithms, and hashed names.
 
 use std::borrow::Cow;
 
@@ -121,8 +120,16 @@ impl<'a> Fields<'a> {
         self.qop.eq_ignore_ascii_case("auth") && needed.iter().all(|field| !field.is_empty())
     }
 
+    /// Whether they are credentials of RFC 2069, which RFC 8760 §2.6 no longer allows.
+    pub(crate) fn are_without_qop(&self) -> bool {
+        self.qop.is_empty() && !self.uri.is_empty() && !self.response.is_empty()
+    }
+
     fn expected(&self, algorithm: Algorithm, hash: &str, method: &str) -> String {
         let request = algorithm.hash(&[method, &self.uri]);
+        if self.qop.is_empty() {
+            return algorithm.hash(&[hash, &self.nonce, &request]);
+        }
         algorithm.hash(&[hash, &self.nonce, &self.nc, &self.cnonce, &self.qop, &request])
     }
 

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use interface::identity::Identity;
 use sip_message::{Method, Request, Uri};
 use vocab::Instant;
 
@@ -26,10 +27,26 @@ pub(crate) fn number<'a>(request: &Request, config: &'a Config) -> Option<&'a St
     config.emergency.iter().find(|number| Some(number.as_str()) == dialled.number())
 }
 
+/// The domain of an emergency call, which chooses its trunk and so the address that help is sent
+/// to. What is known of the caller counts before what the request claims. `of_host` is the domain
+/// of the phone that last registered from the sender's host.
+pub(crate) fn domain<'a>(
+    request: &Request,
+    caller: &Identity,
+    of_host: Option<&'a str>,
+    config: &'a Config,
+) -> Option<&'a str> {
+    let known = caller.uri().and_then(|uri| config.domain_of(&uri.parse().ok()?));
+    known
+        .or_else(|| config.domain_of(&request.uri))
+        .or_else(|| config.domain_of(&request.headers.from().ok()?.uri))
+        .or(of_host)
+        .or(config.domains.first().map(String::as_str))
+}
+
 /// The URI that the routes get. Nothing in it is the caller's choice but the number, so that it
 /// opens no way to another host.
-pub(crate) fn uri(number: &str, asked: &Uri, config: &Config) -> Option<Uri> {
-    let domain = config.domain_of(asked).or(config.domains.first().map(String::as_str));
+pub(crate) fn uri(number: &str, domain: Option<&str>, config: &Config) -> Option<Uri> {
     let host = domain.map(Into::into).or(config.edge.clone())?;
     Some(Uri::sip(Some(number), host, None))
 }

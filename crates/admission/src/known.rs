@@ -90,6 +90,10 @@ impl Known {
         }
     }
 
+    pub(crate) fn forget_user(&mut self, name: &Name) {
+        self.users.take(self.key(name));
+    }
+
     /// The user of this name. An old answer is used only when no new one comes in time: the user
     /// may have been removed since.
     pub(crate) fn user(
@@ -148,6 +152,12 @@ impl Known {
     pub(crate) fn has_phone_at(&self, now: Instant, sender: SocketAddr) -> bool {
         let user = self.hosts.get(self.host_key(sender.ip()));
         user.is_some_and(|user| self.remembered(now, *user, sender) != Nearness::Elsewhere)
+    }
+
+    /// The domain of the user whose phone has last registered from the sender's host.
+    pub(crate) fn domain_at(&self, now: Instant, sender: SocketAddr) -> Option<&str> {
+        let (_, user) = self.users.get(*self.hosts.get(self.host_key(sender.ip()))?)?;
+        self.has_phone_at(now, sender).then_some(user.domain.as_str())
     }
 
     /// How near the sender is to a phone of this user. Another engine or site may have taken the

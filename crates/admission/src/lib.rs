@@ -20,6 +20,7 @@ mod ims;
 mod known;
 mod login;
 mod nonce;
+mod parties;
 mod peers;
 mod quota;
 mod recent;
@@ -31,8 +32,9 @@ mod verdict;
 
 pub use challenge::Challenge;
 pub use config::{Config, WrongFrom};
-pub use destination::is_destination;
+pub use destination::read_destination;
 pub use digest::{Algorithm, answer, hex};
+pub use parties::{dial_alike, is_name};
 pub use peers::{Network, Peers, TrustedPeer};
 pub use stage::Admission;
 pub use stats::Stats;

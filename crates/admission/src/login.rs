@@ -6,6 +6,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use interface::identity;
 use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
 use vocab::TokenSecret;
 
@@ -22,12 +23,17 @@ use crate::verdict::{Arrived, Refusal, Stop, forbidden};
 const CREDENTIALS_MAX: usize = 8;
 /// What a password is checked against when there is no user, so that it takes as long.
 const NO_HASH: &str = "----------------------------------------------------------------";
+/// These bits of a nonce's request are set when it comes with the challenge by SHA-256 that follows
+/// one by MD5. A client that answers by MD5 again is then refused, and does not loop.
+const SECOND_CHALLENGE: u64 = u32::MAX as u64;
 
 pub(crate) struct Login {
     config: Arc<Config>,
     secret: TokenSecret,
     used: Used,
     guesses: Guesses,
+    /// The fingerprint of the password that the last REGISTER or SUBSCRIBE has proven.
+    fingerprint: u32,
 }
 
 /// Credentials for one of our nonces.
@@ -48,14 +54,33 @@ pub(crate) fn sender(request: &Request, arrived: &Arrived, config: &Config) -> S
     behind.unwrap_or(arrived.source)
 }
 
+fn is_second(nonce: Nonce) -> bool {
+    nonce.request & SECOND_CHALLENGE == SECOND_CHALLENGE
+}
+
+fn credentials_of(request: &Request) -> impl Iterator<Item = Fields<'_>> {
+    let lines = request.headers.iter().filter(|(name, _)| {
+        matches!(name, HeaderName::Authorization | HeaderName::ProxyAuthorization)
+    });
+    lines.take(CREDENTIALS_MAX).filter_map(|(_, value)| Fields::read(value))
+}
+
+fn outlasts_its_login(request: &Request) -> bool {
+    matches!(request.method, Method::Register | Method::Subscribe)
+}
+
 impl Login {
     pub(crate) fn new(config: Arc<Config>, secret: TokenSecret) -> Self {
         let guesses = Guesses::new(config.wrong_passwords_max, config.wait);
-        Self { used: Used::new(config.nonce_life), guesses, config, secret }
+        Self { used: Used::new(config.nonce_life), guesses, config, secret, fingerprint: 0 }
     }
 
     pub(crate) fn change(&mut self, config: Arc<Config>) {
         self.config = config;
+    }
+
+    pub(crate) fn set_secret(&mut self, secret: &TokenSecret) {
+        self.secret.clone_from(secret);
     }
 
     pub(crate) fn has_credentials(&self, request: &Request) -> bool {
@@ -74,9 +99,11 @@ impl Login {
         let source = known.host_key(sender.ip());
         let next = Nonce { made_s: arrived.wall_s, source, request: arrived.id };
         let Some(Offered { fields, algorithm, nonce, name }) = self.offered(request) else {
-            return Err(self.challenge(request, next, false, stats));
+            return Err(self.without_credentials(request, next, stats).into());
         };
-        let parts = ["use", &fields.nonce, &fields.nc, &fields.username].map(str::as_bytes);
+        // Without `qop` the digest does not cover the count, so a replay could raise that.
+        let count: &str = if fields.qop.is_empty() { "" } else { &fields.nc };
+        let parts = ["use", &fields.nonce, count, &fields.username].map(str::as_bytes);
         let (credentials, content) =
             (self.secret.authenticate(&parts), self.content(request, arrived));
         let used_by = self.used.by(credentials);
@@ -87,7 +114,7 @@ impl Login {
         };
         if is_replayed || !is_in_time || nonce.source != source {
             *(if is_replayed { &mut stats.replayed } else { &mut stats.stale }) += 1;
-            return Err(self.challenge(request, next, true, stats));
+            return Err(self.challenge(request, next, true, stats).into());
         }
         if !self.is_for(&fields.uri, &request.uri) {
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "Digest Is For Another URI").into());
@@ -98,7 +125,10 @@ impl Login {
         let stand_in = if algorithm == Algorithm::Md5 { &NO_HASH[..32] } else { NO_HASH };
         let is_right = fields.prove(algorithm, hash.unwrap_or(stand_in), &request.method.as_str());
         match (&user, hash) {
-            (Some(user), Some(_)) if is_right => {
+            (Some(user), Some(hash)) if is_right => {
+                if outlasts_its_login(request) {
+                    self.fingerprint = crate::user::fingerprint(hash, &self.secret);
+                }
                 self.used.note(arrived, nonce, credentials, content);
                 match algorithm {
                     Algorithm::Md5 => stats.proven_md5 += 1,
@@ -107,6 +137,14 @@ impl Login {
                 return Ok((name, user.clone()));
             }
             (Some(_), Some(_)) => stats.wrong_passwords += 1,
+            (Some(user), None)
+                if self.config.is_md5_first
+                    && user.hashes.sha256.is_some()
+                    && !is_second(nonce) =>
+            {
+                let second = Nonce { request: next.request | SECOND_CHALLENGE, ..next };
+                return Err(self.challenge(request, second, true, stats).into());
+            }
             (Some(_), None) => stats.no_hash += 1,
             (None, _) => stats.unknown_users += 1,
         }
@@ -120,21 +158,31 @@ impl Login {
         Err(wait.map_or_else(|| forbidden(reason), Stop::from))
     }
 
+    /// Adds the fingerprint to the identity of the request that was just proven.
+    pub(crate) fn write_fingerprint(&self, request: &mut Request) {
+        if outlasts_its_login(request)
+            && let Some(words) = request.headers.get(&identity::HEADER)
+        {
+            let (name, value) = (identity::FINGERPRINT.as_bytes(), self.fingerprint.to_string());
+            let words = [&words[..], b" ", name, b"=", value.as_bytes()].concat();
+            request.headers.set(identity::HEADER.clone(), words);
+        }
+    }
+
     /// The newest and strongest credentials: baresip answers every challenge that it is offered.
     fn offered<'a>(&self, request: &'a Request) -> Option<Offered<'a>> {
-        let lines = request.headers.iter().filter(|(name, _)| {
-            matches!(name, HeaderName::Authorization | HeaderName::ProxyAuthorization)
-        });
-        let all = lines.take(CREDENTIALS_MAX).filter_map(|(_, value)| {
-            let fields = Fields::read(value).filter(Fields::are_complete)?;
-            let domain = self.config.domains.iter().find(|domain| **domain == fields.realm)?;
-            Some(Offered {
-                algorithm: fields.algorithm().filter(|it| self.config.algorithms.contains(it))?,
-                nonce: Nonce::read(&fields.nonce, &self.secret)?,
-                name: Name::new(fields.username.as_bytes(), domain)?,
-                fields,
-            })
-        });
+        let all =
+            credentials_of(request).filter(|it| self.has_known_form(it)).filter_map(|fields| {
+                let domain = self.config.domains.iter().find(|domain| **domain == fields.realm)?;
+                Some(Offered {
+                    algorithm: fields
+                        .algorithm()
+                        .filter(|it| self.config.algorithms.contains(it))?,
+                    nonce: Nonce::read(&fields.nonce, &self.secret)?,
+                    name: Name::new(fields.username.as_bytes(), domain)?,
+                    fields,
+                })
+            });
         let rank = |offered: &Offered<'_>| (offered.nonce.made_s, offered.algorithm);
         let mut best = None;
         for offered in all {
@@ -143,6 +191,38 @@ impl Login {
             }
         }
         best
+    }
+
+    fn has_known_form(&self, fields: &Fields<'_>) -> bool {
+        fields.are_complete() || self.config.is_qop_optional && fields.are_without_qop()
+    }
+
+    /// The answer to a request without usable credentials. If it has tried to answer a challenge of
+    /// ours, the reason phrase says what was wrong, or its user would doubt the password.
+    fn without_credentials(&self, request: &Request, next: Nonce, stats: &mut Stats) -> Refusal {
+        let is_for_us = |fields: &Fields<'_>| Nonce::read(&fields.nonce, &self.secret).is_some();
+        let Config { algorithms, domains, is_qop_optional, .. } = &*self.config;
+        let Some(tried) = credentials_of(request).find(is_for_us) else {
+            // The nonce may be from before a rotation of the secret. Without `stale`, its phone
+            // could take the challenge for a wrong password (RFC 7616 §3.3).
+            let is_stale = self.secret.current().id() != 0
+                && credentials_of(request).any(|fields| !fields.nonce.is_empty());
+            return self.challenge(request, next, is_stale, stats);
+        };
+        let reason = if tried.are_without_qop() && !is_qop_optional {
+            // Such a client would answer another challenge in the same way, without end.
+            stats.without_qop += 1;
+            return Refusal::new(StatusCode::FORBIDDEN, "Digest Without qop Is Not Allowed");
+        } else if !self.has_known_form(&tried) {
+            "Digest Needs qop=auth, nc, cnonce, uri And response"
+        } else if !tried.algorithm().is_some_and(|it| algorithms.contains(&it)) {
+            "Digest Algorithm Is Not Offered"
+        } else if !domains.iter().any(|domain| *domain == tried.realm) {
+            "Digest Is For Another Realm"
+        } else {
+            "Digest Has No Usable User Name"
+        };
+        Refusal { reason: reason.into(), ..self.challenge(request, next, false, stats) }
     }
 
     /// Equal for repetitions of a request, but not for a copy that asks for something else.
@@ -216,8 +296,9 @@ impl Login {
         nonce: Nonce,
         is_stale: bool,
         stats: &mut Stats,
-    ) -> Stop {
+    ) -> Refusal {
         stats.challenged += 1;
+        let algorithms = self.algorithms_for(request, nonce);
         let headers = &request.headers;
         let (status, header, is_by_to) = match request.method == Method::Register {
             true => (StatusCode::UNAUTHORIZED, HeaderName::WwwAuthenticate, true),
@@ -234,7 +315,7 @@ impl Login {
         let (nonce, stale) =
             (nonce.print(&self.secret), if is_stale { ", stale=true" } else { "" });
         let mut refusal = Refusal::new(status, status.default_reason());
-        for algorithm in self.algorithms_for(request) {
+        for algorithm in algorithms {
             let parts = [
                 "Digest realm=\"",
                 realm,
@@ -246,18 +327,20 @@ impl Login {
             ];
             refusal.headers.push(header.clone(), parts.concat());
         }
-        refusal.into()
+        refusal
     }
 
     /// PJSIP takes the first challenge, as RFC 8760 §2.4 asks. SIPp reads only the first, and gives
     /// up unless that is MD5. A request that says nothing of its agent is taken for such a script.
-    fn algorithms_for(&self, request: &Request) -> &[Algorithm] {
+    fn algorithms_for(&self, request: &Request, nonce: Nonce) -> &[Algorithm] {
         let Config { algorithms, md5_agents, .. } = &*self.config;
         let begins = |agent: &[u8], text: &String| {
             agent.get(..text.len()).is_some_and(|it| it.eq_ignore_ascii_case(text.as_bytes()))
         };
         match request.headers.get(&HeaderName::UserAgent) {
             _ if algorithms.len() < 2 => algorithms,
+            _ if self.config.is_md5_first && is_second(nonce) => &[Algorithm::Sha256],
+            _ if self.config.is_md5_first => &[Algorithm::Md5],
             Some(agent) if md5_agents.iter().any(|it| begins(agent, it)) => &[Algorithm::Md5],
             None if !request.headers.contains(&HeaderName::Allow) => {
                 &[Algorithm::Md5, Algorithm::Sha256]

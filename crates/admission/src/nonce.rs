@@ -29,14 +29,14 @@ pub(crate) struct Nonce {
 }
 
 impl Nonce {
-    fn signature(self, secret: &TokenSecret) -> u64 {
-        let words = [self.made_s, self.source, self.request].map(u64::to_be_bytes);
-        secret.authenticate(&[b"nonce", words.as_flattened()])
+    fn signed(self) -> [[u8; 8]; 3] {
+        [self.made_s, self.source, self.request].map(u64::to_be_bytes)
     }
 
     pub(crate) fn print(self, secret: &TokenSecret) -> String {
         let Self { made_s, source, request } = self;
-        let words = [self.signature(secret), source, request, made_s].map(u64::to_be_bytes);
+        let signature = secret.sign(&[b"nonce", self.signed().as_flattened()]);
+        let words = [signature, source, request, made_s].map(u64::to_be_bytes);
         crate::digest::hex(words.as_flattened())
     }
 
@@ -45,7 +45,7 @@ impl Nonce {
         let word = |from: usize, to: usize| u64::from_str_radix(text.get(from..to)?, 16).ok();
         let nonce =
             Self { source: word(16, 32)?, request: word(32, 48)?, made_s: word(48, text.len())? };
-        (word(0, 16)? == nonce.signature(secret)).then_some(nonce)
+        secret.verifies(&[b"nonce", nonce.signed().as_flattened()], word(0, 16)?).then_some(nonce)
     }
 }
 

@@ -45,7 +45,8 @@ impl Quota {
 /// a subscriber.
 pub(crate) fn add(admitted: &mut Admitted, request: &Request, arrived: &Arrived, config: &Config) {
     let Admitted { identity, bounds, quotas, .. } = admitted;
-    if request.method == Method::Subscribe && config.subscriptions_max.is_some() {
+    // Even without a bound, the label is how the subscriptions of a user are found.
+    if request.method == Method::Subscribe {
         let bounds = Bounds { calls_max: config.subscriptions_max, ..Bounds::default() };
         quotas.extend(identity.user.iter().map(|it| Quota::new(LabelKind::Subscriber, it, bounds)));
     }

@@ -54,9 +54,25 @@ impl Admission {
         self.login.change(self.config.clone());
     }
 
+    /// Takes a rotated secret, which has the naming key of the one before.
+    pub fn set_secret(&mut self, secret: &TokenSecret) {
+        self.login.set_secret(secret);
+    }
+
     /// The answer to [`Question::WhoIs`](crate::Question::WhoIs).
     pub fn is(&mut self, now: Instant, name: &Name, user: Option<Arc<User>>) {
         self.known.note_user(now, name, user);
+    }
+
+    /// Forgets what the directory has said of a user, so that the next request asks again.
+    pub fn forget(&mut self, name: &Name) {
+        self.known.forget_user(name);
+    }
+
+    /// The user that an address names, if it is of a domain of ours.
+    #[must_use]
+    pub fn name_of(&self, address: &Uri) -> Option<Name> {
+        self.config.name_of(address)
     }
 
     /// The user who will answer the challenge of a REGISTER. If the directory is asked at once,
@@ -132,7 +148,9 @@ impl Admission {
         stats.emergencies += u64::from(identity.is_emergency);
         if let Some(number) = emergency.filter(|_| !is_open || !request.uri.is_sip())
             && !(is_ims && request.uri.scheme().eq_ignore_ascii_case(b"tel"))
-            && let Some(uri) = emergency::uri(number, &request.uri, &config)
+            && let of_host = self.known.domain_at(arrived.now, sender(request, arrived, &config))
+            && let domain = emergency::domain(request, identity, of_host, &config)
+            && let Some(uri) = emergency::uri(number, domain, &config)
         {
             request.uri = uri;
         }
@@ -145,6 +163,9 @@ impl Admission {
         }
         self.clean(&mut request.headers, arrived.source);
         claims::assert(&mut request.headers, identity);
+        if identity.is_proven {
+            self.login.write_fingerprint(request);
+        }
         if is_ims {
             crate::ims::session(request).write(&mut request.headers);
         }
@@ -168,7 +189,7 @@ impl Admission {
             if !self.config.is_ours(&target) || Dialled::by(&target) != Dialled::Name {
                 let (_, admitted) = self.reach(request, &target, arrived, stats)?;
                 if let Some(uri) =
-                    self.attended(request, &target).filter(|_| admitted.identity.is_barred)
+                    self.config.attended(request, &target).filter(|_| admitted.identity.is_barred)
                 {
                     request.headers.set(HeaderName::ReferTo, format!("<{uri}>"));
                 }
@@ -178,22 +199,8 @@ impl Admission {
         Ok(())
     }
 
-    /// The target of an attended transfer, without its number. The INVITE that follows finds its
-    /// phone by Replaces, so the number need not be one that the user may dial.
-    fn attended(&self, request: &Request, target: &Uri) -> Option<String> {
-        request.headers.to_tag().ok()??;
-        let headers = String::from_utf8_lossy(target.headers()?);
-        let replaces =
-            headers.split('&').any(|it| it.to_ascii_lowercase().starts_with("replaces="));
-        let uri = Uri::sip(Some("transfer"), target.host()?, target.port());
-        (replaces && self.config.is_ours(target)).then(|| format!("{uri}?{headers}"))
-    }
-
     fn of_peer(&self, request: &Request, peer: &TrustedPeer) -> Admitted {
-        let is_barred = match &peer.dial {
-            Some(dial) => !allows(&[dial], &request.uri, true),
-            None => self.config.has_users(),
-        };
+        let is_barred = !self.config.lets_peer_dial(peer, &request.uri);
         let asserted = claims::asserted(&request.headers);
         let identity = Identity { asserted, is_barred, ..Identity::default() };
         Admitted { identity, bounds: peer.bounds, quotas: Vec::new() }
@@ -284,13 +291,14 @@ impl Admission {
         let before = *stats;
         let (name, user) = self.prove(request, arrived, stats)?;
         let mut admitted = proven(&name, &user);
-        if !allows(&[&self.config.home_prefixes, &user.dial], target, self.config.is_ours(target)) {
+        if !self.config.may_dial(&user.dial, target) {
             // The trunk may dial a short number of a REFER itself, so the bars hold for those, too.
             let may_be_short = request.method != Method::Refer
                 || allows(
                     &[&["*".to_owned()], &self.config.home_prefixes, &user.dial],
                     target,
                     true,
+                    self.config.plan,
                 );
             let kind = (may_be_short, request.method == Method::Refer);
             let is_inside = self.is_inside(target, &name.domain, kind, arrived, stats);
@@ -298,7 +306,7 @@ impl Admission {
                 // The login is counted when the request is judged again.
                 *stats = before;
             }
-            if !is_inside? && self.attended(request, target).is_none() {
+            if !is_inside? && self.config.attended(request, target).is_none() {
                 stats.barred += 1;
                 return Err(forbidden("Destination Not Allowed"));
             }
@@ -327,8 +335,7 @@ impl Admission {
         match Dialled::by(target) {
             Dialled::Name => return Ok(true),
             Dialled::Number { number, context: None }
-                if may_be_short && config.is_short(&number)
-                    || config.internal.contains(&number) =>
+                if may_be_short && config.is_short(&number) || config.is_internal(&number) =>
             {
                 return Ok(true);
             }

@@ -10,6 +10,8 @@ pub struct Stats {
     pub stale: u64,
     /// Of them, those whose credentials another request had used.
     pub replayed: u64,
+    /// With credentials that lack `qop`, where that is not allowed.
+    pub without_qop: u64,
     /// With a password that was proven by SHA-256.
     pub proven_sha256: u64,
     /// The same by MD5.

@@ -32,6 +32,7 @@ fn config() -> Config {
     Config {
         domains: vec!["d.test".into(), "e.test".into()],
         peers: Peers(vec![peer("sbc", SBC), peer("trunk", "198.51.100.0/28")]),
+        is_md5_first: false,
         home_prefixes: vec!["0".into()],
         ..Config::default()
     }
@@ -55,7 +56,7 @@ impl Office {
             stage: Admission::new(config, &TokenSecret::new([7; 32])),
             stats: Stats::default(),
             now: Instant(0) + Duration::from_secs(1_000_000),
-            users: Some(vec!["alice", "bob", "5550100"]),
+            users: Some(vec!["alice", "bob", "5550100", "modern"]),
             requests: 0,
             passed: Request::new(sip_message::Method::Ack, "sip:d.test".parse().unwrap()),
             refusal: Vec::new(),
@@ -110,9 +111,10 @@ impl Office {
     fn answer(&mut self, question: Question, until: Instant) {
         match (question, &self.users) {
             (Question::WhoIs(name), Some(users)) => {
-                let hashes = Hashes::of(&name.name, &name.domain, RIGHT);
+                let mut hashes = Hashes::of(&name.name, &name.domain, RIGHT);
+                hashes.md5.take_if(|_| name.name == "modern");
                 let dial = if name.name == "bob" { vec!["+44".into()] } else { Vec::new() };
-                let user = User { hashes, dial, ..User::default() };
+                let user = User { hashes, dial, domain: name.domain.clone(), ..User::default() };
                 self.stage.is(self.now, &name, users.contains(&&*name.name).then(|| user.into()));
             }
             (Question::WhereIs(name), Some(_)) => self.stage.is_at(self.now, &name, &[]),

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use sip_message::Uri;
+use vocab::TokenSecret;
 
 use crate::digest::Algorithm;
 
@@ -43,7 +44,7 @@ pub struct User {
     pub hashes: Hashes,
     /// How many calls the user may make.
     pub bounds: Bounds,
-    /// Destinations besides the home prefixes; see [`is_destination`](crate::is_destination).
+    /// Destinations besides the home prefixes; see [`read_destination`](crate::read_destination).
     pub dial: Vec<String>,
 }
 
@@ -64,12 +65,24 @@ impl Hashes {
         Self { md5: by(Algorithm::Md5), sha256: by(Algorithm::Sha256) }
     }
 
+    /// What records keep of these hashes, to tell with which password they were made.
+    pub fn fingerprints(&self, secret: &TokenSecret) -> impl Iterator<Item = u32> {
+        self.md5.iter().chain(&self.sha256).map(|hash| fingerprint(hash, secret))
+    }
+
     pub(crate) fn by(&self, algorithm: Algorithm) -> Option<&str> {
         match algorithm {
             Algorithm::Md5 => self.md5.as_deref(),
             Algorithm::Sha256 => self.sha256.as_deref(),
         }
     }
+}
+
+/// It is never 0. It is keyed, so that a record is of no help in guessing the password, and as
+/// lasting as the key of that record.
+pub(crate) fn fingerprint(hash: &str, secret: &TokenSecret) -> u32 {
+    let [.., a, b, c, d] = secret.call_key(&[b"password", hash.as_bytes()]).0;
+    u32::from_be_bytes([a, b, c, d]).max(1)
 }
 
 /// Whoever has a hash can log in with it, so none is shown.

@@ -5,11 +5,14 @@
 //! application does not register or authenticate users, and does not fork. Which addresses a next
 //! hop has, and which of them is tried first, is decided outside of it.
 
+mod table;
 mod target;
 
 use servlet::{Application, Cx, Decision, NextHop, OutboundLeg, Reply};
 use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
+use telephone::Plan;
 
+pub use table::Table;
 pub use target::Domain;
 
 /// The methods that this application understands, for `Allow`.
@@ -27,6 +30,8 @@ pub struct Config {
     pub default_host: Option<Domain>,
     /// Refuse what no route matches and no default covers.
     pub is_closed: bool,
+    /// How numbers are dialled. With a country, they are passed on without separators.
+    pub plan: Plan,
 }
 
 /// One line of the routing table.
@@ -57,42 +62,35 @@ impl Match {
         let plain = uri.and_then(|uri| String::from_utf8(uri.decoded_user()?.into_owned()).ok());
         Self::UserPrefix(plain.unwrap_or_else(|| text.to_owned()))
     }
-
-    fn holds(&self, request: &Request) -> bool {
-        match self {
-            Self::UserPrefix(prefix) => {
-                target::called(&request.uri).is_some_and(|user| user.starts_with(prefix.as_bytes()))
-            }
-            Self::Domain(domain) => {
-                request.uri.host().is_some_and(|host| host.to_string().eq_ignore_ascii_case(domain))
-            }
-        }
-    }
 }
 
 /// The application.
 #[derive(Clone, Debug, Default)]
 pub struct B2bua {
     config: Config,
+    table: Table,
 }
 
 impl B2bua {
     /// Takes its routing table.
     #[must_use]
     pub fn new(config: Config) -> Self {
-        Self { config }
+        let table = Table::new(config.routes.iter().map(|route| route.when.clone()), config.plan);
+        Self { config, table }
     }
 
-    fn route(&self, request: &Request) -> Decision {
-        let route = self.config.routes.iter().find(|route| route.when.holds(request));
+    fn route(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
+        let place = self.table.find(&request.uri);
+        // The default next hop counts as the route behind the last one.
+        *cx.route_mut() = Some(place.unwrap_or(self.config.routes.len()));
+        let route = place.map(|place| &self.config.routes[place]);
         let (next_hop, host) = match route {
             Some(route) => (Some(&route.next_hop), &route.host),
             None => (self.config.default_next_hop.as_ref(), &self.config.default_host),
         };
-        let target = match host {
-            Some(host) => host.applied_to(&request.uri),
-            None => request.uri.clone(),
-        };
+        let plain = target::as_judged(&request.uri, self.config.plan);
+        let uri = plain.as_ref().unwrap_or(&request.uri);
+        let target = host.as_ref().map_or_else(|| uri.clone(), |host| host.applied_to(uri));
         let leg = OutboundLeg::new(target);
         match next_hop {
             Some(next_hop) => Decision::BackToBack(leg.via(next_hop.clone())),
@@ -107,9 +105,9 @@ impl Application for B2bua {
         "b2bua"
     }
 
-    fn on_initial_request(&self, _cx: &mut Cx<'_>, request: &Request) -> Decision {
+    fn on_initial_request(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         match &request.method {
-            Method::Invite => self.route(request),
+            Method::Invite => self.route(cx, request),
             // RFC 3261 §11.2: "The response to an OPTIONS is constructed using the standard rules
             // for a SIP UAS response", and "Allow, Accept, Accept-Encoding, Accept-Language, and
             // Supported header fields SHOULD be present in a 200 (OK) response".
@@ -122,7 +120,7 @@ impl Application for B2bua {
             ),
             // §21.5.2: "This is the appropriate response when a UAS does not recognize the request
             // method and is not capable of supporting it for any user."
-            Method::Other(_) => Decision::Respond(refusal(StatusCode::NOT_IMPLEMENTED)),
+            Method::Other(_) => Decision::Respond(refusal(StatusCode::NOT_IMPLEMENTED, request)),
             // §8.2.1: "If the UAS recognizes but does not support the method of a request, it MUST
             // generate a 405 (Method Not Allowed) response … The UAS MUST also add an Allow header
             // field".
@@ -137,13 +135,16 @@ impl Application for B2bua {
             | Method::Subscribe
             | Method::Publish
             | Method::Ack
-            | Method::Cancel => Decision::Respond(refusal(StatusCode::METHOD_NOT_ALLOWED)),
+            | Method::Cancel => Decision::Respond(refusal(StatusCode::METHOD_NOT_ALLOWED, request)),
         }
     }
 }
 
-fn refusal(status: StatusCode) -> Reply {
-    Reply::new(status).with(HeaderName::Allow, ALLOW)
+/// A method that is only taken within a call is not listed in its own refusal (RFC 3261 §21.4.6).
+fn refusal(status: StatusCode, request: &Request) -> Reply {
+    let refused = request.method.to_string();
+    let others: Vec<_> = ALLOW.split(", ").filter(|method| *method != refused).collect();
+    Reply::new(status).with(HeaderName::Allow, others.join(", "))
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use interface::{
     Application, Begin, CALLER, Call, Event, EventKind, LegState, Refused, Reply, Request, Verb,
 };
 use serde::{Deserialize, Serialize};
+use telephone::{Number, Plan};
 
 /// Pins that one call may try.
 const TRIES_MAX: u8 = 3;
@@ -90,11 +91,17 @@ pub struct Visit {
 pub struct Conference {
     /// Its rooms.
     pub rooms: Vec<Room>,
+    /// How numbers are dialled.
+    pub plan: Plan,
 }
 
 impl Conference {
     fn room(&self, number: &str) -> Option<&Room> {
-        self.rooms.iter().find(|room| room.number == number)
+        let is_same = |room: &&Room| Number::is_same(number, &room.number, self.plan);
+        self.rooms
+            .iter()
+            .find(|room| room.number == number)
+            .or_else(|| self.rooms.iter().find(is_same))
     }
 }
 
@@ -108,7 +115,7 @@ impl Application for Conference {
     fn new(rooms: Vec<Room>) -> Result<Self, String> {
         match rooms.iter().enumerate().find_map(|(index, room)| room.mistake(&rooms[..index])) {
             Some((_, what, remedy)) => Err(format!("{what}: {remedy}")),
-            None => Ok(Self { rooms }),
+            None => Ok(Self { rooms, plan: Plan::default() }),
         }
     }
 

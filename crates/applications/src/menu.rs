@@ -12,6 +12,7 @@ use interface::{
     Verb,
 };
 use serde::{Deserialize, Serialize};
+use telephone::{Number, Plan};
 
 use crate::ring::{Address, is_voicemail};
 use hours::Hours;
@@ -33,6 +34,8 @@ pub struct Menus {
     pub domains: Vec<String>,
     /// Rehome's own host.
     pub host: String,
+    /// How numbers are dialled.
+    pub plan: Plan,
 }
 
 /// One menu.
@@ -159,7 +162,7 @@ impl Application for Menus {
 
 impl Menus {
     fn is_called(&self, menu: &Menu, request: &Request) -> bool {
-        if !menu.numbers.contains(&request.callee)
+        if !menu.numbers.iter().any(|number| Number::is_same(&request.callee, number, self.plan))
             || request.emergency
             || is_voicemail(&request.uri)
         {

@@ -115,15 +115,6 @@ impl Registrar {
         let Some(to) = headers.parsed_to().map(|to| &to.uri) else {
             return refusal(StatusCode::BAD_REQUEST);
         };
-        // §10.2: "The 'userinfo' and '@' components of the SIP URI MUST NOT be present." Phones
-        // that write their own address of record there mean its domain. Another user's would have
-        // led to that user's call.
-        if request.uri.user().is_some() && address_of_record(&request.uri) != address_of_record(to)
-        {
-            let mut reply = Reply::new(StatusCode::BAD_REQUEST);
-            reply.reason = Some(Bytes::from_static(b"Request-URI And To Name Two Users"));
-            return Err(reply);
-        }
         // Step 5: "If the address-of-record is not valid for the domain in the Request-URI, the
         // registrar MUST send a 404 (Not Found) response and skip the remaining steps."
         let is_of_domain = match (to.host(), request.uri.host()) {
@@ -279,7 +270,9 @@ impl Application for Registrar {
     /// itself and names no user of it meets nothing.
     fn session_key(&self, request: &KeyView<'_>) -> Option<Bytes> {
         let target = Some(request.uri()).filter(|uri| self.is_ours(uri))?;
-        if let Some(record) = address_of_record(target) {
+        // §10.2 forbids a user in the Request-URI of a REGISTER, but phones write their own there,
+        // and cameras that of their server. Only To says who registers.
+        if let Some(record) = address_of_record(target).filter(|_| !request.is_register()) {
             return Some(record);
         }
         if let Some(record) =
@@ -303,6 +296,9 @@ impl Application for Registrar {
             Method::Options if request.uri.user().is_none() => {
                 Decision::Respond(Reply::new(StatusCode::OK).with(HeaderName::Allow, ALLOW))
             }
+            Method::Subscribe if asks_its_server(request) => {
+                Decision::Respond(Reply::new(StatusCode::BAD_EVENT))
+            }
             Method::Invite
             | Method::Options
             | Method::Bye
@@ -324,6 +320,17 @@ impl Application for Registrar {
     fn on_timer(&self, cx: &mut Cx<'_>, name: &str) {
         cx.remove_attribute(name);
     }
+}
+
+/// Whether a phone subscribes to what only a server knows of its own user, such as the voicemail
+/// lamp. A redirect would send it to itself. Phones do serve `dialog` and `presence`.
+fn asks_its_server(subscribe: &Request) -> bool {
+    let event = subscribe.headers.get(&HeaderName::Event);
+    let package = event.and_then(|it| it.split(|byte| *byte == b';').next());
+    let from = subscribe.headers.from().ok().and_then(|from| address_of_record(&from.uri));
+    package.is_some_and(|it| !matches!(it.trim_ascii(), b"dialog" | b"presence"))
+        && from.is_some()
+        && from == address_of_record(&subscribe.uri)
 }
 
 /// §8.3: the bindings, the best one first. Without an expiry they "MUST NOT be cached": the next

@@ -19,6 +19,7 @@ use interface::{
     Relay, Request, USERS, Value, json,
 };
 use serde::Deserialize;
+use telephone::Plan;
 
 use crate::lamp::{Lamp, Shown};
 pub(crate) use address::is_voicemail;
@@ -44,7 +45,10 @@ pub struct Ring {
     pub ring_s: u32,
     /// Who gets the calls that no target of a user has taken.
     pub last: Option<String>,
-    /// The target of each of these numbers.
+    /// How numbers are dialled.
+    #[serde(skip)]
+    pub plan: Plan,
+    /// The target of each of these numbers; see [`Ring::indexed`].
     pub numbers: BTreeMap<String, String>,
     /// The beginnings of the names that are no users, and are taken behind this application.
     pub routed: Vec<String>,
@@ -70,7 +74,7 @@ impl Application for Ring {
     type State = Option<Hunt>;
 
     fn new(settings: Self) -> Result<Self, String> {
-        Ok(settings)
+        Ok(settings.indexed())
     }
 
     /// A message gets a record of its own, or it would be worked on in that of the registrations.

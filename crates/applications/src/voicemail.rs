@@ -16,6 +16,7 @@ use interface::{
     Verb, json,
 };
 use serde::{Deserialize, Serialize};
+use telephone::{Number, Plan};
 
 use crate::ring::{Address, is_voicemail};
 use mailbox::Contents;
@@ -50,6 +51,9 @@ pub struct Voicemail {
     /// Boxes are shown in `message-summary`.
     #[serde(skip)]
     pub has_lamps: bool,
+    /// How numbers are dialled.
+    #[serde(skip)]
+    pub plan: Plan,
 }
 
 impl Default for Voicemail {
@@ -63,6 +67,7 @@ impl Default for Voicemail {
             sounds: Sounds::default(),
             domains: Vec::new(),
             has_lamps: false,
+            plan: Plan::default(),
         }
     }
 }
@@ -130,7 +135,7 @@ impl Application for Voicemail {
         let local = |uri| Address::of(uri).filter(|address| self.domains.contains(&address.domain));
         let owner = if request.emergency {
             return Ok(Begin::Pass);
-        } else if request.callee == self.number {
+        } else if Number::is_same(&request.callee, &self.number, self.plan) {
             match local(&request.caller.uri).filter(|_| request.caller.proven) {
                 Some(owner) => owner,
                 None => return Ok(Begin::Answer(Reply::new(403))),

@@ -134,6 +134,8 @@ pub enum Input {
     Peer(Policy),
     /// The regions of a configuration that was read again.
     SetRegions(Vec<Region>),
+    /// The secret after a step of its rotation.
+    SetSecret(Box<TokenSecret>),
     /// What became of [`Output::Activate`]: calls it is about, or why not.
     Activation {
         /// The dead site.
@@ -350,6 +352,7 @@ impl Balancer {
                     self.send_waiting(now);
                 }
             }
+            Input::SetSecret(secret) => self.config.secret = *secret,
             Input::SetRegions(regions) => self.set_regions(now, regions),
             Input::Activation { home, answer } => {
                 self.judge(now, health::Input::Activation { home, answer });
@@ -534,6 +537,11 @@ impl Balancer {
         }
         let before = self.before.as_ref().filter(|before| now < before.forget_at);
         let earlier = before.and_then(|before| {
+            // The site that the policy before preferred may have been silent at the first copy.
+            let pinned = self.pins.get(message.call).map(|pin| pin.site);
+            if let Some(site) = healthy(&self.engines, pinned.as_slice()) {
+                return Some(site);
+            }
             let region = of_request(&before.regions, ip, scan);
             let sites = self.sites_under(&before.policy, region, ip, scan);
             healthy(&self.engines, sites.get(..1).unwrap_or_default())

@@ -6,7 +6,7 @@
 //! ```
 //! The MAC covers the header and the length of the payload. It also covers the whole payload of a
 //! ping, a pong or a report, which is short. It proves that a process of this deployment wrote the
-//! header. It does not protect the SIP message, which came over an open network in the first place.
+//! header. It does not protect the SIP message: for that, the crate `node` encrypts whole frames.
 //!
 //! Deliberately absent: repetition, and sequence numbers except in reports. A lost frame is a lost
 //! SIP message, which SIP repeats.
@@ -61,6 +61,23 @@ const FLAG_REPEATED: u8 = 8;
 const FLAG_VERDICTS: u8 = 16;
 /// Of a ping: [`Verdict::is_missed`].
 const FLAG_MISSED: u8 = 32;
+/// Of a ping: [`FrameClass::Offer`].
+const FLAG_ENCRYPTS: u8 = 64;
+
+/// What the layer that encrypts frames must know of one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameClass {
+    /// A ping.
+    Ping,
+    /// A ping whose balancer offers to encrypt. Only an older release answers it with a pong.
+    Offer,
+    /// A pong.
+    Pong,
+    /// The report of a witness.
+    Report,
+    /// Anything else.
+    Other,
+}
 
 /// One datagram between a balancer and an engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -228,12 +245,25 @@ impl EdgeFrame {
     /// The same for a message from outside that came before, and may have gone to another engine.
     #[must_use]
     pub fn encode_repeated(&self, secret: &TokenSecret) -> Bytes {
-        let mut out = Vec::from(self.encode(secret));
-        let (header, rest) = out.split_first_chunk_mut::<COVERED>().expect("it was just written");
-        let (sent_mac, payload) = rest.split_at_mut(8);
-        header[5] |= FLAG_REPEATED;
-        sent_mac.copy_from_slice(&mac(secret, header, payload).to_be_bytes());
-        Bytes::from(out)
+        flagged(self.encode(secret).into(), FLAG_REPEATED, secret)
+    }
+
+    /// What a datagram says that it is. Only [`Self::decode`] proves it.
+    #[must_use]
+    pub fn class(bytes: &[u8]) -> FrameClass {
+        match bytes.strip_prefix(MAGIC).filter(|_| bytes.len() >= HEADER_BYTES) {
+            Some([PING, flags, ..]) if flags & FLAG_ENCRYPTS != 0 => FrameClass::Offer,
+            Some([PING, ..]) => FrameClass::Ping,
+            Some([PONG, ..]) => FrameClass::Pong,
+            Some([REPORT, ..]) => FrameClass::Report,
+            Some(_) | None => FrameClass::Other,
+        }
+    }
+
+    /// Turns a frame of [`FrameClass::Ping`] into one of [`FrameClass::Offer`].
+    #[must_use]
+    pub fn offer(ping: &[u8], secret: &TokenSecret) -> Bytes {
+        flagged(ping.to_vec(), FLAG_ENCRYPTS, secret)
     }
 
     /// Whether a datagram that [`Self::decode`] has read was made by [`Self::encode_repeated`].
@@ -253,7 +283,8 @@ impl EdgeFrame {
         if !header.starts_with(MAGIC) {
             return Err(FrameError::NotAFrame);
         }
-        if mac(secret, header, payload) != u64::from_be_bytes(*sent_mac) {
+        if !covered(header, payload, |parts| secret.verifies(parts, u64::from_be_bytes(*sent_mac)))
+        {
             return Err(FrameError::NotOurs);
         }
         let message = || bytes.slice(HEADER_BYTES..);
@@ -411,6 +442,19 @@ fn u64_at(payload: &[u8], at: usize) -> Option<u64> {
 }
 
 fn mac(secret: &TokenSecret, header: &[u8; COVERED], payload: &[u8]) -> u64 {
+    covered(header, payload, |parts| secret.sign(parts))
+}
+
+fn flagged(mut frame: Vec<u8>, flag: u8, secret: &TokenSecret) -> Bytes {
+    let (header, rest) = frame.split_first_chunk_mut::<COVERED>().expect("it is a whole frame");
+    let (sent_mac, payload) = rest.split_at_mut(8);
+    header[5] |= flag;
+    sent_mac.copy_from_slice(&mac(secret, header, payload).to_be_bytes());
+    Bytes::from(frame)
+}
+
+/// Calls `with` on the parts of a frame that its MAC covers.
+fn covered<T>(header: &[u8; COVERED], payload: &[u8], with: impl FnOnce(&[&[u8]]) -> T) -> T {
     let length = (payload.len() as u64).to_be_bytes();
     let control: &[u8] = match header[4] {
         PING | PONG | REPORT => payload,
@@ -420,7 +464,7 @@ fn mac(secret: &TokenSecret, header: &[u8; COVERED], payload: &[u8]) -> u64 {
         }
         _ => &[],
     };
-    secret.authenticate(&[header, &length, control])
+    with(&[header, &length, control])
 }
 
 #[cfg(test)]

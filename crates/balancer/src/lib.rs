@@ -30,7 +30,7 @@ mod waiting;
 pub mod witness;
 
 pub use balancer::{Balancer, Config, Input, Output, Reason, RouteRefusal};
-pub use edge_frame::{EdgeFrame, FrameError, Report};
+pub use edge_frame::{EdgeFrame, FrameClass, FrameError, Report};
 pub use health::SiteHealth;
 #[doc(hidden)]
 pub use planted::Planted;

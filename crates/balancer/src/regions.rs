@@ -15,6 +15,7 @@ use std::net::IpAddr;
 
 use edge::scan::{Kind, Scan};
 use sip_message::{Bytes, NameAddr, Uri};
+use telephone::Plan;
 use vocab::SiteId;
 
 use crate::Policy;
@@ -30,6 +31,8 @@ pub struct Region {
     pub home: SiteId,
     /// Who belongs to it. Where patterns of several regions fit, the narrowest counts.
     pub patterns: Vec<Pattern>,
+    /// How numbers are dialled. It is the same in all regions.
+    pub plan: Plan,
 }
 
 /// The region of a request from `source`.
@@ -41,17 +44,18 @@ pub(crate) fn of_request<'a>(
     let (false, Kind::Request { method, uri }) = (regions.is_empty(), scan.kind) else {
         return None;
     };
+    let plan = regions.first()?.plan;
     let find = |pattern: Option<&Pattern>| narrowest(regions, pattern?);
     let by_number = |party: &Party| find(party.number.as_ref());
     let by_domain = |party: &Party| find(party.domain.as_ref());
-    let to = Party::of_header(scan.to);
+    let to = Party::of_header(scan.to, plan);
     let by_name = if method == b"REGISTER" {
         // RFC 3261 §10.2: To is the address of record, whoever sends the request.
         by_number(&to).or_else(|| by_domain(&to))
     } else {
         let target = Uri::parse(&Bytes::copy_from_slice(uri)).ok();
-        let target = target.as_ref().map(Party::of).unwrap_or_default();
-        let from = Party::of_header(scan.from);
+        let target = target.as_ref().map(|uri| Party::of(uri, plan)).unwrap_or_default();
+        let from = Party::of_header(scan.from, plan);
         // Some carriers name the account in the Request-URI, and the number only in To.
         let callee = [&target, &to];
         // A phone writes its own domain behind whatever it dials, which says nothing of the callee.
@@ -80,16 +84,13 @@ struct Party {
 }
 
 impl Party {
-    fn of_header(value: Option<&[u8]>) -> Self {
+    fn of_header(value: Option<&[u8]>, plan: Plan) -> Self {
         let address = value.and_then(|value| NameAddr::parse(&Bytes::copy_from_slice(value)).ok());
-        address.map(|address| Self::of(&address.uri)).unwrap_or_default()
+        address.map(|address| Self::of(&address.uri, plan)).unwrap_or_default()
     }
 
-    fn of(uri: &Uri) -> Self {
-        let number = match uri.scheme().eq_ignore_ascii_case(b"tel") {
-            true => uri.to_string().as_bytes().get("tel:".len()..).and_then(Numbers::dialled),
-            false => uri.decoded_user().and_then(|user| Numbers::dialled(&user)),
-        };
+    fn of(uri: &Uri, plan: Plan) -> Self {
+        let number = Numbers::dialled(uri, plan);
         Self {
             number: number.map(|number| Pattern(Shape::Numbers(number))),
             domain: uri.host().map(Pattern::of_host),

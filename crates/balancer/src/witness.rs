@@ -176,6 +176,11 @@ impl Witness {
         }
     }
 
+    /// Takes the secret after a step of its rotation.
+    pub fn set_secret(&mut self, secret: TokenSecret) {
+        self.config.secret = secret;
+    }
+
     /// The next output. The caller polls until it gets [`Output::WakeAt`].
     pub fn poll_output(&mut self) -> Output {
         if let Some(output) = self.outputs.pop_front() {

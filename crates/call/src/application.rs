@@ -25,6 +25,7 @@ pub(crate) struct Asked {
     pub(crate) reply: Option<Reply>,
     pub(crate) is_absorbed: bool,
     pub(crate) phones: PhoneChanges,
+    pub(crate) route: Option<usize>,
     end: bool,
     decision: Option<Decision>,
 }
@@ -68,8 +69,9 @@ impl Stepper<'_> {
             true => run(application, &mut cx),
             false => setting.watched(application.name(), &key, || run(application, &mut cx)),
         };
+        let route = *cx.route_mut();
         let (phones, actions) = (cx.take_phone_changes(), cx.into_actions());
-        (Some(answer), Asked { phones, ..self.keep(index, actions) })
+        (Some(answer), Asked { phones, route, ..self.keep(index, actions) })
     }
 
     /// Runs a callback that is about no message, and carries out all it asks for.

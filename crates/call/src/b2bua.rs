@@ -15,7 +15,9 @@ use crate::line::Line;
 use crate::local::{Asking, Cancel, ClientMachine, Purpose};
 use crate::named_dialog::way_to_a_dialog;
 use crate::next_hop::Fallback;
+use crate::outgoing::{Staged, Withheld};
 use crate::reach::Way;
+use crate::retry::{self, Origin};
 use crate::step::{Known, Stepper};
 use crate::transaction::{Client, ClientKey, InviteClient, Packet, Reliability};
 use crate::way_back::{WayBack, is_unreached};
@@ -87,6 +89,7 @@ impl Stepper<'_> {
         let to_phone = to_phone.filter(|it| it.is_the_only() && fits(it));
         let (to, outbound, routes) = match way {
             Some((target, routes)) => {
+                self.routed = None;
                 let to = self.aimed_at.clone().or_else(|| destination(&hop(&target, &routes)?));
                 (to, OutboundLeg { target, next_hop: None, ..outbound }, routes)
             }
@@ -107,6 +110,7 @@ impl Stepper<'_> {
         let launch = legs.and_then(|(callee, fork)| {
             let branch = self.fresh_branch();
             let dialog = self.call.crossing.dialog_mut(callee, fork)?;
+            let cseq = dialog.local_cseq;
             dialog.line = Line::handed_on(&request.headers, &to);
             match to_phone {
                 Some(way) => way.lead(dialog),
@@ -115,7 +119,7 @@ impl Stepper<'_> {
             let leg = self.call.crossing.leg(callee)?;
             let method = request.method.clone();
             let (mut made, _) =
-                self.known().along_dialog(leg, leg.dialog(fork)?, method, 1, branch)?;
+                self.known().along_dialog(leg, leg.dialog(fork)?, method, cseq, branch)?;
             made.headers.set(HeaderName::MaxForwards, forwards.to_string());
             headers::pass_request(&request.headers, &mut made.headers);
             headers::edit(&mut made.headers, &outbound.edits);
@@ -124,7 +128,7 @@ impl Stepper<'_> {
             made.body = self.pass_body(callee, &request.headers, &request.body);
             let outgoing = Outgoing { request: made, to };
             let purpose = Purpose::Relay { serving };
-            let (leg, cseq) = (callee, 1);
+            let leg = callee;
             Some(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog: false })
         });
         let callee = launch.as_ref().map(|launch| launch.leg);
@@ -146,8 +150,13 @@ impl Stepper<'_> {
         out: &OutboundLeg,
     ) -> Option<(u16, u16)> {
         let caller = self.open_caller(serving, request)?;
+        let earlier = retry::origin(self.known(), request, &out.target);
         let crossing = &mut self.call.crossing;
-        let (id, local_tag) = (crossing.fresh_ordinal(), crossing.fresh_ordinal());
+        let Origin { leg: id, tag: local_tag, cseq } = earlier.unwrap_or_else(|| Origin {
+            leg: crossing.fresh_ordinal(),
+            tag: crossing.fresh_ordinal(),
+            cseq: 1,
+        });
         let addresses =
             (untagged(request.headers.parsed_from()?), untagged(request.headers.parsed_to()?));
         let calling = crossing.leg_mut(caller)?;
@@ -160,7 +169,7 @@ impl Stepper<'_> {
         let dialog = Dialog::begin(local_tag, out.target.as_bytes().clone());
         crossing.legs.push(Leg {
             peer: Some(caller),
-            dialogs: vec![Dialog { fork, local_cseq: 1, ..dialog }],
+            dialogs: vec![Dialog { fork, local_cseq: cseq, ..dialog }],
             is_challenging: has_credentials(&request.headers),
             is_steered,
             ..Leg::open(id, self.setting.here, Side::Uac, application, addresses)
@@ -241,19 +250,9 @@ impl Stepper<'_> {
     }
 
     /// Sends a request of ours and begins its client transaction.
-    pub(crate) fn launch(&mut self, launch: Launch) {
-        let Launch { mut outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
-        // A first request that goes to its trunk once more has the edits, and the trunk's on top.
-        if let Some(leg) = self.call.crossing.leg(leg)
-            && (is_in_dialog || leg.trunk.is_empty())
-        {
-            headers::apply(&leg.edits, &mut outgoing.request.headers);
-        }
-        let login = crate::trunk::prepare(self, leg, &mut outgoing, is_in_dialog);
-        if !is_in_dialog {
-            crate::stir_shaken::mark(self, leg, purpose, &mut outgoing.request);
-        }
-        let may_leave = is_in_dialog || sips::secure(self.call, purpose, &mut outgoing);
+    pub(crate) fn launch(&mut self, mut launch: Launch) {
+        let Staged { withheld, login, negotiation } = crate::outgoing::request(self, &mut launch);
+        let Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
         let way_back = WayBack::of(self, leg, &outgoing.to);
         let (now, timers) = (self.now, &self.setting.timers);
         let method = outgoing.request.method.clone();
@@ -289,11 +288,12 @@ impl Stepper<'_> {
             tried: None,
             cancelled_by: None,
             way_back,
-            insecure_at: (!may_leave).then_some(now),
+            withheld_at: withheld.map(|_| now),
+            is_barred: withheld == Some(Withheld::ByPolicy),
             newer: Bytes::new(),
         });
-        if may_leave {
-            self.carry_out(&outcome);
+        if let (Some(packet), None) = (outcome.send, withheld) {
+            self.effects.transmit(packet.to, packet.bytes, negotiation);
         }
     }
 

@@ -121,7 +121,24 @@ impl Call {
         secret: &TokenSecret,
     ) -> String {
         let (key, salt) = (self.key, self.crossing.salt);
-        secret.mint(&Token { key, site, kind, salt, ordinal })
+        let signing = secret.key_or_current(self.crossing.signing_key);
+        signing.mint(&Token { key, site, kind, salt, ordinal })
+    }
+
+    /// The id of the signing key that the record cannot do without, because a dialog or an open
+    /// transaction has its tokens.
+    #[must_use]
+    pub fn needed_key(&self) -> Option<u32> {
+        let has_dialogs = self.has_parties() || self.crossing.subscription_legs().next().is_some();
+        (has_dialogs || !self.local.is_quiet()).then_some(self.crossing.signing_key)
+    }
+
+    /// Changes to the current signing key, unless peers know tokens of another one.
+    pub(crate) fn follow_secret(&mut self, secret: &TokenSecret) {
+        let current = secret.current().id();
+        if self.crossing.signing_key != current && self.needed_key().is_none() {
+            self.crossing.signing_key = current;
+        }
     }
 
     /// The Call-ID of a leg: its caller's, or one of ours.

@@ -16,7 +16,7 @@ use crate::local::{ServerMachine, Serving};
 use crate::reliable::{sending, state::Sending};
 use crate::step::{Known, Stepper, kept_request};
 use crate::transaction::{
-    InviteServer, Packet, Reliability, Server, ServerKey, Unacknowledged, invite_server, server,
+    InviteServer, Reliability, Server, ServerKey, Unacknowledged, invite_server, server,
 };
 use crate::{Choice, Destination, Effect, Peer, Transport};
 
@@ -164,10 +164,10 @@ impl Known<'_> {
         let mut dialog = Dialog::begin(STATELESS_TAG, called);
         let heard = (*self.heard)?;
         dialog.at = Some(heard.addr);
-        dialog.hear(self.setting, heard, Some(&response.headers));
         // §12.1.2: "The route set MUST be set to the list of URIs in the Record-Route header field
         // from the response, taken in reverse order".
         dialog.routes = reversed_routes(&response.headers, self.setting.limits.routes_max)?;
+        dialog.hear(self.setting, heard, Some(&response.headers));
         let (uri, routes, hop) = routed(Uri::parse(&dialog.target).ok()?, &dialog.routes)?;
         let to = dialog.reach(&hop)?;
         let mut request = Request::new(method.clone(), uri);
@@ -267,13 +267,20 @@ impl Stepper<'_> {
         let peer = serving.peer();
         if let Some(leg) = leg.filter(|_| status.is_success() && !is_initial) {
             self.refresh_target(leg, fork, &request.method, peer, &request.headers);
+            if request.method == Method::Refer
+                && let Some(dialog) = self.call.crossing.dialog_mut(leg, fork)
+            {
+                dialog.accepted_refer = request.headers.cseq().ok().map(|cseq| cseq.number);
+            }
         }
         if sending::take(self, id, request, &mut response).is_none() {
-            self.respond_with(id, status, response.print());
+            self.respond_with(id, &response);
         }
     }
 
-    pub(crate) fn respond_with(&mut self, id: u16, status: StatusCode, bytes: Bytes) {
+    pub(crate) fn respond_with(&mut self, id: u16, response: &Response) {
+        let negotiation = crate::outgoing::negotiation_of(self, id, response);
+        let (status, bytes) = (response.status, response.print());
         let (now, timers) = (self.now, &self.setting.timers);
         let Some(serving) = self.call.local.serving_mut(id) else { return };
         let outcome = match &mut serving.machine {
@@ -296,7 +303,9 @@ impl Stepper<'_> {
                 serving.unacknowledged = Some(Unacknowledged::begin(packet, now, timers));
             }
         }
-        self.carry_out(&outcome);
+        if let Some(packet) = outcome.send {
+            self.effects.transmit(packet.to, packet.bytes, negotiation);
+        }
     }
 
     /// §12.2.2: a target refresh request that was answered with a 2xx moves the dialog's target to
@@ -336,7 +345,8 @@ fn begin_serving(
     (dialog, application): (Option<(u16, u16)>, u16),
     trying: Bytes,
 ) -> Option<u16> {
-    let to = Destination::Peer(reply_peer(request, source));
+    let replied = reply_peer(request, source);
+    let to = Destination::Peer(replied);
     let machine = if request.method == Method::Invite {
         let mut machine = InviteServer::begin(key, to, Reliability::Unreliable);
         let respond = invite_server::Input::Respond { status: StatusCode::TRYING, bytes: trying };
@@ -371,6 +381,7 @@ fn begin_serving(
         reliable: Sending::required_by(request, step.setting),
         is_deferred: false,
         deferred_until: None,
+        source: Some(source.addr).filter(|it| step.setting.rules.is_some() && *it != replied.addr),
         newer: Bytes::new(),
     });
     Some(id)
@@ -549,9 +560,4 @@ pub(crate) fn tagged(address: &Bytes, tag: &[u8]) -> Bytes {
 /// An address without its tag.
 pub(crate) fn untagged(address: &NameAddr) -> Bytes {
     address.print_without("tag")
-}
-
-/// A packet of a request.
-pub(crate) fn packet(outgoing: &Outgoing) -> Packet {
-    Packet { to: outgoing.to.clone(), bytes: outgoing.request.print() }
 }

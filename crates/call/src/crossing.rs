@@ -51,6 +51,8 @@ pub(crate) struct Crossing {
     /// Requests that applications have sent outside a dialog.
     pub(crate) clients: Vec<Client>,
     pub(crate) resource: Option<Box<Resource>>,
+    /// The id of the signing key that mints its tokens.
+    pub(crate) signing_key: u32,
     /// Fields of a newer version, here and in the parts of the call: written again as they came.
     pub(crate) newer: Bytes,
 }
@@ -98,6 +100,8 @@ pub(crate) struct Leg {
     pub(crate) timer: Option<SessionTimer>,
     /// Of a caller's leg: when it was answered.
     pub(crate) answered_at: Option<Instant>,
+    /// How long the call may last from then on; 0 for no limit.
+    pub(crate) duration_max_s: u32,
     /// The last REFERs that were passed on to this leg.
     pub(crate) refers: Vec<Refer>,
     pub(crate) bill: Option<Box<Bill>>,
@@ -113,6 +117,8 @@ pub(crate) struct Leg {
     pub(crate) glare_until: Option<Instant>,
     /// Headers that applications have set for what leaves on it.
     pub(crate) edits: Vec<Edit>,
+    /// A route or a servlet has named its next hop. It is only noted for the policy stage.
+    pub(crate) is_routed: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -161,6 +167,10 @@ pub(crate) struct Dialog {
     pub(crate) line: Option<Box<Line>>,
     /// What the peer's Contact says of itself in parameters: [`crate::contact`].
     pub(crate) features: Bytes,
+    /// The peer may not name the place of its first route, so requests go to `at` in spite of it.
+    pub(crate) ignores_routes: bool,
+    /// CSeq of the peer's last REFER that got a 2xx.
+    pub(crate) accepted_refer: Option<u32>,
     pub(crate) newer: Bytes,
 }
 
@@ -204,6 +214,7 @@ impl Crossing {
             subscription: None,
             clients: Vec::new(),
             resource: None,
+            signing_key: 0,
             newer: Bytes::new(),
         }
     }
@@ -324,6 +335,7 @@ impl Crossing {
                 }
                 // A peer counts up in any case; what it repeats finds no transaction there.
                 dialog.remote_cseq = newer.remote_cseq;
+                dialog.accepted_refer = newer.accepted_refer;
             }
         }
         for (state, newer) in told.applications.iter_mut().zip(&self.applications) {
@@ -361,7 +373,7 @@ impl Crossing {
             .filter(|leg| leg.state == LegState::Confirmed)
             .filter_map(|leg| leg.glare_until);
         let proxied = self.proxied.iter().map(|proxied| proxied.until);
-        let timers = timers.chain(self.next_deadline_of_events());
+        let timers = timers.chain(self.next_deadline_of_events()).chain(self.next_cut_off());
         sessions.chain(timers).chain(glares).chain(proxied).chain(self.chain.next_deadline()).min()
     }
 
@@ -418,6 +430,8 @@ impl Dialog {
             flow: None,
             line: None,
             features: Bytes::new(),
+            ignores_routes: false,
+            accepted_refer: None,
             newer: Bytes::new(),
         }
     }
@@ -453,6 +467,7 @@ impl Leg {
             is_early: false,
             timer: None,
             answered_at: None,
+            duration_max_s: 0,
             refers: Vec::new(),
             bill: None,
             is_steered: false,
@@ -461,6 +476,7 @@ impl Leg {
             has_sound: false,
             glare_until: None,
             edits: Vec::new(),
+            is_routed: false,
             newer: Bytes::new(),
         }
     }

@@ -26,7 +26,7 @@ pub(crate) enum Fate {
 
 /// Extensions that need nothing of us but that their headers and methods pass: a peer that speaks
 /// one of them speaks it with the peer of the other leg.
-const THROUGH: [&[u8]; 12] = [
+const THROUGH: [&[u8]; 13] = [
     b"answermode",
     b"from-change",
     b"histinfo",
@@ -34,6 +34,7 @@ const THROUGH: [&[u8]; 12] = [
     b"join",
     b"multiple-refer",
     b"norefersub",
+    b"precondition",
     b"privacy",
     b"replaces",
     b"resource-priority",

@@ -5,17 +5,30 @@ use bytes::Bytes;
 use interface::identity::Identity;
 use servlet::Reply;
 use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
+use telephone::Number;
 
 use crate::crossing::{Crossing, Leg};
 use crate::headers::Edit;
-use crate::number_of;
+use crate::{Setting, number_of};
 
 /// RFC 3323 §4.1.1.3.
 pub(crate) const ANONYMOUS: &[u8] = b"\"Anonymous\" <sip:anonymous@anonymous.invalid>";
 
+/// A number with fewer digits is an extension or a short code, which stands for another number.
+const SIGNIFICANT_MIN: usize = 6;
+/// A country code, and the prefix that leads abroad where that is not made of zeros.
+const PREFIX_MAX: usize = 5;
+
+impl Leg {
+    /// Who its caller was admitted as.
+    pub(crate) fn identity(&self) -> Option<Identity> {
+        Some(Identity::read(&self.bill.as_ref()?.identity))
+    }
+}
+
 /// What others are shown in place of the address of a leg's phone, if it has asked for that.
 pub(crate) fn withheld(leg: &Leg) -> Option<Bytes> {
-    Identity::read(&leg.bill.as_ref()?.identity).is_withheld.then(|| ANONYMOUS.into())
+    leg.identity()?.is_withheld.then(|| ANONYMOUS.into())
 }
 
 /// Whether the phone that this leg is linked with has asked for that.
@@ -43,15 +56,37 @@ pub(crate) fn asserted(first: Option<&Request>, edits: &[Edit]) -> Vec<Edit> {
 }
 
 /// Gives a request the URI that an application has chosen. Another callee is that application's
-/// responsibility, whatever the caller may dial.
-pub(crate) fn retarget(request: &mut Request, uri: Uri) {
+/// responsibility, whatever the caller may dial. Another spelling of a barred number stays barred,
+/// unless it is the spelling in which a peer's `dial` allows it.
+pub(crate) fn retarget(request: &mut Request, uri: Uri, setting: &Setting) {
     let callee = |request: &Request| interface::Request::from(request).callee;
     let barred = Identity::of(&request.headers).filter(|identity| identity.is_barred);
     let barred = barred.map(|identity| (identity, callee(request)));
-    request.uri = uri;
-    if let Some((identity, _)) = barred.filter(|(_, dialled)| *dialled != callee(request)) {
+    let before = std::mem::replace(&mut request.uri, uri);
+    let Some((identity, dialled)) = barred else { return };
+    let is_allowed = setting.rules.as_ref().is_some_and(|rules| {
+        let peer = rules.peers.0.iter().find(|peer| identity.peer.as_ref() == Some(&peer.name));
+        peer.is_some_and(|peer| !peer.is_for_phones && rules.lets_peer_dial(peer, &request.uri))
+    });
+    let plan = setting.rules.as_ref().map(|rules| rules.plan).unwrap_or_default();
+    let is_same = Number::in_uri(&before, plan)
+        .is_some_and(|it| Some(it) == Number::in_uri(&request.uri, plan));
+    if is_allowed || !(is_same || is_respelled(&dialled, &callee(request))) {
         Identity { is_barred: false, ..identity }.rewrite(&mut request.headers);
     }
+}
+
+/// Whether an application has only dropped letters and separators, or changed a leading prefix.
+/// That is found without a country, too.
+fn is_respelled(dialled: &str, chosen: &str) -> bool {
+    let mut both = [dialled, chosen].map(|text| -> String {
+        text.chars().filter(char::is_ascii_digit).skip_while(|digit| *digit == '0').collect()
+    });
+    both.sort_by_key(String::len);
+    let [shorter, longer] = both;
+    dialled == chosen
+        || shorter.len() >= SIGNIFICANT_MIN
+            && longer.strip_suffix(&shorter).is_some_and(|prefix| prefix.len() <= PREFIX_MAX)
 }
 
 /// The refusal of a call that has come to the routes although its caller may not dial it.

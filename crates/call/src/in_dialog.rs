@@ -8,7 +8,7 @@ use crate::Peer;
 use crate::call::{from_tag, to_tag};
 use crate::chain::News;
 use crate::compose::{self, Answer, reply_peer};
-use crate::crossing::LegState;
+use crate::crossing::{Dialog, LegState};
 use crate::initial::unsupported;
 use crate::link;
 use crate::step::{Known, Stepper};
@@ -42,12 +42,14 @@ impl Known<'_> {
         let dialog = self.call.crossing.dialog(id, fork)?;
         // §12.2.2: "If the remote sequence number was not empty, but the sequence number of the
         // request is lower than the remote sequence number, the request is out of order and MUST be
-        // rejected with a 500 (Server Internal Error) response." An equal one is a repetition that
-        // outlived its transaction. That of a refresh is passed on again, which does no harm: its
-        // response may have been lost just before the call moved to this site.
-        let is_refresh = request.method == Method::Update && request.body.is_empty();
-        if dialog.remote_cseq.is_some_and(|remote| cseq < remote || cseq == remote && !is_refresh) {
-            return Some(Refusal::Final(Answer::new(StatusCode::SERVER_INTERNAL_ERROR)));
+        // rejected with a 500 (Server Internal Error) response."
+        if dialog.remote_cseq.is_some_and(|remote| cseq < remote) {
+            return Some(Refusal::Final(out_of_order()));
+        }
+        if dialog.remote_cseq == Some(cseq)
+            && let Some(answer) = self.answer_to_equal(request, (id, dialog), cseq)
+        {
+            return Some(Refusal::Final(answer));
         }
         if request.method == Method::Bye {
             // §15: "The callee's UA MUST NOT send a BYE on … an early dialog": there is nothing to
@@ -61,6 +63,31 @@ impl Known<'_> {
         }
         let glare = self.glare(request, id).map(Refusal::Glare);
         glare.or_else(|| self.too_small_interval(request).map(Refusal::Final))
+    }
+
+    /// A request with the last CSeq is a retransmission that outlived its transaction, as when its
+    /// response was lost just before the call moved to this site. Or it is new, and its sender has
+    /// not counted a request that it repeated with credentials. `None`: it is served.
+    fn answer_to_equal(
+        &self,
+        request: &Request,
+        (leg, dialog): (u16, &Dialog),
+        cseq: u32,
+    ) -> Option<Answer> {
+        let method = &request.method;
+        // These do no harm if they are passed on twice.
+        if *method == Method::Bye || is_refresh(request) {
+            return None;
+        }
+        let servings = self.call.local.servings.iter();
+        let mut earlier = servings.filter(|it| it.leg == Some(leg) && it.cseq == cseq).peekable();
+        if earlier.peek().is_some() {
+            return earlier.any(|it| it.key().method == *method).then(out_of_order);
+        }
+        match dialog.accepted_refer == Some(cseq) {
+            true => (*method == Method::Refer).then(|| Answer::new(StatusCode::ACCEPTED)),
+            false => Some(out_of_order()),
+        }
     }
 
     /// Two offers at once: §14.2 for INVITE, RFC 3311 §5.2 for UPDATE.
@@ -124,10 +151,7 @@ impl Stepper<'_> {
         let Some(serving) = serving else {
             return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));
         };
-        self.call.local.note_request(self.now, self.setting.timers.t1 * 2);
-        if let Some(dialog) = self.call.crossing.dialog_mut(id, fork) {
-            dialog.remote_cseq = request.headers.cseq().ok().map(|cseq| cseq.number);
-        }
+        note_request(self, request, (id, fork));
         self.hear(id, fork, reply_peer(request, source), None);
         if is_bye && !is_passed_first {
             // §15.1.2: "the UAS core … MUST generate a 2xx response to the BYE", at once: the other
@@ -213,6 +237,25 @@ impl Stepper<'_> {
             self.end_leg(peer, EndReason::Bye, Some(request));
         }
     }
+}
+
+fn note_request(step: &mut Stepper<'_>, request: &Request, (leg, fork): (u16, u16)) {
+    // Both phones often refresh at the same moment, which announces no further request.
+    if !is_refresh(request) {
+        step.call.local.note_request(step.now, step.setting.timers.t1 * 2);
+    }
+    if let Some(dialog) = step.call.crossing.dialog_mut(leg, fork) {
+        dialog.remote_cseq = request.headers.cseq().ok().map(|cseq| cseq.number);
+    }
+}
+
+fn is_refresh(request: &Request) -> bool {
+    request.method == Method::Update && request.body.is_empty()
+}
+
+fn out_of_order() -> Answer {
+    let reason = Some("CSeq Is Not Higher Than The Last".into());
+    Answer { reason, ..Answer::new(StatusCode::SERVER_INTERNAL_ERROR) }
 }
 
 /// What may be sent while the other leg has not answered: §8.2.1 wants it listed.

@@ -15,7 +15,7 @@ use crate::headers::goes_through;
 use crate::local::{ServerMachine, is_merged};
 use crate::named_dialog::{dialogs_named, is_for_a_dialog};
 use crate::setting::FIRST_NAMED;
-use crate::step::{Known, Stepper};
+use crate::step::{Known, Routed, Stepper};
 use crate::transaction::{ServerKey, invite_server, server};
 use crate::{Notice, NoticeKind, Setting, phones, proxy, reliable};
 
@@ -241,6 +241,7 @@ impl Stepper<'_> {
         {
             decision = Decision::BackToBack(servlet::OutboundLeg::new(request.uri.clone()));
         }
+        self.routed = Some(Routed { route: asked.route });
         self.decide(serving, request, decision);
         self.follow(application, asked);
     }
@@ -250,7 +251,7 @@ impl Stepper<'_> {
         let caller =
             self.call.local.serving(serving).and_then(|it| self.call.crossing.leg(it.leg?));
         let is_steered = caller.is_some_and(|caller| caller.is_steered);
-        let mut decided = None;
+        let (mut decided, route) = (None, self.routed.take().and_then(|it| it.route));
         match decision {
             Decision::Respond(reply) if is_steered && reply.status.code() >= 300 => {
                 decided = Some(Decided::Refused(Box::new(reply.into())));
@@ -281,9 +282,11 @@ impl Stepper<'_> {
                 }
             }
             Decision::BackToBack(outbound) => {
+                self.routed = outbound.next_hop.as_ref().map(|_| Routed { route });
                 decided = self
                     .open_callee(serving, request, outbound, None)
                     .map(|leg| Decided::Dialled { leg });
+                self.routed = None;
             }
             Decision::Defer => self.defer(serving, request),
         }
@@ -345,7 +348,7 @@ impl Stepper<'_> {
         let now = self.now;
         if let Some(leg) = self.call.crossing.leg_mut(leg) {
             leg.state = LegState::Confirmed;
-            leg.answered_at = Some(now);
+            leg.note_answered(Some(now), self.setting);
             leg.dialogs.retain(|dialog| dialog.fork == fork);
         }
     }

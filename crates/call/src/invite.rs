@@ -8,7 +8,7 @@ use sip_message::{HeaderName, Method, Request, Response, StatusCode};
 use crate::Peer;
 use crate::b2bua::Launch;
 use crate::call::{from_tag, to_tag};
-use crate::compose::{Answer, aside, packet};
+use crate::compose::{Answer, aside};
 use crate::crossing::LegState;
 use crate::local::{Acked, Asking, Cancel, ClientMachine, Purpose, ServerMachine};
 use crate::proxy::{self, PROXY};
@@ -106,20 +106,11 @@ impl Stepper<'_> {
             headers::pass_request(&ack.headers, headers);
             outgoing.request.body = self.pass_body(id, &ack.headers, &ack.body);
         }
-        if let Some(leg) = self.call.crossing.leg(id) {
-            headers::apply(&leg.edits, &mut outgoing.request.headers);
-        }
-        crate::trunk::login::sign_ack(self, index, &mut outgoing);
-        crate::reliable::hearing::finish_ack(
-            &mut self.call.local.askings[index],
-            &mut outgoing.request,
-        );
         let tag = self.call.crossing.dialog(id, dialog).and_then(|d| d.remote_tag.clone());
-        let packet = packet(&outgoing);
+        let packet = crate::outgoing::ack(self, Some(index), outgoing);
         let asking = &mut self.call.local.askings[index];
         asking.is_acknowledged = true;
-        asking.acks.push(Acked { tag: tag.unwrap_or_default(), packet: packet.clone() });
-        self.send(packet);
+        asking.acks.push(Acked { tag: tag.unwrap_or_default(), packet });
     }
 
     /// Sends the stored ACK of this 2xx again, if there is one.
@@ -169,8 +160,7 @@ impl Stepper<'_> {
             ack.request.headers.push(HeaderName::ContentType, "application/sdp");
             ack.request.body = session_description::without_sound(&offer);
         }
-        let packet = packet(&ack);
-        self.send(packet.clone());
+        let packet = crate::outgoing::ack(self, None, ack);
         let acked = Acked { tag, packet };
         let limits = &self.setting.limits;
         if let Some(asking) = index.and_then(|index| self.call.local.askings.get_mut(index)) {
@@ -220,7 +210,7 @@ impl Stepper<'_> {
             // The state does not change: it is the same ACK for each repetition.
             Some((leg, fork)) => {
                 if let Some(ack) = self.known().ack_within(leg, fork, cseq.number, aside(branch)) {
-                    self.send(packet(&ack));
+                    crate::outgoing::ack(self, None, ack);
                 }
             }
             None => self.on_unwanted_2xx(None, response),
@@ -380,7 +370,8 @@ impl Stepper<'_> {
     }
 
     fn fire_asking(&mut self, index: usize) {
-        crate::sips::fire(self, index);
+        crate::outgoing::fail_withheld(self, index);
+        crate::outgoing::plain_bye::on_silence(self, index);
         crate::way_back::fire(self, index);
         self.fire_fallback(index);
         let (now, timers) = (self.now, &self.setting.timers);

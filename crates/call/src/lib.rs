@@ -45,6 +45,8 @@ pub mod media;
 mod named_dialog;
 mod next_hop;
 mod order;
+mod outbox;
+mod outgoing;
 mod outside;
 mod peer;
 mod phones;
@@ -56,6 +58,7 @@ pub mod registrations;
 mod reliable;
 mod resource;
 mod response;
+mod retry;
 mod routes;
 mod session_description;
 mod session_timer;
@@ -67,6 +70,7 @@ mod subscription;
 mod summary;
 mod takers;
 mod tear_down;
+pub mod termination;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -83,13 +87,14 @@ pub use input_output::{Changed, Effect, Input, Step};
 pub use named_dialog::{forget_names, is_for_a_dialog, named_call};
 pub use next_hop::address::{Chosen, Resolver, Unsent, Wanted};
 pub use outside::{
-    Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told, Watch, Whom,
-    record_of_call,
+    Affinity, Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told,
+    Watch, Whom, record_of_call,
 };
 pub use peer::{Choice, Connection, Destination, Flow, Peer, Place, Transport};
 pub use phones::{KeepAlive, PhoneSetting};
 pub use reach::Nat;
 pub use resource::{News, check_part, resource_key};
+pub use session_description::reader as sdp;
 pub use setting::{Attests, CallLimits, Edge, SessionTimers, Setting, number_of};
 pub use stir_shaken::telephone_number;
 pub use subscription::Watching;

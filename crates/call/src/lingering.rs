@@ -82,7 +82,7 @@ impl Asking {
                 | client::State::Terminated => return None,
             },
         };
-        let is_done = self.fallback.is_none() && self.insecure_at.is_none();
+        let is_done = self.fallback.is_none() && self.withheld_at.is_none();
         (is_done && self.reliable.is_empty()).then_some(end_at)
     }
 }

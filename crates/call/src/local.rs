@@ -75,6 +75,8 @@ pub(crate) struct Serving {
     pub(crate) is_deferred: bool,
     /// When a deferred INVITE is refused.
     pub(crate) deferred_until: Option<Instant>,
+    /// Where it came from, if its Via names another port and the policy stage has to know.
+    pub(crate) source: Option<std::net::SocketAddr>,
     pub(crate) newer: Bytes,
 }
 
@@ -120,8 +122,10 @@ pub(crate) struct Asking {
     pub(crate) cancelled_by: Option<Bytes>,
     /// Of a request on a connection: how its peer is found if that is gone.
     pub(crate) way_back: Option<Box<WayBack>>,
-    /// It has not left, for want of TLS, and fails at this moment: [`crate::sips`].
-    pub(crate) insecure_at: Option<Instant>,
+    /// It has not left, and fails at this moment: [`crate::outgoing`].
+    pub(crate) withheld_at: Option<Instant>,
+    /// The policy stage has withheld it, and not the want of TLS.
+    pub(crate) is_barred: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -441,7 +445,7 @@ impl Asking {
             ClientMachine::Other(machine) => machine.next_deadline(),
         };
         let fallback = self.fallback.as_ref().map(|fallback| fallback.at);
-        let way_back = self.way_back.as_ref().and_then(|way| way.due_at).or(self.insecure_at);
+        let way_back = self.way_back.as_ref().and_then(|way| way.due_at).or(self.withheld_at);
         machine.into_iter().chain(self.give_up_at).chain(fallback).chain(way_back).min()
     }
 

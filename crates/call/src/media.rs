@@ -10,13 +10,13 @@ mod keys;
 pub mod order;
 mod ordering;
 mod profiles;
+mod refusals;
 mod sessions;
 pub(crate) mod state;
 mod verbs;
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use servlet::{EndReason, Side};
 
 use crate::chain::{self, CallId};
@@ -41,8 +41,6 @@ struct Media<'s, 'a> {
     sound: Box<Sound>,
     /// The effects that may leave.
     out: Vec<Effect>,
-    /// What transactions held before the step. To send one of these is to repeat it.
-    repeatable: Vec<Bytes>,
     /// The leg on which the step's message was accepted.
     heard_on: Option<u16>,
 }
@@ -52,19 +50,14 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
     if step.setting.media.is_none() && step.call.crossing.sound.is_none() {
         return sip(step);
     }
-    let mut repeatable: Vec<_> =
-        crate::local::stored(&step.call.local).into_iter().cloned().collect();
-    let (mut awaited, next_serving) =
+    step.has_media = true;
+    let (awaited, next_serving) =
         (described::awaited_on(step.known(), input), step.call.local.next_serving);
     sip(step);
+    // A challenge that is answered refuses no offer.
+    let is_challenged = std::mem::take(&mut step.answers_challenge);
+    let awaited = awaited.filter(|_| !is_challenged);
     chain::run(step);
-    // A challenge refuses no offer, and the request that answers it has the relay's description.
-    if let Some(again) = crate::trunk::login::repeated(step.call)
-        && !repeatable.contains(again)
-    {
-        repeatable.push(again.clone());
-        awaited = None;
-    }
     let Call { crossing, local, .. } = &mut *step.call;
     if crossing.legs.is_empty() && crossing.sound.is_none() {
         return;
@@ -73,13 +66,13 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
     let served = local.servings.last().filter(|_| is_accepted);
     let heard_on = awaited.or(served.and_then(|serving| serving.leg));
     let sound = crossing.sound.take().unwrap_or_default();
-    let mut media = Media { step, sound, out: Vec::new(), repeatable, heard_on };
+    let mut media = Media { step, sound, out: Vec::new(), heard_on };
     media.take(input);
     media.settle();
     let Media { step, sound, out, .. } = media;
     let is_over = step.call.crossing.legs.is_empty() && !sound.is_relayed();
     step.call.crossing.sound = (!is_over).then_some(sound);
-    step.effects = out;
+    step.effects = out.into();
 }
 
 impl Media<'_, '_> {

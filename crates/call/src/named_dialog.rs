@@ -168,11 +168,10 @@ impl Call {
 
     /// Who is at a leg: the user who has called, or whoever was called.
     fn party_at(&self, leg: &Leg) -> Option<String> {
-        let identity = |leg: &Leg| Some(Identity::read(&leg.bill.as_ref()?.identity));
         if leg.side == servlet::Side::Uas {
-            return identity(leg)?.user;
+            return leg.identity()?.user;
         }
-        let aimed_at = leg.peer.and_then(|peer| identity(self.crossing.leg(peer)?)?.replaces_at);
+        let aimed_at = leg.peer.and_then(|peer| self.crossing.leg(peer)?.identity()?.replaces_at);
         aimed_at.or_else(|| Some(NameAddr::parse(&leg.remote).ok()?.uri.to_string()))
     }
 

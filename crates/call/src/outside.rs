@@ -40,6 +40,18 @@ pub struct Question {
     /// It may have been sent before, by any engine or site. The first time may be unknown to a
     /// call that was lost with its site and began anew.
     pub is_repeated: bool,
+    /// The affinities that earlier replies to this application have brought.
+    pub affinities: Vec<Affinity>,
+}
+
+/// Which server of a service has a session. The call keeps this for the port, like a cookie, so
+/// that every engine and site sends the later requests of the session there.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Affinity {
+    /// A hash of the service and the session.
+    pub session: u64,
+    /// The name of the server.
+    pub server: Bytes,
 }
 
 /// Who is asked.
@@ -68,6 +80,8 @@ pub struct Replied {
     pub id: QuestionId,
     /// JSON, or nothing for null; or why asking again would not help.
     pub result: Result<Bytes, String>,
+    /// The server that has answered, if later questions have to reach the same one.
+    pub affinity: Option<Box<Affinity>>,
 }
 
 /// An event that a program tells an application.
@@ -153,6 +167,8 @@ pub enum NoticeKind {
     PublicationEvicted,
     /// A call was refused, because an engine of an older release could not read its record.
     OlderEngines,
+    /// The policy stage has kept a message from passing.
+    NotAllowed,
 }
 
 /// Sees each callback of an application, to time it and to name the call in its log lines.

@@ -67,6 +67,8 @@ pub(crate) struct Kept {
     pub(crate) unanswered: u8,
     /// The hash of its REGISTER, if that has no transaction.
     pub(crate) made_by: u64,
+    /// The fingerprint of the password of its REGISTER; 0 if none is known.
+    pub(crate) fingerprint: u32,
     pub(crate) newer: Bytes,
 }
 
@@ -156,6 +158,7 @@ pub(crate) fn change(
             ping_at: None,
             unanswered: 0,
             made_by,
+            fingerprint: crate::termination::fingerprint_of(request),
             newer: Bytes::new(),
         };
         kept.ping_at = keep_alive::of(&kept, setting).map(|pings| now + pings.every);

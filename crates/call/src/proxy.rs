@@ -7,6 +7,7 @@
 //!
 //! Deliberately absent: recursion on 3xx, and dialogs that are no calls.
 
+pub(crate) mod hang_up;
 pub(crate) mod responses;
 
 use std::time::Duration;
@@ -18,12 +19,13 @@ use vocab::{Instant, TokenKind};
 
 use crate::b2bua::{Launch, remaining_forwards};
 use crate::call::{from_tag, to_tag};
-use crate::compose::{Answer, Outgoing, aside, hop, packet, reply_peer};
+use crate::compose::{Answer, Outgoing, aside, hop, reply_peer};
 use crate::crossing::Dialog;
 use crate::headers::{self, Edit};
 use crate::local::{Purpose, ServerMachine};
 use crate::reach::Way;
 use crate::step::Stepper;
+use crate::termination::duration_max_s;
 use crate::transaction::{ServerKey, invite_server};
 use crate::way_back::WayBack;
 use crate::{Account, Destination, Peer, Setting};
@@ -53,6 +55,8 @@ pub(crate) struct Proxied {
     pub(crate) to_callees: Vec<Edit>,
     pub(crate) account: Option<Account>,
     pub(crate) until: Instant,
+    /// How long the call may last after its answer; 0 for no limit.
+    pub(crate) duration_max_s: u32,
     pub(crate) newer: Bytes,
 }
 
@@ -97,6 +101,7 @@ pub(crate) fn begin(step: &mut Stepper<'_>, serving: u16, request: &Request, ord
         callees: Vec::new(),
         to_caller: leg.map(|leg| leg.edits).unwrap_or_default(),
         to_callees: edits,
+        duration_max_s: account.as_ref().map_or(0, |it| duration_max_s(step.setting, &it.identity)),
         account,
         until: step.now + SILENCE_MAX,
         newer: Bytes::new(),
@@ -208,11 +213,21 @@ pub(crate) fn within(step: &mut Stepper<'_>, request: &Request, source: Peer) ->
         None => named_by(step, &routes.remove(0).uri)?,
     };
     let proxied = &mut step.call.crossing.proxied[at];
+    // The 481 to a BYE with another Call-ID would close the CDR of a call that goes on.
+    let call_id = request.headers.call_id().ok()?;
+    if proxied.account.as_ref().is_some_and(|account| account.call_id != call_id) {
+        return None;
+    }
     let (sender, receiver, by_caller) = proxied.sides(&request.headers)?;
     let contact =
         matches!(request.method, Method::Invite | Method::Update).then_some(&request.headers);
     sender.hear(step.setting, reply_peer(request, source), contact);
     let to = way_to(receiver)?;
+    // A carrier's proxy would follow any other target or route that the sender has written.
+    if step.setting.rules.as_ref().is_some_and(|rules| !rules.may_name(source.addr, None, true)) {
+        uri = Uri::parse(&receiver.target).ok()?.without_headers();
+        routes = receiver.routes.iter().filter_map(|route| NameAddr::parse(route).ok()).collect();
+    }
     let mut copy = match forwarded(request, 1) {
         Ok(copy) => copy,
         Err(refusal) => {
@@ -236,7 +251,7 @@ pub(crate) fn within(step: &mut Stepper<'_>, request: &Request, source: Peer) ->
         let [high, low, ..] = step.setting.secret.authenticate(&[b"ack", &theirs]).to_be_bytes();
         let branch = aside(u16::from_be_bytes([high >> 1, low]));
         copy.headers.push_front(HeaderName::Via, step.known().via(branch));
-        step.send(packet(&Outgoing { request: copy, to }));
+        crate::outgoing::ack(step, None, Outgoing { request: copy, to });
     } else if step.call.local.make_room(2 * step.setting.limits.transactions_max) {
         // A BYE is served beyond the usual limit, and here it does not end its dialog at once.
         let serving = step.serve(request, ServerKey::of(request)?, source, Some((0, 0)), PROXY)?;

@@ -3,7 +3,8 @@
 //! RFC 3261 §12.2.1.1 sends them to the remote target. A phone behind NAT names an address there
 //! that only its own network can reach; it hears what comes back the way on which it last sent
 //! something. A peer that names no usable Contact at all is reached at the next hop that its INVITE
-//! took. A dialog with a route set is another matter: its first entry says where requests go.
+//! took. A dialog with a route set is another matter: its first entry says where requests go, if
+//! the peer may name that place.
 //!
 //! A peer that speaks on a connection is reached on that (RFC 5626 §5.3, RFC 5923).
 
@@ -110,17 +111,20 @@ impl Dialog {
             self.at = Some(heard.addr);
         }
         self.flow = edge_of(heard).or(self.flow);
-        // A phone could name an expensive number at the trunk as its own address, and have it
-        // called by an INVITE that replaces this dialog.
-        if let Some(is_trusted) = setting.is_trusted.as_ref().filter(|_| contact.is_some())
-            && setting.nat != Nat::Never
-            && !is_trusted(heard.addr)
-            && self.next_address().is_none_or(|next| {
-                is_trusted(next) || next.ip().to_canonical() != heard.addr.ip().to_canonical()
-            })
-        {
-            self.at = Some(heard.addr);
+        // A party could name an expensive number at the trunk as its own address, or the trunk as
+        // its proxy, and have that number called by a re-INVITE or by an INVITE with Replaces.
+        if let Some(rules) = setting.rules.as_ref().filter(|_| contact.is_some()) {
+            let has_tag = self.remote_tag.as_ref().is_none_or(|tag| !tag.is_empty());
+            let is_held = setting.nat != Nat::Never
+                && !rules.may_name(heard.addr, self.next_address(), has_tag);
+            self.at = is_held.then_some(heard.addr).or(self.at);
+            self.ignores_routes = is_held && !self.routes.is_empty();
         }
+    }
+
+    /// Whether the first route, and not the peer's own address, says where requests go.
+    fn follows_routes(&self) -> bool {
+        !self.routes.is_empty() && !self.ignores_routes
     }
 
     /// The same for the request that begins the dialog.
@@ -160,7 +164,7 @@ impl Dialog {
         line.user.is_empty()
             && line.allows(named.transport)
             && ip != line.peer.addr.ip().to_canonical()
-            && if self.routes.is_empty() { self.at.is_none() } else { !is_private(ip) }
+            && if self.follows_routes() { !is_private(ip) } else { self.at.is_none() }
     }
 
     /// Whether the first route, or else the target, asks for a connection.
@@ -195,7 +199,7 @@ impl Dialog {
         if let Some(line) = self.line.as_ref().filter(|line| !self.leaves(line, hop)) {
             return Some(Destination::Peer(line.peer));
         }
-        let to = match self.at.filter(|_| self.routes.is_empty()) {
+        let to = match self.at.filter(|_| !self.follows_routes()) {
             Some(at) => Destination::from(at),
             None if self.stays_on_udp(hop) => destination(&hop.without_param("transport"))?,
             None => destination(hop)?,

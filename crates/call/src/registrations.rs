@@ -68,7 +68,7 @@ pub fn reply(question: &Question, call: Option<&Call>, now: Instant, setting: &S
     if let Some(sought) = flows::Sought::by(question) {
         let user = call.and_then(|call| remaining(call, now));
         let phones = user.as_ref().and_then(of_registrar).map_or(&[][..], |it| &it.phones);
-        return Replied { id: question.id, result: Ok(sought.among(phones)) };
+        return Replied { id: question.id, result: Ok(sought.among(phones)), affinity: None };
     }
     let result = request_for(question).map(|request| {
         let asked = call.zip(setting.servlet(REGISTRAR));
@@ -91,7 +91,7 @@ pub fn reply(question: &Question, call: Option<&Call>, now: Instant, setting: &S
             found.pop();
         }
     });
-    Replied { id: question.id, result }
+    Replied { id: question.id, result, affinity: None }
 }
 
 /// All contacts in a record, silent ones too: what a REGISTER without Contact is told (§10.2.3).

@@ -6,8 +6,8 @@
 //! on to the callee (`prack`). All other responses are acknowledged on their own leg. The state is
 //! part of the INVITE's transactions.
 //!
-//! Deliberately absent: preconditions (RFC 3312), and proxied calls, whose phones exchange reliable
-//! responses and PRACK end to end.
+//! Deliberately absent: proxied calls, whose phones exchange reliable responses and PRACK end to
+//! end.
 
 pub(crate) mod hearing;
 pub(crate) mod prack;

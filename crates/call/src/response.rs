@@ -15,6 +15,7 @@ use crate::contact;
 use crate::crossing::{Dialog, LegState};
 use crate::doubt::end_for_silence;
 use crate::local::{Cancel, ClientMachine, Purpose};
+use crate::outgoing::{plain_bye, policy};
 use crate::phones::keep_alive;
 use crate::step::{Known, Stepper, forms_dialog, kept_request};
 use crate::transaction::{Event, Packet, client, invite_client};
@@ -227,7 +228,7 @@ impl Stepper<'_> {
         let caller = leg.peer;
         if leg.is_steered {
             leg.has_sound = caller.is_some();
-            leg.answered_at = leg.bill.as_ref().map(|_| self.now);
+            leg.note_answered(leg.bill.as_ref().map(|_| self.now), self.setting);
             self.news.push_back(News::Answered { leg: callee });
         }
         self.note_session(callee, &response.headers);
@@ -490,7 +491,13 @@ fn take(step: &mut Stepper<'_>, index: usize, response: &Response) {
     }
     if outcome.event == Some(Event::Response) {
         match login::judge(step, index, response) {
-            Verdict::Passes => step.on_answer(index, response),
+            Verdict::Passes => {
+                let policed = policy::in_place_of(step, index, response);
+                step.on_answer(index, policed.as_deref().unwrap_or(response));
+                if response.status.code() >= 300 {
+                    plain_bye::on_refusal(step, index, response);
+                }
+            }
             Verdict::Refused(refusal) => step.on_answer(index, &refusal),
             Verdict::Answered => {}
         }

@@ -5,6 +5,7 @@
 //! writes itself are in `own`.
 
 mod own;
+pub mod reader;
 
 use std::ops::Range;
 
@@ -55,8 +56,8 @@ pub(crate) fn raised(body: &Bytes, at: Range<usize>, offset: u64) -> Bytes {
 /// a refresh may count its version up without a change.
 pub(crate) fn is_same_session(one: &[u8], other: &[u8]) -> bool {
     fn lines(sdp: &[u8]) -> impl Iterator<Item = &[u8]> {
-        let lines = sdp.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end);
-        lines.filter(|line| !line.is_empty() && !line.starts_with(b"o="))
+        let lines = reader::Sdp(sdp).lines().filter(|line| !line.is(b'o'));
+        lines.map(|line| line.0.trim_ascii_end()).filter(|line| !line.is_empty())
     }
     lines(one).eq(lines(other))
 }

@@ -73,8 +73,11 @@ pub struct Setting {
     pub accounts: bool,
     /// When peers are taken to be behind NAT.
     pub nat: Nat,
-    /// Who may name another host than its own as the way to itself. `None`: everybody.
-    pub is_trusted: Option<Arc<dyn Fn(std::net::SocketAddr) -> bool + Send + Sync>>,
+    /// What the policy stage goes by: the engine's rules of admission, if they bar anything.
+    pub rules: Option<Arc<admission::Config>>,
+    /// A planted bug, by which a test proves itself: the policy stage skips this method.
+    #[doc(hidden)]
+    pub unpoliced: Option<sip_message::Method>,
     /// How registered phones are reached.
     pub phones: crate::PhoneSetting,
     /// Routes that a request brings along are followed wherever they lead, not only back to its
@@ -122,7 +125,8 @@ impl Setting {
             early: BTreeSet::new(),
             accounts: false,
             nat: Nat::default(),
-            is_trusted: None,
+            rules: None,
+            unpoliced: None,
             phones: crate::PhoneSetting::default(),
             follows_routes: false,
             trunks: Vec::new(),
@@ -130,6 +134,15 @@ impl Setting {
             media: None,
             limits: CallLimits::default(),
         }
+    }
+
+    pub(crate) fn has_users(&self) -> bool {
+        self.rules.as_ref().is_some_and(|rules| rules.has_users())
+    }
+
+    /// Whether an address is trusted more than the phones of users are.
+    pub(crate) fn is_trusted(&self, address: std::net::SocketAddr) -> bool {
+        self.rules.as_ref().is_some_and(|it| it.has_users() && it.peers.at(address).is_some())
     }
 
     /// What the wall clock shows at a moment, in milliseconds since 1970.
@@ -209,6 +222,8 @@ pub struct CallLimits {
     pub application: servlet::Limits,
     /// Deadlines that passed while a call was dormant fire within this time of its activation.
     pub activation_spread: Duration,
+    /// Seconds after its answer at which a call is ended, unless it is an emergency call; 0: never.
+    pub duration_max_s: u32,
 }
 
 impl Default for CallLimits {
@@ -221,6 +236,7 @@ impl Default for CallLimits {
             sdp_bytes_max: 8192,
             application: servlet::Limits::default(),
             activation_spread: Duration::from_secs(10),
+            duration_max_s: 0,
         }
     }
 }

@@ -6,8 +6,6 @@ use sip_message::{HeaderName, Headers, StatusCode};
 
 use crate::compose::{Answer, Outgoing};
 use crate::local::Purpose;
-use crate::response::fail_here;
-use crate::step::Stepper;
 use crate::{Call, Destination, Setting, Transport};
 
 /// The answer to a request that has come, or would have to go on, without TLS.
@@ -47,14 +45,6 @@ pub(crate) fn secure(call: &Call, purpose: Purpose, outgoing: &mut Outgoing) -> 
             choice.transport.get_or_insert(Transport::Tls).is_secure()
         }
     }
-}
-
-/// Fails a request that was kept from leaving. That takes a step of its own, because whoever made
-/// the request expects no answer in the same breath.
-pub(crate) fn fire(step: &mut Stepper<'_>, index: usize) -> Option<()> {
-    let asking = step.call.local.askings.get_mut(index)?;
-    asking.insecure_at.take()?;
-    fail_here(step, index, refusal(step.setting))
 }
 
 /// RFC 3261 §8.1.1.8, §12.1.1: where the Request-URI is a `sips` URI, so is the Contact.

@@ -14,6 +14,7 @@ use sip_message::{Message, Request, Response, StatusCode, parse_printed};
 use vocab::Instant;
 
 use crate::chain::{self, News};
+use crate::outbox::Outbox;
 use crate::phones::keep_alive;
 use crate::transaction::{Outcome, Packet};
 use crate::trunk::{self, registration};
@@ -32,7 +33,13 @@ pub(crate) struct Stepper<'a> {
     pub(crate) is_aimed: bool,
     /// How the phone that has that dialog is reached.
     pub(crate) aimed_at: Option<Destination>,
-    pub(crate) effects: Vec<Effect>,
+    pub(crate) effects: Outbox,
+    /// A servlet has just named the next hop of the leg that is about to begin.
+    pub(crate) routed: Option<Routed>,
+    /// The media stage follows the SIP work of this step.
+    pub(crate) has_media: bool,
+    /// The step sends a request to a trunk once more, with credentials.
+    pub(crate) answers_challenge: bool,
     /// Where the response that is worked came from.
     pub(crate) heard: Option<Peer>,
     /// Sessions that ended in this step, of which their applications have not heard.
@@ -59,6 +66,13 @@ pub(crate) struct Known<'a> {
     pub(crate) setting: &'a Setting,
     pub(crate) is_aimed: bool,
     pub(crate) heard: &'a Option<Peer>,
+}
+
+/// A servlet's choice of a next hop.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Routed {
+    /// The place of the route among those of the B2BUA.
+    pub(crate) route: Option<usize>,
 }
 
 /// A session that ended.
@@ -107,6 +121,9 @@ impl Call {
             Input::Told(told) if told.application == interface::RESOURCES => {
                 crate::resource::on_told(stepper, told);
             }
+            Input::Told(told) if told.application == crate::termination::APPLICATION => {
+                crate::termination::on_told(stepper, told);
+            }
             Input::News(news) => crate::subscription::notifying::on_news(stepper, news),
             Input::Told(told) => stepper.news.push_back(News::Told(Box::new(told.clone()))),
             Input::Due => stepper.on_due(),
@@ -126,12 +143,13 @@ impl Call {
         run: impl FnOnce(&mut Stepper<'_>),
     ) -> Step {
         self.forget_spent(now);
+        self.follow_secret(&setting.secret);
         let mut stepper = stepper(self, now, setting);
         run(&mut stepper);
         way_back::follow_dialogs(&mut stepper);
         crate::phones::reported::after(&mut stepper, before);
         chain::run(&mut stepper);
-        let mut effects = stepper.effects;
+        let mut effects = stepper.effects.into_effects();
         let accounts = stepper.accounts.into_iter();
         effects.extend(accounts.map(|account| Effect::Account(Box::new(account))));
         self.local.prune();
@@ -181,6 +199,7 @@ impl Stepper<'_> {
                 return;
             }
             registration::fire(self);
+            crate::termination::fire(self);
             self.fire_servings();
             self.fire_askings();
             self.fire_sessions();
@@ -239,7 +258,10 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         setting,
         is_aimed: false,
         aimed_at: None,
-        effects: Vec::new(),
+        effects: Outbox::default(),
+        routed: None,
+        has_media: false,
+        answers_challenge: false,
         heard: None,
         ended: Vec::new(),
         accounts: Vec::new(),

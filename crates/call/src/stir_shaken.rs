@@ -9,6 +9,7 @@ use bytes::Bytes;
 use interface::identity::{self, ATTESTATION, Identity, VERDICT, VERSTAT};
 use servlet::Side;
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
+use telephone::{Number, Plan};
 
 use crate::crossing::Crossing;
 use crate::headers::Edit;
@@ -82,15 +83,10 @@ pub(crate) fn keep_verdict(crossing: &mut Crossing, leg: u16, request: &Request)
 /// The telephone number of a URI, without separators and parameters. It may begin with `+`.
 #[must_use]
 pub fn telephone_number(uri: &Uri) -> Option<String> {
-    let user = match uri.scheme().eq_ignore_ascii_case(b"tel") {
-        true => uri.as_bytes()["tel:".len()..].into(),
-        false => uri.decoded_user()?,
-    };
-    let number = user.split(|byte| *byte == b';').next()?.iter();
-    let number: Vec<u8> = number.filter(|byte| !b"-.()".contains(byte)).copied().collect();
-    let digits = number.strip_prefix(b"+").unwrap_or(&number);
-    let is_number = !digits.is_empty() && digits.iter().all(u8::is_ascii_digit);
-    String::from_utf8(number).ok().filter(|_| is_number)
+    let number = Number::in_uri(uri, Plan::default())?;
+    let digits = number.keys().trim_start_matches('+');
+    let is_number = !digits.is_empty() && digits.bytes().all(|key| key.is_ascii_digit());
+    is_number.then(|| number.keys().into())
 }
 
 /// It is a parameter of the number. A user part has parameters only with `user=phone` (RFC 3261

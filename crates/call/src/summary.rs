@@ -120,6 +120,9 @@ impl Call {
         if let Some(at) = self.local.next_wake() {
             told.push(format!("transaction in {}", seconds(at, now)));
         }
+        if let Some(at) = self.crossing.next_cut_off() {
+            told.push(format!("longest duration in {}", seconds(at, now)));
+        }
         for leg in &self.crossing.legs {
             let Some(timer) = leg.timer else { continue };
             if let Some(at) = timer.refresh_at {

@@ -55,6 +55,7 @@ impl Setting {
         if !headers.contains(&HeaderName::Allow) {
             return;
         }
+        self.offer_extensions(headers);
         for method in [Method::Subscribe, Method::Publish] {
             let is_named = headers.has_option_tag(&HeaderName::Allow, &method.as_str());
             if !is_named && self.takers(&method).next().is_some() {
@@ -67,6 +68,33 @@ impl Setting {
         if self.chain.iter().any(|it| it.name == NOTIFIER) && !self.packages.is_empty() {
             let names: Vec<&str> = self.packages.iter().map(|package| package.name()).collect();
             headers.set(HeaderName::AllowEvents, names.join(", "));
+        }
+    }
+
+    /// Adds what the server does whichever application takes a call (RFC 3261 §11.2, §20.5).
+    fn offer_extensions(&self, headers: &mut Headers) {
+        if !headers.has_option_tag(&HeaderName::Allow, "INVITE") {
+            return;
+        }
+        let is_reliable = crate::reliable::is_spoken(self);
+        let has_registrar = self.applications.len() > usize::from(REGISTRAR);
+        let mut all: Vec<Bytes> = headers.values(&HeaderName::Allow).collect();
+        for (method, is_taken) in [("REGISTER", has_registrar), ("PRACK", is_reliable)] {
+            if is_taken && !headers.has_option_tag(&HeaderName::Allow, method) {
+                all.insert(1, method.into());
+            }
+        }
+        headers.set(HeaderName::Allow, all.join(&b", "[..]));
+        let tags = [
+            ("timer", true),
+            ("replaces", true),
+            ("100rel", is_reliable),
+            ("outbound", has_registrar),
+            ("path", has_registrar && self.phones.has_path),
+        ];
+        let tags: Vec<_> = tags.into_iter().filter_map(|(tag, has)| has.then_some(tag)).collect();
+        if !headers.contains(&HeaderName::Supported) {
+            headers.push(HeaderName::Supported, tags.join(", "));
         }
     }
 
@@ -98,7 +126,7 @@ impl Setting {
     fn keeps_state(&self, request: &Request) -> bool {
         matches!(request.method, Method::Subscribe | Method::Publish | Method::Refer)
             && self.takers(&request.method).next().is_some()
-            && (self.is_trusted.is_some() || self.chain.iter().any(|it| it.name == NOTIFIER))
+            && (self.has_users() || self.chain.iter().any(|it| it.name == NOTIFIER))
     }
 
     /// The servlet that takes a request, and the record that it expects the request in.

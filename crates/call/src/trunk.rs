@@ -18,6 +18,7 @@ use crate::compose::{Outgoing, destination};
 pub use crate::setting::trunk::{CallerProfile, Carrier, Proof, Register, Trunk};
 use crate::step::Stepper;
 use crate::{Destination, Setting, reliable};
+use caller::Claim;
 pub use registration::{Standing, inquiry};
 use state::Login;
 
@@ -65,6 +66,10 @@ pub(crate) fn prepare(
     if step.setting.trunks.is_empty() || outgoing.request.method == Method::Cancel {
         return None;
     }
+    let claim = match is_in_dialog || !step.setting.has_users() {
+        true => Claim::Checked,
+        false => Claim::in_from(&step.call.crossing, &outgoing.request),
+    };
     let Some(leg) = step.call.crossing.leg_mut(leg) else {
         // It ends a dialog that nobody wanted, which a carrier would go on billing.
         return (outgoing.request.method == Method::Bye).then(Box::default);
@@ -76,7 +81,7 @@ pub(crate) fn prepare(
             return is_aimed.then(Box::default);
         };
         leg.trunk.clone_from(&trunk.name);
-        caller::present(trunk, leg, &mut outgoing.request);
+        caller::present(trunk, claim, leg, &mut outgoing.request);
         if trunk.has_password {
             offer_prack(step.setting, &mut outgoing.request);
         }

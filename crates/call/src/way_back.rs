@@ -312,7 +312,7 @@ fn place_of(uri: &Uri, way: &WayBack, setting: &Setting) -> Option<Destination> 
         Destination::Host { port, .. } => port,
     };
     let addr = SocketAddr::new(lost.addr.ip(), port);
-    let is_trunk = setting.is_trusted.as_ref().is_some_and(|is| is(addr) && !is(lost.addr));
+    let is_trunk = setting.is_trusted(addr) && !setting.is_trusted(lost.addr);
     (!is_trunk).then_some(Destination::Peer(Peer { addr, flow: None, ..lost }))
 }
 

@@ -111,7 +111,7 @@ impl Process {
             ClientError::Refused { error, .. } => error,
             ClientError::Unreachable { host, error } => match crate::tls::remedy(&error) {
                 Some(remedy) => format!("TLS with {host} fails: {error}; {remedy}"),
-                None if error.kind() == std::io::ErrorKind::WouldBlock => {
+                None if error.kind() == std::io::ErrorKind::TimedOut => {
                     format!("no answer from {host} in time")
                 }
                 None => format!("no answer from {host}: {error}"),

@@ -1,18 +1,20 @@
 //! A blocking client of the admin API: HTTP over TCP or TLS, one connection for each request.
 
 use std::fmt;
-use std::io::{Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use connector::{http, tcp};
+use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
 
 /// Bytes of an answer; a longer one is refused.
-const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
+const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Asks one node.
 #[derive(Clone, Debug)]
@@ -34,7 +36,7 @@ pub enum ClientError {
         /// Its address.
         host: String,
         /// Why.
-        error: std::io::Error,
+        error: io::Error,
     },
     /// The node refused.
     Refused {
@@ -96,7 +98,7 @@ impl Client {
         })
     }
 
-    /// The same client that waits this long for a connection and for each part of an answer.
+    /// The same client that waits this long for a connection and as long for the answer.
     #[must_use]
     pub fn waiting(self, wait: Duration) -> Self {
         Self { wait, ..self }
@@ -143,28 +145,23 @@ impl Client {
     /// # Errors
     /// As [`Self::get`].
     pub fn text(&self, method: &str, path: &str, body: &str) -> Result<String, ClientError> {
-        let answer = self
+        let (status, body) = self
             .exchange(method, path, body)
             .map_err(|error| ClientError::Unreachable { host: self.host.clone(), error })?;
-        let (head, body) = answer
-            .split_once("\r\n\r\n")
-            .ok_or_else(|| ClientError::Unreadable("it is no HTTP".into()))?;
-        let status = head.split(' ').nth(1).and_then(|status| status.parse::<u16>().ok());
         match status {
-            Some(200..=299) => Ok(body.into()),
-            Some(status @ 401) => {
+            200..=299 => Ok(body),
+            401 => {
                 let error = match self.token {
                     Some(_) => "the token in --token or REHOME_TOKEN is wrong for this request",
                     None => "the node wants a token; give it with --token or REHOME_TOKEN",
                 };
                 Err(ClientError::Refused { status, error: error.into() })
             }
-            Some(status) => {
-                let said = serde_json::from_str::<admin_api::ErrorReply>(body);
+            _ => {
+                let said = serde_json::from_str::<admin_api::ErrorReply>(&body);
                 let error = said.map_or_else(|_| body.trim().to_owned(), |reply| reply.error);
                 Err(ClientError::Refused { status, error: self.completed(&error) })
             }
-            None => Err(ClientError::Unreadable("it is no HTTP".into())),
         }
     }
 
@@ -175,39 +172,40 @@ impl Client {
         crate::address::completed(text, &format!("{scheme}://{}", self.host), ca_file)
     }
 
-    fn exchange(&self, method: &str, path: &str, body: &str) -> std::io::Result<String> {
-        let missing = || std::io::Error::new(std::io::ErrorKind::NotFound, "no such host");
-        let address = self.host.to_socket_addrs()?.next().ok_or_else(missing)?;
-        let stream = TcpStream::connect_timeout(&address, self.wait)?;
-        stream.set_read_timeout(Some(self.wait))?;
-        stream.set_write_timeout(Some(self.wait))?;
-        let authorization = match &self.token {
-            Some(token) => format!("Authorization: Bearer {token}\r\n"),
-            None => String::new(),
+    /// The request has a thread of its own, because the caller may be inside another runtime.
+    fn exchange(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
+        let run = || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            let answer = runtime.block_on(self.ask(method, path, body));
+            // A name that is still being looked up must not hold up the command.
+            runtime.shutdown_background();
+            answer
         };
-        let once = self.idempotency_key.as_ref();
-        let once = once.map_or_else(String::new, |key| format!("Idempotency-Key: {key}\r\n"));
-        // HTTP/1.0: the answer ends with the connection and is never chunked.
-        let request = format!(
-            "{method} {path} HTTP/1.0\r\nHost: {}\r\n{authorization}{once}\
-             Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-            self.host,
-            body.len()
-        );
-        let Some(tls) = &self.tls else { return ask(stream, &request) };
-        let name = self.host.rsplit_once(':').map_or("", |(name, _)| name).trim_matches(['[', ']']);
-        let name = ServerName::try_from(name.to_owned()).map_err(std::io::Error::other)?;
-        let connection = ClientConnection::new(tls.clone(), name).map_err(std::io::Error::other)?;
-        stream.set_nodelay(true)?;
-        ask(StreamOwned::new(connection, stream), &request)
+        let ended = std::thread::scope(|scope| scope.spawn(run).join());
+        ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
-}
 
-fn ask(mut stream: impl Read + Write, request: &str) -> std::io::Result<String> {
-    stream.write_all(request.as_bytes())?;
-    let mut answer = String::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
-    Ok(answer)
+    async fn ask(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
+        let mut head =
+            http::admin_request(&self.host, self.token.as_deref()).method(method).uri(path);
+        if let Some(key) = &self.idempotency_key {
+            head = head.header("idempotency-key", key);
+        }
+        let stream = timeout(self.wait, tcp::connect(&self.host)).await??;
+        let answer = async {
+            let body = body.to_owned().into();
+            let Some(tls) = self.tls.clone() else {
+                return http::once(stream, head, body, ANSWER_BYTES_MAX).await;
+            };
+            let name =
+                self.host.rsplit_once(':').map_or("", |(name, _)| name).trim_matches(['[', ']']);
+            let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
+            let stream = TlsConnector::from(tls).connect(name, stream).await?;
+            http::once(stream, head, body, ANSWER_BYTES_MAX).await
+        };
+        let (status, body) = timeout(self.wait, answer).await?.map_err(crate::tls::uncovered)?;
+        Ok((status.as_u16(), String::from_utf8(body.into()).map_err(io::Error::other)?))
+    }
 }
 
 fn read<T: DeserializeOwned>(text: &str) -> Result<T, ClientError> {
@@ -217,6 +215,7 @@ fn read<T: DeserializeOwned>(text: &str) -> Result<T, ClientError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::{Read, Write};
     use std::net::TcpListener;
 
     /// A node that gives one answer; returns its address and, once asked, what it was asked.
@@ -240,7 +239,7 @@ mod tests {
         let reply: admin_api::ErrorReply = client.get("/v1/status").unwrap();
         assert_eq!(reply.error, "none");
         let asked = asked.join().unwrap();
-        assert!(asked.starts_with("GET /v1/status HTTP/1.0\r\n"), "{asked}");
+        assert!(asked.starts_with("GET /v1/status HTTP/1.1\r\n"), "{asked}");
         assert!(asked.contains("\r\nAuthorization: Bearer secret\r\n"), "{asked}");
     }
 

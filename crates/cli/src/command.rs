@@ -1,6 +1,7 @@
 //! The commands for operators: their arguments, what they ask for, and what they print.
 
 mod applications;
+mod end;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
 mod registered;
@@ -25,6 +26,7 @@ use crate::client::{Client, ClientError};
 use crate::demo::DemoOptions;
 use crate::print;
 use applications::ApplicationsArguments;
+use end::EndArguments;
 use partitions::PartitionsArguments;
 use quarantine::QuarantineCommand;
 pub use registered::RegisteredArguments;
@@ -102,6 +104,15 @@ pub enum Command {
         #[command(flatten)]
         target: Target,
     },
+    /// Ends a call, a registration or a subscription, or all of a user's. Any engine takes it.
+    ///
+    /// Both sides of a call get a BYE, and its CDR is written. A phone that still has a valid
+    /// password can register and call again, so change that first.
+    #[command(after_help = "Examples:\n  rehome end 2f1c0a9b8d7e6f504132a3b4c5d6e7f8\n  \
+        rehome end --user alice\n  rehome end --user alice@example.com --only calls --json\n  \
+        rehome end --user alice --contact sip:alice@192.0.2.7:5060\n  \
+        rehome end --user alice --resource dialog:bob@example.com")]
+    End(EndArguments),
     /// The applications of an engine, with versions, calls and errors; where several differ.
     #[command(after_help = "Examples:\n  rehome applications\n  \
         rehome applications --admin http://10.0.0.5:8080,http://10.1.0.5:8080 --json")]
@@ -313,6 +324,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
             }
         }
         Command::Applications(arguments) => applications::run(arguments),
+        Command::End(arguments) => end::run(arguments),
         Command::Tell(arguments) => tell::run(arguments),
         Command::Quarantine(command) => quarantine::run(command),
         Command::Backup(BackupCommand::Stats(target)) => {

@@ -11,6 +11,7 @@ mod regions;
 pub(crate) mod registered;
 mod relays;
 pub(crate) mod resources;
+mod secret;
 pub(crate) mod statistics;
 mod trunks;
 
@@ -115,6 +116,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
         lines.add("refused, dropped", format!("{}, {}", engine.refused, engine.dropped));
         lines.add("forwarded", engine.forwarded);
     }
+    secret::add(&mut lines, status.secret.as_ref());
     connections::add(&mut lines, status.connections.as_ref());
     status.directory.iter().for_each(|source| lines.add("users", directory(source)));
     applications::add(&mut lines, &status.applications);

@@ -6,7 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use rustls::pki_types::pem::PemObject;
+use connector::text_file;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 
@@ -45,17 +46,29 @@ pub(crate) fn config() -> Result<Arc<ClientConfig>, String> {
         format!("REHOME_CERT ({}) must hold a certificate and its key: {error}", file.display())
     };
     let chain = certificates("REHOME_CERT", &file)?;
-    let key = PrivateKeyDer::from_pem_file(&file).map_err(|error| unusable(&error))?;
+    let text = text_file::read_pem(&file).map_err(|error| unusable(&error))?;
+    let key = PrivateKeyDer::from_pem_slice(&text).map_err(|error| unusable(&error))?;
     builder.with_client_auth_cert(chain, key).map(Arc::new).map_err(|error| unusable(&error))
 }
 
 fn certificates(what: &str, file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let all = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let text = text_file::read_pem(file).map_err(pem::Error::Io);
+    let all: Result<Vec<_>, _> =
+        text.and_then(|text| CertificateDer::pem_slice_iter(&text).collect());
     match all {
         Ok(all) if all.is_empty() => Err(format!("{what}: {} has no certificate", file.display())),
         Ok(all) => Ok(all),
         Err(error) => Err(format!("{what}: cannot read {}: {error}", file.display())),
     }
+}
+
+/// The error of TLS below one of HTTP, or else `error` itself. In TLS 1.3 a server refuses a client
+/// certificate only after the handshake.
+pub(crate) fn uncovered(error: std::io::Error) -> std::io::Error {
+    let causes = std::iter::successors(std::error::Error::source(&error), |&it| it.source());
+    let mut inner = causes.filter_map(|it| it.downcast_ref::<std::io::Error>()?.get_ref());
+    let of_tls = inner.find_map(|it| it.downcast_ref::<rustls::Error>().cloned());
+    of_tls.map_or(error, std::io::Error::other)
 }
 
 /// What to do about `error`, if it is one of TLS.

@@ -3,14 +3,19 @@
 //! A request goes to the first peer that is open and offers its application. It goes on to the next
 //! one, with the T flag, when that peer fails, refuses it or is slow. It goes to each peer once,
 //! and nothing waits for a peer to open: the call asks again. Redirections are not followed.
+//!
+//! A request of a session prefers the server that has the session, and names it to agents in
+//! Destination-Host. If no agent delivers it, it goes round once more without the name, because
+//! another server may share the session.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use bytes::Bytes;
 use vocab::Instant;
 
 use crate::input_output::{Counters, Input, Link, Output, Settings};
-use crate::message::Message;
+use crate::message::{Avp, Message, code};
 use crate::peer::{Peer, Shared};
 
 /// All peers are asked within half of this, or of the time of the request if that is shorter.
@@ -19,6 +24,8 @@ const WITHIN_MAX: Duration = Duration::from_secs(4);
 const HEAD_START_MIN: Duration = Duration::from_millis(100);
 /// The server could not store an accounting record.
 const OUT_OF_SPACE: u32 = 4002;
+/// The server does not have the session.
+const UNKNOWN_SESSION_ID: u32 = 5002;
 
 /// What is counted. `docs/operating/diameter.md` explains the names.
 const COUNTERS: [&str; 13] = [
@@ -50,12 +57,23 @@ pub struct Client {
 struct Pending {
     ticket: u64,
     request: Message,
+    /// The server that has its session.
+    server: Option<Bytes>,
     deadline: Instant,
     head_start: Duration,
     wake_at: Instant,
     /// The peers that it was sent to, and those of them that may still answer.
     tried: Vec<usize>,
     waiting: Vec<usize>,
+}
+
+impl Pending {
+    /// Whether the session is unknown to a server that never had it.
+    fn is_misrouted(&self, answer: &Message) -> bool {
+        let both = self.server.as_ref().zip(answer.find(code::ORIGIN_HOST));
+        answer.result() == Some(UNKNOWN_SESSION_ID)
+            && both.is_some_and(|(server, origin)| !server.eq_ignore_ascii_case(&origin.data))
+    }
 }
 
 impl Client {
@@ -78,7 +96,9 @@ impl Client {
             Input::Closed(link, why) => {
                 self.with_link(now, link, |peer, shared| peer.close(now, why, shared));
             }
-            Input::Send { ticket, request, within } => self.begin(now, ticket, request, within),
+            Input::Send { ticket, request, server, within } => {
+                self.begin(now, ticket, request, server, within);
+            }
             Input::Wake => {}
             // Answers that come before the end of the disconnection still count.
             Input::Leave => self.peers.iter_mut().for_each(|it| it.leave(now, &mut self.shared)),
@@ -144,20 +164,53 @@ impl Client {
     fn give_up_on(&mut self, now: Instant, peer: usize, id: u32) {
         let Some(pending) = self.pending.get_mut(&id) else { return };
         pending.waiting.retain(|other| *other != peer);
-        if pending.waiting.is_empty() && !self.send_on(now, id) {
+        if pending.waiting.is_empty() && !self.send_on(now, id) && !self.send_by_realm(now, id) {
             self.finish(id, None);
         }
     }
 
-    fn begin(&mut self, now: Instant, ticket: u64, mut request: Message, within: Duration) {
+    /// Sends a request anew without the Destination-Host that was added to it, if it has one.
+    fn send_by_realm(&mut self, now: Instant, id: u32) -> bool {
+        let Some(Pending { request, server: Some(_), tried, .. }) = self.pending.get_mut(&id)
+        else {
+            return false;
+        };
+        if request.avps.pop_if(|avp| avp.is(code::DESTINATION_HOST)).is_none() {
+            return false;
+        }
+        request.flags |= Message::RETRANSMITTED;
+        tried.clear();
+        self.shared.count("failovers");
+        self.send_on(now, id)
+    }
+
+    fn begin(
+        &mut self,
+        now: Instant,
+        ticket: u64,
+        mut request: Message,
+        server: Option<Bytes>,
+        within: Duration,
+    ) {
         let id = self.shared.next_id();
         request.hop_by_hop = id;
+        let is_peer = |host: &Bytes| self.peers.iter().any(|peer| peer.is_called(host));
+        let behind_agent = server.clone().filter(|host| !is_peer(host));
+        request.avps.extend(behind_agent.map(|host| Avp::new(code::DESTINATION_HOST, host)));
         let takers = self.peers.iter().filter(|peer| peer.takes(&request)).count().max(1);
         let head_start = (within.min(WITHIN_MAX) / (2 * takers) as u32).max(HEAD_START_MIN);
         let deadline = now + within.min(self.shared.settings.answer);
         let (tried, waiting) = Default::default();
-        let pending =
-            Pending { ticket, request, deadline, head_start, wake_at: deadline, tried, waiting };
+        let pending = Pending {
+            ticket,
+            request,
+            server,
+            deadline,
+            head_start,
+            wake_at: deadline,
+            tried,
+            waiting,
+        };
         self.pending.insert(id, pending);
         if !self.send_on(now, id) {
             self.shared.count("no_peer");
@@ -170,7 +223,9 @@ impl Client {
         let Some(pending) = self.pending.get_mut(&id) else { return false };
         let untried = self.peers.iter().filter(|peer| !pending.tried.contains(&peer.link.peer));
         let takers = untried.filter(|peer| peer.takes(&pending.request));
-        let link = takers.min_by_key(|peer| peer.rank(now, &pending.request)).map(|it| it.link);
+        let named = pending.request.find(code::DESTINATION_HOST).map(|avp| &avp.data);
+        let named = named.or(pending.server.as_ref());
+        let link = takers.min_by_key(|peer| peer.rank(now, named)).map(|it| it.link);
         let next_at = link.map_or(pending.deadline, |_| now + pending.head_start);
         self.timers.remove(&(pending.wake_at, id));
         pending.wake_at = next_at.min(pending.deadline);
@@ -217,6 +272,10 @@ impl Client {
             self.shared.count("refused");
             let why = format!("it answers {}", answer.result_text());
             self.peers[peer].doubt(now, why, &mut self.shared);
+            self.give_up_on(now, peer, id);
+        } else if self.pending[&id].is_misrouted(&answer) {
+            // The call asks again until the right server is back, so that no charge is dropped.
+            self.shared.count("refused");
             self.give_up_on(now, peer, id);
         } else {
             self.peers[peer].trust(&mut self.shared);

@@ -52,6 +52,8 @@ pub enum Input {
         ticket: u64,
         /// The client sets its Hop-by-Hop Identifier, and the T flag when it sends it again.
         request: Message,
+        /// The server that has the session of the request, if that is known.
+        server: Option<Bytes>,
         /// For how long an answer is of use.
         within: Duration,
     },

@@ -9,6 +9,7 @@
 //! It keeps no sessions, because the state of a session belongs to its call, which may move to
 //! another site. It accepts no connections, and refuses the requests that a server begins.
 
+mod affinity;
 mod client;
 mod dictionary;
 #[cfg(test)]

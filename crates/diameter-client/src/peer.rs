@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use bytes::Bytes;
 use vocab::Instant;
 
 use crate::input_output::{Counters, Link, Output, Settings};
@@ -126,10 +127,14 @@ impl Peer {
 
     /// Lower is better: peers that are not avoided, and among them the one that the request names.
     /// A peer stays avoided until it has answered the watchdog, so that a frozen one delays nobody.
-    pub(crate) fn rank(&self, now: Instant, request: &Message) -> (bool, bool) {
+    pub(crate) fn rank(&self, now: Instant, named: Option<&Bytes>) -> (bool, bool) {
         let is_avoided = self.avoided_until.is_some_and(|at| now < at || self.awaited.is_some());
-        let named = request.find(code::DESTINATION_HOST);
-        (is_avoided, !named.is_some_and(|host| host.data.eq_ignore_ascii_case(&self.host)))
+        (is_avoided, !named.is_some_and(|host| self.is_called(host)))
+    }
+
+    /// Whether the peer gave this name in its last exchange of capabilities.
+    pub(crate) fn is_called(&self, host: &[u8]) -> bool {
+        host.eq_ignore_ascii_case(&self.host)
     }
 
     /// It was late with an answer, or refused a request that another peer may take.

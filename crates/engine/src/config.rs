@@ -32,6 +32,14 @@ pub struct Config {
     pub limits: Limits,
 }
 
+impl Config {
+    /// Lets the policy stage of calls go by the same rules as admission.
+    pub(crate) fn share_rules(&mut self) {
+        let rules = self.admission.as_ref().filter(|rules| rules.bars_anybody());
+        self.setting.rules = rules.cloned().map(std::sync::Arc::new);
+    }
+}
+
 impl std::fmt::Debug for Config {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Config").field("setting", &self.setting).finish_non_exhaustive()

@@ -34,6 +34,7 @@ use crate::sites::Sites;
 use crate::stateless;
 use crate::stats::{Refusals, Stats};
 use crate::tellers::Tellers;
+use crate::terminations::{self, Terminations};
 use crate::tier::Tier;
 use crate::turn::{State, Turn};
 use crate::turns::Turns;
@@ -71,6 +72,7 @@ pub struct Engine {
     pub(crate) refusals: Refusals,
     pub(crate) turns: Turns,
     pub(crate) tellers: Tellers,
+    pub(crate) terminations: Terminations,
     pub(crate) lookups: Lookups,
     pub(crate) registrations: Registrations,
     /// A pace of their own, so that a storm of boxes keeps no phone from registering.
@@ -90,7 +92,8 @@ pub struct Engine {
 impl Engine {
     /// An engine that has taken nothing in yet.
     #[must_use]
-    pub fn new(config: Config) -> Self {
+    pub fn new(mut config: Config) -> Self {
+        config.share_rules();
         Self {
             entrance: config.admission.clone().map(|it| Entrance::new(it, &config.setting.secret)),
             tier: Tier::new(&config.views, config.limits.tier_patience),
@@ -104,6 +107,7 @@ impl Engine {
             refusals: Refusals::default(),
             turns: Turns::default(),
             tellers: Tellers::default(),
+            terminations: Terminations::default(),
             lookups: Lookups::default(),
             registrations: Registrations::new(config.limits.registrations_per_s),
             subscriptions: Registrations::new(config.limits.subscriptions_per_s),
@@ -132,12 +136,7 @@ impl Engine {
             // The first request must find the addresses of the groups.
             sending::serve(self, now);
         }
-        self.bounds.prune(now, &mut self.stats);
-        if now.since(self.cache_pruned_at) >= CACHE_PRUNE_EVERY {
-            // A call that came due just now may be on its way to this very engine.
-            self.cache.drop_overdue(now - Duration::from_secs(1));
-            self.cache_pruned_at = now;
-        }
+        prune(self, now);
         match input {
             Input::Datagram { source, bytes, offered_by } => {
                 let origin = offered_by.map_or(Origin::Outside, Origin::Offered);
@@ -173,12 +172,12 @@ impl Engine {
             }
             Input::Told(told) => self.on_told(now, *told, None),
             Input::Nudge(label) => self.tier.nudge(label),
-            Input::Is(name, user) => {
-                if let Some(entrance) = &mut self.entrance {
-                    entrance.hear_directory(now, (name, user), &self.config.setting.secret);
-                }
+            Input::Is(name, user) => entering::hear_directory(self, now, name, user),
+            Input::Revoked(name, hashes) => terminations::on_revoked(self, now, &name, &hashes),
+            Input::Verified(login, valid) => terminations::on_verified(self, now, &login, &valid),
+            Input::Found { query, servers, is_partial } => {
+                sending::on_found(self, now, &query, servers, is_partial);
             }
-            Input::Found { query, servers } => sending::on_found(self, now, &query, servers),
             Input::Refused(address) => sending::on_refused(self, now, address),
             Input::Registered { trunk, at } => self.hops.note_registrar(trunk, at),
             Input::MayBeReplaced(may) => {
@@ -219,6 +218,9 @@ impl Engine {
             let entrance = self.entrance.as_ref().map_or(Instant::NEVER, Entrance::wake_at);
             let (at, reason) = (at, reason).min((entrance, Reason::Admission));
             let (at, reason) = (at, reason).min((self.hops.wake_at(), Reason::NextHop));
+            if !self.terminations.is_idle() && self.terminations.wake_at() < at {
+                return Output::WakeAt(self.terminations.wake_at(), Reason::Termination);
+            }
             Output::WakeAt(at, reason)
         })
     }
@@ -243,9 +245,12 @@ impl Engine {
         &self.refusals
     }
 
-    fn change(&mut self, now: Instant, config: Config) {
+    fn change(&mut self, now: Instant, mut config: Config) {
+        config.share_rules();
         let Config { mut setting, admission, limits, next_hops, .. } = config;
         let old = &mut self.config;
+        self.hops.set_secret(&setting.secret);
+        self.entrance.iter_mut().for_each(|it| it.admission.set_secret(&setting.secret));
         self.hops.change(now, next_hops.clone());
         old.next_hops = next_hops;
         // The engine has learnt these while it ran.
@@ -526,6 +531,9 @@ impl Engine {
             Reply::Announce { key, editions, sites } => {
                 news::pass_on(&mut self.tier, Some(key), &editions, &sites);
             }
+            Reply::Found { key, turn, keys, has_more } => {
+                self.terminations.hear_found((key, turn), (&keys, has_more), &mut self.tier);
+            }
             Reply::Counted { key, turn, counts } => counting::hear(self, now, key, turn, &counts),
             Reply::Confirmed { key, turn } if self.bounds.awaits(turn) => {
                 counting::hear(self, now, key, turn, &[]);
@@ -641,5 +649,15 @@ impl Engine {
     /// Gives back a lock under which nothing was put.
     pub(crate) fn unlock(&mut self, key: CallKey, token: vocab::LockToken) {
         self.tier.tell_primary(key, |view| Command::Unlock { view, key, token });
+    }
+}
+
+#[inline]
+fn prune(engine: &mut Engine, now: Instant) {
+    engine.bounds.prune(now, &mut engine.stats);
+    if now.since(engine.cache_pruned_at) >= CACHE_PRUNE_EVERY {
+        // A call that came due just now may be on its way to this very engine.
+        engine.cache.drop_overdue(now - Duration::from_secs(1));
+        engine.cache_pruned_at = now;
     }
 }

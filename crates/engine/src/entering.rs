@@ -1,6 +1,8 @@
 //! Takes a request through the admission stage to its call, or carries out what the stage says.
 
-use admission::{Question, Refusal, Stop};
+use std::sync::Arc;
+
+use admission::{Name, Question, Refusal, Stop, User};
 use sip_message::StatusCode;
 use vocab::Instant;
 
@@ -50,6 +52,22 @@ pub(crate) fn enter(engine: &mut Engine, now: Instant, mut incoming: Incoming, s
     };
     let (to, bytes) = stateless::answer(&incoming.request, incoming.source, answer, secret);
     engine.send(to, bytes);
+}
+
+/// Takes what the directory says of a user.
+pub(crate) fn hear_directory(
+    engine: &mut Engine,
+    now: Instant,
+    name: Name,
+    user: Option<Arc<User>>,
+) {
+    let secret = &engine.config.setting.secret;
+    if let Some(user) = &user {
+        engine.terminations.note_valid(&name, &user.hashes, secret);
+    }
+    if let Some(entrance) = &mut engine.entrance {
+        entrance.hear_directory(now, (name, user), secret);
+    }
 }
 
 /// Judges again what has waited long enough, or has its answer. Says whether there was any.

@@ -205,6 +205,7 @@ pub(crate) fn lookup(name: Name, secret: &TokenSecret) -> call::Question {
         whom: Whom::Service { service, name: String::new(), is_tell: false },
         within: Duration::ZERO,
         is_repeated: false,
+        affinities: Vec::new(),
     }
 }
 

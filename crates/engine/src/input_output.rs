@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use admission::{Name, User};
+use admission::{Hashes, Name, User};
 use bytes::Bytes;
 use call::{Account, Heard, Notice, Peer, Question, Replied, Told};
 use tier_protocol::{Command, EngineMessage, GateMessage, PartitionView, Reply};
@@ -73,12 +73,19 @@ pub enum Input {
     Nudge(Label),
     /// The answer to an [`Output::WhoIs`]: the user, or that there is none.
     Is(Name, Option<Arc<User>>),
+    /// The directory no longer has these hashes for the user. The registrations and subscriptions
+    /// that were made with them end.
+    Revoked(Name, Vec<Hashes>),
+    /// The answer to an [`Output::Verify`]: the hashes that the user has, none after a removal.
+    Verified(Box<Login>, Hashes),
     /// The answer to an [`Output::LookUp`]. Each has to get one.
     Found {
         /// The name.
         query: Query,
         /// Those of its servers that SIP can be sent to, by rank; none if it was not found.
         servers: Vec<Server>,
+        /// A DNS question has failed, so the name may have more servers than these.
+        is_partial: bool,
     },
     /// The network says that nobody listens for UDP at this address.
     Refused(SocketAddr),
@@ -103,6 +110,15 @@ pub enum Input {
     Changed(Box<crate::config::Config>),
     /// The instant of the last `WakeAt` has come.
     Wake,
+}
+
+/// The login with which a registration or a subscription was made.
+#[derive(Clone, Debug)]
+pub struct Login {
+    /// The user.
+    pub name: Name,
+    pub(crate) key: CallKey,
+    pub(crate) fingerprint: u32,
 }
 
 /// What an engine wants done.
@@ -138,6 +154,8 @@ pub enum Output {
     Ask(Box<Question>),
     /// Ask the directory for a user. It says nothing while it cannot know.
     WhoIs(Name),
+    /// Ask the directory whether a login still holds. It says nothing unless it is certain.
+    Verify(Box<Login>),
     /// Answer the program that told an event.
     Heard {
         /// [`Told::ticket`].
@@ -201,4 +219,6 @@ pub enum Reason {
     Admission,
     /// A next hop that is to be asked whether it lives, or a name that is to be looked up again.
     NextHop,
+    /// An order to end the calls, registrations or subscriptions of a user.
+    Termination,
 }

@@ -55,6 +55,7 @@ mod stats;
 mod step;
 mod store;
 mod tellers;
+mod terminations;
 mod tier;
 mod turn;
 mod turns;
@@ -63,7 +64,7 @@ mod work;
 
 pub use config::{Backlog, Config, Limits};
 pub use engine::{Engine, OnStep};
-pub use input_output::{Input, Output, Reason};
+pub use input_output::{Input, Login, Output, Reason};
 #[doc(hidden)]
 pub use planted::Planted;
 pub use standby::Standby;

@@ -81,6 +81,7 @@ impl Lookups {
             body: json!({ "resource": told.key }).to_string().into(),
             within: Duration::ZERO,
             is_repeated: false,
+            affinities: Vec::new(),
         });
     }
 
@@ -137,7 +138,7 @@ impl Lookups {
             }
             Ok(None) => self.reply(now, to, config, &question, Found::Nothing),
             Err(why) => {
-                let replied = Replied { id: question.id, result: Err(why) };
+                let replied = Replied { id: question.id, result: Err(why), affinity: None };
                 self.replies.push_back((question.key, replied));
             }
         }
@@ -192,7 +193,11 @@ impl Lookups {
                 state.map_or(Heard::NotNow, |call| Heard::Taken { call, is_repeated: false });
             return to.tier.push(Output::Heard { ticket, heard });
         }
-        let replied = state.map(|state| Replied { id: question.id, result: Ok(state.into()) });
+        let replied = state.map(|state| Replied {
+            id: question.id,
+            result: Ok(state.into()),
+            affinity: None,
+        });
         self.replies.extend(replied.map(|replied| (question.key, replied)));
     }
 

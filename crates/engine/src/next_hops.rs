@@ -39,6 +39,8 @@ const LOOK_UP_EVERY: Duration = Duration::from_secs(1);
 const RETIRED_FOR: Duration = Duration::from_secs(3_600);
 /// Addresses of which is known what calls found out.
 const MARKS_MAX: usize = 1_024;
+/// Addresses that are used of a name outside the groups, which a stranger may have chosen.
+const UNGROUPED_ADDRESSES_MAX: usize = 8;
 /// Requests to one address that can be answered when it refuses them.
 const UNHEARD_MAX: usize = 64;
 
@@ -197,6 +199,10 @@ impl Hops {
         Counts { names_dropped: self.counts.names_dropped + self.names.dropped, ..self.counts }
     }
 
+    pub(crate) fn set_secret(&mut self, secret: &TokenSecret) {
+        self.asker.secret.clone_from(secret);
+    }
+
     /// Takes other groups. What is known of addresses stays.
     pub(crate) fn change(&mut self, now: Instant, groups: Vec<Group>) {
         for (name, known) in &mut self.groups {
@@ -331,10 +337,16 @@ impl Hops {
         &mut self,
         now: Instant,
         name: &Query,
-        found: Vec<Server>,
+        mut found: Vec<Server>,
+        is_partial: bool,
     ) -> Vec<Waiting> {
-        let waited = self.names.note(now, name, found);
-        if self.groups.values().flat_map(|known| &known.group.hops).any(|hop| hop.at == *name) {
+        let is_member =
+            self.groups.values().flat_map(|known| &known.group.hops).any(|hop| hop.at == *name);
+        if !is_member {
+            found.truncate(UNGROUPED_ADDRESSES_MAX);
+        }
+        let waited = self.names.note(now, name, found, is_partial);
+        if is_member {
             self.look_up(now);
             self.wake_at = now;
         }

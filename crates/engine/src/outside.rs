@@ -15,6 +15,7 @@ use crate::entrance::NO_CALL;
 use crate::news;
 use crate::reader::Asking;
 use crate::tellers::{self, Teller};
+use crate::terminations;
 
 impl Engine {
     /// An event from a program, here or at the engine that forwarded it.
@@ -26,6 +27,9 @@ impl Engine {
     ) {
         if told.application == interface::RESOURCES && told.body.is_empty() {
             return self.lookups.ask_for_program(&told);
+        }
+        if told.application == call::termination::APPLICATION && told.key.is_empty() {
+            return terminations::on_order(self, now, &told);
         }
         self.stats.told += 1;
         let secret = &self.config.setting.secret;
@@ -76,6 +80,9 @@ impl Engine {
 
     /// Lets the services that the engine is itself work, and takes their replies to their calls.
     pub(crate) fn serve_lookups(&mut self, now: Instant) {
+        if !self.terminations.is_idle() {
+            terminations::go_on(self, now);
+        }
         while let Some(told) =
             self.tellers.take_asked(&mut self.tier, self.config.limits.inputs_max)
         {

@@ -8,6 +8,8 @@
 //! Deliberately absent: the client's side of RFC 7339, and any defence against a sender who makes
 //! its requests look like those of a call.
 
+#[cfg(test)]
+mod fuzzed;
 mod glance;
 mod memory;
 mod pressure;

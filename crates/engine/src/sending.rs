@@ -39,7 +39,7 @@ pub(crate) fn send(engine: &mut Engine, to: Destination, bytes: Bytes) {
             // connection has to be opened again, the name of that next hop is what it proves.
             let is_tls = to.transport == Transport::Tls;
             let name = if is_tls { engine.hops.name_of(None, to.into()) } else { None };
-            engine.tier.push(Output::Transmit { to, name, bytes });
+            transmit(engine, to, name, bytes);
         }
         Destination::Host { .. } if forgets(engine, &bytes) => {
             send_without_transaction(engine, to, bytes)
@@ -55,7 +55,15 @@ fn forgets(engine: &Engine, bytes: &[u8]) -> bool {
 
 fn send_to(engine: &mut Engine, name: Bytes, at: Place, bytes: Bytes) {
     let name = engine.hops.host_of(name, at);
-    engine.tier.push(Output::Transmit { to: at.into(), name, bytes });
+    transmit(engine, at.into(), name, bytes);
+}
+
+/// Only here is the address behind a name known, and so whether it may see asserted identities.
+fn transmit(engine: &mut Engine, to: Peer, name: Option<Bytes>, mut bytes: Bytes) {
+    if let Some(rules) = &engine.config.admission {
+        bytes = rules.peers.shown_to(to.addr, bytes);
+    }
+    engine.tier.push(Output::Transmit { to, name, bytes });
 }
 
 /// An ACK or a CANCEL of which nobody knows where its INVITE went goes to all addresses: those
@@ -98,8 +106,14 @@ pub(crate) fn put_off(engine: &mut Engine, key: CallKey, unsent: &[Unsent]) {
 }
 
 /// A name was looked up: what waited for it goes on.
-pub(crate) fn on_found(engine: &mut Engine, now: Instant, name: &Query, found: Vec<Server>) {
-    for Waiting { call, to, bytes } in engine.hops.note_found(now, name, found) {
+pub(crate) fn on_found(
+    engine: &mut Engine,
+    now: Instant,
+    name: &Query,
+    found: Vec<Server>,
+    is_partial: bool,
+) {
+    for Waiting { call, to, bytes } in engine.hops.note_found(now, name, found, is_partial) {
         match call {
             Some(key) => {
                 let arrival = Arrival::of_unsent(bytes, &engine.config.setting.secret);

@@ -25,6 +25,8 @@ pub(crate) struct Sites {
     condition: Box<Condition>,
     /// Until then a call in set-up may have been begun at another site too.
     twins_until: Instant,
+    /// The sites that were heard since this one was last in doubt. None of them has replaced it.
+    settled_with: Vec<SiteId>,
 }
 
 impl Sites {
@@ -41,6 +43,7 @@ impl Sites {
             has_gate: false,
             condition: Box::default(),
             twins_until: Instant(0),
+            settled_with: Vec::new(),
         }
     }
 
@@ -66,6 +69,21 @@ impl Sites {
             self.waiting = waiting;
             self.has_gate = true;
             self.condition = condition.unwrap_or_default();
+            self.note_settled();
+            // A call that rose without need would beat the other site's, should that one take over.
+            self.condition.outranks.retain(|site| !self.settled_with.contains(site));
+        }
+    }
+
+    fn note_settled(&mut self) {
+        if self.is_in_doubt() {
+            return self.settled_with.clear();
+        }
+        let is_merged = self.state == SiteState::Serving && !self.condition.is_merging;
+        for site in self.alive.iter().filter(|_| is_merged) {
+            if !self.settled_with.contains(site) && !self.condition.outranks.contains(site) {
+                self.settled_with.push(*site);
+            }
         }
     }
 
@@ -101,6 +119,7 @@ impl Sites {
     /// This site may be replaced from now on, or no longer.
     pub(crate) fn note_doubt(&mut self, now: Instant, begins: bool) {
         self.twins_until = if begins { Instant::NEVER } else { now + TURN_WITHIN };
+        self.note_settled();
     }
 
     pub(crate) fn is_in_doubt(&self) -> bool {

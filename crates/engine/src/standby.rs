@@ -48,6 +48,8 @@ impl Standby {
             | Input::Replied { .. }
             | Input::Told(_)
             | Input::Is(..)
+            | Input::Revoked(..)
+            | Input::Verified(..)
             | Input::Nudge(_)
             | Input::Found { .. }
             | Input::Refused(_)

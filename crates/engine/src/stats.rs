@@ -127,6 +127,10 @@ pub struct Stats {
     pub told: u64,
     /// Of them, those that the engine refused or gave up itself.
     pub told_refused: u64,
+    /// Registrations and subscriptions that were ended because their password no longer holds.
+    pub revoked: u64,
+    /// Revocations that found no room, or were given up.
+    pub revocations_lost: u64,
     /// Replies dropped because their call is not active here.
     pub dropped_replies: u64,
     /// Questions to the service `registrations`.

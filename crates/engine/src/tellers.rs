@@ -22,6 +22,8 @@ use crate::tier::Tier;
 const OF_CALL: u64 = 1 << 63;
 /// Marks the tickets under which an event that another site has forwarded is forwarded once more.
 const PASSED_ON: u64 = 1 << 61;
+/// Marks the tickets of the orders that this engine takes to the records of a user.
+pub(crate) const OF_TERMINATION: u64 = 1 << 60;
 
 /// One who waits.
 pub(crate) struct Teller {
@@ -43,6 +45,7 @@ pub(crate) struct Tellers {
     /// The calls that wait for such changes, by ticket.
     askers: BTreeMap<u64, (CallKey, QuestionId)>,
     replies: VecDeque<(CallKey, Replied)>,
+    terminated: Vec<(u64, Heard)>,
 }
 
 impl Tellers {
@@ -77,12 +80,21 @@ impl Tellers {
         if ticket & (OF_CALL | PASSED_ON) == PASSED_ON {
             return self.answer(ticket & !PASSED_ON, heard);
         }
+        if ticket / OF_TERMINATION == 1 {
+            self.terminated.push((ticket, heard));
+            return None;
+        }
         if ticket & OF_CALL == 0 {
             return Some(Output::Heard { ticket, heard });
         }
         let (key, id) = self.askers.remove(&ticket)?;
         self.replies.extend(Replied::of_resource(id, &heard).map(|replied| (key, replied)));
         None
+    }
+
+    /// The answers that have come for tickets with [`OF_TERMINATION`].
+    pub(crate) fn take_terminated(&mut self) -> Vec<(u64, Heard)> {
+        std::mem::take(&mut self.terminated)
     }
 
     /// Notes that a call changes a resource, until the turn of that call is over.
@@ -97,7 +109,8 @@ impl Tellers {
             let question = self.asked.pop_front()?;
             let Some(told) = Told::for_resource(&question) else {
                 let result = Err("it needs `resource`, and a `body` or null".into());
-                self.replies.push_back((question.key, Replied { id: question.id, result }));
+                self.replies
+                    .push_back((question.key, Replied { id: question.id, result, affinity: None }));
                 continue;
             };
             if self.askers.len() > inputs_max {

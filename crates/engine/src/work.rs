@@ -398,6 +398,7 @@ impl Engine {
                         && !turn.arrivals.iter().any(Arrival::is_of_dialog),
                     ..flags_of(&form, &turn, &self.config.setting.secret)
                 };
+                verify_logins(self, &form.call, became, &turn);
                 self.bounds.note_begun(key, &form.gained, &mut self.tier);
                 let (record, call) = self.record(stamp, key, start.header(), *form);
                 (What::Put { record, base, flags }, Some(call), became)
@@ -556,6 +557,16 @@ fn by_time(
 fn is_moved_on(call: &Call, turn: &Turn) -> bool {
     let first = turn.arrivals.first().filter(|arrival| arrival.has_token);
     first.and_then(Arrival::sip).is_some_and(|(message, _)| call.is_moved_on_by(message))
+}
+
+/// A record that has slept may have missed a revocation, and a refresh gives no password.
+fn verify_logins(engine: &mut Engine, call: &Call, became: Became, turn: &Turn) {
+    let is_refresh = |it: &Arrival| it.has_token && it.request().is_some();
+    if became == Became::Activated
+        || call.watching().is_some() && turn.arrivals.iter().any(is_refresh)
+    {
+        crate::terminations::verify(engine, call);
+    }
 }
 
 /// What a put makes of a call that lives on.

@@ -134,6 +134,12 @@ impl<E: EngineCore> EngineSide<E> {
                 let heard = engine::Output::Heard { ticket: told.ticket, heard: Heard::NotNow };
                 pending.say(Output::Engine(heard));
             }
+            engine::Input::Changed(config) => {
+                if let Some(balancers) = &mut self.balancers {
+                    balancers.secret.clone_from(&config.setting.secret);
+                }
+                pending.for_engine(engine::Input::Changed(config));
+            }
             input => pending.for_engine(input),
         }
     }

@@ -26,6 +26,13 @@ pub const PAUSE: Duration = Duration::from_millis(100);
 /// The calls of a dead relay are nudged this often, for those that the first nudge missed.
 const NUDGE_EVERY: Duration = Duration::from_secs(5);
 
+/// Between two readings of how many sessions a relay has ended by itself.
+pub const COUNT_EVERY: Duration = Duration::from_secs(2);
+/// Each call of a relay takes two turns to check its session, so timeouts cause that seldom.
+const CHECK_EVERY: Duration = Duration::from_secs(15);
+/// A relay that has failed at a session which another one took is asked last for this long.
+const SHUN_FOR: Duration = Duration::from_secs(30);
+
 /// A relay as it is configured.
 #[derive(Clone, Debug)]
 pub struct Relay {
@@ -75,6 +82,8 @@ pub enum Outcome {
     Silent,
     /// The relay has no room for a session.
     Full,
+    /// It refuses the phone's SDP, as any relay would.
+    BadSdp,
     /// It refuses for another reason.
     Refused,
 }
@@ -95,6 +104,8 @@ pub struct Errand {
     left: Vec<usize>,
     /// It names no relay, and so begins a session.
     begins: bool,
+    /// The relays that have refused it, or left it without a reply.
+    failed: Vec<usize>,
 }
 
 impl Errand {
@@ -128,9 +139,24 @@ struct Watched {
     sessions: u64,
     full: u64,
     losses: u64,
+    failures: u64,
+    shunned_until: Option<Instant>,
+    /// The sessions that it has ended by itself, by its own count.
+    timeouts: u64,
+    /// The nudges that are owed for them, and the earliest time of the next one.
+    checks: (u8, Instant),
 }
 
 impl Watched {
+    fn shun(&mut self, now: Instant) {
+        if self.shunned_until.replace(now + SHUN_FOR).is_none() {
+            let Relay { name, control, .. } = &self.relay;
+            tracing::warn!(
+                target: LOG, %control, "relay `{name}` makes no sessions: it is asked last for 30 s"
+            );
+        }
+    }
+
     fn is_dead(&self) -> bool {
         matches!(self.found, Found::Silent | Found::Closed)
     }
@@ -148,6 +174,10 @@ impl Relays {
             sessions: 0,
             full: 0,
             losses: 0,
+            failures: 0,
+            shunned_until: None,
+            timeouts: 0,
+            checks: (0, now),
         };
         Self { here, all: relays.into_iter().map(watched).collect() }
     }
@@ -155,6 +185,7 @@ impl Relays {
     /// Takes what a probe found. Gives the label of the calls that have to check their sessions.
     pub fn note(&mut self, now: Instant, relay: usize, found: Found) -> Option<Label> {
         let watched = &mut self.all[relay];
+        watched.shunned_until.take_if(|until| *until <= now);
         let was_dead = watched.is_dead();
         if found != Found::Nothing {
             watched.found = found;
@@ -178,6 +209,27 @@ impl Relays {
         Some(Label::new(LabelKind::Relay, name))
     }
 
+    /// Takes a relay's count of the sessions that it has ended by itself. It does not say which
+    /// they were, so all its calls are nudged: twice, because a nudge may be lost.
+    pub fn note_timeouts(&mut self, now: Instant, relay: usize, count: u64) -> Option<Label> {
+        let Watched { relay: Relay { name, .. }, timeouts, checks: (owed, from), .. } =
+            &mut self.all[relay];
+        if std::mem::replace(timeouts, count) != count && count > 0 {
+            *owed = 2;
+        }
+        if *owed == 0 || now < *from {
+            return None;
+        }
+        (*owed, *from) = (*owed - 1, now + CHECK_EVERY);
+        Some(Label::new(LabelKind::Relay, name))
+    }
+
+    /// Whether the last probe found the relay dead.
+    #[must_use]
+    pub fn is_dead(&self, relay: usize) -> bool {
+        self.all[relay].is_dead()
+    }
+
     /// When all relays fall silent, the fault may be this engine's, and calls have nowhere to go.
     /// So they keep their sessions for a while.
     #[must_use]
@@ -199,17 +251,18 @@ impl Relays {
     pub fn errand(&self, order: &Order) -> Errand {
         if !order.relay.is_empty() {
             let named = self.all.iter().position(|it| it.relay.name == order.relay);
-            return Errand { left: named.into_iter().collect(), begins: false };
+            return Errand { left: named.into_iter().collect(), begins: false, failed: Vec::new() };
         }
         let mut left: Vec<usize> = (0..self.all.len()).collect();
         left.sort_by_cached_key(|index| {
             let (Relay { name, site, .. }, mut lot) = (&self.all[*index].relay, SipHasher13::new());
             lot.write(order.call().as_bytes());
             lot.write(name.as_bytes());
-            (site.is_some_and(|site| site != self.here), lot.finish())
+            let is_shunned = self.all[*index].shunned_until.is_some();
+            (is_shunned, site.is_some_and(|site| site != self.here), lot.finish())
         });
         left.reverse();
-        Errand { left, begins: true }
+        Errand { left, begins: true, failed: Vec::new() }
     }
 
     /// For how long a task is waited for at a relay.
@@ -224,16 +277,31 @@ impl Relays {
         }
     }
 
-    /// Takes what came of an errand at its relay.
-    pub fn judge(&mut self, errand: &mut Errand, outcome: Outcome) -> Verdict {
-        if let Some(relay) = errand.left.pop().filter(|_| errand.begins) {
-            self.all[relay].sessions += u64::from(outcome == Outcome::Done);
-            self.all[relay].full += u64::from(outcome == Outcome::Full);
-        }
-        Verdict {
-            deletes: errand.begins && matches!(outcome, Outcome::Full | Outcome::Refused),
-            goes_on: outcome == Outcome::Gone || errand.begins && outcome == Outcome::Full,
-        }
+    /// Takes what came of an errand at its relay. A failure counts against a relay only when
+    /// another one does the same order, so that no phone can discredit a relay.
+    pub fn judge(&mut self, now: Instant, errand: &mut Errand, outcome: Outcome) -> Verdict {
+        let Some(relay) = errand.left.pop().filter(|_| errand.begins) else {
+            return Verdict { deletes: false, goes_on: outcome == Outcome::Gone };
+        };
+        let goes_on = match outcome {
+            Outcome::Done => {
+                self.all[relay].sessions += 1;
+                errand.failed.iter().for_each(|failed| self.all[*failed].shun(now));
+                false
+            }
+            Outcome::Gone | Outcome::Full => {
+                self.all[relay].full += u64::from(outcome == Outcome::Full);
+                true
+            }
+            Outcome::Silent | Outcome::Refused => {
+                self.all[relay].failures += 1;
+                errand.failed.push(relay);
+                errand.left.iter().any(|next| !self.all[*next].is_dead())
+            }
+            Outcome::BadSdp => false,
+        };
+        let deletes = matches!(outcome, Outcome::Full | Outcome::Refused | Outcome::BadSdp);
+        Verdict { deletes, goes_on }
     }
 
     /// How each relay stands.
@@ -252,6 +320,8 @@ impl Relays {
             sessions: it.sessions,
             full: it.full,
             losses: it.losses,
+            failures: it.failures,
+            timeouts: it.timeouts,
         };
         self.all.iter().map(one).collect()
     }

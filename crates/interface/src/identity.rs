@@ -20,6 +20,8 @@ const STIR: &str = "stir-";
 pub const VERSTAT: &str = "stir-verstat";
 /// The word with the attestation of a call that has passed the verification.
 pub const ATTESTATION: &str = "stir-attestation";
+/// The word with the fingerprint of the password that a REGISTER or a SUBSCRIBE has proven.
+pub const FINGERPRINT: &str = "fingerprint";
 /// An application that sets this header for the leg `next` sends none. Its value is a `verstat`,
 /// and perhaps a space and an attestation; these become part of the caller's identity.
 pub const VERDICT: &str = "Rehome-Verstat";

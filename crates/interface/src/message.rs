@@ -29,6 +29,10 @@ pub struct Request {
     /// What the IMS core says of it, if it comes from a peer with `ims = true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ims: Option<Box<Ims>>,
+    /// Whether the caller may not dial this callee outside. The routes then refuse the call, but
+    /// not one that the application dials, or retargets to another number.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub barred: bool,
     /// Name and value of each header line, in their order.
     pub headers: Vec<(String, String)>,
     /// The body.
@@ -97,6 +101,7 @@ impl From<&sip_message::Request> for Request {
             callee: user_of(&request.uri),
             caller: caller.unwrap_or_default(),
             emergency: identity.is_emergency,
+            barred: identity.is_barred,
             replaces_at: identity.replaces_at,
             ims: Ims::read(words).map(Box::new),
             headers: headers.map(|(name, value)| (text(name.as_bytes()), text(value))).collect(),

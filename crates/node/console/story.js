@@ -2,10 +2,14 @@
 // ladder has only what that state proves.
 
 /** @import { Leg, Page, Story } from "./types.js" */
-import { absent, ask, askAll, isRefusal, primaries } from "./api.js";
-import { card, h, note, problems, show, span, svg } from "./dom.js";
+import { absent, ask, askAll, isRefusal, may, primaries } from "./api.js";
+import { button, card, h, note, problems, show, span, svg } from "./dom.js";
+import { end } from "./end.js";
 
 const ROW = 52;
+const ENDING =
+  "Both sides of a call get a BYE, and its CDR is written. A registration or a subscription is " +
+  "removed.";
 
 /** @typedef {{ from: string, to: string, text: string, kind: string }} Rung */
 
@@ -150,6 +154,12 @@ export function story(root, key) {
           "The ladder is drawn from the call's stored state and is no capture. It lacks " +
             "ringing, later requests and earlier moves.",
         ),
+        may(overview, "operate") &&
+          h(
+            "div",
+            {},
+            button("End now", () => end(overview, `End ${key}`, ENDING, { key })),
+          ),
       ),
       held.map(({ site, story }) => record(site, story)),
     );

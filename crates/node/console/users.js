@@ -19,10 +19,13 @@ import {
   span,
   table,
 } from "./dom.js";
+import { end } from "./end.js";
 
 const USERS_MAX = 100;
 /** Pages of 1,000 records that are read from each primary in the search for phones. */
 const PAGES_MAX = 20;
+const AGAIN = "A phone that still has the password can register and call again.";
+const ALL = `The user's registrations, subscriptions and outgoing calls end. ${AGAIN}`;
 
 /** @param {Overview} overview */
 const engines = (overview) => processes(overview).filter((it) => it.status?.directory.length);
@@ -172,7 +175,8 @@ function remove(overview, user, done) {
   const effect = h(
     "p",
     {},
-    "No phone can log in as this user any more. Calls that have begun go on.",
+    "No phone can log in as this user any more, and registrations and subscriptions end. Calls " +
+      "that have begun go on.",
   );
   confirm(`Remove ${user}`, [effect, ...reach(overview)], "Remove", async () => {
     await change(overview, user, "DELETE").finally(done);
@@ -205,6 +209,7 @@ async function content(now, search, reload) {
     ? replies.find((it) => it.read_only)?.read_only
     : "changes need a token with the role administer";
   const mayChange = replies.length > 0 && !readOnly;
+  const mayEnd = may(overview, "operate");
   // Without [users] anybody may register, so the registered are all the users there are.
   const names =
     replies.length > 0
@@ -217,6 +222,12 @@ async function content(now, search, reload) {
     const user = entries.find(Boolean);
     const differs = new Set(entries.map((it) => JSON.stringify(it?.settings))).size > 1;
     const own = [...(phones.get(name)?.values() ?? [])];
+    /** @param {Phone} phone */
+    const unregister = ({ key, contact }) =>
+      button("Unregister", () =>
+        end(now(), `Unregister ${contact}`, AGAIN, { key, contact }, reload),
+      );
+    const endAll = () => end(now(), `Disconnect ${name}`, ALL, { user: name }, reload);
     return [
       [
         h("b", {}, name),
@@ -224,15 +235,15 @@ async function content(now, search, reload) {
         differs && badge("warning", "differs between engines"),
         user && !user.has_password && badge("", "no password"),
       ],
-      own.length > 0 ? own.map(phoneLine) : "–",
+      own.length > 0 ? own.map((it) => h("div", {}, phoneLine(it), mayEnd && unregister(it))) : "–",
       user?.settings.forward.join(", ") || "–",
-      mayChange &&
-        user &&
+      mayEnd &&
         h(
           "div",
           { class: "buttons" },
-          button("Change", () => edit(now(), user, reload)),
-          button("Remove", () => remove(now(), name, reload)),
+          mayChange && user && button("Change", () => edit(now(), user, reload)),
+          button("Disconnect", endAll),
+          mayChange && user && button("Remove", () => remove(now(), name, reload)),
         ),
     ];
   });

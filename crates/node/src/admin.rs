@@ -4,6 +4,7 @@
 //! state is kept here. `stream` begins TLS, and `roles` says which token a route needs.
 
 mod bounded;
+pub(crate) mod end;
 pub(crate) mod metrics;
 mod origin;
 mod overview;
@@ -13,6 +14,7 @@ pub(crate) mod resources;
 mod roles;
 mod search;
 mod stream;
+mod strict;
 mod tell;
 mod tokens;
 mod users;
@@ -23,18 +25,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin_api::{
-    ActivateOrder, BackupOrder, CancelOrder, ErrorReply, EvacuateOrder, ForgetOrder, MoveOrder,
-    ReplicationOrder, RetargetOrder, ReturnOrder, RouteOrder, StopOrder, SweepOrder,
+    ActivateOrder, BackupOrder, CancelOrder, EndOrder, ErrorReply, EvacuateOrder, ForgetOrder,
+    MoveOrder, ReplicationOrder, RetargetOrder, ReturnOrder, RouteOrder, RouteReply, StopOrder,
+    SweepOrder,
 };
 use axum::Router;
 use axum::body::Body as HttpBody;
-use axum::extract::rejection::{JsonRejection, QueryRejection};
+use axum::extract::rejection::QueryRejection;
 use axum::extract::{DefaultBodyLimit, Json, Path, Query, Request, State};
 use axum::http::{StatusCode, header};
 use axum::middleware;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use vocab::{CallKey, SiteId};
@@ -42,6 +46,7 @@ use vocab::{CallKey, SiteId};
 use crate::config::{Config, Role};
 use crate::event::Event;
 pub(crate) use overview::inside::Inside;
+pub(crate) use strict::{Given, given};
 pub(crate) use tell::{Posted, Tell};
 pub(crate) use tokens::Tokens;
 pub(crate) use voicemail::Boxes;
@@ -57,6 +62,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// What may be asked of the owner.
 #[derive(Debug)]
 pub(crate) enum Ask {
+    Health,
     Status,
     Metrics,
     Sites,
@@ -67,6 +73,7 @@ pub(crate) enum Ask {
     Resource(Box<resources::Access>),
     Applications,
     Tell(Box<Tell>),
+    End(Box<EndOrder>),
     Quarantine,
     Quarantined(CallKey),
     DropQuarantined(Option<CallKey>),
@@ -105,6 +112,11 @@ impl Body {
             Ok(text) => Ok(Self { content_type: "application/json", text }),
             Err(error) => Err(Refusal { status: 500, error: error.to_string() }),
         }
+    }
+
+    /// Anybody may ask whether the owner answers, so the answer says nothing else.
+    pub(crate) fn healthy() -> Answer {
+        Self::json(&json!({}))
     }
 
     /// Reads what [`Self::json`] has written.
@@ -168,6 +180,8 @@ pub(crate) fn report(status: &mut admin_api::StatusReply) {
         ("admin_refused_tls", &stream::REFUSED),
         ("admin_refused_token", &tokens::REFUSED_TOKEN),
         ("admin_refused_role", &tokens::REFUSED_ROLE),
+        ("admin_evicted", &bounded::EVICTED),
+        ("admin_too_large", &bounded::TOO_LARGE),
     ] {
         status.counters.insert(name.into(), count.load(std::sync::atomic::Ordering::Relaxed));
     }
@@ -184,11 +198,7 @@ pub(crate) fn start(
     tokens: Tokens,
 ) {
     let router = router(owner, more, boxes, Arc::new(tokens));
-    tokio::spawn(async move {
-        if let Err(error) = axum::serve(bounded::Bounded::new(listener), router).await {
-            tracing::error!(%error, "the admin server ended");
-        }
-    });
+    tokio::spawn(bounded::serve(listener, router, bounded::BOUNDS));
 }
 
 fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<Tokens>) -> Router {
@@ -198,6 +208,7 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .route("/v1/calls", get(calls))
         .route("/v1/calls/{key}", get(call))
         .route("/v1/registrations", get(registrations))
+        .route("/v1/end", post(end::end))
         .route("/v1/applications", get(applications))
         .route("/v1/quarantine", get(quarantine).delete(drop_all_quarantined))
         .route("/v1/quarantine/{key}", get(quarantined).delete(drop_quarantined))
@@ -226,6 +237,7 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(middleware::from_fn_with_state(tokens.clone(), tokens::want_operator))
         .merge(page::routes())
+        .route("/v1/health", get(health))
         // The layers above do not hold for this route, which checks tokens and sizes itself.
         .route(
             "/v1/applications/{name}/{key}",
@@ -258,6 +270,10 @@ fn respond(answer: Answer) -> Response {
             }),
         Err(refusal) => refusal.into_response(),
     }
+}
+
+async fn health(State(owner): State<Owner>) -> Response {
+    ask(&owner, Ask::Health).await
 }
 
 async fn status(State(owner): State<Owner>) -> Response {
@@ -365,61 +381,36 @@ async fn backup(State(owner): State<Owner>) -> Response {
     ask(&owner, Ask::Backup).await
 }
 
-/// A body of JSON, or why it is none.
-type Given<T> = Result<Json<T>, JsonRejection>;
-
-fn given<T>(body: Given<T>) -> Result<T, Refusal> {
-    body.map(|Json(value)| value).map_err(|error| Refusal::bad(error.body_text()))
-}
-
-async fn activate(
-    State(owner): State<Owner>,
-    body: Given<ActivateOrder>,
-) -> Result<Response, Refusal> {
+async fn activate(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::Activate(given(body)?)).await)
 }
 
-async fn delete(State(owner): State<Owner>, body: Given<BackupOrder>) -> Result<Response, Refusal> {
+async fn delete(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::Delete(given(body)?)).await)
 }
 
-async fn stop_activating(
-    State(owner): State<Owner>,
-    body: Given<StopOrder>,
-) -> Result<Response, Refusal> {
-    Ok(ask(&owner, Ask::StopActivating(SiteId(given(body)?.site))).await)
+async fn stop_activating(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
+    Ok(ask(&owner, Ask::StopActivating(SiteId(given::<StopOrder>(body)?.site))).await)
 }
 
-async fn replication(
-    State(owner): State<Owner>,
-    body: Given<ReplicationOrder>,
-) -> Result<Response, Refusal> {
-    let order = given(body)?;
+async fn replication(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
+    let order: ReplicationOrder = given(body)?;
     Ok(ask(&owner, Ask::Replication(SiteId(order.site), order.on)).await)
 }
 
-async fn retarget(
-    State(owner): State<Owner>,
-    body: Given<RetargetOrder>,
-) -> Result<Response, Refusal> {
+async fn retarget(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::Retarget(given(body)?)).await)
 }
 
-async fn sweep(State(owner): State<Owner>, body: Given<SweepOrder>) -> Result<Response, Refusal> {
+async fn sweep(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::Sweep(given(body)?)).await)
 }
 
-async fn evacuate(
-    State(owner): State<Owner>,
-    body: Given<EvacuateOrder>,
-) -> Result<Response, Refusal> {
+async fn evacuate(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::Evacuate(given(body)?)).await)
 }
 
-async fn steer_return(
-    State(owner): State<Owner>,
-    body: Given<ReturnOrder>,
-) -> Result<Response, Refusal> {
+async fn steer_return(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::Return(given(body)?)).await)
 }
 
@@ -427,37 +418,37 @@ async fn partitions(State(owner): State<Owner>) -> Response {
     ask(&owner, Ask::Partitions).await
 }
 
-async fn move_slots(
-    State(owner): State<Owner>,
-    body: Given<MoveOrder>,
-) -> Result<Response, Refusal> {
+async fn move_slots(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::MoveSlots(given(body)?)).await)
 }
 
-async fn cancel_move(
-    State(owner): State<Owner>,
-    body: Given<CancelOrder>,
-) -> Result<Response, Refusal> {
+async fn cancel_move(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::CancelMove(given(body)?)).await)
 }
 
-async fn refound(State(owner): State<Owner>) -> Response {
-    ask(&owner, Ask::Refound).await
+async fn refound(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
+    // It needs no body. One that names a partition must not seem to choose it.
+    if body.is_ok_and(|Json(body)| body.as_object().is_some_and(|fields| !fields.is_empty())) {
+        return Err(Refusal::bad("this order has no fields, so nothing was done".into()));
+    }
+    Ok(ask(&owner, Ask::Refound).await)
 }
 
 async fn route(State(owner): State<Owner>) -> Response {
     ask(&owner, Ask::Route).await
 }
 
-async fn set_route(
-    State(owner): State<Owner>,
-    body: Given<RouteOrder>,
-) -> Result<Response, Refusal> {
+async fn set_route(State(owner): State<Owner>, mut body: Given) -> Result<Response, Refusal> {
+    // A script may post what it has read and edited, with the fields that only report.
+    if let Ok(Json(Value::Object(fields))) = &mut body {
+        let (reply, order) = (json!(RouteReply::default()), json!(RouteOrder::default()));
+        fields.retain(|name, _| reply.get(name).is_none() || order.get(name).is_some());
+    }
     Ok(ask(&owner, Ask::SetRoute(given(body)?)).await)
 }
 
-async fn forget(State(owner): State<Owner>, body: Given<ForgetOrder>) -> Result<Response, Refusal> {
-    let key = given(body)?.key.as_deref().map(key).transpose()?;
+async fn forget(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
+    let key = given::<ForgetOrder>(body)?.key.as_deref().map(key).transpose()?;
     Ok(ask(&owner, Ask::Forget(key)).await)
 }
 

@@ -19,6 +19,7 @@ use crate::route_file::{self, Route, RouteFile};
 use crate::runbook::Runbook;
 use crate::status;
 use crate::streams::Sockets;
+use crate::tunnel::Tunnels;
 use crate::udp::Udp;
 
 pub(crate) struct BalancerShell {
@@ -26,6 +27,7 @@ pub(crate) struct BalancerShell {
     pub(crate) clock: Clock,
     outer: Udp,
     inner: Udp,
+    tunnels: Tunnels,
     sockets: Sockets,
     orders: Orders,
     runbook: Runbook,
@@ -45,6 +47,7 @@ impl BalancerShell {
         core: Balancer,
         clock: Clock,
         (outer, inner, sockets): (Udp, Udp, Sockets),
+        tunnels: Tunnels,
         (orders, runbook): (Orders, Runbook),
     ) -> Self {
         let told_policy = core.policy().clone();
@@ -55,6 +58,7 @@ impl BalancerShell {
             clock,
             outer,
             inner,
+            tunnels,
             sockets,
             orders,
             runbook,
@@ -122,7 +126,7 @@ impl BalancerShell {
     pub(crate) fn receive(&mut self, now: Instant) -> usize {
         let core = &mut self.core;
         self.inner.refusals(|addr| core.handle_input(now, Input::EngineUnreachable { addr }));
-        let inner = self.inner.receive(|from, bytes| {
+        let inner = self.tunnels.receive(now, &mut self.inner, |from, bytes| {
             core.handle_input(now, Input::Engine { from, bytes });
         });
         let outer = self.outer.receive(|source, bytes| {
@@ -146,7 +150,9 @@ impl BalancerShell {
         }
         loop {
             match self.core.poll_output() {
-                Output::ToEngine { addr, bytes } => self.inner.send(addr, bytes),
+                Output::ToEngine { addr, bytes } => {
+                    self.tunnels.send(now, &mut self.inner, addr, bytes)
+                }
                 Output::ToOutside { to, bytes } => self.outer.send(to, bytes),
                 Output::Refuse { to, bytes } => {
                     self.refusals.note(&bytes);
@@ -210,6 +216,9 @@ impl BalancerShell {
             Event::Changed(config, done) => {
                 let regions = crate::config::regions::resolved(&config);
                 self.core.handle_input(now, Input::SetRegions(regions));
+                let secret = crate::setting::secret(&config);
+                self.tunnels.set_secret(secret.clone());
+                self.core.handle_input(now, Input::SetSecret(Box::new(secret)));
                 let _is_awaited = done.send(());
             }
             Event::Ordered { home, answer } => {
@@ -234,6 +243,7 @@ impl BalancerShell {
 
     fn answer(&mut self, now: Instant, ask: Ask) -> Answer {
         match ask {
+            Ask::Health => Body::healthy(),
             Ask::Status => Body::json(&self.status(now)),
             Ask::Metrics => Ok(Body::metrics(&self.status(now), None)),
             Ask::Sites => {
@@ -241,6 +251,7 @@ impl BalancerShell {
             }
             Ask::Route => Body::json(&self.route(now)),
             Ask::SetRoute(order) => self.set_route(now, order),
+            Ask::End(_) => Err(Refusal::wrong_role("a balancer ends nothing; ask an engine")),
             Ask::Applications | Ask::Tell(_) => {
                 Err(Refusal::wrong_role("a balancer runs no applications; ask an engine"))
             }
@@ -286,6 +297,7 @@ impl BalancerShell {
         }
         let dropped = self.outer.dropped() + self.inner.dropped();
         status.counters.extend(crate::tap::counters::all());
+        self.tunnels.report(&mut status);
         crate::admin::report(&mut status);
         status.counters.insert("udp_send_dropped".into(), dropped);
         self.sockets.report(self.core.edge(), &mut status);

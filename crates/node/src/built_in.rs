@@ -20,8 +20,9 @@ fn chain(config: &Config) -> Vec<Deployed> {
         // A menu sends its callers on to any of the others.
         config.menus.clone().map(Deployed::of),
         // The number of a conference is no user's.
-        (!config.conference.is_empty())
-            .then(|| Deployed::of(Conference { rooms: config.conference.clone() })),
+        (!config.conference.is_empty()).then(|| {
+            Deployed::of(Conference { rooms: config.conference.clone(), plan: config.plan })
+        }),
         // The phones of a user ring.
         crate::config::ring::application(config).map(applications::ring::Ring::deployed),
         // Voicemail takes whom nobody has answered.

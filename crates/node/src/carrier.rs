@@ -48,12 +48,13 @@ impl Carrier {
 
     /// Reads the password. If the file is of no use, the last password stays.
     pub(crate) fn read_password(&self, file: &Path) -> Result<(), String> {
-        let (mut text, name) = (String::new(), file.display());
-        fs::File::open(file)
-            .and_then(|file| file.take(PASSWORD_BYTES_MAX + 1).read_to_string(&mut text))
+        let (mut bytes, name) = (Vec::new(), file.display());
+        let text = fs::File::open(file)
+            .and_then(|file| file.take(PASSWORD_BYTES_MAX + 1).read_to_end(&mut bytes))
+            .and_then(|_| crate::text_file::text(&bytes))
             .map_err(|error| format!("cannot read {name}: {error}"))?;
-        let password = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
-        let is_long = text.len() as u64 > PASSWORD_BYTES_MAX;
+        let password = text.trim_end_matches(['\r', '\n']);
+        let is_long = bytes.len() as u64 > PASSWORD_BYTES_MAX;
         if password.is_empty() || is_long || password.contains(char::is_control) {
             return Err(format!("{name} is not one line of 1 to {PASSWORD_BYTES_MAX} bytes"));
         }

@@ -19,7 +19,6 @@ use std::time::{Duration, Instant};
 
 use admin_api::{ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket};
 use axum::Router;
-use axum::extract::rejection::JsonRejection;
 use axum::extract::{DefaultBodyLimit, Json};
 use axum::routing::{MethodRouter, post};
 use serde::de::DeserializeOwned;
@@ -95,8 +94,8 @@ where
     T: DeserializeOwned + Send + 'static,
 {
     let changer = changer.clone();
-    post(move |body: Result<Json<T>, JsonRejection>| async move {
-        let Json(body) = body.map_err(|error| Refusal::bad(error.body_text()))?;
+    post(move |body: crate::admin::Given| async move {
+        let body = crate::admin::given(body)?;
         with(changer, move |changer| step(changer, body)).await?.map(Json)
     })
 }
@@ -267,12 +266,19 @@ impl Changer {
     /// Puts the live keys of `new` in force, and returns when the next message will meet them.
     fn take(&mut self, new: &Config) -> Vec<ConfigDifference> {
         let (differences, values) = self.compare(new);
+        if !live::keeps_names(&self.running, new) {
+            tracing::warn!(
+                "the site's secret begins with other digits now, and is not taken: a restart with \
+                 it ends all calls and registrations; `docs/security.md` says how to rotate it"
+            );
+        }
         (self.running, self.values) = (live::merged(&self.running, new), Some(values));
+        self.running.site_secret().into_iter().for_each(|it| self.running.keyring().set(it));
         self.first.publish(self.running.clone());
         self.running.listener.iter().for_each(config::listeners::Listener::renew);
         let (done, wait) = oneshot::channel();
         // These fail only while the process ends, and its next start takes the same file.
-        if (self.running.role.is_of_site() || self.running.role == config::Role::Balancer)
+        if self.running.role != config::Role::Tap
             && self
                 .owner
                 .blocking_send(Event::Changed(Box::new(self.running.clone()), done))

@@ -6,37 +6,35 @@ use std::collections::VecDeque;
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures_util::stream::{FuturesUnordered, StreamExt};
-use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
+use connector::http::{Connection, Request};
+use hyper::Response;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::task::AbortHandle;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use crate::config::services::{self, HttpUrl};
 use crate::failure::with_causes;
+use crate::seldom::Seldom;
 
-/// Bytes that are read of a head, and of a body. It is more than a reply may have, so that the
+/// Bytes that are read of a body. It is more than a reply may have, so that the
 /// signature of one that is somewhat too large can be checked.
 const READ_BYTES_MAX: usize = 4 * call::REPLY_BYTES_MAX;
 /// A connection is not used after it was idle for this long: a firewall may have forgotten it.
 const IDLE_MAX: Duration = Duration::from_secs(30);
-/// For a connection to one IP address.
+/// For a connection to any IP address of the host.
 const CONNECT_MAX: Duration = Duration::from_secs(3);
-/// The next IP address of a host is tried after this.
-const CONNECT_NEXT_AFTER: Duration = Duration::from_millis(250);
 /// New connections use the same look-up for this long.
 const FOUND_FOR: Duration = Duration::from_secs(1);
+/// While look-ups fail, the addresses that were found are used for this long.
+const STALE_FOR: Duration = Duration::from_secs(3_600);
+/// With such addresses at hand, a look-up is waited for only so long.
+const LOOK_UP_PATIENCE: Duration = Duration::from_millis(250);
 
 /// When a host was looked up, and its addresses.
 type Found = (Instant, Vec<SocketAddr>);
@@ -47,21 +45,16 @@ pub(crate) struct Connections {
     pub(crate) tls: Option<(TlsConnector, ServerName<'static>)>,
     /// The oldest first. There are never more than there were questions in flight.
     idle: Mutex<VecDeque<(Instant, Connection)>>,
+    found: Arc<Mutex<Option<Found>>>,
     /// Locked during a look-up.
-    found: Arc<tokio::sync::Mutex<Option<Found>>>,
-}
-
-/// It is closed when this is dropped.
-struct Connection {
-    sender: SendRequest<Full<Bytes>>,
-    task: AbortHandle,
+    looking_up: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Connections {
     pub(crate) fn new(url: HttpUrl, ca_file: Option<&Path>) -> Result<Self, String> {
         let tls = url.is_https.then(|| tls(&url, ca_file)).transpose()?;
-        let (idle, found) = Default::default();
-        Ok(Self { url, body_bytes_max: READ_BYTES_MAX, tls, idle, found })
+        let (idle, found, looking_up) = Default::default();
+        Ok(Self { url, body_bytes_max: READ_BYTES_MAX, tls, idle, found, looking_up })
     }
 
     /// Reads bodies of up to this size, for answers that are files.
@@ -73,10 +66,11 @@ impl Connections {
     /// may be sent twice.
     pub(crate) async fn exchange(
         &self,
-        request: Request<Full<Bytes>>,
+        request: Request,
     ) -> Result<Response<Option<Bytes>>, String> {
         // A server may close a kept connection at any moment, which says nothing about its health.
-        if let Some(kept) = self.kept()
+        if let Some(mut kept) = self.kept()
+            && kept.is_ready().await
             && let Ok(response) = self.exchange_on(kept, request.clone()).await
         {
             return Ok(response);
@@ -100,26 +94,20 @@ impl Connections {
             idle.pop_front();
         }
         let mut newest_first = std::iter::from_fn(|| idle.pop_back()).map(|(_, kept)| kept);
-        newest_first.find(|kept| !kept.sender.is_closed())
+        newest_first.find(|kept| !kept.is_closed())
     }
 
     async fn exchange_on(
         &self,
         mut connection: Connection,
-        request: Request<Full<Bytes>>,
+        request: Request,
     ) -> Result<Response<Option<Bytes>>, String> {
-        let broken = |error: hyper::Error| with_causes(&error);
-        connection.sender.ready().await.map_err(broken)?;
-        let (head, body) =
-            connection.sender.send_request(request).await.map_err(broken)?.into_parts();
-        match Limited::new(body, self.body_bytes_max).collect().await {
-            Ok(body) => {
-                self.idle().push_back((Instant::now(), connection));
-                Ok(Response::from_parts(head, Some(body.to_bytes())))
-            }
-            Err(error) if error.is::<LengthLimitError>() => Ok(Response::from_parts(head, None)),
-            Err(error) => Err(with_causes(&*error)),
+        let response = connection.exchange(request, self.body_bytes_max).await;
+        let response = response.map_err(|error| with_causes(&error))?;
+        if response.body().is_some() {
+            self.idle().push_back((Instant::now(), connection));
         }
+        Ok(response)
     }
 
     async fn connect(&self) -> Result<Connection, String> {
@@ -127,68 +115,63 @@ impl Connections {
             .reach()
             .await
             .map_err(|error| format!("no connection ({error}): start the server, or mend `url`"))?;
-        let Some((connector, name)) = &self.tls else { return Connection::over(stream).await };
+        let Some((connector, name)) = &self.tls else {
+            return Connection::over(stream).await.map_err(|error| with_causes(&error));
+        };
         let stream = connector.connect(name.clone(), stream).await.map_err(|error| {
             format!(
-                "TLS failed ({error}): the server needs TLS 1.3, and a certificate for this host \
-                 that `ca_file` or the system trusts"
+                "TLS failed ({error}): the server needs TLS 1.2 or 1.3, and a certificate for this \
+                 host that `ca_file` or the system trusts"
             )
         })?;
-        Connection::over(stream).await
+        Connection::over(stream).await.map_err(|error| with_causes(&error))
     }
 
     /// Tries the addresses of the host, each a moment after the one before (RFC 8305 §5).
     pub(crate) async fn reach(&self) -> io::Result<TcpStream> {
-        let mut untried = self.look_up().await?.into_iter();
-        let mut attempts = FuturesUnordered::new();
-        let mut last = io::Error::other("the name has no address");
-        loop {
-            attempts.extend(untried.next().map(|to| timeout(CONNECT_MAX, TcpStream::connect(to))));
-            let Ok(ended) = timeout(CONNECT_NEXT_AFTER, attempts.next()).await else { continue };
-            match ended.map(|attempt| attempt?) {
-                Some(Ok(stream)) => return stream.set_nodelay(true).map(|()| stream),
-                Some(Err(error)) => last = error,
-                None => return Err(last),
-            }
+        let addresses = self.addresses().await?;
+        timeout(CONNECT_MAX, connector::tcp::connect(&addresses[..])).await?
+    }
+
+    /// The addresses of the host. An outage of the DNS must not become one of the server.
+    async fn addresses(&self) -> io::Result<Vec<SocketAddr>> {
+        if let Ok(address) = self.url.host.parse() {
+            return Ok(vec![SocketAddr::new(address, self.url.port)]);
         }
+        let Some(known) = self.found_within(STALE_FOR) else { return self.look_up().await };
+        Ok(timeout(LOOK_UP_PATIENCE, self.look_up())
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .unwrap_or(known))
+    }
+
+    fn found_within(&self, age: Duration) -> Option<Vec<SocketAddr>> {
+        let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        found.as_ref().filter(|(at, _)| at.elapsed() < age).map(|(_, all)| all.clone())
     }
 
     /// A look-up takes a thread, and cannot be cancelled. So it holds the lock until it ends, and
     /// a silent DNS costs one thread however many questions wait.
     async fn look_up(&self) -> io::Result<Vec<SocketAddr>> {
-        if let Ok(address) = self.url.host.parse() {
-            return Ok(vec![SocketAddr::new(address, self.url.port)]);
+        static LOG: LazyLock<Seldom> = LazyLock::new(Seldom::default);
+        let turn = self.looking_up.clone().lock_owned().await;
+        if let Some(addresses) = self.found_within(FOUND_FOR) {
+            return Ok(addresses);
         }
-        let mut found = self.found.clone().lock_owned().await;
-        if let Some((_, addresses)) = found.as_ref().filter(|(at, _)| at.elapsed() < FOUND_FOR) {
-            return Ok(addresses.clone());
-        }
-        let name = (self.url.host.clone(), self.url.port);
+        let (name, found) = ((self.url.host.clone(), self.url.port), self.found.clone());
         let look_up = move || {
-            let addresses: Vec<_> = name.to_socket_addrs()?.collect();
-            *found = Some((Instant::now(), addresses.clone()));
-            Ok(addresses)
+            let _turn = turn;
+            let addresses = name.to_socket_addrs().map(Vec::from_iter);
+            if let Ok(all) = &addresses {
+                *found.lock().unwrap_or_else(PoisonError::into_inner) =
+                    Some((Instant::now(), all.clone()));
+            } else if LOG.admit().is_some() {
+                tracing::warn!(host = name.0, "the name of a server is not found");
+            }
+            addresses
         };
         tokio::task::spawn_blocking(look_up).await?
-    }
-}
-
-impl Connection {
-    async fn over(
-        stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    ) -> Result<Self, String> {
-        let mut builder = http1::Builder::new();
-        builder.title_case_headers(true).max_buf_size(READ_BYTES_MAX);
-        let made = builder.handshake(TokioIo::new(stream)).await;
-        let (sender, driver) = made.map_err(|error| with_causes(&error))?;
-        // The driver's errors come out at the request, too.
-        Ok(Self { sender, task: tokio::spawn(driver).abort_handle() })
-    }
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.task.abort();
     }
 }
 
@@ -213,4 +196,23 @@ fn system_roots() -> Result<RootCertStore, String> {
         return Err("the system trusts no certificate: install some, or add `ca_file`".into());
     }
     Ok(roots)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn known_addresses_are_used_while_a_look_up_fails_or_hangs() {
+        let mut connections = Connections::new(HttpUrl::parse("http://a/").unwrap(), None).unwrap();
+        // The look-up of this name fails before any name server is asked.
+        connections.url.host = "\0".into();
+        assert!(connections.addresses().await.is_err());
+        let known = vec![SocketAddr::from(([127, 0, 0, 1], 80))];
+        *connections.found.lock().unwrap() = Some((Instant::now() - FOUND_FOR, known.clone()));
+        assert_eq!(connections.addresses().await.unwrap(), known);
+        let _hanging = connections.looking_up.lock().await;
+        let found = timeout(Duration::from_secs(60), connections.addresses()).await;
+        assert_eq!(found.unwrap().unwrap(), known);
+    }
 }

@@ -12,10 +12,12 @@
 mod change;
 mod database;
 pub(crate) mod edit;
+mod emptied;
 mod kept;
 mod ldap;
 mod manage;
 mod postgres;
+mod revoked;
 mod rows;
 mod sqlite;
 mod watch;
@@ -24,7 +26,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use admin_api::DirectoryStatus;
-use admission::{Bounds, Hashes, Name};
+use admission::{Bounds, Name};
 use call::{Question, Replied, Whom};
 use serde_json::{Value, json};
 use sip_message::Uri;
@@ -47,6 +49,8 @@ pub(crate) struct Directory {
     known: u64,
     unknown: u64,
     unanswered: u64,
+    /// When the engine is next told of revoked passwords.
+    tell_at: vocab::Instant,
 }
 
 enum Found {
@@ -67,7 +71,7 @@ impl Directory {
         if section.configuration.is_none() {
             // A pipe cannot be read again, and a site file changes only as a whole.
             let kept = Kept::new("[[user]]".into());
-            kept.replace(entries::accounts(config.user.clone(), &domains).unwrap_or_default(), 0);
+            kept.replace(entries::accounts(config.user.clone(), &domains).unwrap_or_default());
             sources.push(kept);
         }
         for file in section.files() {
@@ -89,12 +93,12 @@ impl Directory {
         if section.configuration != self.section.configuration
             && let Some(file) = section.files().find(|file| file.is_configuration)
         {
-            match watch::moved(file, self.domains.clone(), accounts) {
+            match watch::moved(file, self.domains.clone(), accounts, first) {
                 Ok(kept) => *first = kept,
                 Err(why) => first.fail(why),
             }
         } else {
-            first.replace(accounts, 0);
+            first.replace(accounts);
         }
         self.section = section.clone();
     }
@@ -129,10 +133,7 @@ impl Directory {
         let user = admission::User {
             name: name.name.clone(),
             domain: name.domain.clone(),
-            hashes: Hashes {
-                md5: account.md5.map(account::digits),
-                sha256: account.sha256.map(account::digits),
-            },
+            hashes: revoked::hashes(&account),
             bounds: Bounds {
                 calls_max: account.calls_max.or(Some(self.section.calls_max)),
                 calls_per_minute: account.calls_per_minute.or(Some(self.section.calls_per_minute)),
@@ -155,7 +156,7 @@ impl Directory {
             Some(uri) => Ok(self.describe(&uri)?.to_string().into()),
             None => Err("the question must be {\"user\": \"sip:name@domain\"}".into()),
         };
-        let replied = Replied { id: question.id, result };
+        let replied = Replied { id: question.id, result, affinity: None };
         Some(engine::Input::Replied { key: question.key, replied })
     }
 

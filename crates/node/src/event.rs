@@ -31,7 +31,7 @@ pub(crate) enum Event {
     /// Something has happened to what the calls with this label depend on.
     Nudge(vocab::Label),
     /// A host name was looked up; nothing was found when the list is empty.
-    Resolved { name: Query, found: Vec<Server> },
+    Resolved { name: Query, found: Vec<Server>, is_partial: bool },
     /// What a site said to a balancer's order to wake the calls of `home`.
     Ordered { home: SiteId, answer: Result<u64, String> },
     /// The configuration that a process runs with from now on, and who waits for that.

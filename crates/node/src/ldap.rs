@@ -4,10 +4,13 @@
 //! Deliberately absent: writing, SASL, and following referrals, which would take the password to a
 //! server that the configuration does not name. Whoever calls sets the time limit.
 
+mod lockout;
 mod wire;
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::panic::AssertUnwindSafe;
+use std::time::Instant;
 
 use futures_util::FutureExt as _;
 use ldap3::controls::{Control, ControlType, PagedResults};
@@ -24,6 +27,7 @@ use wire::Wire;
 pub(crate) const SIZE_LIMIT_EXCEEDED: u32 = 4;
 pub(crate) const NO_SUCH_OBJECT: u32 = 32;
 pub(crate) const INVALID_DN_SYNTAX: u32 = 34;
+const INVALID_CREDENTIALS: u32 = 49;
 
 pub(crate) struct Server {
     /// Only for finding the host and connecting to it.
@@ -31,6 +35,7 @@ pub(crate) struct Server {
     tls: Option<(TlsConnector, ServerName<'static>)>,
     pub(crate) url: LdapUrl,
     login: Login,
+    lockout: lockout::Shared,
 }
 
 /// A connection that is logged in. Dropping it closes it.
@@ -58,7 +63,8 @@ impl Server {
         let has_tls = url.is_ldaps || login.starttls;
         let tls = has_tls.then(|| connections::tls(&url.server, login.ca_file.as_deref()));
         let dialler = Connections::new(url.server.clone(), None)?;
-        Ok(Self { dialler, tls: tls.transpose()?, url, login: login.clone() })
+        let lockout = lockout::of(url.to_string(), login.bind_dn.clone().unwrap_or_default());
+        Ok(Self { dialler, tls: tls.transpose()?, url, login: login.clone(), lockout })
     }
 
     /// Connects and logs in. No password is sent if TLS is wanted and fails.
@@ -66,7 +72,7 @@ impl Server {
         let reached = self.dialler.reach().await;
         let mut stream = reached
             .map_err(|error| format!("no connection ({error}): start the server, or mend `url`"))?;
-        let mut wire = match &self.tls {
+        let wire = match &self.tls {
             None => Wire::over(stream).await?,
             Some((connector, name)) => {
                 if !self.url.is_ldaps {
@@ -81,18 +87,33 @@ impl Server {
                 Wire::over(stream).await?
             }
         };
+        self.bind(wire).await
+    }
+
+    async fn bind(&self, mut wire: Wire) -> Result<Session, String> {
+        let mut lockout = self.lockout.lock().await;
         let (name, password) = match &self.login.bind_dn {
             Some(name) => (name.as_str(), self.login.password()?),
             None => ("", String::new()),
         };
-        match guarded(wire.ldap.simple_bind(name, &password)).await {
-            Ok(result) if result.rc == 0 => Ok(Session(wire)),
-            Ok(result) => Err(format!(
-                "the login is refused ({}): mend `bind_dn` or `password_file`",
-                words(&result)
-            )),
-            Err(why) => Err(wire.why_broken(why)),
+        let written =
+            self.login.password_file.as_ref().and_then(|it| it.metadata().ok()?.modified().ok());
+        let mut hasher = DefaultHasher::new();
+        (&password, written).hash(&mut hasher);
+        let stamp = hasher.finish();
+        lockout.check(Instant::now(), stamp)?;
+        let result = guarded(wire.ldap.simple_bind(name, &password)).await;
+        let result = result.map_err(|why| wire.why_broken(why))?;
+        if result.rc == 0 {
+            lockout.note_success(stamp);
+            return Ok(Session(wire));
         }
+        let said = words(&result);
+        let why = format!("the login is refused ({said}): mend `bind_dn` or `password_file`");
+        if result.rc == INVALID_CREDENTIALS {
+            lockout.note_refusal(Instant::now(), stamp, why.clone());
+        }
+        Err(why)
     }
 }
 

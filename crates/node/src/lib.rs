@@ -39,6 +39,7 @@ mod event;
 mod failure;
 mod flights;
 mod keep_file;
+mod keyring;
 mod ldap;
 mod link;
 mod log_budget;
@@ -87,8 +88,10 @@ mod tap_link;
 mod tap_shell;
 mod tls;
 mod trunks;
+mod tunnel;
 mod udp;
 mod witness_shell;
 mod xml;
 
+use connector::text_file;
 pub use serve::serve;

@@ -17,6 +17,7 @@
 //! link that it made. So there is never a question of which of two links counts.
 
 mod half_open;
+mod lease;
 mod secure;
 mod silence;
 
@@ -32,12 +33,15 @@ use tier_protocol::frame::{Decoder, Frame};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, Semaphore, mpsc};
-use vocab::{SiteId, TokenSecret};
+use vocab::{SigningKey, SiteId};
 
 use crate::event::Event;
+use crate::keyring::Keyring;
 use crate::tls::{LinkFailures, Tls, Way, Why};
 use half_open::HalfOpen;
 pub(crate) use host::LinkId;
+pub(crate) use lease::lapsed;
+use lease::{Grant, Lease, Leases};
 use secure::{Pipe, Secured};
 
 /// Longest frame: a batch of a single large record, or a page of a keyset.
@@ -58,6 +62,10 @@ fn sort(link: LinkId) -> &'static [u8] {
         LinkId::Engine(_) | LinkId::State(_) | LinkId::Peer(_) => b"tier link",
         LinkId::ToSite(..) | LinkId::FromSite(_) => b"site link",
     }
+}
+
+fn proof_of(key: &SigningKey, link: LinkId, side: &[u8], nonce: &[u8; NONCE]) -> [u8; PROOF] {
+    key.sign(&[b"rehome", sort(link), side, nonce]).to_be_bytes()
 }
 
 /// The site that is dialled.
@@ -189,7 +197,8 @@ enum Proven {
 #[derive(Clone)]
 pub(crate) struct Links {
     pub(crate) events: mpsc::Sender<Event>,
-    pub(crate) secret: TokenSecret,
+    pub(crate) secret: Keyring,
+    pub(crate) leases: Arc<Leases>,
     pub(crate) bytes_max: usize,
     /// `None` for links that are not encrypted.
     pub(crate) tls: Option<Arc<Tls>>,
@@ -227,21 +236,44 @@ impl Links {
     }
 
     async fn dial_once<F: Carried>(&self, address: SocketAddr, link: LinkId) -> io::Result<Closed> {
+        let lease = Lease::default();
+        let proven = self.connect(address, link, &lease).await?;
+        let renewals = async {
+            loop {
+                lease.is_due(&self.secret).await;
+                if Box::pin(self.connect(address, link, &lease)).await.is_err() {
+                    tokio::time::sleep(BACK_OFF_MAX).await;
+                }
+            }
+        };
+        tokio::select! {
+            closed = self.run::<F>(proven, link, &lease) => Ok(closed),
+            never = renewals => never,
+        }
+    }
+
+    /// Makes the connection that begins `lease`, or one that renews it.
+    async fn connect(
+        &self,
+        address: SocketAddr,
+        link: LinkId,
+        lease: &Lease,
+    ) -> io::Result<Proven> {
         let stream = within("the connection", TcpStream::connect(address)).await?;
         prepare(&stream)?;
         let dialled = match &self.tls {
-            None => self.dial_plain(stream, link).await,
-            Some(tls) => match self.dial_secure(tls, stream, link).await {
+            None => self.dial_plain(stream, link, lease).await,
+            Some(tls) => match self.dial_secure(tls, stream, link, lease).await {
                 Err(Failed { why: Why::Plain, .. }) if tls.allows_plain => {
                     let stream = within("the connection", TcpStream::connect(address)).await?;
                     prepare(&stream)?;
-                    self.dial_plain(stream, link).await
+                    self.dial_plain(stream, link, lease).await
                 }
                 dialled => dialled,
             },
         };
         match dialled {
-            Ok(proven) => Ok(self.run::<F>(proven, link).await),
+            Ok(proven) => Ok(proven),
             Err(Failed { why, what }) => {
                 self.failures.note(Way::Dialled, address, why, &what);
                 Err(io::Error::other(what))
@@ -249,33 +281,38 @@ impl Links {
         }
     }
 
-    async fn dial_plain(&self, mut stream: TcpStream, link: LinkId) -> Result<Proven, Failed> {
-        self.prove(&mut stream, link).await?;
+    async fn dial_plain(
+        &self,
+        mut stream: TcpStream,
+        link: LinkId,
+        lease: &Lease,
+    ) -> Result<Proven, Failed> {
+        self.prove(&mut stream, link, lease).await?;
         Ok(Proven::Plain(stream))
     }
 
     /// The hello of the end that dials.
-    async fn prove<S>(&self, stream: &mut S, link: LinkId) -> Result<(), Failed>
+    async fn prove<S>(&self, stream: &mut S, link: LinkId, lease: &Lease) -> Result<(), Failed>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
+        let (key, renewed) = (*self.secret.get().current(), lease.get());
+        let side = renewed.map_or_else(|| b"dials".to_vec(), |grant| grant.renewal());
         let said = within("the hello", async {
             let mut theirs = [0; NONCE];
             stream.read_exact(&mut theirs).await?;
             let ours = nonce();
             let mut hello = ours.to_vec();
-            hello.extend(self.proof(link, b"dials", &theirs));
+            hello.extend(proof_of(&key, link, &side, &theirs));
             stream.write_all(&hello).await?;
             stream.flush().await?;
             let mut proof = [0; PROOF];
             stream.read_exact(&mut proof).await?;
-            Ok(proof == self.proof(link, b"listens", &ours))
+            Ok((proof == proof_of(&key, link, b"listens", &ours)).then_some(theirs))
         });
-        match said.await {
-            Ok(true) => Ok(()),
-            Ok(false) => Err(stranger()),
-            Err(error) => Err(secure::failed(&error)),
-        }
+        let name = said.await.map_err(|error| secure::failed(&error))?.ok_or_else(stranger)?;
+        lease.set(Grant { name: renewed.map_or(name, |grant| grant.name), key });
+        Ok(())
     }
 
     /// Takes links from `listener` for ever, at most `links_max` at a time.
@@ -304,16 +341,22 @@ impl Links {
                 let (links, link, room) = (links.clone(), link(number), room.clone());
                 let crowded = half_open.admit();
                 tokio::spawn(async move {
+                    let lease = Arc::new(Lease::default());
                     let proven = tokio::select! {
-                        proven = links.admit(stream, link) => proven,
+                        proven = links.admit(stream, link, &lease) => proven,
                         () = crowded => Err(Failed::of(Why::Crowded, "others came meanwhile")),
                     };
+                    if proven.is_ok() && lease.get().is_none() {
+                        // The connection has only renewed another link.
+                        return;
+                    }
                     let full = || Failed::of(Why::Full, "all links are taken");
                     let proven = proven
                         .and_then(|one| Ok((room.try_acquire_owned().map_err(|_| full())?, one)));
                     match proven {
                         Ok((_held, proven)) => {
-                            links.run::<F>(proven, link).await;
+                            links.leases.add(&lease);
+                            links.run::<F>(proven, link, &lease).await;
                         }
                         Err(Failed { why, what }) => {
                             links.failures.note(Way::Taken, address, why, &what);
@@ -324,19 +367,24 @@ impl Links {
         });
     }
 
-    async fn admit(&self, mut stream: TcpStream, link: LinkId) -> Result<Proven, Failed> {
+    async fn admit(
+        &self,
+        mut stream: TcpStream,
+        link: LinkId,
+        lease: &Lease,
+    ) -> Result<Proven, Failed> {
         prepare(&stream).map_err(|error| secure::failed(&error))?;
         if let Some(tls) = &self.tls
             && (!tls.allows_plain || secure::speaks_first(&stream).await)
         {
-            return self.admit_secure(tls, stream, link).await;
+            return self.admit_secure(tls, stream, link, lease).await;
         }
-        self.challenge(&mut stream, link).await?;
+        self.challenge(&mut stream, link, lease).await?;
         Ok(Proven::Plain(stream))
     }
 
     /// The hello of the end that was dialled.
-    async fn challenge<S>(&self, stream: &mut S, link: LinkId) -> Result<(), Failed>
+    async fn challenge<S>(&self, stream: &mut S, link: LinkId, lease: &Lease) -> Result<(), Failed>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
@@ -350,28 +398,32 @@ impl Links {
             Ok((theirs, proof))
         });
         let (theirs, proof) = said.await.map_err(|error| secure::failed(&error))?;
-        if proof != self.proof(link, b"dials", &ours) {
+        let key = self.secret.get().accepted().copied().find(|key| {
+            let is_proven = |side: &[u8]| proof == proof_of(key, link, side, &ours);
+            if is_proven(b"dials") {
+                lease.set(Grant { name: ours, key: *key });
+                return true;
+            }
+            self.leases.renew(*key, is_proven)
+        });
+        let Some(key) = key else {
             return Err(if secure::is_tls(&theirs) {
                 Failed::of(Why::Tls, "it speaks TLS, and none is configured here")
             } else {
                 stranger()
             });
-        }
+        };
         let answered = within("the hello", async {
-            stream.write_all(&self.proof(link, b"listens", &theirs)).await?;
+            stream.write_all(&proof_of(&key, link, b"listens", &theirs)).await?;
             stream.flush().await
         });
         answered.await.map_err(|error| secure::failed(&error))
     }
 
-    fn proof(&self, link: LinkId, side: &[u8], nonce: &[u8; NONCE]) -> [u8; PROOF] {
-        self.secret.authenticate(&[b"rehome", sort(link), side, nonce]).to_be_bytes()
-    }
-
-    async fn run<F: Carried>(&self, proven: Proven, link: LinkId) -> Closed {
+    async fn run<F: Carried>(&self, proven: Proven, link: LinkId, lease: &Lease) -> Closed {
         let stream = match proven {
             Proven::Plain(stream) => stream,
-            Proven::Secure(secured) => return self.run_secure::<F>(*secured, link).await,
+            Proven::Secure(secured) => return self.run_secure::<F>(*secured, link, lease).await,
         };
         let (stream, stuck) = (Arc::new(stream), Arc::new(Notify::new()));
         let to = To::Plain { stream: stream.clone(), stuck: stuck.clone(), is_stuck: false };
@@ -382,6 +434,7 @@ impl Links {
         let closed = tokio::select! {
             closed = self.read::<F>(&stream, link) => closed,
             closed = self.watch_stuck::<F>(&stream, &stuck, link) => closed,
+            () = lease.lapses(&self.secret) => Closed::ByPeer,
             closed = self.watch_peer(&*stream, link) => closed,
         };
         if self.tell(link, LinkMessage::<F>::Down).await { closed } else { Closed::ByOwner }

@@ -6,14 +6,16 @@
 //! ```text
 //! Output::Ask ─► admitted? ─► a task ─► relays ─┬─ rtpengine ─┬─► Event::Replied
 //!                (flights)                      └─ its tap ───┘
-//! a watch for each relay ─► dead, back or restarted ─► Event::Nudge
+//! a watch for each relay ─► dead, back, restarted or a timeout ─► Event::Nudge
 //! ```
 
+mod guard;
 mod lone;
 mod relay;
 mod relays;
 mod session;
 mod sounds;
+pub(crate) mod trial;
 mod watch;
 
 use std::sync::Arc;
@@ -22,7 +24,7 @@ use std::time::Duration;
 use admin_api::{PortStatus, StatusReply};
 use call::media::order::{Order, Task};
 use call::{Question, Replied, Whom};
-use host::relays::{Found, PAUSE};
+use host::relays::{COUNT_EVERY, Found, PAUSE};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
@@ -32,6 +34,7 @@ use crate::event::Event;
 use crate::failure::Failure;
 use crate::flights::Flights;
 use crate::seldom::Seldom;
+use guard::Guard;
 use relay::Relay;
 use relays::Relays;
 use sounds::Sounds;
@@ -77,7 +80,7 @@ impl Media {
         let clock = Clock::start();
         let health = host::relays::Relays::new(clock.now(), config.site.id, known.collect()).into();
         let media = Arc::new(Self {
-            relays: Relays { clock, health, all, sounds, taps },
+            relays: Relays { clock, health, all, guard: Guard::of(config), sounds, taps },
             lanes: LANES.map(|(_, max)| Arc::new(Flights::new(max))),
             runtime: Handle::current(),
             events: events.clone(),
@@ -87,6 +90,7 @@ impl Media {
         let dead_after = Duration::from_millis(section.dead_after_ms.into());
         for index in 0..section.relays.len() {
             tokio::spawn(media.clone().watch(index, dead_after));
+            tokio::spawn(media.clone().watch_timeouts(index));
         }
         Ok(Some(media))
     }
@@ -104,6 +108,29 @@ impl Media {
                 Some(label) if self.events.send(Event::Nudge(label)).await.is_err() => return,
                 Some(_) => {}
                 None => tokio::time::sleep(PAUSE).await,
+            }
+        }
+    }
+
+    /// rtpengine ends a session that has had no packet for a minute, and tells nobody.
+    async fn watch_timeouts(self: Arc<Self>, index: usize) {
+        let (relays, mut is_told) = (&self.relays, false);
+        while !self.events.is_closed() {
+            tokio::time::sleep(COUNT_EVERY).await;
+            match relays.all[index].timeouts().await {
+                Ok(count) => {
+                    is_told = false;
+                    let nudged = relays.health().note_timeouts(relays.clock.now(), index, count);
+                    if let Some(label) = nudged {
+                        drop(self.events.send(Event::Nudge(label)).await);
+                    }
+                }
+                Err(_) if is_told || relays.health().is_dead(index) => {}
+                Err(why) => {
+                    is_told = true;
+                    let relay = &relays.all[index].config.name;
+                    tracing::warn!(relay, %why, "the timeouts of a relay cannot be read");
+                }
             }
         }
     }
@@ -131,7 +158,7 @@ impl Media {
             };
             flight.count(result.as_ref());
             let Some(result) = result else { return };
-            let replied = Replied { id: question.id, result };
+            let replied = Replied { id: question.id, result, affinity: None };
             // It fails only while the process ends.
             drop(media.events.send(Event::Replied { key: question.key, replied }).await);
         });

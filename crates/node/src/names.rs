@@ -10,10 +10,10 @@ use engine::next_hops::{Query, Server};
 use tokio::sync::mpsc;
 
 use crate::event::Event;
-use dns::Dns;
+use dns::{Dns, Found};
 
-/// Addresses of one name that are used.
-const ADDRESSES_MAX: usize = 8;
+/// Addresses of one name that are used. A trunk is admitted from all of them.
+const ADDRESSES_MAX: usize = 256;
 
 /// The IP versions that SIP can be sent by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl Names {
     pub(crate) fn look_up(&self, name: Query, had_srv: bool) {
         let (events, dns, family) = (self.events.clone(), self.dns.clone(), self.family);
         tokio::spawn(async move {
-            let all = dns.locate(&name, had_srv).await;
+            let Found { all, is_partial } = dns.locate(&name, had_srv).await;
             let (was_found, found) = (!all.is_empty(), family.of(all));
             if was_found && found.is_empty() {
                 tracing::debug!(%name, "only addresses of another IP version are found");
@@ -73,7 +73,7 @@ impl Names {
                 );
             }
             // The owner is gone only when the process ends.
-            drop(events.send(Event::Resolved { name, found }).await);
+            drop(events.send(Event::Resolved { name, found, is_partial }).await);
         });
     }
 }
@@ -92,7 +92,9 @@ mod tests {
     async fn a_name_is_found_with_the_addresses_that_the_socket_can_send_to() {
         let (events, mut inbox) = crate::event::channel();
         Names::new(events, V4, &[]).look_up(query("localhost"), false);
-        let Some(Event::Resolved { name, found }) = inbox.recv().await else { panic!("no answer") };
+        let Some(Event::Resolved { name, found, .. }) = inbox.recv().await else {
+            panic!("no answer")
+        };
         assert_eq!(found, [name.at([127, 0, 0, 1].into())]);
     }
 

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use std::{fmt, io};
 
-use call::media::order::Party;
+use call::media::order::{BAD_SDP, Party};
 use serde::Serialize;
 use serde_bencode::value::Value as Bencoded;
 use serde_json::Value;
@@ -96,6 +96,15 @@ async fn reply_to(cookie: &[u8], socket: &UdpSocket) -> io::Result<Vec<u8>> {
 }
 
 impl Error {
+    /// The fault is in a phone's SDP, not in the relay.
+    pub(crate) fn bad_sdp(why: &str) -> Self {
+        Self::Refused(format!("{BAD_SDP}{why}"))
+    }
+
+    pub(crate) fn is_bad_sdp(&self) -> bool {
+        matches!(self, Self::Refused(why) if why.starts_with(BAD_SDP))
+    }
+
     /// Whether the relay lacks the session that the command names.
     pub(crate) fn is_unknown_session(&self) -> bool {
         matches!(self, Self::Refused(why) if why.eq_ignore_ascii_case("unknown call-id"))
@@ -155,9 +164,10 @@ pub(crate) fn decode(message: &[u8]) -> Result<Value, Error> {
     let reply = serde_bencode::from_bytes(body).map_or(Value::Null, json_of);
     match reply["result"].as_str() {
         Some("ok" | "pong") => Ok(reply),
-        Some(result) => {
-            Err(Error::Refused(reply["error-reason"].as_str().unwrap_or(result).into()))
-        }
+        Some(result) => Err(match reply["error-reason"].as_str().unwrap_or(result) {
+            why @ ("Failed to parse SDP" | "Incomplete SDP specification") => Error::bad_sdp(why),
+            why => Error::Refused(why.into()),
+        }),
         None => Err(Error::Silent("what answers there is no rtpengine".into())),
     }
 }

@@ -16,7 +16,8 @@ use crate::log_budget::LogBudget;
 const LINES_PER_S: u32 = 5;
 /// Characters of a text, which may quote what a peer or a server sent.
 const TEXT_MAX: usize = 512;
-const OF_PHONES: [NoticeKind; 6] = [
+const OF_PHONES: [NoticeKind; 7] = [
+    NoticeKind::NotAllowed,
     NoticeKind::PhoneEvicted,
     NoticeKind::PhoneSilent,
     NoticeKind::FlowMoved,
@@ -60,7 +61,10 @@ impl Notices {
             // The text names the phone.
             tracing::debug!(%call, kind = %word(kind), "{}", printable(&text));
             if let Some(left_out) = seen.log.admit(now) {
-                tracing::info!(%call, kind = %word(kind), left_out, "a phone is lost or has moved");
+                // The policy stage names no party.
+                let is_policy = kind == NoticeKind::NotAllowed;
+                let said = if is_policy { &text } else { "a phone is lost or has moved" };
+                tracing::info!(%call, kind = %word(kind), left_out, "{said}");
             }
             return;
         }
@@ -119,6 +123,7 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::WatcherGone => "watcher_gone",
         NoticeKind::PublicationEvicted => "publication_evicted",
         NoticeKind::OlderEngines => "older_engines",
+        NoticeKind::NotAllowed => "not_allowed",
     }
 }
 

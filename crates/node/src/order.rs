@@ -9,10 +9,8 @@ use std::time::Duration;
 
 use admin_api::{ActivateOrder, BackupReply, DormantOfSite, ErrorReply, OrderReply};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1;
-use hyper::{Method, Request, header};
-use hyper_util::rt::TokioIo;
+use connector::http;
+use hyper::Method;
 use serde::de::DeserializeOwned;
 use tokio::sync::{mpsc, oneshot};
 use vocab::SiteId;
@@ -119,23 +117,9 @@ async fn exchange<T: DeserializeOwned>(
         error.to_string()
     }
     let stream = crate::tls::own::connect_admin(address).await.map_err(said)?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(said)?;
-    // Its errors come out at the request, too; it ends with the sender.
-    tokio::spawn(async move { drop(connection.await) });
-    let mut request = Request::builder()
-        .method(method)
-        .uri(path)
-        .header(header::HOST, address.to_string())
-        .header(header::CONTENT_TYPE, "application/json");
-    if let Some(token) = token {
-        request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
-    }
-    let request = request.body(Full::new(body)).map_err(said)?;
-    let response = sender.send_request(request).await.map_err(said)?;
-    let is_taken = response.status().is_success();
-    let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-    let body = body.map_err(said)?.to_bytes();
-    if is_taken {
+    let head = http::admin_request(&address.to_string(), token).method(method).uri(path);
+    let (status, body) = http::once(stream, head, body, ANSWER_BYTES_MAX).await.map_err(said)?;
+    if status.is_success() {
         return serde_json::from_slice(&body).map_err(said);
     }
     let refusal = serde_json::from_slice::<ErrorReply>(&body);

@@ -158,9 +158,10 @@ impl Ports {
         };
         let events = self.events.clone();
         self.runtime.spawn(async move {
+            let mut affinity = None;
             let result = match &port.way {
                 Way::Verifier(verifier) => Some(Box::pin(verifier.answer(&question.body)).await),
-                Way::Diameter(diameter) => Box::pin(diameter.ask(&question)).await,
+                Way::Diameter(diameter) => Box::pin(diameter.ask(&question, &mut affinity)).await,
                 Way::Http(http) => http.ask(&question).await,
                 // Boxed, so that the task of every question is not as large as this future.
                 Way::Sql(sql) => Box::pin(sql.ask(&question)).await,
@@ -175,7 +176,7 @@ impl Ports {
             if let Err(why) = &result {
                 port.log_rejected(&question, why);
             }
-            let replied = Replied { id: question.id, result };
+            let replied = Replied { id: question.id, result, affinity };
             // It fails only while the process ends.
             drop(events.send(Event::Replied { key: question.key, replied }).await);
         });

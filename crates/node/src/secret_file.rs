@@ -13,7 +13,7 @@ pub(crate) async fn read(file: Option<&Path>, at_start: &Secret) -> Secret {
     let Some(file) = file else { return at_start.clone() };
     let path = file.to_owned();
     // On a thread of its own, as a slow disk must hold nobody up.
-    let read = tokio::task::spawn_blocking(move || std::fs::read_to_string(path)).await;
+    let read = tokio::task::spawn_blocking(move || crate::text_file::read(path)).await;
     match read.map_err(io::Error::other).flatten() {
         Ok(text) => Secret(text.trim_end_matches(['\r', '\n']).into()),
         Err(error) => {

@@ -47,6 +47,7 @@ use crate::streams::Sockets;
 use crate::tap;
 use crate::tap_shell::TapShell;
 use crate::tls::Tls;
+use crate::tunnel::{End, Tunnels};
 use crate::udp::Udp;
 use crate::witness_shell::WitnessShell;
 use crate::{admin, setting, start_count};
@@ -357,9 +358,11 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     let (sockets, edge) =
         Sockets::open(&config, balancer.listen.ip()).named(|| "[[listener]]".into())?;
     let setting = balancer::Config { edge, ..setting::balancer(&config, balancer) };
+    let engines = balancer.site.iter().flat_map(|site| site.engines.iter().copied());
+    let tunnels = tunnels(&config, End::Balancer, engines);
     let core = balancer::Balancer::new(clock.now(), setting);
     let orders = (Orders::new(balancer, sender.clone()), Runbook::new(&config, balancer));
-    let mut shell = BalancerShell::new(core, clock, (outer, inner, sockets), orders);
+    let mut shell = BalancerShell::new(core, clock, (outer, inner, sockets), tunnels, orders);
     if let Some(folder) = &config.site.data_dir {
         shell.keep_policy_in(RouteFile::new(folder, balancer.listen, &setting::policy(balancer)));
     }
@@ -378,7 +381,7 @@ async fn serve_witness(config: Config, life: Life) -> Result<(), StartError> {
     let setting = setting::witness(&config, witness, clock::wall_time().0);
     let core = balancer::Witness::new(clock.now(), setting);
     tracing::info!(role = "witness", listen = %witness.listen, "ready");
-    let mut shell = WitnessShell::new(core, witness.name.clone(), clock, udp);
+    let mut shell = WitnessShell::new(core, witness.name.clone(), clock, udp, config.keyring());
     // Without [admin], too, the channel stays open.
     run(&mut shell, clock, events, life, Gathering::default()).await;
     drop(sender);
@@ -389,7 +392,7 @@ async fn serve_tap(config: Config, life: Life) -> Result<(), StartError> {
     let (clock, (sender, events)) = (Clock::start(), event::channel());
     start_admin(&config, &sender).await?;
     tracing::info!(role = "tap", "ready");
-    run(&mut TapShell(clock), clock, events, life, Gathering::default()).await;
+    run(&mut TapShell(clock, config.keyring()), clock, events, life, Gathering::default()).await;
     Ok(())
 }
 
@@ -426,11 +429,16 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     Ok(())
 }
 
+fn tunnels(config: &Config, end: End, peers: impl IntoIterator<Item = SocketAddr>) -> Tunnels {
+    Tunnels::new(end, setting::secret(config), config.site.require_encryption, peers)
+}
+
 /// What all links of the process share.
 fn links(config: &Config, sender: &mpsc::Sender<Event>) -> Links {
     Links {
         events: sender.clone(),
-        secret: setting::secret(config),
+        secret: config.keyring(),
+        leases: Arc::default(),
         bytes_max: config.limits.link_bytes_max.unwrap_or(LINK_BYTES_MAX),
         tls: None,
         failures: Arc::default(),
@@ -476,13 +484,13 @@ fn engine_shell(
     let mut transport = match (&sip.edge, sip.listen) {
         (Some(edge), _) => {
             let udp = bind_udp("sip.edge", edge.listen, sip.receive_buffer_bytes)?;
-            SipTransport::new(udp, None)
+            SipTransport::behind(udp, tunnels(config, End::Engine, edge.balancers.to_vec()))
         }
         (None, listen) => {
             let listen = listen.expect("a checked engine listens or has an edge");
             let udp = bind_udp("sip.listen", listen, sip.receive_buffer_bytes)?;
             let edge = OwnEdge::open(config, listen).named(|| "[[listener]]".into())?;
-            SipTransport::new(udp, Some(edge))
+            SipTransport::direct(udp, edge)
         }
     };
     if setting::may_choose(config) {
@@ -505,7 +513,7 @@ fn engine_shell(
     shell.capture =
         crate::capture::Capture::start(config).named(|| "[capture] cannot be started".into())?;
     shell.trunks = crate::trunks::Trunks::start(config);
-    shell.trusted = crate::config::admission::resolved(config).map(|it| it.peers);
+    shell.has_admission = crate::config::admission::resolved(config).is_some();
     Ok((shell, engine_of_host(config, id, core)))
 }
 

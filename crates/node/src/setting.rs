@@ -32,7 +32,7 @@ use crate::names::Family;
 const SIP_PORT: u16 = 5060;
 
 pub(crate) fn secret(config: &Config) -> TokenSecret {
-    TokenSecret::new(config.secret_bytes().expect("a checked configuration has a secret"))
+    config.site_secret().expect("a checked configuration has a secret")
 }
 
 pub(crate) fn here(config: &Config) -> SiteId {
@@ -189,9 +189,6 @@ pub(crate) fn engine(
     setting.trunks = config.trunk.iter().filter_map(|trunk| trunk.resolved(config)).collect();
     setting.media = media(config);
     setting.attests = crate::stir_shaken::attests(config);
-    if let Some(rules) = config.users.as_ref().and(crate::config::admission::resolved(config)) {
-        setting.is_trusted = Some(Arc::new(move |address| rules.peers.at(address).is_some()));
-    }
     if let Some(sip) = &config.sip {
         setting.nat = match sip.nat {
             file::Nat::Auto => Nat::Auto,
@@ -208,6 +205,7 @@ pub(crate) fn engine(
         t4: Duration::from_millis(timers.t4_ms),
         ring_max: Duration::from_secs(timers.ring_max_s),
     };
+    setting.limits.duration_max_s = timers.call_max_s;
     setting.session = SessionTimers {
         session_expires: Duration::from_secs(config.session_timer.expires_s.into()),
         min_se: Duration::from_secs(config.session_timer.min_se_s.into()),
@@ -300,6 +298,7 @@ fn install(config: &Config, setting: &mut Setting) {
 fn applications(config: &Config) -> Vec<Arc<dyn Application>> {
     let registrar = config.registrar.as_ref();
     let b2bua = config.b2bua.as_ref().map(b2bua_config);
+    let b2bua = b2bua.map(|routes| applications::b2bua::Config { plan: config.plan, ..routes });
     // Without routes, calls that no other application takes are refused.
     let has_others =
         registrar.is_some() || config.notifier.is_some() || !config.installed.0.is_empty();
@@ -332,27 +331,23 @@ pub(crate) fn b2bua_config(b2bua: &file::B2bua) -> applications::b2bua::Config {
         is_closed: true,
         default_next_hop: b2bua.next_hop.as_ref().map(next_hop),
         default_host: host(&b2bua.host),
+        ..Default::default()
     }
 }
 
 pub(crate) fn media(config: &Config) -> Option<MediaSetting> {
-    let sound = |hop, prefix: Option<&str>, relay: Option<_>, profile: Option<_>| RouteSound {
+    let sound = |hop, relay: Option<_>, profile: Option<_>| RouteSound {
         to: match next_hop(hop) {
             NextHop::Addr(address) => address.into(),
             NextHop::Host { host, port } => call::Destination::host(host.to_string().into(), port),
-        },
-        user_prefix: match prefix.map(Match::prefix) {
-            Some(Match::UserPrefix(decoded)) => decoded,
-            Some(Match::Domain(_)) | None => String::new(),
         },
         relay: relay.or(profile.map(|_| interface::Relay::Always)),
         profile,
     };
     let b2bua = config.b2bua.as_ref();
     let routes = (b2bua.iter().flat_map(|b2bua| &b2bua.routes))
-        .map(|of| sound(&of.next_hop, of.user_prefix.as_deref(), of.relay, of.profile));
-    let default =
-        b2bua.and_then(|of| Some(sound(of.next_hop.as_ref()?, None, of.relay, of.profile)));
+        .map(|of| sound(&of.next_hop, of.relay, of.profile));
+    let default = b2bua.and_then(|of| Some(sound(of.next_hop.as_ref()?, of.relay, of.profile)));
     Some(MediaSetting {
         relay: config.media.as_ref()?.relay,
         routes: routes.chain(default).collect(),

@@ -9,17 +9,24 @@ use host::{Balancers, EngineCore, Host};
 use vocab::{Instant, Mark};
 
 use crate::own_edge::OwnEdge;
+use crate::tunnel::Tunnels;
 use crate::udp::Udp;
 
 pub(crate) struct SipTransport {
     udp: Udp,
     /// `None` behind balancers.
     edge: Option<Box<OwnEdge>>,
+    /// `None` without balancers.
+    pub(crate) tunnels: Option<Tunnels>,
 }
 
 impl SipTransport {
-    pub(crate) fn new(udp: Udp, edge: Option<OwnEdge>) -> Self {
-        Self { udp, edge: edge.map(Box::new) }
+    pub(crate) fn direct(udp: Udp, edge: OwnEdge) -> Self {
+        Self { udp, edge: Some(Box::new(edge)), tunnels: None }
+    }
+
+    pub(crate) fn behind(udp: Udp, tunnels: Tunnels) -> Self {
+        Self { udp, edge: None, tunnels: Some(tunnels) }
     }
 
     pub(crate) async fn ready(&self) {
@@ -81,7 +88,8 @@ impl SipTransport {
         mut take: impl FnMut(engine::Input),
     ) -> usize {
         let Some(edge) = &mut self.edge else {
-            return self.udp.receive(|from, bytes| host.unframe(now, from, &bytes, &mut take));
+            let unframe = |from, frame| host.unframe(now, from, &frame, &mut take);
+            return self.tunnels.as_mut().map_or(0, |it| it.receive(now, &mut self.udp, unframe));
         };
         let datagrams = self.udp.receive(|source, bytes| {
             take(engine::Input::Datagram { source: source.into(), bytes, offered_by: None });
@@ -102,13 +110,15 @@ impl SipTransport {
             edge.transmit(now, &mut self.udp, to, name, bytes);
         } else if let Some((to, frame)) = balancers.and_then(|all| all.frame(now, to, name, bytes))
         {
-            self.udp.send(to, frame);
+            self.send_frame(now, to, frame);
         }
     }
 
     /// Sends a frame to a balancer.
-    pub(crate) fn send_frame(&mut self, to: SocketAddr, frame: Bytes) {
-        self.udp.send(to, frame);
+    pub(crate) fn send_frame(&mut self, now: Instant, to: SocketAddr, frame: Bytes) {
+        if let Some(tunnels) = &mut self.tunnels {
+            tunnels.send(now, &mut self.udp, to, frame);
+        }
     }
 
     /// Tells the edge of a connection that a message need not be repeated.
@@ -122,7 +132,7 @@ impl SipTransport {
         if let (Some(edge), Some(id)) = (&mut self.edge, source.connection()) {
             edge.hear(now, &mut self.udp, edge::Input::Taken(id, mark));
         } else if let Some((to, frame)) = balancers.and_then(|all| all.taken(now, source, mark)) {
-            self.udp.send(to, frame);
+            self.send_frame(now, to, frame);
         }
     }
 }

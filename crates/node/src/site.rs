@@ -14,6 +14,7 @@ mod open_links;
 mod quarantine;
 mod registrations;
 mod resources;
+mod rotation;
 mod search;
 mod sending;
 mod stores;
@@ -87,8 +88,8 @@ pub(crate) struct EngineShell {
     /// The next hops, as the engine last told them.
     pub(crate) hops: Vec<engine::next_hops::Seen>,
     pub(crate) trunks: Trunks,
-    /// Who is told asserted identities; `None` without admission, where everybody is.
-    pub(crate) trusted: Option<admission::Peers>,
+    /// The counters of admission are only shown where it is configured.
+    pub(crate) has_admission: bool,
     pub(crate) ports: Ports,
     /// Where calls that ended are written down.
     pub(crate) ledger: Option<Ledger>,
@@ -114,7 +115,7 @@ impl EngineShell {
             hops: Vec::new(),
             ports,
             ledger,
-            trusted: None,
+            has_admission: false,
             capture: None,
             trunks: Trunks::default(),
             transmitted: 0,
@@ -135,6 +136,7 @@ pub(crate) struct Site {
     pub(crate) way_in: way_in::WayIn,
     pub(crate) notices: Notices,
     meter: load::Meter,
+    rotation: rotation::Count,
     backlog: backlog::Backlog,
     /// What the backlog has given to this turn.
     arrived: VecDeque<engine::Input>,
@@ -153,6 +155,7 @@ impl Site {
         Self {
             way_in: way_in::WayIn::new(&config),
             notices: Notices::default(),
+            rotation: rotation::Count::of(&config),
             meter: load::Meter::default(),
             backlog: backlog::Backlog::default(),
             config,
@@ -239,7 +242,12 @@ impl Site {
             .filter(|_| self.is_transport_watched);
         let edge = edge.map_or(Instant::NEVER, |edge| edge.wake_at());
         let trunks = self.engine.as_ref().map_or(Instant::NEVER, |shell| shell.trunks.wake_at());
-        edge.min(self.host.wake_at()).min(trunks).min(self.meter.wake_at())
+        let users = engine.map_or(Instant::NEVER, |shell| shell.ports.directory.wake_at());
+        edge.min(self.host.wake_at())
+            .min(trunks)
+            .min(users)
+            .min(self.meter.wake_at())
+            .min(self.rotation.wake_at)
     }
 
     /// Wakes the cores whose moment has come, and lets all speak until they are quiet.
@@ -250,10 +258,14 @@ impl Site {
             self.run(now);
         }
         self.tell_trunks(now);
+        if let Some(shell) = self.engine.as_mut().filter(|it| it.ports.directory.wake_at() <= now) {
+            give(&mut self.host, now, shell.ports.directory.revocations(now));
+        }
         self.host.handle_input(now, Input::Wake);
         self.run(now);
         // After the gate has spoken: a site closes a link that begins without its greeting.
         self.measure(now);
+        self.count_second_secret(now);
         self.flush(now);
         self.backlog.note_turn(now, self.clock.now());
     }
@@ -270,7 +282,7 @@ impl Site {
                 Output::Engine(output) => self.serve_engine(now, output),
                 Output::Edge { to, bytes } => {
                     if let Some(shell) = &mut self.engine {
-                        shell.transport.send_frame(to, bytes);
+                        shell.transport.send_frame(now, to, bytes);
                     }
                 }
                 Output::Dial(link, address) => self.links.dial(link, address),
@@ -319,6 +331,7 @@ impl Site {
             }
             engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
             engine::Output::WhoIs(name) => give(host, now, shell.ports.directory.who_is(name)),
+            engine::Output::Verify(login) => give(host, now, shell.ports.directory.verify(login)),
             engine::Output::Notice(notice) if shell.trunks.counts(now, &notice) => {}
             engine::Output::Notice(notice) => self.notices.note(now, *notice),
             engine::Output::Ask(question) if shell.ports.directory.is_asked(&question) => {
@@ -374,8 +387,8 @@ impl Site {
                 give(host, now, [engine::Input::Replied { key, replied }]);
             }
             Event::Nudge(label) => give(host, now, [engine::Input::Nudge(label)]),
-            Event::Resolved { name: query, found: servers } => {
-                give(host, now, [engine::Input::Found { query, servers }]);
+            Event::Resolved { name: query, found: servers, is_partial } => {
+                give(host, now, [engine::Input::Found { query, servers, is_partial }]);
             }
             Event::Changed(config, done) => {
                 self.change(now, *config);
@@ -388,6 +401,9 @@ impl Site {
             }
             Event::Admin(Ask::Resource(access), answer) if self.engine.is_some() => {
                 give(host, now, self.way_in.access(&self.config, *access, answer));
+            }
+            Event::Admin(Ask::End(order), answer) if self.engine.is_some() => {
+                give(host, now, self.way_in.end(&self.config, *order, answer));
             }
             Event::Admin(ask, answer) => {
                 let said = self.answer(now, ask);

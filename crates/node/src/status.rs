@@ -92,6 +92,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         links = &site.links.of_sites;
     }
     status.counters.extend(links.failures.counters().map(|(name, count)| (name.to_owned(), count)));
+    site.report_secret(&mut status);
     crate::admin::report(&mut status);
     status
 }
@@ -256,11 +257,12 @@ macro_rules! counters {
 }
 
 fn admission_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<String, u64>) {
-    if shell.trusted.is_none() {
+    if !shell.has_admission {
         return;
     }
     let stats = core.stats().admission;
     counters!(map, "admission", stats, challenged, stale, replayed, proven_sha256, proven_md5);
+    counters!(map, "admission", stats, without_qop);
     counters!(map, "admission", stats, wrong_passwords, unknown_users, no_hash, told_to_wait);
     counters!(map, "admission", stats, wrong_from, barred, not_peers, no_directory, not_read);
     counters!(map, "admission", stats, emergencies, emergencies_of_strangers, emergencies_refused);
@@ -330,6 +332,7 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
     counters!(map, "engine", stats, datagrams, malformed, strays, repeated);
     counters!(map, "engine", stats, other_view, confirmed, cache_hits);
     admission_counters(shell, core, map);
+    counters!(map, "engine", stats, revoked, revocations_lost);
     counters!(map, "engine", stats, told, told_refused, dropped_replies, lookups, lookups_unread);
     map.insert("udp_send_dropped".into(), shell.transport.dropped());
     map.insert("refusal_lines_left_out".into(), shell.refusals.all_left_out());

@@ -10,6 +10,7 @@
 
 mod application;
 mod attestation;
+mod chain;
 mod numbers;
 mod passport;
 mod repositories;

@@ -11,11 +11,13 @@
 
 mod channel;
 mod folder;
+mod legacy;
 mod object;
 mod remote;
 mod s3;
 mod server;
 pub(crate) mod service;
+mod tls;
 mod volume;
 
 use std::collections::BTreeMap;
@@ -28,10 +30,14 @@ use bytes::Bytes;
 use crate::config::Config;
 use crate::config::storage::Section;
 use crate::failure::Failure;
+use channel::Credentials;
 pub(crate) use object::{OBJECT_BYTES_MAX, Object, Page};
 use remote::Remote;
 use s3::S3;
 use volume::Volume;
+
+/// Pages that are joined to one list.
+const PAGES_MAX: usize = 100;
 
 /// The folders that this process has open. All parts of it must share the one index of each.
 static VOLUMES: Mutex<BTreeMap<PathBuf, Weak<Volume>>> = Mutex::new(BTreeMap::new());
@@ -51,7 +57,9 @@ impl Config {
     /// The storage, if one is configured. A folder is served for as long as anybody holds it.
     pub(crate) fn opened_storage(&self) -> Result<Option<Storage>, String> {
         let Some(section) = &self.storage else { return Ok(None) };
-        let secret = self.secret_bytes().ok_or("the site has no secret")?;
+        self.site_secret().ok_or("the site has no secret")?;
+        let secret =
+            Credentials { keyring: self.keyring(), requires_tls: self.site.require_encryption };
         Storage::open(section, secret).map(Some)
     }
 }
@@ -63,7 +71,7 @@ pub(crate) fn status(config: &Config) -> Option<StorageStatus> {
 }
 
 impl Storage {
-    fn open(section: &Section, secret: [u8; 32]) -> Result<Self, String> {
+    fn open(section: &Section, secret: Credentials) -> Result<Self, String> {
         if let Some(bucket) = &section.s3 {
             return Ok(Self(Place::S3(Arc::new(S3::new(bucket)?))));
         }
@@ -74,7 +82,7 @@ impl Storage {
         if let Some(volume) = volumes.get(path).and_then(Weak::upgrade) {
             return Ok(Self(Place::Here(volume)));
         }
-        let volume = Volume::start(path, section, secret)
+        let volume = Volume::start(path, section, secret.clone())
             .map_err(|error| format!("`storage.folder` {}: {error}", path.display()))?;
         if let Some(address) = section.listen {
             server::start(address, &volume, secret).map_err(|error| {
@@ -116,6 +124,19 @@ impl Storage {
             Place::Remote(remote) => remote.list(prefix, after).await,
             Place::S3(bucket) => bucket.list(prefix, after).await,
         }
+    }
+
+    /// All objects whose keys begin with `prefix`.
+    pub(crate) async fn list_all(&self, prefix: &str) -> Result<Vec<Object>, Failure> {
+        let mut all: Vec<Object> = Vec::new();
+        for _ in 0..PAGES_MAX {
+            let page = self.list(prefix, all.last().map_or("", |last| &last.key)).await?;
+            all.extend(page.objects);
+            if !page.has_more {
+                return Ok(all);
+            }
+        }
+        Err(Failure::Rejected(format!("there are more than {} objects", all.len())))
     }
 
     /// It is no failure if there is no such object.

@@ -35,7 +35,6 @@ use std::io;
 pub(crate) use mixers::Mixers;
 
 use crate::config::Config;
-use crate::setting;
 
 /// Threads that look up host names or write recordings.
 const BLOCKING_THREADS_MAX: usize = 8;
@@ -57,7 +56,7 @@ pub(crate) fn start(config: &Config) -> io::Result<()> {
     let server = {
         let _within = runtime.enter();
         let orders = orders::Orders::new(config, section, storage).map_err(io::Error::other)?;
-        server::Server::new(socket.try_into()?, setting::secret(config), section, orders)
+        server::Server::new(socket.try_into()?, config.keyring(), section, orders)
     };
     counters::show();
     std::thread::Builder::new().name("tap".into()).spawn(move || runtime.block_on(server.run()))?;

@@ -15,14 +15,13 @@ use tokio::sync::mpsc;
 
 use crate::config::Config;
 use crate::event::Event;
-use crate::setting;
 
 /// The taps by the names of their relays. They are watched from now on.
 pub(crate) fn open(config: &Config, events: &mpsc::Sender<Event>) -> BTreeMap<String, Client> {
     let mut taps = BTreeMap::new();
     for relay in config.media.iter().flat_map(|media| &media.relays) {
         let Some(address) = relay.tap else { continue };
-        let client = Client::new(address, setting::secret(config));
+        let client = Client::new(address, config.keyring());
         tokio::spawn(watch::watch(client.clone(), relay.name.clone(), events.clone()));
         taps.insert(relay.name.clone(), client);
     }

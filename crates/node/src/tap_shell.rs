@@ -5,9 +5,10 @@ use admin_api::StatusReply;
 use crate::admin::{Ask, Body, Refusal};
 use crate::clock::Clock;
 use crate::event::Event;
+use crate::keyring::{self, Keyring};
 use crate::tap;
 
-pub(crate) struct TapShell(pub(crate) Clock);
+pub(crate) struct TapShell(pub(crate) Clock, pub(crate) Keyring);
 
 impl TapShell {
     pub(crate) fn take(&self, event: Event) {
@@ -18,6 +19,7 @@ impl TapShell {
             state: "serving".into(),
             uptime_ms: self.0.uptime().as_millis() as u64,
             process: crate::process::status(),
+            secret: Some(keyring::status(&self.1.get())),
             counters: tap::counters::all(),
             ..StatusReply::default()
         };

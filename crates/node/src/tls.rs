@@ -283,11 +283,7 @@ fn read(word: &'static str, path: &Path) -> Result<Vec<u8>, Unusable> {
         if meta.len() > FILE_BYTES_MAX {
             return Err(io::Error::other(format!("it has {} bytes", meta.len())));
         }
-        // Some editors put a byte order mark before the first line, and pasted lines are indented.
-        let text = std::fs::read(path)?;
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
-        let lines: Vec<_> = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).collect();
-        Ok(lines.join(&b'\n'))
+        crate::text_file::read_pem(path)
     });
     let told = |error| format!("cannot read {}: {error}", path.display());
     read.map_err(|error| Unusable { word, what: told(error) })

@@ -7,6 +7,7 @@ use vocab::Instant;
 use crate::admin::{Answer, Ask, Body, Refusal};
 use crate::clock::Clock;
 use crate::event::Event;
+use crate::keyring::{self, Keyring};
 use crate::status;
 use crate::udp::Udp;
 
@@ -15,12 +16,19 @@ pub(crate) struct WitnessShell {
     name: String,
     clock: Clock,
     udp: Udp,
+    keyring: Keyring,
     wake_at: Instant,
 }
 
 impl WitnessShell {
-    pub(crate) fn new(core: Witness, name: String, clock: Clock, udp: Udp) -> Self {
-        Self { core, name, clock, udp, wake_at: Instant(0) }
+    pub(crate) fn new(
+        core: Witness,
+        name: String,
+        clock: Clock,
+        udp: Udp,
+        keyring: Keyring,
+    ) -> Self {
+        Self { core, name, clock, udp, keyring, wake_at: Instant(0) }
     }
 
     pub(crate) async fn datagrams(&self) {
@@ -59,10 +67,13 @@ impl WitnessShell {
                 // A client that went away needs no answer.
                 drop(answer.send(said));
             }
+            Event::Changed(_, done) => {
+                self.core.set_secret(self.keyring.get());
+                let _is_awaited = done.send(());
+            }
             Event::Tier(..)
             | Event::Site(..)
             | Event::Coordination(_)
-            | Event::Changed(..)
             | Event::Database(_)
             | Event::Queue(_)
             | Event::Ordered { .. }
@@ -76,6 +87,7 @@ impl WitnessShell {
 
     fn answer(&self, now: Instant, ask: &Ask) -> Answer {
         match ask {
+            Ask::Health => Body::healthy(),
             Ask::Status => Body::json(&self.status(now)),
             Ask::Metrics => Ok(Body::metrics(&self.status(now), None)),
             Ask::Route
@@ -90,6 +102,7 @@ impl WitnessShell {
             | Ask::Registrations { .. }
             | Ask::Resources(_)
             | Ask::Resource(_)
+            | Ask::End(_)
             | Ask::Applications
             | Ask::Tell(_)
             | Ask::Quarantine
@@ -115,6 +128,7 @@ impl WitnessShell {
         let mut status =
             status::of_witness(&self.name, &self.core.picture(now), self.clock.uptime());
         status.counters.extend(crate::tap::counters::all());
+        status.secret = Some(keyring::status(&self.keyring.get()));
         crate::admin::report(&mut status);
         status.counters.insert("udp_send_dropped".into(), self.udp.dropped());
         status

@@ -6,6 +6,8 @@
 mod node;
 #[path = "processes/phone.rs"]
 mod phone;
+#[path = "processes/rotation.rs"]
+mod rotation;
 
 use std::net::SocketAddr;
 
@@ -50,6 +52,25 @@ fn one_process_takes_a_call_and_tells_of_it() {
     let metrics = node.client().text("GET", "/metrics", "").unwrap();
     assert!(metrics.contains("\nrehome_calls_active "), "{metrics}");
     assert!(metrics.ends_with("# EOF\n"));
+}
+
+#[test]
+fn a_call_is_ended_by_the_command_or_at_its_longest_duration() {
+    for call_max_s in [0, 2] {
+        let ports = Ports::new(&format!("end{call_max_s}"));
+        let mut call = Call::new(ports.sip);
+        let timers = format!("[timers]\ncall_max_s = {call_max_s}\n");
+        let node = Node::start("node", &ports, &(direct(&ports, call.callee_address()) + &timers));
+        call.set_up();
+        if call_max_s == 0 {
+            let calls: admin_api::CallsReply = node.client().get("/v1/calls").unwrap();
+            let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rehome"));
+            command.args(["end", &calls.calls[0].key, &format!("--admin=http://{}", ports.admin)]);
+            let output = command.output().unwrap();
+            assert_eq!(output.stdout, b"ended 1 call\n", "{output:?}");
+        }
+        call.is_hung_up();
+    }
 }
 
 #[test]

@@ -120,7 +120,7 @@ impl Context {
             | Command::Announce { .. }
             | Command::Retract { .. } => true,
             Command::LockAndGet { .. } => is_current && is_owned && self.leads(),
-            Command::Get { .. } | Command::Count { .. } => {
+            Command::Get { .. } | Command::Count { .. } | Command::Find { .. } => {
                 is_current && is_owned && !self.is_joining()
             }
             Command::Confirm { .. }

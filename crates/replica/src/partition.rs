@@ -122,6 +122,12 @@ impl Partition {
                 let counts = self.calls.labels_mut().count(cx.now, &labels);
                 cx.reply(engine, Reply::Counted { key, turn, counts });
             }
+            Command::Find { view: _, key, turn, labels, named, after } => {
+                let named =
+                    named.filter(|it| self.calls.brief(*it).is_some_and(|it| !it.has_ended));
+                let (keys, has_more) = self.calls.labels().find(&labels, named, after);
+                cx.reply(engine, Reply::Found { key, turn, keys, has_more });
+            }
             Command::Nudge { view: _, key: _, labels } => {
                 labels.into_iter().for_each(|label| self.calls.nudge(cx.now, label));
             }

@@ -36,6 +36,7 @@ pub struct Cx<'a> {
     actions: Vec<Action>,
     phones: Vec<&'a Phone>,
     phone_changes: PhoneChanges,
+    route: Option<usize>,
 }
 
 impl<'a> Cx<'a> {
@@ -44,7 +45,15 @@ impl<'a> Cx<'a> {
     pub fn new(scene: &'a Scene<'a>) -> Self {
         let attributes = scene.attributes.clone();
         let (timers, phone_changes) = (scene.timers.clone(), PhoneChanges::default());
-        Self { scene, attributes, timers, actions: Vec::new(), phones: Vec::new(), phone_changes }
+        Self {
+            scene,
+            attributes,
+            timers,
+            actions: Vec::new(),
+            phones: Vec::new(),
+            phone_changes,
+            route: None,
+        }
     }
 
     /// The same with the phones that the container keeps, the newest first.
@@ -56,6 +65,12 @@ impl<'a> Cx<'a> {
     /// What the callback did with phones; the container's.
     pub fn take_phone_changes(&mut self) -> PhoneChanges {
         std::mem::take(&mut self.phone_changes)
+    }
+
+    /// The place of the route that the built-in B2BUA has chosen, for the container to read.
+    #[doc(hidden)]
+    pub fn route_mut(&mut self) -> &mut Option<usize> {
+        &mut self.route
     }
 
     /// What the callback asked for, in order.

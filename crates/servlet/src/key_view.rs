@@ -1,7 +1,7 @@
 //! The part of a request from which an application may compute the key of its call.
 
 use bytes::Bytes;
-use sip_message::{NameAddr, Request, Uri};
+use sip_message::{Method, NameAddr, Request, Uri};
 
 /// What a CANCEL repeats of the request that it cancels (RFC 3261 §9.1): nothing else may name a
 /// call, or the two would be looked for in different places.
@@ -21,6 +21,12 @@ impl<'a> KeyView<'a> {
     #[must_use]
     pub fn uri(&self) -> &'a Uri {
         &self.request.uri
+    }
+
+    /// Whether it is a REGISTER. That may decide the key, because a REGISTER is not cancelled.
+    #[must_use]
+    pub fn is_register(&self) -> bool {
+        self.request.method == Method::Register
     }
 
     /// The From header, if it is well formed.

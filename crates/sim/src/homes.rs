@@ -57,6 +57,7 @@ impl Homes {
             | Command::Get { .. }
             | Command::Confirm { .. }
             | Command::Count { .. }
+            | Command::Find { .. }
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
@@ -96,6 +97,7 @@ impl Homes {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
+            | Reply::Found { .. }
             | Reply::Announce { .. }
             | Reply::Dormant { .. } => {}
         }

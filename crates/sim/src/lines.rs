@@ -20,6 +20,7 @@ pub(crate) fn command(command: &Command) -> String {
     match command {
         Command::LockAndGet { begins, .. } => format!("LockAndGet {key} begins={begins}"),
         Command::Get { .. } => format!("Get {key}"),
+        Command::Find { labels, .. } => format!("Find {labels:?}"),
         Command::Count { labels, .. } => format!("Count {labels:?}"),
         Command::Announce { editions, .. } => format!("Announce {editions:?}"),
         Command::Retract { editions, .. } => format!("Retract {editions:?}"),
@@ -65,6 +66,7 @@ pub(crate) fn reply(reply: &Reply) -> String {
         Reply::StaleView { key, .. } => format!("StaleView {}", short(*key)),
         Reply::Got { key, .. } => format!("Got {}", short(*key)),
         Reply::Announce { editions, .. } => format!("Announce {editions:?}"),
+        Reply::Found { keys, .. } => format!("Found {keys:?}"),
         Reply::Counted { counts, .. } => format!("Counted {counts:?}"),
         Reply::Confirmed { key, .. } => format!("Confirmed {}", short(*key)),
         Reply::Stored { key, stamp: of } => format!("Stored {} {}", short(*key), stamp(of)),

@@ -144,6 +144,7 @@ impl Watch {
             Command::Get { .. }
             | Command::Confirm { .. }
             | Command::Count { .. }
+            | Command::Find { .. }
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
@@ -199,6 +200,7 @@ impl Watch {
             | Command::Get { .. }
             | Command::Confirm { .. }
             | Command::Count { .. }
+            | Command::Find { .. }
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
@@ -244,6 +246,7 @@ impl Watch {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
+            | Reply::Found { .. }
             | Reply::Announce { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}
@@ -377,6 +380,7 @@ impl Watch {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
+            | Reply::Found { .. }
             | Reply::Announce { .. }
             | Reply::Dormant { .. }
             | Reply::Quarantined { .. } => {}

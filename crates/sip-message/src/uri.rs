@@ -404,11 +404,34 @@ impl Marks {
                     marks.question.get_or_insert(index);
                 }
                 b'%' => marks.bad_escape |= grammar::escaped_byte(&bytes[index..]).is_none(),
+                b'"' if marks.semicolon.is_some() && marks.question.is_none() => {
+                    check_quote(bytes, index)?;
+                }
                 _ => return Err(UriError::IllegalByte),
             }
         }
         Ok(marks)
     }
+}
+
+/// **Deviation** from section 25.1: a parameter of a SIP URI may have quoted base64 as its value.
+/// Proxies that hide their topology write such a Contact, and need it back as it was. The quotes
+/// enclose nothing that divides a header, so whoever ignores them reads the same.
+#[cold]
+fn check_quote(bytes: &[u8], at: usize) -> Result<(), UriError> {
+    let start = memchr::memrchr(b';', &bytes[..at]).unwrap_or(0);
+    let end = memchr::memchr2(b';', b'?', &bytes[at..]).map_or(bytes.len(), |end| at + end);
+    let is_base64 = |byte: &u8| byte.is_ascii_alphanumeric() || b"+/=-_.".contains(byte);
+    let value = memchr::memchr(b'=', &bytes[start..at]).map(|equals| start + equals + 1);
+    let is_good = matches!(
+        value.map(|value| &bytes[value..end]),
+        Some([b'"', inside @ .., b'"']) if inside.iter().all(is_base64)
+    );
+    let is_sip = bytes.starts_with(b"sip:") || bytes.starts_with(b"sips:");
+    // Counting bounds the work on a URI that is full of quotes.
+    let is_parameter = memchr::memchr_iter(b'"', &bytes[..at]).count() < 2 * PARAMS_MAX
+        && memchr::memchr(b'@', &bytes[at..]).is_none();
+    if is_good && is_sip && is_parameter { Ok(()) } else { Err(UriError::IllegalByte) }
 }
 
 impl<'a> SipScan<'a> {

@@ -277,7 +277,8 @@ impl<'a> World<'a> {
         match output {
             Output::Transmit { to, bytes, .. } => self.transmit(to.addr, &bytes),
             Output::LookUp { query, .. } => {
-                let input = Input::Found { servers: vec![query.at(NAMED)], query };
+                let input =
+                    Input::Found { servers: vec![query.at(NAMED)], query, is_partial: false };
                 self.plan(self.now, Arrival { from: "DNS".into(), what: None, input });
             }
             Output::Account { account, .. } => {
@@ -369,5 +370,8 @@ impl<'a> World<'a> {
 }
 
 fn replied(question: &Question, result: Result<Bytes, String>) -> Input {
-    Input::Replied { key: question.key, replied: Replied { id: question.id, result } }
+    Input::Replied {
+        key: question.key,
+        replied: Replied { id: question.id, result, affinity: None },
+    }
 }

@@ -106,6 +106,22 @@ message! {
             /// What is to be counted.
             labels: Vec<Label> = 20 as List,
         },
+        /// Asks the primary for the keys of a user's records, dormant ones too: answered by
+        /// `Found`. An older release takes it for [`Self::Confirm`].
+        Find = 9 with 25 {
+            /// View the engine believes in.
+            view: ViewNumber = 2,
+            /// Any key of the partition.
+            key: CallKey = 3,
+            /// Comes back in the reply.
+            turn: u64 = 4,
+            /// The records with one of these counted labels are wanted.
+            labels: Vec<Label> = 20 as List,
+            /// So is this record, if the partition has it.
+            named: Option<CallKey> = 23,
+            /// Only keys above this one are wanted.
+            after: Option<CallKey> = 24,
+        },
         /// Has each call with one of these labels handed to an engine. Said to everybody of the
         /// view, so that no change of primary forgets it. No reply. It holds in any view. An older
         /// release takes it for a [`Self::Confirm`] that no turn waits for.
@@ -228,6 +244,7 @@ impl Command {
             Self::LockAndGet { key, .. }
             | Self::Get { key, .. }
             | Self::Count { key, .. }
+            | Self::Find { key, .. }
             | Self::Nudge { key, .. }
             | Self::Announce { key, .. }
             | Self::Retract { key, .. }
@@ -249,6 +266,7 @@ impl Command {
             Self::LockAndGet { view, .. }
             | Self::Get { view, .. }
             | Self::Count { view, .. }
+            | Self::Find { view, .. }
             | Self::Nudge { view, .. }
             | Self::Announce { view, .. }
             | Self::Retract { view, .. }

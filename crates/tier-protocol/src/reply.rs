@@ -113,6 +113,7 @@ impl Reply {
             | Self::StaleView { key, .. }
             | Self::Got { key, .. }
             | Self::Counted { key, .. }
+            | Self::Found { key, .. }
             | Self::Announce { key, .. }
             | Self::Confirmed { key, .. }
             | Self::Stored { key, .. }
@@ -206,6 +207,17 @@ message! {
             turn: u64 = 8,
             /// One for each label, in their order.
             counts: Vec<Count> = 17 as List,
+        },
+        /// Answer to `Find`.
+        Found = 14 {
+            /// The key of the command.
+            key: CallKey = 2,
+            /// The engine's number.
+            turn: u64 = 8,
+            /// The lowest keys, in their order.
+            keys: Vec<CallKey> = 23 as List,
+            /// Whether further keys follow them.
+            has_more: bool = 24,
         },
         /// Versions of the partition's resources, to be passed on to the other partitions. An older
         /// release takes it for a [`Self::Confirmed`] that no turn waits for.

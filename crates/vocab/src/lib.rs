@@ -14,4 +14,4 @@ pub use label::{Label, LabelKind};
 pub use peer::{Connection, FLOW_GONE, Flow, Mark, NO_CONNECTION, Peer, Transport};
 pub use stamp::{Epoch, LockToken, Stamp, Version, ViewNumber};
 pub use time::{Instant, WallTime};
-pub use token::{Token, TokenKind, TokenSecret};
+pub use token::{SigningKey, Token, TokenKind, TokenSecret};

@@ -64,8 +64,24 @@ pub struct Token {
 }
 
 /// The secret that all sites of one deployment share.
-#[derive(Clone)]
-pub struct TokenSecret([u8; 16], [u8; 16]);
+///
+/// It has two jobs. The *naming key* makes the keys of records and other identifiers; it never
+/// changes, and proves nothing. A [`SigningKey`] makes tokens and signatures, and can be rotated:
+/// meanwhile a second one is accepted too.
+#[derive(Clone, PartialEq, Eq)]
+pub struct TokenSecret {
+    naming: [u8; 16],
+    current: SigningKey,
+    second: Option<SigningKey>,
+}
+
+/// The part of a secret that a rotation replaces.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct SigningKey {
+    id: u32,
+    auth: [u8; 16],
+    cover: [u8; 16],
+}
 
 impl std::fmt::Debug for TokenSecret {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -74,20 +90,62 @@ impl std::fmt::Debug for TokenSecret {
 }
 
 impl TokenSecret {
-    /// Takes the 32 secret bytes of the configuration.
+    /// Takes the 32 bytes of a secret that was never rotated. Its first half is its naming key.
     #[must_use]
     pub fn new(secret: [u8; 32]) -> Self {
-        let (mut auth, mut cover) = ([0; 16], [0; 16]);
-        auth.copy_from_slice(&secret[..16]);
-        cover.copy_from_slice(&secret[16..]);
-        Self(auth, cover)
+        Self::rotated(halves(secret).0, secret, None)
+    }
+
+    /// A secret that signs with `current`, and also accepts what `second` has signed.
+    #[must_use]
+    pub fn rotated(naming: [u8; 16], current: [u8; 32], second: Option<[u8; 32]>) -> Self {
+        let key = |bytes| {
+            let (auth, cover) = halves(bytes);
+            let key = SigningKey { id: 0, auth, cover };
+            if auth == naming { key } else { SigningKey { id: key.fingerprint().max(1), ..key } }
+        };
+        Self { naming, current: key(current), second: second.map(key) }
+    }
+
+    /// Whether both give the same keys to records.
+    #[must_use]
+    pub fn names_like(&self, other: &Self) -> bool {
+        self.naming == other.naming
+    }
+
+    /// The key that signs.
+    #[must_use]
+    #[inline]
+    pub fn current(&self) -> &SigningKey {
+        &self.current
+    }
+
+    /// The key that is only accepted.
+    #[must_use]
+    pub fn second(&self) -> Option<&SigningKey> {
+        self.second.as_ref()
+    }
+
+    /// The keys that are accepted, the current one first.
+    pub fn accepted(&self) -> impl Iterator<Item = &SigningKey> {
+        std::iter::once(&self.current).chain(&self.second)
+    }
+
+    /// The key with this [`SigningKey::id`], or the current one if there is none.
+    #[must_use]
+    #[inline]
+    pub fn key_or_current(&self, id: u32) -> &SigningKey {
+        match &self.second {
+            Some(second) if second.id == id => second,
+            Some(_) | None => &self.current,
+        }
     }
 
     /// The key of a call that is named by `parts` (Call-ID and From tag, or an application's
     /// session key).
     #[must_use]
     pub fn call_key(&self, parts: &[&[u8]]) -> CallKey {
-        let mut hasher = SipHasher24Wide::new_with_key(&self.0);
+        let mut hasher = SipHasher24Wide::new_with_key(&self.naming);
         for part in parts {
             hasher.write_u64(part.len() as u64);
             hasher.write(part);
@@ -95,15 +153,83 @@ impl TokenSecret {
         CallKey(hasher.finish128().as_bytes())
     }
 
-    /// A 64-bit keyed hash of `parts`, for frames that must be authenticated.
+    /// A 64-bit hash of `parts` under the naming key, for identifiers that must outlast a rotation.
+    /// Whoever had an earlier secret can compute it, so a proof needs [`Self::sign`].
     #[must_use]
+    #[inline]
     pub fn authenticate(&self, parts: &[&[u8]]) -> u64 {
-        let mut hasher = SipHasher24::new_with_key(&self.0);
-        for part in parts {
-            hasher.write_u64(part.len() as u64);
-            hasher.write(part);
-        }
-        hasher.finish()
+        hash(&self.naming, parts)
+    }
+
+    /// The signature of `parts` under the current key.
+    #[must_use]
+    #[inline]
+    pub fn sign(&self, parts: &[&[u8]]) -> u64 {
+        self.current.sign(parts)
+    }
+
+    /// Whether an accepted key has made this signature of `parts`.
+    #[must_use]
+    #[inline]
+    pub fn verifies(&self, parts: &[&[u8]], signature: u64) -> bool {
+        self.sign(parts) == signature
+            || self.second.as_ref().is_some_and(|key| key.sign(parts) == signature)
+    }
+
+    /// Prints `token` under the current key.
+    #[must_use]
+    #[inline]
+    pub fn mint(&self, token: &Token) -> String {
+        self.current.mint(token)
+    }
+
+    /// Reads a token of ours; `None` for anything that no accepted key has minted.
+    #[must_use]
+    pub fn read(&self, text: &[u8]) -> Option<Token> {
+        let all = read64(text.try_into().ok()?)?;
+        self.current.read(&all).or_else(|| self.second.as_ref()?.read(&all))
+    }
+}
+
+fn halves(bytes: [u8; 32]) -> ([u8; 16], [u8; 16]) {
+    let halves = bytes.as_chunks().0;
+    (halves[0], halves[1])
+}
+
+fn hash(key: &[u8; 16], parts: &[&[u8]]) -> u64 {
+    let mut hasher = SipHasher24::new_with_key(key);
+    for part in parts {
+        hasher.write_u64(part.len() as u64);
+        hasher.write(part);
+    }
+    hasher.finish()
+}
+
+impl SigningKey {
+    /// What records call this key: 0 for that of a secret that was never rotated.
+    #[must_use]
+    #[inline]
+    pub fn id(&self) -> u32 {
+        self.id
+    }
+
+    /// Tells an operator which key a process has, and gives nothing of the key away.
+    #[must_use]
+    pub fn fingerprint(&self) -> u32 {
+        (self.sign(&[b"fingerprint", &self.cover]) >> 32) as u32
+    }
+
+    /// The bytes from which the keys of encrypted channels are derived.
+    #[must_use]
+    pub fn bytes(&self) -> [u8; 32] {
+        std::array::from_fn(|at| if at < 16 { self.auth[at] } else { self.cover[at - 16] })
+    }
+
+    /// A 64-bit signature of `parts`.
+    #[must_use]
+    #[inline]
+    pub fn sign(&self, parts: &[&[u8]]) -> u64 {
+        hash(&self.auth, parts)
     }
 
     /// Prints `token`; the same token always prints alike.
@@ -123,10 +249,8 @@ impl TokenSecret {
         print64(&all)
     }
 
-    /// Reads a token of ours; `None` for anything that this deployment did not mint.
-    #[must_use]
-    pub fn read(&self, text: &[u8]) -> Option<Token> {
-        let all = read64(text.try_into().ok()?)?;
+    #[inline]
+    fn read(&self, all: &[u8; PADDED]) -> Option<Token> {
         let (tag, body) = all.split_first_chunk::<TAG>()?;
         let mut plain = *body.first_chunk::<BODY>()?;
         self.cover(*tag, &mut plain);
@@ -144,10 +268,10 @@ impl TokenSecret {
         })
     }
 
-    /// What [`Self::authenticate`] gives for `plain`. A call has two dozen tokens, and whole words
+    /// What [`Self::sign`] gives for `plain`. A call has two dozen tokens, and whole words
     /// cost the hasher a third of what bytes do.
     fn tag(&self, plain: &[u8; BODY]) -> [u8; TAG] {
-        let mut hasher = SipHasher24::new_with_key(&self.0);
+        let mut hasher = SipHasher24::new_with_key(&self.auth);
         hasher.write_u64(BODY as u64);
         for word in plain.as_chunks().0 {
             hasher.write_u64(u64::from_ne_bytes(*word));
@@ -156,7 +280,7 @@ impl TokenSecret {
     }
 
     fn cover(&self, tag: [u8; TAG], body: &mut [u8; BODY]) {
-        let mut seeded = SipHasher24::new_with_key(&self.1);
+        let mut seeded = SipHasher24::new_with_key(&self.cover);
         seeded.write_u64(u64::from_ne_bytes(tag));
         for (block, word) in (0..).zip(body.as_chunks_mut().0) {
             let mut hasher = seeded;

@@ -242,6 +242,20 @@ pub(crate) fn ensure_debian(root: &Path) -> Result<(), String> {
     fs::rename(&fresh, folder).map_err(|error| format!("{}: {error}", fresh.display()))
 }
 
+/// Leaves a Debian of this suite with its rtpengine in `target/tools`. Gives a folder for the PATH,
+/// whose `rtpengine` runs that one.
+pub(crate) fn ensure_rtpengine(root: &Path, suite: &str) -> Result<PathBuf, String> {
+    let folder = root.join(format!("target/tools/rtpengine-{suite}"));
+    if !folder.join("rtpengine").is_file() {
+        ensure(&DEBIAN[..1])?;
+        println!("installing: the rtpengine of Debian {suite} into {}", folder.display());
+        let mut command = Command::new("nice");
+        command.args(["sh", "-ec", include_str!("install/rtpengine.sh"), "sh", suite]).arg(&folder);
+        run::capture(command)?;
+    }
+    Ok(folder)
+}
+
 /// Unpacks Debian's kernel into `target/tools/kernel`, unless `REHOME_KERNEL` names such a folder.
 /// It is not installed.
 pub(crate) fn ensure_kernel(root: &Path) -> Result<(), String> {

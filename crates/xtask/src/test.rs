@@ -125,6 +125,12 @@ const STEPS: &[Step] = &[
     },
     Step { name: "unit", what: "unit, flow, corpus and model tests", full_only: false, run: unit },
     Step {
+        name: "relays",
+        what: "media and taps with newer rtpengines",
+        full_only: true,
+        run: relays,
+    },
+    Step {
         name: "count",
         what: "instructions of a call, beside the commit before",
         full_only: false,
@@ -293,6 +299,21 @@ fn unit(root: &Path, full: bool) -> Result<(), String> {
 /// How long a test program may run before it counts as hung, and is killed.
 fn limit(full: bool) -> Duration {
     Duration::from_mins(if full { 240 } else { 12 })
+}
+
+/// Runs the tests that drive a relay again, with the rtpengine of Debian 13 and of Debian unstable.
+fn relays(root: &Path, _: bool) -> Result<(), String> {
+    let tests = programs::build(root)?;
+    let test = tests.iter().find(|test| test.name() == "node-node");
+    for suite in ["trixie", "sid"] {
+        let mut path = install::ensure_rtpengine(root, suite)?.into_os_string();
+        path.push(":");
+        path.push(std::env::var_os("PATH").unwrap_or_default());
+        let mut command = test.ok_or("cargo has built no tests of `node`")?.command();
+        command.env("PATH", path).args(["media::tests::", "tap::tests::"]);
+        run::finish(command).map_err(|error| format!("with the rtpengine of {suite}: {error}"))?;
+    }
+    Ok(())
 }
 
 /// The size that tests run at, as `REHOME_TEST_SIZE` names it.

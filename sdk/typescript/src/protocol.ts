@@ -419,6 +419,11 @@ export interface Request {
   headers: [string, string][];
   /** The body. */
   body: string;
+  /**
+   * Whether the caller may not dial this callee outside. The routes then refuse the call, but
+   * not one that the application dials, or retargets to another number.
+   */
+  barred?: boolean;
   /** Whether it calls an emergency number. Let such a call pass, whoever makes it. */
   emergency?: boolean;
   /** What the IMS core says of it, if it comes from a peer with `ims = true`. */

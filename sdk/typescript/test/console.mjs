@@ -181,6 +181,8 @@ async function users() {
   await dialog.getByLabel("Password").fill("second");
   await confirm("Save");
   await see(rows("ann@"), "+4930123, carol");
+  await press(rows("bob@"), "Disconnect");
+  await confirm("End");
   await press(rows("bob@"), "Remove");
   await confirm("Remove");
   await rows("bob@").waitFor({ state: "detached" });
@@ -255,7 +257,8 @@ async function aTokenThatLooksIsOfferedNothing() {
   assert.equal(await region("Site 2").locator("button").count(), 0);
   await go("users");
   await see(page, "changes need a token with the role administer");
-  assert.equal(await page.getByRole("button", { name: /Add a user|Change|Remove/ }).count(), 0);
+  const orders = /Add a user|Change|Remove|Disconnect/;
+  assert.equal(await page.getByRole("button", { name: orders }).count(), 0);
 }
 
 try {

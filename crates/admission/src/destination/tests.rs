@@ -1,15 +1,25 @@
 //! Spellings of numbers, against lists of destinations.
 
-use super::{allows, is_destination};
+use telephone::Plan;
+
+use super::{allows, read_destination};
 
 #[track_caller]
 fn check(list: &str, allowed: &str, barred: &str) {
-    let list: Vec<String> = list.split(' ').map(Into::into).collect();
-    assert!(list.iter().all(|entry| is_destination(entry)));
+    check_in(Plan::default(), list, allowed, barred);
+}
+
+#[track_caller]
+fn check_in(plan: Plan, list: &str, allowed: &str, barred: &str) {
+    let list: Vec<String> = list.split(' ').map(|it| read_destination(it).expect(it)).collect();
     for (uris, expected) in [(allowed, true), (barred, false)] {
         for uri in uris.split_whitespace() {
             let is_ours = !uri.contains("@other");
-            assert_eq!(allows(&[&list], &uri.parse().expect(uri), is_ours), expected, "{uri}");
+            assert_eq!(
+                allows(&[&list], &uri.parse().expect(uri), is_ours, plan),
+                expected,
+                "{uri}"
+            );
         }
     }
 }
@@ -37,7 +47,41 @@ fn the_longest_prefix_decides() {
 
 #[test]
 fn what_would_never_match_is_no_destination() {
-    for wrong in ["", "!", "0 30", "0x", "4+9", "@", "@a@b", "@a:1", "!@a"] {
-        assert!(!is_destination(wrong), "{wrong}");
+    for wrong in ["", "!", "!0900-0909", "0x", "4+9", "@", "@a@b", "@a:1", "!@a"] {
+        assert!(read_destination(wrong).is_err(), "{wrong}");
     }
+}
+
+#[test]
+fn a_bar_holds_behind_a_service_code_and_in_a_context() {
+    check(
+        "* !0900* !+49900 !21",
+        "sip:*31%23030123@d sip:*21*030123%23@d sip:030@d;phone-context=+49 \
+         sip:030@d;phone-context=d sip:1@d;phone-context=21.0.0.1",
+        "sip:0900123@d sip:*31%230900123@d sip:%2331%230900123@d sip:*21*0049900123%23@d \
+         sip:*670900123@d sip:*31%23+49900123@d sip:123@d;phone-context=+49900 \
+         sip:123@d;PHONE-CONTEXT=%2B49-900 sip:123@d;phone-context=0900 tel:1;phone-context=0900 \
+         sip:1;phone-context=d@d;phone-context=+49900 sip:1@d;phone%2Dcontext=+49900 \
+         sip:09%E2%80%8B00123@d sip:+49(0)900123@d",
+    );
+    check("*31#0 !0900", "sip:*31%23030@d", "sip:*31%230900@d sip:*31%230044@d");
+}
+
+#[test]
+fn with_a_country_a_bar_is_written_once() {
+    let (germany, america) = (Plan::of("DE").unwrap(), Plan::of("US").unwrap());
+    let at_home = "sip:030123@d sip:+4930123@d sip:004930123@d tel:+49-(0)30-123";
+    let premium = "sip:0900123@d sip:+49900123@d sip:0049900123@d sip:+490900123@d \
+                   sip:49900123456@d sip:*31%230049900123@d tel:900123;phone-context=+49";
+    for list in ["0 !0900", "+49 !0900", "* !+49900", "* !00 !0900", "0 +49 !0900 !+490 !+49900"] {
+        check_in(germany, list, at_home, premium);
+    }
+    check_in(germany, "0", "", "sip:0088213@d sip:+490088213@d sip:+4(0)9123@d");
+    check_in(germany, "* !+882", "", "sip:0088213@d sip:88213123456@d");
+    let premium = "sip:9005550100@d sip:19005550100@d sip:01119005550100@d sip:*679005550100@d \
+                   sip:1900555010099@d";
+    for list in ["+1 !900", "* !1-900", "* !+1900"] {
+        check_in(america, list, "sip:2125550100@d sip:+12125550100@d", premium);
+    }
+    check_in(america, "+1", "", "sip:01144207946@d sip:901144207946@d sip:101028801144@d");
 }

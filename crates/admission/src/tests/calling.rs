@@ -130,6 +130,28 @@ fn an_emergency_call_needs_no_login_and_strangers_have_a_bound() {
 }
 
 #[test]
+fn an_emergency_call_is_routed_in_the_domain_of_its_caller() {
+    let mut office = Office::new(Config { edge: Some("sip.test".into()), ..config() });
+    let register = office.request("REGISTER sip:d.test", "alice").replace("d.test", "e.test");
+    assert_eq!(office.send_as(DESK, &register, "alice", RIGHT), PASSES);
+    for (source, from, uri, domain) in [
+        (DESK, "alice@e.test", "urn:service:sos", "e.test"),
+        (DESK, "alice@e.test", "tel:112", "e.test"),
+        (DESK, "alice@e.test", "sip:112@sip.test", "e.test"),
+        (DESK, "alice@e.test", "sip:112@d.test", "e.test"),
+        (DESK, "anonymous@anonymous.invalid", "tel:112", "e.test"),
+        (NEXT_DESK, "bob@d.test", "tel:112", "d.test"),
+        (TRUNK, "bob@e.test", "urn:service:sos", "e.test"),
+        (ABROAD, "bob@e.test", "tel:112", "e.test"),
+        (ABROAD, "bob@other.test", "tel:112", "d.test"),
+    ] {
+        let text = office.request(&format!("INVITE {uri}"), "x").replacen("x@d.test", from, 1);
+        assert_eq!(office.send(source, &text), PASSES);
+        assert!(office.shows(&format!("INVITE sip:112@{domain} SIP")), "{from} dials {uri}");
+    }
+}
+
+#[test]
 fn a_barred_number_reaches_the_trunk_in_no_other_place() {
     let home_prefixes = vec!["0".into(), "!118".into()];
     let mut office = Office::new(Config { home_prefixes, ..config() });

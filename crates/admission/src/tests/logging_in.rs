@@ -60,7 +60,7 @@ fn h41_h42_credentials_that_are_not_as_asked_prove_nothing() {
     let (mut office, text, challenge) = challenged();
     for (from, to, status) in [
         ("qop=auth", "qop=auth-int", 401),
-        ("qop=auth,", "", 401),
+        ("qop=auth,", "", 403),
         ("SHA-256", "SHA-256-sess", 401),
         (" nonce=\"", " nonce=\"é", 401),
         (" nonce=\"", " nonce=\"1", 401),
@@ -155,4 +155,62 @@ fn a_phone_with_a_wrong_setting_is_told_which() {
         assert_eq!(office.send_as(DESK, &text, name, RIGHT), 403);
         assert_eq!(office.refusal, [reason]);
     }
+}
+
+#[test]
+fn by_default_md5_is_offered_alone_and_sha_256_to_a_user_who_has_no_other_hash() {
+    let mut office = Office::new(Config { domains: config().domains, ..Config::default() });
+    assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
+    assert!(office.refusal.len() == 2 && office.refusal[0].ends_with("algorithm=MD5"));
+    assert_eq!([(); 12].map(|()| office.register(DESK, "modern", RIGHT)), [401; 12], "no guesses");
+    let second = office.refusal[0].clone();
+    assert!(office.refusal.len() == 2 && second.ends_with("algorithm=SHA-256, stale=true"));
+    for (challenge, status) in [(second.replace("SHA-256", "MD5"), 403), (second, PASSES)] {
+        let text = office.request("REGISTER sip:d.test", "modern");
+        assert_eq!(office.send(DESK, &sign(&text, &challenge, ("modern", RIGHT), 1)), status);
+    }
+}
+
+#[test]
+fn a_client_without_qop_is_told_so_or_allowed_one_request_for_each_nonce() {
+    let (mut strict, _, challenge) = challenged();
+    let challenge = challenge.replace(" qop=\"auth\",", "");
+    let [right, wrong] = [RIGHT, "wrong"].map(|password| {
+        let challenge = Challenge::read(challenge.as_bytes()).unwrap();
+        let credentials = challenge.answer(("alice", password), &strict.passed, 1, "");
+        strict.request("REGISTER sip:d.test", "alice") + "Authorization: " + &credentials + "\n"
+    });
+    assert_eq!((strict.send(DESK, &right), strict.stats.without_qop), (403, 1));
+    assert_eq!(strict.refusal, ["Digest Without qop Is Not Allowed"]);
+    let mut office = Office::new(Config { is_qop_optional: true, ..config() });
+    let replayed = right.replace("<sip:phone", "<sip:thief").replace("Digest ", "Digest nc=2, ");
+    let statuses = [&wrong, &right, &right, &replayed].map(|text| office.send(DESK, text));
+    assert_eq!(statuses, [403, PASSES, PASSES, 401]);
+}
+
+#[test]
+fn a_challenge_says_why_the_last_answer_was_of_no_use() {
+    let (mut office, text, _) = challenged();
+    for (from, to, cause) in [
+        ("qop=auth", "qop=auth-int", "qop=auth"),
+        ("SHA-256", "SHA-512-256", "Algorithm"),
+        ("realm=\"d.test", "realm=\"pbx", "Realm"),
+        ("\"alice\"", "\"\"", "User Name"),
+    ] {
+        assert_eq!(office.send(DESK, &text.replace(from, to)), 401);
+        assert!(office.refusal[2].contains(cause), "{:?}", office.refusal);
+    }
+}
+
+#[test]
+fn a_nonce_is_good_while_its_secret_is_accepted_and_stale_afterwards() {
+    let (mut office, text, challenge) = challenged();
+    office.stage.set_secret(&TokenSecret::rotated([7; 16], [9; 32], Some([7; 32])));
+    assert_eq!(office.send(DESK, &text), PASSES);
+    office.stage.set_secret(&TokenSecret::rotated([7; 16], [9; 32], None));
+    let next = office.request("REGISTER sip:d.test", "alice");
+    assert_eq!(office.send(DESK, &sign(&next, &challenge, ("alice", RIGHT), 2)), 401);
+    assert!(office.refusal[0].contains("stale=true"));
+    assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
+    assert!(!office.refusal[0].contains("stale"));
 }

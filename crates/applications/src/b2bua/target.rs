@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use sip_message::{Host, Uri};
+use telephone::{Number, Plan};
 
 /// What the host and the port of a Request-URI are replaced by.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,17 +77,31 @@ impl fmt::Display for Domain {
     }
 }
 
-/// The user or number that a request is for, without escapes; of a number its digits alone.
+/// The user or number that a request is for, without escapes.
 pub(super) fn called(uri: &Uri) -> Option<Cow<'_, [u8]>> {
-    if is_tel(uri) {
-        let nowhere = Domain { host: Host::from("invalid"), port: None };
-        let user = nowhere.applied_to(uri).decoded_user()?.into_owned();
-        return Some(Cow::Owned(without_separators(&user)));
+    if !is_tel(uri) {
+        return uri.decoded_user();
     }
-    let user = uri.decoded_user()?;
-    let is_number =
-        uri.param("user").flatten().is_some_and(|user| user.eq_ignore_ascii_case(b"phone"));
-    Some(if is_number { Cow::Owned(without_separators(&user)) } else { user })
+    let subscriber = &uri.as_bytes()["tel:".len()..];
+    if !subscriber.contains(&b'%') {
+        return Some(subscriber.into());
+    }
+    let nowhere = Domain { host: Host::from("invalid"), port: None };
+    Some(nowhere.applied_to(uri).decoded_user()?.into_owned().into())
+}
+
+/// The URI with only the keys of its number, so that a carrier reads `+49(0)30` as the bars and the
+/// routes did. `None` if the URI stays as it is, which it always does without a country.
+pub(super) fn as_judged(uri: &Uri, plan: Plan) -> Option<Uri> {
+    let number = plan.has_country().then(|| Number::in_uri(uri, plan))??;
+    let (scheme, rest) = uri.as_bytes().split_at(uri.scheme().len() + 1);
+    let end = rest.iter().position(|byte| b";:@".contains(byte)).unwrap_or(rest.len());
+    // A local number like `42-100` may be the name of a user at the next hop.
+    if end == number.keys().len() || !number.canonical().starts_with('+') {
+        return None;
+    }
+    let keys = number.keys().replace('#', "%23");
+    Uri::parse(&[scheme, keys.as_bytes(), &rest[end..]].concat().into()).ok()
 }
 
 fn is_tel(uri: &Uri) -> bool {
@@ -96,12 +111,6 @@ fn is_tel(uri: &Uri) -> bool {
 /// `visual-separator` of RFC 3966 §3.
 fn is_separator(byte: u8) -> bool {
     matches!(byte, b'-' | b'.' | b'(' | b')')
-}
-
-/// The number of a `telephone-subscriber`; its parameters, which may hold such bytes, are left out.
-fn without_separators(subscriber: &[u8]) -> Vec<u8> {
-    let number = subscriber.split(|&byte| byte == b';').next().unwrap_or_default();
-    number.iter().copied().filter(|&byte| !is_separator(byte)).collect()
 }
 
 /// Appends what follows `tel:` as a user part: the digits, then the parameters as they are.

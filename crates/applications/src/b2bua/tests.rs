@@ -4,7 +4,7 @@ use servlet::testkit::{self, Bench};
 use servlet::{Decision, NextHop, OutboundLeg};
 use sip_message::{HeaderName, Method, StatusCode};
 
-use super::{ALLOW, B2bua, Config, Domain, Match, Route};
+use super::{ALLOW, B2bua, Config, Domain, Match, Plan, Route, Table, Uri};
 
 fn hop(port: u16) -> NextHop {
     NextHop::Addr(([192, 0, 2, 9], port).into())
@@ -53,6 +53,12 @@ fn a_prefix_is_what_is_dialled_however_it_is_written() {
         ("*21%23", "sip:*21%2330@example.com"),
         ("*21#", "sip:%2A21%23@example.com"),
         ("+4930", "tel:+49-(30)-1234"),
+        ("+4930", "tel:+49(0)30-1234"),
+        ("+4930", "sip:+49-30-1234@example.com"),
+        ("+49 30", "sip:+49%2030%201234@example.com"),
+        ("+49-30", "sip:0049301234@example.com"),
+        ("42-", "sip:42-1@example.com"),
+        ("0", "sip:0044@example.com"),
         ("+4930", "TEL:+49.30.1234;isub=1"),
         ("*21#", "tel:*21%23;phone-context=example.com"),
         ("+4930", "sip:+49-30-1234;npdi@example.com;user=phone"),
@@ -60,7 +66,7 @@ fn a_prefix_is_what_is_dialled_however_it_is_written() {
         assert!(takes(prefix, uri), "{prefix} {uri}");
     }
     for (prefix, uri) in [
-        ("+4930", "sip:+49-30-1234@example.com"),
+        ("42-", "sip:421@example.com"),
         ("+4931", "tel:+49301234"),
         ("+4930", "tel:30;phone-context=+4930"),
         ("+49", "urn:service:sos"),
@@ -151,9 +157,39 @@ fn methods_outside_a_dialog_get_their_answer() {
         match Bench::new().initial(&B2bua::default(), &request) {
             Decision::Respond(reply) => {
                 assert_eq!(reply.status, status);
-                assert_eq!(reply.headers.get(&HeaderName::Allow), Some(&ALLOW.into()));
+                let allowed = match request.method {
+                    Method::Message => ALLOW.replace(" MESSAGE,", ""),
+                    _ => ALLOW.into(),
+                };
+                assert_eq!(reply.headers.get(&HeaderName::Allow), Some(&allowed.into()));
             }
             other => panic!("{other:?}"),
+        }
+    }
+}
+
+#[test]
+fn with_a_country_the_spelling_chooses_no_route() {
+    let found = |plan| {
+        let table = Table::new(["+4940", "0", "00", "+"].map(Match::prefix), plan);
+        let find = |user| table.find(&Uri::sip(Some(user), "d", None)).unwrap();
+        ["+49401", "0049401", "0401", "+49301", "0301", "+441", "00441"].map(find)
+    };
+    assert_eq!(found(Plan::of("DE").unwrap()), [0, 0, 0, 1, 1, 2, 2]);
+    assert_eq!(found(Plan::default()), [0, 1, 1, 3, 1, 3, 1]);
+}
+
+#[test]
+fn only_with_a_country_a_number_leaves_without_its_separators() {
+    for (uri, plain) in [
+        ("sip:+49%20(0)30-1;isub=1-2@d;user=phone", "sip:+49301;isub=1-2@d;user=phone"),
+        ("tel:(030)1", "tel:0301"),
+        ("sip:42-100@d", "sip:42-100@d"),
+    ] {
+        for (plan, sent) in [(Plan::of("DE").unwrap(), plain), (Plan::default(), uri)] {
+            let b2bua = B2bua::new(Config { plan, ..Config::default() });
+            let decision = Bench::new().initial(&b2bua, &testkit::request(Method::Invite, uri));
+            assert_eq!(decision, Decision::BackToBack(OutboundLeg::new(sent.parse().unwrap())));
         }
     }
 }

@@ -206,8 +206,8 @@ fn a_register_must_be_for_a_user_of_the_domain_it_is_sent_to() {
         ("sip:home.test", "<sip:alice@elsewhere.test>", 404),
         ("sip:alice@home.test", "<sip:alice@home.test>", 200),
         ("sip:al%69ce@HOME.test:5060", "\"Alice\" <sip:alice@home.test;user=phone>", 200),
-        ("sip:bob@home.test", "<sip:alice@home.test>", 400),
-        ("sip:alice@other.test", "<sip:alice@home.test>", 400),
+        ("sip:bob@home.test", "<sip:alice@home.test>", 200),
+        ("sip:alice@other.test", "<sip:alice@home.test>", 404),
         ("sip:OTHER.test", "<sip:alice@other.TEST>", 200),
         ("sips:home.test", "<sips:alice@home.test>", 200),
     ];
@@ -235,6 +235,7 @@ fn requests_about_one_user_meet_and_others_do_not() {
         registers("\"A\" <sips:alice@HOME.test;user=phone>;x=y"),
         registers("<sip:%61lice@home.test:5060>"),
         key(Method::Register, "sip:alice@home.test", "<sip:alice@home.test>"),
+        key(Method::Register, "sip:34020000002000000001@home.test", "<sip:alice@home.test>"),
         key(Method::Invite, "sip:alice@home.test;transport=udp", "<sip:whoever@x.test>"),
         key(Method::Cancel, "sip:alice@home.test", "<sip:whoever@x.test>"),
     ];
@@ -267,4 +268,21 @@ fn the_domain_itself_answers_options() {
 /// What a refused request must not change: attributes and timers.
 fn kept(bench: &Bench) -> String {
     format!("{:?} {:?}", bench.attributes, bench.timers)
+}
+
+#[test]
+fn a_phone_is_not_redirected_to_itself_for_its_voicemail_lamp() {
+    let mut bench = Bench::new();
+    say(&mut bench, &FIRST);
+    for (from, event, status) in [
+        ("alice", "message-summary", 489),
+        ("alice", "presence.winfo", 489),
+        ("alice", "dialog;sla", 302),
+        ("bob", "message-summary", 302),
+    ] {
+        let mut request = testkit::request(Method::Subscribe, "sip:alice@home.test");
+        request.headers.set(HeaderName::From, format!("<sip:{from}@home.test>;tag=1"));
+        request.headers.set(HeaderName::Event, event);
+        assert_eq!(reply(&mut bench, &request).status.code(), status, "{from} {event}");
+    }
 }

@@ -2,6 +2,7 @@
 
 use interface::Request;
 use sip_message::Uri;
+use telephone::{Number, Plan};
 
 use super::Ring;
 
@@ -42,8 +43,7 @@ impl Address {
 
     /// Whether it could be dialled on a keypad, apart from its parameters.
     pub(super) fn is_number(&self) -> bool {
-        let mut number = self.name.bytes().take_while(|byte| *byte != b';');
-        number.all(|byte| byte.is_ascii_digit() || b"+*#-.()".contains(&byte))
+        self.name.is_empty() || Number::dialled(&self.name, Plan::default()).is_some()
     }
 }
 
@@ -78,10 +78,25 @@ impl Ring {
             .filter(|called| called.uri().len() <= BYTES_MAX)
     }
 
-    /// The target that `numbers` has for a number. `00` is the same as `+`.
-    pub(super) fn owner_of(&self, number: &str) -> Option<&String> {
-        let with = |old, new| self.numbers.get(&format!("{new}{}", number.strip_prefix(old)?));
-        self.numbers.get(number).or_else(|| with("00", "+")).or_else(|| with("+", "00"))
+    /// Files each of `numbers` under its canonical form, where every spelling finds it. A second
+    /// spelling of one number stays as it is written, and takes the calls that are dialled so.
+    #[must_use]
+    pub fn indexed(mut self) -> Self {
+        for written in self.numbers.keys().cloned().collect::<Vec<_>>() {
+            if let Ok(number) = Number::typed(&written, self.plan)
+                && !self.numbers.contains_key(&*number.canonical())
+                && let Some(target) = self.numbers.remove(&written)
+            {
+                self.numbers.insert(number.canonical().into(), target);
+            }
+        }
+        self
+    }
+
+    /// The target that `numbers` has for a name, or for a number in any spelling.
+    pub(super) fn owner_of(&self, name: &str) -> Option<&String> {
+        let by_number = || self.numbers.get(&*Number::dialled(name, self.plan)?.canonical());
+        self.numbers.get(name).or_else(by_number)
     }
 
     /// The URI that a call of this user is forwarded to. A number of `numbers` stands for its

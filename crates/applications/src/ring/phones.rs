@@ -20,6 +20,16 @@ pub(super) fn leg(number: usize) -> String {
     format!("phone-{number}")
 }
 
+/// A browser behind a proxy that ends TLS registers a `sips` Contact on a plain WebSocket. A call
+/// that has not asked for TLS reaches it by the `sip` form of that Contact (RFC 5630 §5.3).
+fn target_of(phone: &Value) -> Option<Target> {
+    let mut target = Target::deserialize(&phone["target"]).ok()?;
+    if let Some(rest) = target.uri.strip_prefix("sips:").filter(|_| phone["transport"] == "ws") {
+        target.uri = format!("sip:{rest}");
+    }
+    Some(target)
+}
+
 impl Turn<'_, '_> {
     pub(super) fn ask_phones(&mut self) -> Result<(), Refused> {
         self.call.ask("phones", REGISTRATIONS, json!({ "user": self.hunt.at.to }), WITHIN)
@@ -30,8 +40,7 @@ impl Turn<'_, '_> {
         let is_registered = found.clone().next().is_some();
         let is_secure = |phone: &&Value| matches!(phone["transport"].as_str(), Some("tls" | "wss"));
         let found = found.filter(|phone| !self.hunt.is_sips || is_secure(phone));
-        let mut phones: Vec<Target> =
-            found.filter_map(|phone| Target::deserialize(&phone["target"]).ok()).collect();
+        let mut phones: Vec<Target> = found.filter_map(target_of).collect();
         if phones.is_empty() && is_registered && self.hunt.is_sips {
             return self.missed(Miss::WithoutTls);
         } else if phones.is_empty() && self.hunt.is_unsure && self.hunt.rung.is_empty() {

@@ -416,6 +416,17 @@ fn for_a_while_after_a_change_the_site_before_is_asked_first() {
 }
 
 #[test]
+fn after_a_change_a_repetition_is_offered_to_the_site_that_got_the_first_copy() {
+    let mut world = World::new();
+    let invite = request("INVITE", 1, None);
+    world.kill(SITE1);
+    assert_eq!(world.outside(&invite), [Sent::In(SITE2, None)]);
+    world.start(SITE1);
+    world.set(all_to(2, SITE1));
+    assert_eq!(world.outside(&invite), [Sent::In(SITE2, Some(SITE1))]);
+}
+
+#[test]
 fn a_dead_site_is_not_asked_first() {
     let mut world = World::new();
     world.kill(SITE1);

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use sip_message::{Host, Uri};
+use telephone::{Number, Plan};
 
 /// Digits of a number, as for the numbers of a trunk.
 const DIGITS_MAX: usize = 32;
@@ -52,17 +53,35 @@ impl Pattern {
     /// Reads a prefix like `+4930`, or a range like `1000-1999`.
     #[must_use]
     pub fn numbers(text: &str) -> Option<Self> {
-        let numbers = match text.split_once('-') {
-            None => is_number(text).then(|| Numbers::Prefix(text.into())),
+        let keys = |text: &str| {
+            let is_one = !text.contains(telephone::is_dash) && !text.contains(['.', '/']);
+            Some(Number::prefix(text, Plan::default()).ok().filter(|_| is_one)?.keys().to_owned())
+        };
+        let numbers = match text.split_once(telephone::is_dash) {
+            None => keys(text).filter(|keys| is_number(keys)).map(Numbers::Prefix),
             Some((first, last)) => {
-                let (first, last) = (first.trim(), last.trim());
+                let (first, last) = (keys(first)?, keys(last)?);
                 let are_alike =
                     first.len() == last.len() && first.starts_with('+') == last.starts_with('+');
-                (is_number(first) && is_number(last) && are_alike && first <= last)
-                    .then(|| Numbers::Range(first.into(), last.into()))
+                (is_number(&first) && is_number(&last) && are_alike && first <= last)
+                    .then_some(Numbers::Range(first, last))
             }
         };
         numbers.map(|numbers| Self(Shape::Numbers(numbers)))
+    }
+
+    /// The same numbers in international form; `None` without a country, or if that is no other.
+    #[must_use]
+    pub fn international(&self, plan: Plan) -> Option<Self> {
+        let whole = |keys| Some(Number::typed(keys, plan).ok()?.canonical().into_owned());
+        let text = match plan.has_country().then_some(&self.0)? {
+            Shape::Numbers(Numbers::Prefix(keys)) => {
+                Number::prefix(keys, plan).ok()?.canonical().into_owned()
+            }
+            Shape::Numbers(Numbers::Range(first, last)) => [whole(first)?, whole(last)?].join("-"),
+            Shape::Network(_) | Shape::Domain(_) => return None,
+        };
+        Self::numbers(&text).filter(|other| other != self)
     }
 
     pub(super) fn of_host(host: &Host) -> Self {
@@ -102,13 +121,11 @@ impl fmt::Display for Pattern {
 }
 
 impl Numbers {
-    /// The one number in a user part, without its parameters and visual separators (RFC 3966 §3).
-    pub(super) fn dialled(user: &[u8]) -> Option<Self> {
-        let written = user.iter().take_while(|byte| **byte != b';');
-        let kept = written.filter(|byte| !b"-.()".contains(byte));
-        // Two more than fit, so that a number that is too long stays too long.
-        let number: String = kept.take(DIGITS_MAX + 2).map(|byte| char::from(*byte)).collect();
-        is_number(&number).then(|| Self::Range(number.clone(), number))
+    /// The one number in a URI. With a country it is in international form, unless it is local.
+    pub(super) fn dialled(uri: &Uri, plan: Plan) -> Option<Self> {
+        let number = Number::in_uri(uri, plan)?;
+        let keys = if plan.has_country() { number.canonical() } else { number.keys().into() };
+        is_number(&keys).then(|| Self::Range(keys.to_string(), keys.to_string()))
     }
 
     fn covers(&self, other: &Self) -> bool {

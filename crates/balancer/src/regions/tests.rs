@@ -16,6 +16,7 @@ fn region(start: &str, from: &str, to: &str, source: &str) -> String {
     .map(|(name, patterns)| Region {
         name: name.into(),
         home: SiteId(1),
+        plan: Plan::default(),
         patterns: patterns.split(' ').map(pattern).collect(),
     });
     let text = format!("{start} SIP/2.0\r\nf: {from};tag=1\r\nTo: {to}\r\nCall-ID: 1\r\n\r\n");
@@ -109,7 +110,7 @@ fn patterns_are_rivals_when_they_meet_and_neither_is_narrower() {
 
 #[test]
 fn what_is_no_pattern_is_refused() {
-    for text in ["", "+", "49*", "+49 30", "+4930-123", "200-100", "+10-999", "1-2-3", "１"] {
+    for text in ["", "+", "49*", "100..199", "+4930-123", "200-100", "+10-999", "1-2-3"] {
         assert_eq!(Pattern::numbers(text), None, "{text}");
     }
     for text in ["", "sip:a.example", "a@b.example", "a.example:5060", "*.example", "a b"] {
@@ -118,4 +119,17 @@ fn what_is_no_pattern_is_refused() {
     for text in ["", "10.0.0.0/33", "10.0.0.1:5060", "a.example"] {
         assert_eq!(Pattern::network(text), None, "{text}");
     }
+}
+
+#[test]
+fn with_a_country_a_region_has_its_numbers_in_every_spelling() {
+    let plan = Plan::of("DE").expect("it is listed");
+    let patterns = ["(030)", "040 100 \u{2013} 040 199"].map(|it| pattern(it).international(plan));
+    let patterns = patterns.into_iter().flatten().collect();
+    let regions = [Region { name: "north".into(), home: SiteId(1), patterns, plan }];
+    let has = |number| {
+        let text = format!("INVITE sip:{number}@d SIP/2.0\r\nCall-ID: 1\r\n\r\n");
+        of_request(&regions, [192, 0, 2, 1].into(), &Scan::of(text.as_bytes())).is_some()
+    };
+    assert_eq!(["0301", "+49301", "004940150", "040200"].map(has), [true, true, true, false]);
 }

@@ -37,12 +37,16 @@ impl Chain<'_, '_> {
         if let Some(reply) = crate::identity::barred(number, request) {
             return self.failed(member, interface::NEXT, reply.into());
         }
-        let (decision, _) =
+        let (decision, asked) =
             self.step.consult(number, None, |servlet, cx| servlet.on_initial_request(cx, request));
         let mut refusal = Answer::new(StatusCode::NOT_FOUND);
         match decision {
             Some(Decision::BackToBack(outbound)) => {
-                if let Some(leg) = self.call_for(first, request, &outbound) {
+                let routed = crate::step::Routed { route: asked.route };
+                self.step.routed = outbound.next_hop.as_ref().map(|_| routed);
+                let called = self.call_for(first, request, &outbound);
+                self.step.routed = None;
+                if let Some(leg) = called {
                     self.point_next(from, To::Leg { leg });
                     return;
                 }

@@ -62,7 +62,11 @@ impl Chain<'_, '_> {
         };
         let mut request = kept_request(kept)?;
         if !first.uri.is_empty() {
-            crate::identity::retarget(&mut request, Uri::parse(&first.uri).ok()?);
+            crate::identity::retarget(
+                &mut request,
+                Uri::parse(&first.uri).ok()?,
+                self.step.setting,
+            );
         }
         headers::apply(&first.edits, &mut request.headers);
         crate::stir_shaken::write_verdict(&first.edits, &mut request.headers);

@@ -137,7 +137,7 @@ impl Chain<'_, '_> {
         }
         let (member, now) = (&self.all.members[at], self.step.now);
         if let Some(leg) = self.step.call.crossing.leg_mut(id) {
-            leg.answered_at = (!leg.is_opening_callee()).then_some(now);
+            leg.note_answered((!leg.is_opening_callee()).then_some(now), self.step.setting);
             let bill = leg.bill.get_or_insert_default();
             (bill.origin, bill.begun_at) = (Some(member.origin), Some(now));
             bill.payer = member.payer.clone();

@@ -134,6 +134,7 @@ impl Chain<'_, '_> {
             within,
             until: now + within,
             again_at: now,
+            affinities: Vec::new(),
             newer: Bytes::new(),
         });
         self.all.order = order;

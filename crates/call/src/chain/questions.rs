@@ -16,7 +16,7 @@ use super::subscriptions::TOO_OLD;
 use super::valid::{self, at_most};
 use super::{CallId, Chain};
 use crate::setting::SCHEMA_FLOWS;
-use crate::{Effect, Notice, NoticeKind, Question, QuestionId, Replied, Whom};
+use crate::{Affinity, Effect, Notice, NoticeKind, Question, QuestionId, Replied, Whom};
 
 /// How long a service is told something before it is given up.
 pub(super) const TELL_FOR: Duration = Duration::from_secs(86_400);
@@ -24,6 +24,8 @@ pub(super) const TELL_FOR: Duration = Duration::from_secs(86_400);
 const OPEN_MAX: usize = 16;
 /// The last names that an application has told are remembered, to refuse a second use.
 const NAMES_KEPT: usize = 32;
+/// Sessions of one application in one record whose servers are remembered.
+const AFFINITIES_KEPT: usize = 16;
 
 /// The pause before a question of this age is sent again: short while a server may be restarting,
 /// and longer than a call takes to settle, so that an open question keeps no call from crossing.
@@ -130,6 +132,7 @@ impl Chain<'_, '_> {
             within,
             until: now + within,
             again_at: now,
+            affinities: member.affinities.clone(),
             newer: Bytes::new(),
         });
         self.send(self.all.questions.len() - 1);
@@ -141,7 +144,8 @@ impl Chain<'_, '_> {
         let within = open.until.since(now);
         open.again_at = now + pause(open.within.saturating_sub(within));
         let is_repeated = within < open.within;
-        let Open { id, kind, member, origin, application, service, name, body, .. } = open.clone();
+        let Open { id, kind, member, origin, application, service, name, body, affinities, .. } =
+            open.clone();
         let whom = match kind {
             OpenKind::Step => {
                 let version = self.all.position(member).map(|at| self.member(at).version.clone());
@@ -152,7 +156,8 @@ impl Chain<'_, '_> {
             }
         };
         let (id, call) = (QuestionId(id), CallId(key, origin).to_string());
-        let question = Question { key, id, call, application, whom, body, within, is_repeated };
+        let question =
+            Question { key, id, call, application, whom, body, within, is_repeated, affinities };
         self.step.effects.push(Effect::Ask(Box::new(question)));
     }
 
@@ -172,11 +177,27 @@ impl Chain<'_, '_> {
     pub(super) fn on_replied(&mut self, replied: Replied) {
         let found = self.all.questions.iter().position(|open| open.id == replied.id.0);
         let Some(open) = found.map(|index| self.all.questions.remove(index)) else { return };
+        if let Some(affinity) = &replied.affinity {
+            self.keep_affinity(open.member, affinity);
+        }
         let result = replied.result.and_then(|bytes| match open.kind {
             OpenKind::Tell => Ok(Value::Null),
             OpenKind::Ask | OpenKind::Step => valid::json(&bytes).map_err(|it| it.reason),
         });
         self.close(open, result.map_err(|reason| Unanswered::Rejected { reason }));
+    }
+
+    /// Open questions get the affinity too: a session may be ended before its start is answered.
+    fn keep_affinity(&mut self, member: u64, affinity: &Affinity) {
+        let members = self.all.members.iter_mut().filter(|it| it.id == member);
+        let questions = self.all.questions.iter_mut().filter(|it| it.member == member);
+        for kept in
+            members.map(|it| &mut it.affinities).chain(questions.map(|it| &mut it.affinities))
+        {
+            kept.retain(|it| it.session != affinity.session);
+            kept.insert(0, affinity.clone());
+            kept.truncate(AFFINITIES_KEPT);
+        }
     }
 
     fn close(&mut self, open: Open, result: Result<Value, Unanswered>) {

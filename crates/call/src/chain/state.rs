@@ -8,9 +8,9 @@ use interface::protocol::Happened;
 use interface::{CALLER, LegState};
 use vocab::{CallKey, Instant};
 
-use crate::Destination;
 use crate::headers::Edit;
 use crate::media::state::Doing;
+use crate::{Affinity, Destination};
 
 /// The applications of one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -70,6 +70,8 @@ pub(crate) struct Member {
     pub(crate) answered_as: u64,
     /// Its events and its first request may be of kinds that schema 2 does not know.
     pub(crate) has_used_sound: bool,
+    /// The servers that have its sessions, the newest first.
+    pub(crate) affinities: Vec<Affinity>,
     pub(crate) newer: Bytes,
 }
 
@@ -165,6 +167,8 @@ pub(crate) struct Open {
     pub(crate) within: Duration,
     pub(crate) until: Instant,
     pub(crate) again_at: Instant,
+    /// A copy of the affinities of its member, which a tell outlives.
+    pub(crate) affinities: Vec<Affinity>,
     pub(crate) newer: Bytes,
 }
 

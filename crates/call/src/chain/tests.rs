@@ -18,6 +18,7 @@ mod reliable;
 mod sound;
 mod sound_corners;
 mod subscribing;
+mod terminating;
 mod watching;
 
 use std::collections::BTreeMap;
@@ -239,7 +240,11 @@ impl Stage {
     }
 
     fn replies(&mut self, id: QuestionId, body: &Value) -> String {
-        self.input(Input::Replied(&Replied { id, result: Ok(body.to_string().into()) }))
+        self.input(Input::Replied(&Replied {
+            id,
+            result: Ok(body.to_string().into()),
+            affinity: None,
+        }))
     }
 
     fn tell(&mut self, name: &str, key: &str, once: &str) -> Heard {

@@ -16,7 +16,7 @@ use crate::chain::state::{
 use crate::crossing::Dialog;
 use crate::headers::Edit;
 use crate::proxy::Proxied;
-use crate::{Account, Destination};
+use crate::{Account, Affinity, Destination};
 
 message! {
     impl struct Applications {
@@ -54,7 +54,8 @@ message! {
         answered_as: u64 = 23,
         has_used_sound: bool = 24,
         key: String = 48,
-        newer: Bytes = 49 as Rest,
+        affinities: Vec<Affinity> = 49,
+        newer: Bytes = 50 as Rest,
     }
 }
 
@@ -121,7 +122,8 @@ message! {
         within: Duration = 9,
         until: Instant = 10,
         again_at: Instant = 11,
-        newer: Bytes = 12 as Rest,
+        affinities: Vec<Affinity> = 12,
+        newer: Bytes = 13 as Rest,
     }
 }
 
@@ -146,7 +148,8 @@ message! {
         to_callees: Vec<Edit> = 8,
         account: Option<Account> = 9,
         until: Instant = 10,
-        newer: Bytes = 11 as Rest,
+        duration_max_s: u32 = 11,
+        newer: Bytes = 12 as Rest,
     }
 }
 
@@ -161,6 +164,7 @@ message! {
     }
 }
 
+message! { impl struct Affinity { session: u64 = 1, server: Bytes = 2 } }
 message! { impl struct Edit { name: Bytes = 1, value: Option<Bytes> = 2 } }
 choice! { impl OpenKind { Step = 0, Ask = 1, Tell = 2 } }
 

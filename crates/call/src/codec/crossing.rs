@@ -45,7 +45,8 @@ message! {
         subscription: Option<Box<Subscription>> = 48,
         clients: Vec<Client> = 49,
         resource: Option<Box<Resource>> = 50,
-        newer: Bytes = 72 as Rest,
+        signing_key: u32 = 72 as UnlessDefault,
+        newer: Bytes = 73 as Rest,
     }
 }
 
@@ -62,7 +63,9 @@ message! {
         flow: Option<Flow> = 9 as ByEdge,
         features: Bytes = 10,
         line: Option<Box<Line>> = 24,
-        newer: Bytes = 72 as Rest,
+        ignores_routes: bool = 72,
+        accepted_refer: Option<u32> = 73,
+        newer: Bytes = 74 as Rest,
     }
 }
 
@@ -103,7 +106,8 @@ message! {
         behind_peer: Option<SocketAddr> = 8 as Address,
         made_by: u64 = 9,
         connected: Option<Box<Connected>> = 24,
-        newer: Bytes = 72 as Rest,
+        fingerprint: u32 = 72,
+        newer: Bytes = 73 as Rest,
     }
 }
 
@@ -214,7 +218,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { dialogs, sdp, sdp_offset, is_update_allowed, min_se_s, timer, is_early, .. } = leg;
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
     let Leg { bill, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
-    let trunk = &leg.trunk;
+    let Leg { trunk, is_routed, duration_max_s, .. } = leg;
     let is_ours = &(*side == Side::Uac);
     write_each!(
         0, out,
@@ -235,7 +239,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
-        streams: u8 = 27, trunk: String = 40
+        streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73
     );
     out.put(newer);
 }
@@ -251,8 +255,8 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
-        streams: u8 = 27, trunk: String = 40,
-        newer: Bytes = 72 as Rest
+        streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
+        newer: Bytes = 74 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -282,6 +286,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         is_early,
         timer,
         answered_at,
+        duration_max_s,
         refers,
         bill,
         is_steered,
@@ -290,6 +295,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         glare_until,
         edits,
         streams,
+        is_routed,
         newer,
     })
 }

@@ -42,7 +42,7 @@ pub(super) fn has_any(Call { crossing, local, .. }: &Call) -> bool {
         || local.servings.iter().any(|serving| serving.peer().and_then(number).is_some())
         || local.askings.iter().any(|it| {
             it.way_back.is_some()
-                || it.insecure_at.is_some()
+                || it.withheld_at.is_some()
                 || connected(&it.request().to).is_some()
         })
 }

@@ -11,6 +11,7 @@ use wire::{
 };
 
 use super::outbox;
+use super::outbox::Address;
 use crate::local::{
     Acked, Asking, Cancel, ClientMachine, Local, Purpose, Recent, ServerMachine, Serving,
 };
@@ -78,7 +79,8 @@ message! {
         deferred_until: Option<Instant> = 17,
         asked: u32 = 18,
         reliable: Option<Sending> = 32,
-        newer: Bytes = 72 as Rest,
+        source: Option<std::net::SocketAddr> = 72 as Address,
+        newer: Bytes = 73 as Rest,
     }
 }
 
@@ -98,11 +100,12 @@ message! {
         fallback: Option<Fallback> = 16,
         cancelled_by: Option<Bytes> = 17,
         way_back: Option<Box<WayBack>> = 24,
-        insecure_at: Option<Instant> = 25,
+        withheld_at: Option<Instant> = 25,
         reliable: Vec<Heard> = 32,
         login: Option<Box<Login>> = 40,
         tried: Option<Box<Tried>> = 72,
-        newer: Bytes = 73 as Rest,
+        is_barred: bool = 73,
+        newer: Bytes = 74 as Rest,
     }
 }
 

@@ -48,7 +48,8 @@ message! {
         keys_at: Option<Instant> = 15,
         cursor: u64 = 16,
         is_routed: bool = 17,
-        newer: Bytes = 18 as Rest,
+        is_untrusted: bool = 18,
+        newer: Bytes = 19 as Rest,
     }
 }
 

@@ -37,7 +37,9 @@ message! {
         has_answered: bool = 19,
         ending: String = 20,
         is_in_doubt: bool = 21,
-        newer: Bytes = 22 as Rest,
+        user: Bytes = 22,
+        fingerprint: u32 = 23,
+        newer: Bytes = 24 as Rest,
     }
 }
 

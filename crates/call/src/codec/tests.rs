@@ -170,6 +170,8 @@ fn referred() -> World {
     let (ok, _) = world.answered();
     let to_bob = requests(&world.sends(Method::Refer, &ok)).remove(0);
     let _ = world.response(answer(&to_bob, 202));
+    // Schema 1 was released without this field.
+    world.call.crossing.legs[0].dialogs[0].accepted_refer = None;
     world
 }
 

@@ -10,6 +10,7 @@ use super::profiles::profile_of;
 use super::state::{Carries, Held};
 use crate::local::Purpose;
 use crate::reliable::prack::is_answering;
+use crate::session_description::reader::{Line, Sdp};
 use crate::step::Known;
 use crate::{Input, session_description as sdp};
 
@@ -64,10 +65,12 @@ impl Media<'_, '_> {
         if said.is_empty() {
             return None;
         }
-        let (text, from) = (String::from_utf8_lossy(&said), source.addr.ip().to_canonical());
+        let (setting, from) = (self.step.setting, source.addr.ip().to_canonical());
         phone.profile = profile_of(&said).or(phone.profile);
         phone.from = from.to_string();
-        phone.is_behind_nat |= is_behind_nat(&text, from);
+        phone.is_behind_nat |= is_behind_nat(&said, from);
+        phone.is_untrusted =
+            !phone.is_routed && setting.has_users() && !setting.is_trusted(source.addr);
         phone.streams = u8::try_from(sdp::streams(&said)).unwrap_or(u8::MAX);
         if is_offer {
             phone.offer = said;
@@ -96,8 +99,7 @@ impl Media<'_, '_> {
 }
 
 /// Many phones learn their public address for their Contact, and still name the private one here.
-fn is_behind_nat(described: &str, from: IpAddr) -> bool {
-    let lines = described.lines().filter(|line| line.starts_with("c="));
-    let mut named = lines.filter_map(|line| line.trim_end().rsplit(' ').next()?.parse().ok());
+fn is_behind_nat(described: &[u8], from: IpAddr) -> bool {
+    let mut named = Sdp(described).lines().filter_map(Line::address);
     named.any(|ip: IpAddr| ip != from && crate::reach::is_private(ip))
 }

@@ -5,16 +5,17 @@
 //! keep their order, so those behind a held one wait, too.
 
 use bytes::Bytes;
-use sip_message::{Headers, Message, Method, Request};
+use sip_message::{Headers, Message};
 
 use super::Media;
 use super::order::{Done, Profile, Task};
 use super::state::{Aim, Carries, Held, Session};
 use crate::local::{ClientMachine, Local, Purpose, ServerMachine};
+use crate::outbox::{Negotiation, SdpRole};
 use crate::reliable::prack::is_answering;
 use crate::step::kept_message;
 use crate::transaction::{invite_server, server};
-use crate::{Destination, Effect, NoticeKind, session_description as sdp};
+use crate::{Effect, NoticeKind, session_description as sdp};
 
 /// Beyond this many held messages, only the offers and answers that transactions repeat are held.
 /// Others are dropped, as the network may drop them.
@@ -44,10 +45,8 @@ pub(super) fn with_description(bytes: &Bytes, described: &[u8]) -> Option<Bytes>
 /// An answer has as many streams as were `offered` (RFC 3264 §6). If the phone was sent more, it
 /// has refused them.
 fn without_refused_streams(sent: &Bytes, offered: u8) -> Bytes {
-    match memchr::memmem::find_iter(sent, b"\nm=").nth(offered.max(1).into()) {
-        Some(at) => sdp::raised(&sent.slice(..=at), 0..at + 1, 1),
-        None => sent.clone(),
-    }
+    let kept = sdp::reader::Sdp(sent).with_streams(offered.max(1).into()).0.len();
+    sdp::raised(&sent.slice(..kept), 0..kept, (kept < sent.len()).into())
 }
 
 /// Lets the transactions repeat `new` where they would repeat `old`.
@@ -81,7 +80,7 @@ fn exchange(local: &mut Local, old: &Bytes, new: &Bytes) {
 impl Media<'_, '_> {
     /// Takes the messages that the step has made so far.
     pub(super) fn hold_messages(&mut self) {
-        for effect in std::mem::take(&mut self.step.effects) {
+        for (effect, negotiation) in self.step.effects.drain() {
             let Effect::Transmit { to, bytes } = effect else {
                 self.out.push(effect);
                 continue;
@@ -91,8 +90,8 @@ impl Media<'_, '_> {
                 continue;
             }
             let mut held = Held { to, bytes, carries: Carries::Nothing, leg: 0, of: None };
-            if !self.repeatable.contains(&held.bytes) {
-                self.examine(&mut held);
+            if let Some(negotiation) = negotiation {
+                self.examine(&mut held, negotiation);
             }
             let may_be_lost =
                 held.carries == Carries::Nothing || held.bytes.starts_with(b"SIP/2.0 1");
@@ -106,36 +105,34 @@ impl Media<'_, '_> {
     }
 
     /// Finds out whether a new message carries an offer or an answer, and whose.
-    fn examine(&mut self, held: &mut Held) -> Option<()> {
-        let mut message = kept_message(&held.bytes)?;
-        let (headers, body) = parts(&mut message);
-        let (method, described) = (headers.cseq().ok()?.method, sdp::of(headers, body));
-        let (known, call_id) = (self.step.known(), headers.call_id().ok()?);
-        let leg = known.call.crossing.legs.iter().rfind(|leg| known.call_id(leg) == *call_id)?;
-        if !matches!(method, Method::Invite | Method::Update | Method::Ack | Method::Prack) {
-            return None;
-        }
+    fn examine(&mut self, held: &mut Held, negotiation: Negotiation) -> Option<()> {
+        let (Negotiation { leg, role, sdp: described }, known) = (negotiation, self.step.known());
+        let leg = known.call.crossing.leg(leg)?;
+        let is_invite = matches!(role, SdpRole::FirstInvite { .. } | SdpRole::ReInvite);
         // Of several callees that ring for a caller, it is the one that has just spoken.
         let speaker = self.heard_on.and_then(|id| known.call.crossing.leg(id));
         let speaker = speaker.filter(|it| it.peer == Some(leg.id)).map(|it| it.id);
-        let offering = self.offering_to(leg.id).filter(|_| held.bytes.starts_with(b"INVITE"));
+        let offering = self.offering_to(leg.id).filter(|_| is_invite);
         (held.leg, held.of) = (leg.id, offering.or(speaker).or(leg.peer));
         let is_first = leg.is_opening_callee();
-        let is_offer = match &message {
-            Message::Request(request) if method == Method::Invite => {
-                if is_first {
-                    self.note_route(held, request);
-                    self.sound.phone(held.leg).guess_by_contact(&request.uri);
+        let phone = self.sound.phone(held.leg);
+        if is_invite {
+            phone.is_offer_late = described.is_empty();
+        }
+        let is_offer = match role {
+            SdpRole::FirstInvite { target, route } => {
+                let media = self.step.setting.media.as_ref().filter(|_| !phone.is_routed);
+                if let Some(route) = media.and_then(|media| media.routes.get(route?)) {
+                    (phone.is_routed, phone.when) = (true, route.relay);
+                    phone.profile = route.profile;
                 }
-                self.sound.phone(held.leg).is_offer_late = described.is_empty();
+                phone.guess_by_contact(&target);
                 true
             }
-            Message::Request(_) if method == Method::Prack => !is_answering(&self.step.call.local),
-            Message::Request(_) => method == Method::Update,
-            Message::Response(response) if response.status.code() >= 300 => return None,
-            Message::Response(_) => {
-                method == Method::Invite && self.sound.phone(held.leg).is_offer_late
-            }
+            SdpRole::ReInvite | SdpRole::Update => true,
+            SdpRole::Prack => !is_answering(&self.step.call.local),
+            SdpRole::ResponseToInvite => phone.is_offer_late,
+            SdpRole::Answer => false,
         };
         // An INVITE for a further next hop is made of one that has the relay's description.
         let is_rewritten = is_first && described == self.sound.phone(held.leg).sent;
@@ -152,19 +149,6 @@ impl Media<'_, '_> {
             return None;
         };
         Some(of)
-    }
-
-    fn note_route(&mut self, held: &Held, invite: &Request) -> Option<()> {
-        let user = invite.uri.decoded_user().unwrap_or_default();
-        let to = match held.to.clone()? {
-            Destination::Peer(peer) => peer.addr.into(),
-            Destination::Host { name, port, .. } => Destination::host(name, port),
-        };
-        let mut routes = self.step.setting.media.as_ref()?.routes.iter();
-        let route = routes.find(|it| it.to == to && user.starts_with(it.user_prefix.as_bytes()))?;
-        let phone = self.sound.phone(held.leg);
-        (phone.is_routed, phone.when, phone.profile) = (true, route.relay, route.profile);
-        Some(())
     }
 
     /// Sends held messages, up to the first one that needs the relay.
@@ -285,7 +269,7 @@ impl Media<'_, '_> {
     }
 
     /// Sends the first held message, with the relay's description if it has made one.
-    fn release(&mut self, session: u32, rewritten: Option<Bytes>) {
+    pub(super) fn release(&mut self, session: u32, rewritten: Option<Bytes>) {
         let Held { to, mut bytes, carries, leg, .. } = self.sound.held.remove(0);
         if carries != Carries::Nothing {
             let phone = self.sound.phone(leg);

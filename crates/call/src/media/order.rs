@@ -10,6 +10,10 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::setting::sound::Profile;
 
+/// What the reason begins with when an order is rejected for its SDP. No other relay would take
+/// that SDP, and the session is as it was.
+pub const BAD_SDP: &str = "the SDP is not acceptable: ";
+
 /// One order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
@@ -26,6 +30,28 @@ pub struct Order {
     /// fingerprint of DTLS. It begins a new handshake only for another one (RFC 8842 §3.1).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub renews_dtls: bool,
+    /// What is known of the phones, for a task with SDP. An older engine ignores it.
+    #[serde(flatten)]
+    pub ends: Ends,
+}
+
+/// The phone whose SDP goes to the relay, and the *hearer*, which gets the SDP that comes out.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ends {
+    /// The SDP may direct media only to the host that its SIP came from.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_confined: bool,
+    /// The hearer's SIP address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hearer: Option<IpAddr>,
+    /// Whether the hearer is offered IPv6; `None` leaves that to the relay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hears_ipv6: Option<bool>,
+    /// The hearer's answer, if it is known already, and whether that is confined. The relay gets it
+    /// right after the offer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answer: Option<(String, bool)>,
 }
 
 impl Order {

@@ -1,14 +1,17 @@
 //! Orders to relays. Like any question they are state of the call: whoever has the call sends them
 //! again under the same id, until they have a reply or their time is over.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
+use sip_message::Host;
 
-use super::order::{Done, Order, Task};
+use super::order::{BAD_SDP, Done, Ends, Order, Task};
 use super::state::{Aim, Ordered, Session};
 use super::{Media, SERVICE};
-use crate::{Effect, Question, QuestionId, Replied, Whom};
+use crate::session_description::reader::Sdp;
+use crate::{Destination, Effect, Question, QuestionId, Replied, Whom};
 
 impl Aim {
     /// How long a reply is waited for, and the pause between two tries.
@@ -38,25 +41,60 @@ fn aged(body: &Bytes, age: Duration) -> Option<Bytes> {
 
 impl Media<'_, '_> {
     pub(super) fn order(&mut self, aim: Aim, doing: u32, about: (&Session, u16), task: Task) {
+        let ends = if aim == Aim::Held { self.ends(about.0, about.1) } else { Ends::default() };
+        self.order_with(aim, doing, about, task, ends);
+    }
+
+    pub(super) fn order_with(
+        &mut self,
+        aim: Aim,
+        doing: u32,
+        about: (&Session, u16),
+        task: Task,
+        ends: Ends,
+    ) {
         let ((session, leg), call) = (about, &*self.step.call);
         let name = format!("{}-{:x}-{:x}", call.key, call.crossing.salt, session.id);
         let number = self.sound.fresh().to_be_bytes();
         let id = self.step.setting.secret.call_key(&[b"order", name.as_bytes(), &number]);
         let (relay, party) = (session.relay.clone(), session.party(leg));
         let renews_dtls = aim == Aim::Held && self.renews_dtls(session, leg);
-        let body = printed(&Order { relay, session: name, party, task, renews_dtls });
+        let body = printed(&Order { relay, session: name, party, task, renews_dtls, ends });
         let (session, since, again_at) = (session.id, None, None);
         self.sound.orders.push(Ordered { id, aim, session, doing, body, since, again_at });
     }
 
+    /// A phone keeps the address family that it knows. Its first one is that of its SIP address,
+    /// or of our own while its name is not resolved.
+    pub(super) fn ends(&mut self, session: &Session, speaker: u16) -> Ends {
+        let leg = session.hearer(speaker);
+        let held = self.sound.held.first().filter(|held| held.leg == leg);
+        let to = held.and_then(|held| match held.to.as_ref()? {
+            Destination::Peer(peer) => Some(peer.addr.ip().to_canonical()),
+            Destination::Host { at, .. } => at.as_ref().map(|at| at.addr.ip()),
+        });
+        let phone = self.sound.phone(leg);
+        let hearer = phone.from.parse().ok().or(to);
+        let known = Sdp(&phone.sent).address().filter(|ip| !ip.is_unspecified()).or(hearer);
+        let is_own_ipv6 = matches!(self.step.setting.edge.host, Host::Ip(IpAddr::V6(_)));
+        let hears_ipv6 = Some(known.map_or(is_own_ipv6, |ip| ip.is_ipv6()));
+        Ends { is_confined: self.is_confined(speaker), hearer, hears_ipv6, answer: None }
+    }
+
+    /// Carriers have media gateways apart from their SIP servers. A phone has no such reason.
+    pub(super) fn is_confined(&mut self, leg: u16) -> bool {
+        self.sound.phone(leg).is_untrusted
+            && self.step.call.crossing.leg(leg).is_none_or(|leg| leg.trunk.is_empty())
+    }
+
     /// See [`Order::renews_dtls`]. A next hop is left out, as some know no hash but the usual one.
     fn renews_dtls(&self, session: &Session, speaker: u16) -> bool {
-        let hearer = session.b.filter(|_| speaker == session.a).unwrap_or(session.a);
+        let hearer = session.hearer(speaker);
         self.sound.phones.iter().any(|phone| {
             phone.leg == hearer
                 && !phone.is_routed
                 && ![phone.offered, phone.agreed].contains(&session.id)
-                && String::from_utf8_lossy(&phone.sent).contains("a=fingerprint:sha-256")
+                && Sdp(&phone.sent).attributes("fingerprint").any(|it| it.starts_with("sha-256"))
         })
     }
 
@@ -95,8 +133,17 @@ impl Media<'_, '_> {
             let whom =
                 Whom::Service { service: SERVICE.into(), name: SERVICE.into(), is_tell: false };
             let (id, call, application) = (QuestionId(order.id), call.clone(), SERVICE.into());
-            let question =
-                Question { key, id, call, application, whom, body, within, is_repeated: false };
+            let question = Question {
+                key,
+                id,
+                call,
+                application,
+                whom,
+                body,
+                within,
+                is_repeated: false,
+                affinities: Vec::new(),
+            };
             self.out.push(Effect::Ask(Box::new(question)));
         }
     }
@@ -133,8 +180,10 @@ impl Media<'_, '_> {
             }
             (Aim::Held, Ok(done)) => _ = self.on_rewritten(order.session, done),
             (Aim::Held, Err(why)) => {
-                self.end_session(order.session);
-                self.go_without(&why);
+                if !why.starts_with(BAD_SDP) || self.on_bad_sdp(order.session, &why).is_none() {
+                    self.end_session(order.session);
+                    self.go_without(&why);
+                }
             }
             (Aim::Check, Ok(_)) => self.repeat_lasting_verbs(order.session),
             (Aim::Check, Err(_)) => drop(self.end_session(order.session)),

@@ -12,13 +12,14 @@ use super::holding::with_description;
 use super::order::Profile;
 use super::state::{Held, Phone};
 use crate::local::ClientMachine;
+use crate::session_description::reader::{Line, Sdp};
 use crate::{Call, NoticeKind};
 
 /// `None` for a description without sound, such as that of a fax.
 pub(super) fn profile_of(described: &[u8]) -> Option<Profile> {
-    let described = String::from_utf8_lossy(described);
-    let audio = described.lines().find(|line| line.starts_with("m=audio"))?;
-    Some(match (audio.contains("SAVP"), described.contains("\na=fingerprint:")) {
+    let audio = Sdp(described).lines().filter_map(Line::media).find(|it| it.kind == "audio")?;
+    let is_secure = audio.protocol.contains("SAVP");
+    Some(match (is_secure, is_secure && Sdp(described).has("fingerprint")) {
         (true, true) => Profile::WebRtc,
         (true, false) => Profile::Srtp,
         (false, _) => Profile::Rtp,

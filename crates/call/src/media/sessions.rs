@@ -136,7 +136,8 @@ impl Media<'_, '_> {
     }
 
     /// The relay has heard an offer that the phone refused. Unless the offer is made again soon, as
-    /// after a challenge or a 491, the session as it was is offered.
+    /// after a challenge or a 491, the session as it was is offered: at once if the sound may be
+    /// broken until then, and otherwise after a pause that leaves room for a phone's own re-INVITE.
     pub(super) fn on_refusal(&mut self, leg: u16, status: StatusCode) {
         let phone = self.sound.phone(leg);
         if phone.sent.is_empty() {
@@ -144,7 +145,15 @@ impl Media<'_, '_> {
             let refused = phone.offered;
             self.end_session(refused);
         } else if phone.offered != 0 && phone.offered == phone.agreed {
-            let wait = pause(if matches!(status.code(), 401 | 407 | 491) { 3 } else { 0 });
+            let (session, is_own_offer) = (phone.offered, phone.tries > 0);
+            let wait = if matches!(status.code(), 401 | 407 | 491) {
+                pause(3)
+            } else if is_own_offer || self.undo_offer(session, leg).is_some() {
+                pause(0)
+            } else {
+                Duration::ZERO
+            };
+            let phone = self.sound.phone(leg);
             (phone.agreed, phone.again_at) = (DISAGREED, Some(self.step.now + wait));
         }
     }

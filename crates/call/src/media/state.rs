@@ -44,6 +44,8 @@ pub(crate) struct Phone {
     pub(crate) from: String,
     /// That description names a private address, and not that one.
     pub(crate) is_behind_nat: bool,
+    /// There are users, and that address is neither a trusted peer nor the next hop of a route.
+    pub(crate) is_untrusted: bool,
     /// The streams of that description.
     pub(crate) streams: u8,
     /// Its offer, until that is answered.
@@ -125,7 +127,7 @@ pub(crate) enum Aim {
     Held,
     Check,
     Delete,
-    /// Deletes a session while the held messages wait.
+    /// Deletes a session, or undoes an offer, while the held messages wait.
     Silence,
     /// Begins a verb, or stops one.
     Verb,
@@ -184,6 +186,11 @@ impl Kind {
 }
 
 impl Session {
+    /// The leg that gets what the relay makes of this leg's SDP.
+    pub(super) fn hearer(&self, speaker: u16) -> u16 {
+        self.b.filter(|_| speaker == self.a).unwrap_or(self.a)
+    }
+
     pub(super) fn party(&self, leg: u16) -> Party {
         if self.a == leg { Party::A } else { Party::B }
     }

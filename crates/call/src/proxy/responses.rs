@@ -139,7 +139,7 @@ fn take(step: &mut Stepper<'_>, index: usize, serving: u16, mut response: Respon
 }
 
 fn forward(step: &mut Stepper<'_>, serving: u16, response: &Response) {
-    step.respond_with(serving, response.status, response.print());
+    step.respond_with(serving, response);
     if let Some(served) = step.call.local.serving_mut(serving) {
         served.unacknowledged = None;
     }

@@ -69,6 +69,7 @@ impl Sought {
             body: body.to_string().into(),
             within,
             is_repeated: false,
+            affinities: Vec::new(),
         }
     }
 

@@ -9,7 +9,7 @@ use servlet::EndReason;
 use sip_message::{HeaderName, Headers, Message, Method, Request, Response, StatusCode};
 
 use super::state::{Repeating, Sending, Series};
-use super::{TAG, is_spoken, requires, rseq_of, supports};
+use super::{is_spoken, name_in, requires, rseq_of, supports};
 use crate::call::{from_tag, to_tag};
 use crate::compose::Answer;
 use crate::local::Serving;
@@ -120,14 +120,15 @@ pub(crate) fn take(
     if !described.is_empty() && !std::mem::replace(&mut series.is_described, true) && !is_tied {
         series.promised = described;
     }
-    response.headers.push(HeaderName::Require, TAG);
-    step.send(Packet { to, bytes: response.print() });
+    name_in(&mut response.headers, HeaderName::Require);
+    let negotiation = crate::outgoing::negotiation_of(step, id, response);
+    step.effects.transmit(to, response.print(), negotiation);
     Some(())
 }
 
 /// Takes the responses out of the step's effects that have to wait, and sends those that may leave.
 pub(super) fn gate(step: &mut Stepper<'_>) {
-    for effect in std::mem::take(&mut step.effects) {
+    for effect in std::mem::take(&mut step.effects).into_effects() {
         if !matches!(&effect, Effect::Transmit { bytes, .. } if hold(step, bytes).is_some()) {
             step.effects.push(effect);
         }
@@ -197,7 +198,9 @@ fn release(step: &mut Stepper<'_>, index: usize) -> Option<()> {
                     waiting.map(|it| Unacknowledged::begin(it.response, now, timers));
             }),
         };
-        step.effects.extend(bytes.map(|bytes| Effect::Transmit { to: to.clone(), bytes }));
+        if let Some(bytes) = bytes {
+            step.effects.transmit(to.clone(), bytes, None);
+        }
     }
     Some(())
 }

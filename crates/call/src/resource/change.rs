@@ -88,6 +88,6 @@ impl Replied {
             Heard::Full => Err(FULL.into()),
             Heard::NotNow => return None,
         };
-        Some(Self { id, result })
+        Some(Self { id, result, affinity: None })
     }
 }

@@ -5,14 +5,13 @@ use bytes::Bytes;
 use sip_message::sdp::add_to_version;
 
 use super::is_same_session;
+use super::reader::{Line, MediaLine, Sdp};
 
 const HEAD: &str = "v=0\r\no=rehome 1 1 IN IP4 0.0.0.0\r\ns=-\r\nc=IN IP4 0.0.0.0\r\nt=0 0\r\n";
 const INACTIVE: &[u8] = b"a=inactive";
 
 fn lines(sdp: &[u8]) -> impl Iterator<Item = &[u8]> {
-    sdp.split(|byte| *byte == b'\n')
-        .map(|line| line.strip_suffix(b"\r").unwrap_or(line))
-        .filter(|line| !line.is_empty())
+    Sdp(sdp).lines().map(|line| line.0)
 }
 
 fn joined<'a>(lines: impl IntoIterator<Item = &'a [u8]>) -> Bytes {
@@ -29,18 +28,18 @@ pub(crate) fn continued(last: &Bytes, next: &[u8], offered: u8) -> Bytes {
     }
     let raised = add_to_version(last, 1).unwrap_or_default();
     // It is written once, or a peer with many such lines would multiply a long one.
-    let mut origin = lines(&raised).find(|line| line.starts_with(b"o="));
-    joined(lines(next).map(|line| origin.take_if(|_| line.starts_with(b"o=")).unwrap_or(line)))
+    let mut origin = lines(&raised).find(|line| Line(line).is(b'o'));
+    joined(lines(next).map(|line| origin.take_if(|_| Line(line).is(b'o')).unwrap_or(line)))
 }
 
 pub(crate) fn streams(sdp: &[u8]) -> usize {
-    lines(sdp).filter(|line| line.starts_with(b"m=")).count()
+    Sdp(sdp).streams().count()
 }
 
 /// A session never loses a stream (§8), and an answer has as many as its offer (§6). So streams
 /// that the other phone lacks are added as rejected, and rejected ones that this one lacks go.
 fn fitted(last: &[u8], next: &[u8], offered: usize) -> Bytes {
-    let is_stream = |line: &&[u8]| line.starts_with(b"m=");
+    let is_stream = |line: &&[u8]| Line(line).is(b'm');
     let mut kept: Vec<&[u8]> = lines(next).collect();
     for _ in streams(last).max(offered).max(1)..streams(next) {
         let at = kept.iter().rposition(is_stream);
@@ -59,10 +58,9 @@ fn rejected(line: &[u8]) -> Vec<u8> {
 
 /// The same session, with every stream inactive.
 pub(crate) fn on_hold(sdp: &[u8]) -> Bytes {
-    let directions = [&b"a=sendrecv"[..], b"a=sendonly", b"a=recvonly", INACTIVE];
     let (mut held, mut is_in_stream) = (Vec::new(), false);
-    for line in lines(sdp).filter(|line| !directions.contains(line)) {
-        if line.starts_with(b"m=") && std::mem::replace(&mut is_in_stream, true) {
+    for line in lines(sdp).filter(|line| Line(line).direction().is_none()) {
+        if Line(line).is(b'm') && std::mem::replace(&mut is_in_stream, true) {
             held.push(INACTIVE);
         }
         held.push(line);
@@ -71,7 +69,7 @@ pub(crate) fn on_hold(sdp: &[u8]) -> Bytes {
 }
 
 pub(crate) fn is_on_hold(sdp: &[u8]) -> bool {
-    lines(sdp).any(|line| line == INACTIVE)
+    Sdp(sdp).has("inactive")
 }
 
 /// An answer that accepts the streams of `offer` as inactive. A stream that needs keys is rejected,
@@ -81,15 +79,12 @@ pub(crate) fn without_sound(offer: &[u8]) -> Bytes {
         return Bytes::new();
     }
     let mut answer = HEAD.to_owned();
-    for line in String::from_utf8_lossy(offer).lines() {
-        let fields: Vec<&str> = line.splitn(3, ' ').collect();
-        if let [media, port, rest] = fields[..]
-            && media.starts_with("m=")
-        {
-            let port = if port != "0" && rest.starts_with("RTP/AVP") { 9 } else { 0 };
-            answer += &format!("{media} {port} {rest}\r\n");
-        } else if ["a=rtpmap:", "a=fmtp:", "a=mid:"].iter().any(|kept| line.starts_with(kept)) {
-            answer += &format!("{line}\r\n");
+    for line in Sdp(offer).lines() {
+        if let Some(MediaLine { kind, port, protocol, formats }) = line.media() {
+            let port = if port != 0 && protocol.starts_with("RTP/AVP") { 9 } else { 0 };
+            answer += &format!("m={kind} {port} {protocol} {formats}\r\n");
+        } else if ["rtpmap", "fmtp", "mid"].iter().any(|kept| line.attribute(kept).is_some()) {
+            answer += &format!("{}\r\n", String::from_utf8_lossy(line.0));
         }
     }
     on_hold(answer.as_bytes())

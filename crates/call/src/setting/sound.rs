@@ -19,8 +19,6 @@ pub struct MediaSetting {
 pub struct RouteSound {
     /// Its next hop.
     pub to: Destination,
-    /// What the user part of the Request-URI begins with; empty for all.
-    pub user_prefix: String,
     /// In place of [`MediaSetting::relay`].
     pub relay: Option<Relay>,
     /// What a relay offers to the next hop, in place of plain RTP.

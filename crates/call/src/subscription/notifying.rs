@@ -247,7 +247,7 @@ pub(crate) fn end(step: &mut Stepper<'_>, reason: &str, owed: Owed, why: Why) {
     go_on(step);
 }
 
-pub(super) fn end_now(step: &mut Stepper<'_>, reason: &str) {
+pub(crate) fn end_now(step: &mut Stepper<'_>, reason: &str) {
     break_off(step);
     end(step, reason, Owed::End, Why::Lost);
 }

@@ -23,7 +23,7 @@ use crate::initial::unsupported;
 use crate::local::ServerMachine;
 use crate::step::Stepper;
 use crate::transaction::{ServerKey, server};
-use crate::{Destination, Effect, Nat, Peer, Setting, resource_key};
+use crate::{Destination, Effect, Nat, Peer, Setting, resource_key, termination};
 
 /// A first request that an application accepts.
 pub(crate) struct Accepted<'a> {
@@ -100,6 +100,8 @@ fn open(step: &mut Stepper<'_>, first: &Accepted) -> Result<Subscription, Refusa
         silences: 0,
         has_answered: false,
         ending: String::new(),
+        user: termination::user_of(first.request),
+        fingerprint: termination::fingerprint_of(first.request),
         newer: Bytes::new(),
     })
 }
@@ -129,7 +131,7 @@ fn leg_of(step: &mut Stepper<'_>, first: &Accepted) -> Option<Leg> {
 /// One small SUBSCRIBE brings many large NOTIFYs, so only a trusted peer may have them sent to
 /// another host than its own (RFC 6665 §6.3).
 fn hold_to_sender(dialog: &mut Dialog, setting: &Setting, heard: Peer) {
-    let is_trusted = setting.is_trusted.as_ref().is_some_and(|is_trusted| is_trusted(heard.addr));
+    let is_trusted = setting.is_trusted(heard.addr);
     let named = dialog.next_address().map(|next| next.ip().to_canonical());
     if !is_trusted && setting.nat != Nat::Never && named != Some(heard.addr.ip().to_canonical()) {
         dialog.at = Some(heard.addr);
@@ -185,7 +187,7 @@ pub(super) fn on_request(
     let status = if is_satisfied { StatusCode::NO_NOTIFICATION } else { StatusCode::OK };
     if granted_s > 0 || is_repeated {
         confirm(step, request, source, status);
-        notifying::go_on(step);
+        go_on_or_migrate(step);
         return Some(());
     }
     let serving = step.serve(request, key.clone(), source, None, NO_SERVLET)?;
@@ -197,6 +199,17 @@ pub(super) fn on_request(
         false => notifying::end(step, "timeout", Owed::State, Why::HungUp),
     }
     Some(())
+}
+
+/// A subscription that is refreshed for ever would need a rotated secret for ever. After
+/// `deactivated`, its watcher "SHOULD retry immediately with a new subscription" (RFC 6665 §4.1.3).
+fn go_on_or_migrate(step: &mut Stepper<'_>) {
+    let crossing = &step.call.crossing;
+    let watches = crossing.subscription.as_ref().is_some_and(|it| it.resource_key.is_some());
+    match watches && crossing.signing_key != step.setting.secret.current().id() {
+        true => notifying::end(step, "deactivated", Owed::State, Why::Expired),
+        false => notifying::go_on(step),
+    }
 }
 
 /// The seconds that a request within the dialog is granted.

@@ -43,6 +43,9 @@ pub(crate) struct Subscription {
     pub(crate) has_answered: bool,
     /// The reason that the next NOTIFY ends it with; empty while it lasts.
     pub(crate) ending: String,
+    /// The URI of the user who has subscribed, and the fingerprint of the password, if known.
+    pub(crate) user: Bytes,
+    pub(crate) fingerprint: u32,
     pub(crate) newer: Bytes,
 }
 

@@ -105,3 +105,18 @@ fn a_long_invite_is_cancelled_and_acknowledged_like_any_other() {
     let busy = answer(&invite, 486);
     assert!(crate::transaction::ack_of_failure(&bytes, &busy).is_some());
 }
+
+#[test]
+fn a_phone_that_has_learnt_its_public_address_cancels_by_the_same_branch() {
+    let mut world = World::new();
+    let mut request = world.invite();
+    let to_bob = requests(&world.request(request.clone())).remove(0);
+    let _ = world.response(answer(&to_bob, 180));
+    let branch = request.headers.top_branch().expect("a Via").expect("a branch");
+    request
+        .headers
+        .set(HeaderName::Via, [b"SIP/2.0/UDP 192.0.2.1:40000;branch=", &*branch].concat());
+    request.headers.set(HeaderName::CSeq, "1 CANCEL");
+    request.method = Method::Cancel;
+    assert_eq!(requests(&world.request(request))[0].method, Method::Cancel);
+}

@@ -38,7 +38,7 @@ fn a_challenged_caller_calls_again_under_the_same_key() {
     assert_eq!(told(&sent), "100/INVITE>alice INVITE>bob");
     let second = requests(&sent).remove(0);
     assert!(second.headers.contains(&HeaderName::ProxyAuthorization));
-    assert_ne!(second.headers.call_id(), to_bob.headers.call_id());
+    assert_eq!(second.headers.call_id(), to_bob.headers.call_id());
     assert_eq!(told(&world.response(ok(&second))), "200/INVITE>alice");
 }
 

@@ -28,7 +28,7 @@ fn a_lower_cseq_is_out_of_order() {
     let mut world = World::new();
     let (answered, _) = world.answered();
     let mut info = world.within(Method::Info, &answered);
-    info.headers.set(HeaderName::CSeq, "1 INFO");
+    info.headers.set(HeaderName::CSeq, "0 INFO");
     assert_eq!(told(&world.request(info)), "500/INFO>alice");
     assert_eq!(world.changed, Changed::Nothing);
 }

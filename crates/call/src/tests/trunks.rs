@@ -182,7 +182,7 @@ fn an_offer_that_is_challenged_passes_the_relay_once() {
         let order = &world.call.crossing.sound.as_ref().expect("it is relayed").orders[0];
         let done = interface::json!({ "relay": "r", "sdp": OFFER.replace("4000", "30000") });
         let (id, result) = (crate::QuestionId(order.id), Ok(done.to_string().into()));
-        world.input(Input::Replied(&crate::Replied { id, result }))
+        world.input(Input::Replied(&crate::Replied { id, result, affinity: None }))
     };
     world.dial("sip:1@c.test", &[]);
     for _ in 0..2 {

@@ -74,6 +74,16 @@ fn requests_close_upon_each_other_veto_until_there_is_a_gap() {
 }
 
 #[test]
+fn session_refreshes_are_no_burst_of_requests() {
+    let mut world = World::new();
+    let (answered, _) = world.answered();
+    for method in [Method::Update, Method::Update, Method::Info] {
+        let _ = exchange(&mut world, method, &answered);
+    }
+    assert_eq!(world.call.veto(), None);
+}
+
+#[test]
 fn a_busy_application_vetoes_what_is_at_a_boundary() {
     let mut world = World::new();
     let _ = world.answered();

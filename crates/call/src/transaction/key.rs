@@ -90,7 +90,8 @@ impl ServerKey {
 impl ServerId {
     /// **Deviation** from §17.2.3: for RFC 2543 peers the To tag of an ACK is not compared with the
     /// tag of the response. Request-URI, From tag, Call-ID, CSeq and Via name one request of one
-    /// client already, and all of its answers came from us.
+    /// client already, and all of its answers came from us. Nor is sent-by compared, because a
+    /// phone behind NAT writes its public address there once a response has told it that.
     fn same_but_to_tag(&self, other: &Self) -> bool {
         match (self, other) {
             (
@@ -110,7 +111,8 @@ impl ServerId {
                     && cseq == other_cseq
                     && via == other_via
             }
-            (Self::Branch { .. }, _) | (_, Self::Branch { .. }) => self == other,
+            (Self::Branch { branch, .. }, Self::Branch { branch: other, .. }) => branch == other,
+            (Self::Branch { .. }, _) | (_, Self::Branch { .. }) => false,
         }
     }
 }

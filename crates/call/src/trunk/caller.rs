@@ -1,31 +1,71 @@
 //! Writes who calls in the way that a carrier wants it (RFC 3325 §9, RFC 3323 §4.1.1.3).
 //!
-//! From and P-Asserted-Identity can be believed here: the admission stage has checked a user's, and
-//! has removed what a stranger asserted. Numbers are not converted between formats.
+//! P-Asserted-Identity can be believed here, since admission has removed what a stranger asserted.
+//! From counts as far as its [`Claim`] goes. Numbers are not converted between formats.
 
 use sip_message::{HeaderName, Headers, NameAddr, Request, Uri};
 
 use super::{CallerProfile, Trunk};
 use crate::compose::{tagged, untagged};
-use crate::crossing::Leg;
+use crate::crossing::{Crossing, Leg};
 use crate::identity::ANONYMOUS;
 
 /// A name with fewer digits is an extension, which nobody outside could call back.
 const DIGITS_MIN: usize = 7;
 
+/// Who has written the From of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Claim {
+    /// The user that it names, or an application.
+    Checked,
+    /// A peer: it may show a public number, but makes nobody one of our users.
+    OfPeer,
+    /// A stranger: it says nothing.
+    OfStranger,
+}
+
+impl Claim {
+    pub(super) fn in_from(crossing: &Crossing, request: &Request) -> Self {
+        // The verdict of STIR/SHAKEN may have been added to the user part.
+        let name = |address: &NameAddr| {
+            let mut parts = address.uri.as_bytes().split(|byte| b";@".contains(byte));
+            (parts.next().map(<[u8]>::to_vec), address.uri.host().cloned())
+        };
+        let from = request.headers.parsed_from().map(name);
+        let mut callers = crossing.legs.iter().filter(|leg| leg.side == servlet::Side::Uas);
+        let author =
+            callers.rfind(|it| NameAddr::parse(&it.remote).ok().as_ref().map(name) == from);
+        match author.and_then(Leg::identity).filter(|it| it.user.is_none()) {
+            None => Self::Checked,
+            Some(identity) if identity.peer.is_some() => Self::OfPeer,
+            Some(_) => Self::OfStranger,
+        }
+    }
+}
+
 /// Rewrites the first request of a leg, and the addresses that its dialog goes on with.
-pub(super) fn present(trunk: &Trunk, leg: &mut Leg, request: &mut Request) -> Option<()> {
+pub(super) fn present(
+    trunk: &Trunk,
+    claim: Claim,
+    leg: &mut Leg,
+    request: &mut Request,
+) -> Option<()> {
     let headers = &mut request.headers;
     let from = headers.from().ok()?;
     let asserted = headers.addresses(HeaderName::PAssertedIdentity).unwrap_or_default();
-    let names = || [&from].into_iter().chain(&asserted).map(|address| &address.uri);
+    let asserted = || asserted.iter().map(|address| &address.uri);
     let forwarder = divert(trunk, headers);
-    let own = names().find_map(|uri| of_user(trunk, uri)).or(forwarder).or(trunk.number.clone());
-    let shown = names().find_map(|uri| of_user(trunk, uri).or_else(|| public_number(uri)));
+    let of_from = of_user(trunk, &from.uri).filter(|_| claim == Claim::Checked);
+    let own = of_from.clone().or_else(|| asserted().find_map(|uri| of_user(trunk, uri)));
+    let own = own.or(forwarder).or(trunk.number.clone());
+    let shown = of_from
+        .or_else(|| public_number(&from.uri).filter(|_| claim != Claim::OfStranger))
+        .or_else(|| asserted().find_map(|uri| of_user(trunk, uri).or_else(|| public_number(uri))));
     let account = Some(trunk.account.clone()).filter(|it| it.user().is_some());
     let own = own.and_then(|number| uri_of(trunk, &number));
     let shown = shown.and_then(|number| uri_of(trunk, &number));
-    let shown = shown.or(own.clone()).or(account).unwrap_or(from.uri.clone());
+    let claimed = if claim == Claim::OfStranger { &trunk.account } else { &from.uri };
+    let shown = shown.or(own.clone()).or(account).unwrap_or(claimed.clone());
 
     let is_withheld = withhold(&from, headers);
     let preferred = HeaderName::parse(b"P-Preferred-Identity");
@@ -84,13 +124,7 @@ fn of_user(trunk: &Trunk, uri: &Uri) -> Option<String> {
 
 /// The number of a caller who was forwarded, or that a PBX or an application has chosen.
 fn public_number(uri: &Uri) -> Option<String> {
-    let text = match uri.scheme().eq_ignore_ascii_case(b"tel") {
-        true => uri.as_bytes()["tel:".len()..].into(),
-        false => uri.decoded_user()?,
-    };
-    let number = str::from_utf8(&text).ok()?.split(';').next()?.replace(['-', '.', '(', ')'], "");
-    let digits = number.strip_prefix('+').unwrap_or(&number);
-    (digits.len() >= DIGITS_MIN && digits.bytes().all(|it| it.is_ascii_digit())).then_some(number)
+    crate::telephone_number(uri).filter(|number| number.trim_start_matches('+').len() >= DIGITS_MIN)
 }
 
 fn uri_of(trunk: &Trunk, number: &str) -> Option<Uri> {

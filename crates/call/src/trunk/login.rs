@@ -3,7 +3,6 @@
 //!
 //! Deliberately absent: nonces that are kept for later requests.
 
-use bytes::Bytes;
 use sip_message::{CSeq, HeaderName, Method, Request, Response, StatusCode};
 
 use super::state::{Answered, Login};
@@ -157,6 +156,7 @@ fn send_again(
     let method = request.method.clone();
     request.headers.set(HeaderName::CSeq, CSeq { number: cseq, method }.print());
     let outgoing = Outgoing { request, to: before.request().to.clone() };
+    step.answers_challenge = true;
     step.launch(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog });
     let at = step.now + step.setting.timers.t1 * 2;
     let fallback = before.fallback.clone().map(|fallback| Fallback { at, ..fallback });
@@ -190,10 +190,4 @@ pub(crate) fn sign_ack(step: &Stepper<'_>, invite: usize, ack: &mut Outgoing) {
     {
         write(login, &mut ack.request);
     }
-}
-
-/// The newest request, if it repeats another one with credentials.
-pub(crate) fn repeated(call: &Call) -> Option<&Bytes> {
-    let asking = call.local.askings.last()?;
-    (asking.login.as_ref()?.rounds > 0 && asking.is_pending()).then(|| &asking.request().bytes)
 }

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::fuzzed::seeded;
-use crate::message::{Avp, Framer, Interface, code};
+use crate::message::{Framer, Interface};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -114,11 +114,15 @@ impl World {
     }
 
     fn send(&mut self, avps: Vec<Avp>) {
+        self.send_to(None, avps);
+    }
+
+    fn send_to(&mut self, server: Option<Bytes>, avps: Vec<Avp>) {
         self.tickets += 1;
         let (ticket, flags, end_to_end) = (self.tickets, Message::REQUEST, self.tickets as u32);
         let request =
             Message { flags, command: 272, application: 4, hop_by_hop: 0, end_to_end, avps };
-        self.give(Input::Send { ticket, request, within: 2 * SECOND });
+        self.give(Input::Send { ticket, request, server, within: 2 * SECOND });
     }
 
     fn commands(&self, peer: usize) -> Vec<u32> {
@@ -211,6 +215,32 @@ fn a_request_prefers_the_host_that_it_names() {
     let mut world = World::open();
     world.send(vec![Avp::new(code::DESTINATION_HOST, "OCS1")]);
     assert_eq!([world.commands(0), world.commands(1)], [vec![], vec![272]]);
+}
+
+#[test]
+fn only_the_server_of_a_session_is_believed_that_it_is_unknown() {
+    let mut world = World::open();
+    world.send_to(Some("OCS1".into()), Vec::new());
+    assert_eq!([world.commands(0), world.commands(1)], [vec![], vec![272]]);
+    world.pass(SECOND / 2);
+    assert_eq!(world.answer(0, 5002).avps, []);
+    assert_eq!(world.answered, []);
+    world.answer(1, 5002);
+    assert_eq!(world.answered, [(1, Some(5002))]);
+}
+
+#[test]
+fn agents_are_told_the_server_of_a_session_until_none_can_deliver() {
+    for (result, answered) in [(2001, Some(2001)), (5002, None), (3002, None)] {
+        let mut world = World::open();
+        world.at(1, |link| Input::Closed(link, "reset".into()));
+        world.send_to(Some("behind".into()), Vec::new());
+        assert_eq!(world.answer(0, 3002).avps, [Avp::new(code::DESTINATION_HOST, "behind")]);
+        assert_eq!(world.answer(0, 2001).command, 280);
+        let again = world.answer(0, result);
+        assert!(again.avps.is_empty() && again.flags & Message::RETRANSMITTED != 0);
+        assert_eq!(world.answered, [(1, answered)]);
+    }
 }
 
 #[test]

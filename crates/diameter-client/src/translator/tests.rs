@@ -143,3 +143,14 @@ fn results_become_replies_rejections_or_silence() {
     assert!(matches!(verdict(true, json!({ "Result-Code": 4001 })), Verdict::Silent(_)));
     assert!(matches!(verdict(false, json!({})), Verdict::Silent(_)));
 }
+
+#[test]
+fn a_server_is_remembered_for_a_session_whose_application_names_none() {
+    let session = |body: &Value, service| request(ASKED, body).unwrap().0.session_at(service);
+    let first = session(&credit(1), "billing");
+    assert!(first.is_some() && first == session(&credit(3), "billing"));
+    assert_ne!(first, session(&credit(3), "other"));
+    let mut named = credit(3);
+    named["avps"]["Destination-Host"] = json!("mine");
+    assert_eq!([session(&named, "billing"), session(&credit(4), "billing")], [None; 2]);
+}

@@ -17,6 +17,12 @@ use super::{Query, Server};
 const KEPT_FOR: Duration = Duration::from_secs(30);
 /// A name that was not found is asked for again after this.
 const FAILED_FOR: Duration = Duration::from_secs(2);
+/// A name loses its servers when the DNS has denied it so often in a row. One denial may come from
+/// a zone that is being loaded.
+const DENIALS_MAX: u8 = 3;
+/// Known servers outlast so many partial answers in a row. Some questions fail for ever, and a
+/// server that was withdrawn must not stay because of them.
+const PARTIAL_ANSWERS_MAX: u8 = 10;
 const NAMES_MAX: usize = 1_024;
 const WAITING_MAX: usize = 64;
 /// Bytes that wait, for all names together.
@@ -48,7 +54,31 @@ enum Name {
     /// Being looked up; these wait for it.
     Asked { waiting: Vec<Waiting> },
     /// Looked up; nothing was found when the list is empty.
-    Known { found: Vec<Server>, until: Instant, is_asked_again: bool },
+    Known { found: Vec<Server>, until: Instant, is_asked_again: bool, doubts: Doubts },
+}
+
+/// The answers that have left the known servers of a name in place.
+#[derive(Debug, Default)]
+struct Doubts {
+    denials: u8,
+    partial_answers: u8,
+}
+
+impl Doubts {
+    /// Changes the `known` servers as far as an answer can be believed.
+    fn weigh(&mut self, known: &mut Vec<Server>, mut found: Vec<Server>, is_partial: bool) {
+        match (found.is_empty(), is_partial) {
+            (true, true) => {}
+            (true, false) if self.denials + 1 < DENIALS_MAX => self.denials += 1,
+            (false, true) if self.partial_answers < PARTIAL_ANSWERS_MAX => {
+                *self = Self { denials: 0, partial_answers: self.partial_answers + 1 };
+                // New servers come last, so that a failed NAPTR question does not put UDP first.
+                found.retain(|new| known.iter().all(|old| old.place != new.place));
+                known.append(&mut found);
+            }
+            (true | false, _) => (*known, *self) = (found, Self::default()),
+        }
+    }
 }
 
 impl Names {
@@ -61,7 +91,7 @@ impl Names {
             return Some(vec![name.at(ip)]);
         }
         match self.known.get_mut(name) {
-            Some(Name::Known { found, until, is_asked_again })
+            Some(Name::Known { found, until, is_asked_again, doubts: _ })
                 if now < *until || !found.is_empty() =>
             {
                 if now >= *until && !std::mem::replace(is_asked_again, true) {
@@ -99,18 +129,22 @@ impl Names {
     }
 
     /// Takes what was found; returns what waited for it.
-    pub(super) fn note(&mut self, now: Instant, name: &Query, found: Vec<Server>) -> Vec<Waiting> {
+    pub(super) fn note(
+        &mut self,
+        now: Instant,
+        name: &Query,
+        found: Vec<Server>,
+        is_partial: bool,
+    ) -> Vec<Waiting> {
         // It was let go while it was looked up again.
         let Some(before) = self.known.get_mut(name) else { return Vec::new() };
         let until = now + if found.is_empty() { FAILED_FOR } else { KEPT_FOR };
-        if found.is_empty()
-            && let Name::Known { found: _, until: before, is_asked_again } = before
-        {
-            // What was found before is the best that is known.
+        if let Name::Known { found: known, until: before, is_asked_again, doubts } = before {
+            doubts.weigh(known, found, is_partial);
             (*before, *is_asked_again) = (until, false);
             return Vec::new();
         }
-        let known = Name::Known { found, until, is_asked_again: false };
+        let known = Name::Known { found, until, is_asked_again: false, doubts: Doubts::default() };
         let Name::Asked { waiting } = std::mem::replace(before, known) else {
             return Vec::new();
         };

@@ -74,7 +74,7 @@ impl World {
     fn call_host(&mut self, name: &str, found: Vec<Server>) {
         self.to = query(name);
         assert_eq!(self.hops.names.find(self.now, &self.to), None);
-        self.hops.note_found(self.now, &self.to, found);
+        self.hops.note_found(self.now, &self.to, found, false);
     }
 
     /// Lets time pass; OPTIONS are answered at once by those that do.
@@ -279,18 +279,19 @@ fn hosts_of_a_group_are_looked_up_and_every_address_is_one_more_to_try() {
     assert_eq!(world.choose(1, 0), Chosen::Later);
     assert_eq!(world.hops.take_asks(), ["a.example", "b.example"].map(|it| (query(it), false)));
     let found = vec![server([192, 0, 2, 1]), server([192, 0, 2, 2])];
-    world.hops.note_found(world.now, &query("a.example"), found);
-    world.hops.note_found(world.now, &query("b.example"), Vec::new());
+    world.hops.note_found(world.now, &query("a.example"), found, false);
+    world.hops.note_found(world.now, &query("b.example"), Vec::new(), false);
     let asked = world.hops.wake(world.now);
     assert_eq!(asked.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [at(1), at(2)]);
     assert!(asked[0].1.starts_with(b"OPTIONS sip:a.example:5060 SIP/2.0\r\n"));
+    assert!(String::from_utf8_lossy(&asked[0].1).contains("\r\nContact: <sip:"));
     let tried: Vec<_> = (0..3).map(|attempt| world.invite(1, attempt)).collect();
     assert_eq!(tried, [Some(at(1)), Some(at(2)), None]);
     let picture = world.hops.picture();
     let seen: Vec<_> = picture.iter().map(|seen| (seen.hop.as_str(), seen.address)).collect();
     let (a, b) = ("a.example:5060", "b.example:5060");
     assert_eq!(seen, [(a, Some(at(1).addr)), (a, Some(at(2).addr)), (b, None)]);
-    world.hops.note_found(world.now, &query("a.example"), vec![server([192, 0, 2, 3])]);
+    world.hops.note_found(world.now, &query("a.example"), vec![server([192, 0, 2, 3])], false);
     assert_eq!(world.invite(2, 0), Some(at(3)));
     assert!(world.hops.watches.keys().eq([&at(3)]), "the addresses before are watched no more");
 }
@@ -320,7 +321,7 @@ fn memory_of_requests_and_addresses_is_bounded() {
     world.call_host("x.example", vec![server([192, 0, 2, 1])]);
     for n in 1..u32::try_from(2 * MARKS_MAX).unwrap() {
         let found = vec![server(n.to_be_bytes()), server([192, 0, 2, 1])];
-        world.hops.note_found(world.now, &query("x.example"), found);
+        world.hops.note_found(world.now, &query("x.example"), found, false);
         assert_eq!(world.invite(1_000 + n, 0), Some(server(n.to_be_bytes()).place));
     }
     assert!(world.hops.marks.len() <= MARKS_MAX);

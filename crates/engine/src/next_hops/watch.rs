@@ -169,6 +169,7 @@ fn options(asker: &Asker, number: u64, label: &str) -> Asked {
          To: <sip:{host}>\r\n\
          Call-ID: {call_id}\r\n\
          CSeq: 1 OPTIONS\r\n\
+         Contact: <sip:{edge}>\r\n\
          Accept: application/sdp\r\n\
          Content-Length: 0\r\n\r\n"
     );

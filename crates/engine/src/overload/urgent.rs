@@ -53,7 +53,7 @@ fn keys(user: &[u8]) -> impl Iterator<Item = u8> {
         byte => Some(byte),
     });
     let number = decoded.take_while(|byte| !matches!(byte, b'@' | b';' | b'>'));
-    number.filter(|byte| !matches!(byte, b'-' | b'.' | b'(' | b')' | b' '))
+    number.filter(|byte| byte.is_ascii() && !matches!(byte, b'-' | b'.' | b'(' | b')' | b' '))
 }
 
 /// Whether Resource-Priority has one of these values, or a value of one of these namespaces.

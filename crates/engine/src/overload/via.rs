@@ -5,7 +5,7 @@ use std::io::Write;
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use call::Peer;
+use vocab::Peer;
 
 use super::glance::{self, parameter};
 use super::pressure::Advice;

@@ -84,7 +84,8 @@ impl Office {
     fn deliver(&mut self, source: Peer, bytes: bytes::Bytes) {
         self.world.input(1, Input::Datagram { source, bytes, offered_by: None });
         while let Some(question) = self.world.questions.pop() {
-            let replied = Replied { id: question.id, result: Ok(r#"{"known":true}"#.into()) };
+            let replied =
+                Replied { id: question.id, result: Ok(r#"{"known":true}"#.into()), affinity: None };
             self.world.input(2, Input::Replied { key: question.key, replied });
         }
         self.refuse_for_closed();
@@ -166,4 +167,31 @@ impl Office {
 
 fn text(response: &Response) -> String {
     String::from_utf8_lossy(&response.print()).into()
+}
+
+#[test]
+fn a_browser_with_a_sips_contact_behind_a_tls_proxy_is_rung_on_its_connection() {
+    let mut office = Office::new();
+    let mut bob = Phone::on("bob", Transport::Ws, 1);
+    let mut register = bob.register("");
+    register.headers.set(HeaderName::Contact, "<sips:bob@browser.invalid;transport=wss>");
+    office.deliver(bob.peer, register.print());
+    assert_eq!(office.response(&bob).status, StatusCode::OK);
+    let mut alice = Phone::on("alice", Transport::Tls, 2);
+    for (uri, heard) in [("sips:bob@home.test", ""), ("sip:bob@home.test", "INVITE")] {
+        let invite = alice.dialog(uri).request(&mut alice.agent, Method::Invite);
+        office.deliver(alice.peer, invite.print());
+        assert_eq!(office.heard(&bob), heard, "{uri}");
+    }
+}
+
+#[test]
+fn the_answer_to_options_names_all_that_the_server_does() {
+    let (mut office, mut alice) = (Office::new(), Phone::on("alice", Transport::Tcp, 1));
+    let options = alice.dialog("sip:192.0.2.1").request(&mut alice.agent, Method::Options);
+    office.deliver(alice.peer, options.print());
+    let headers = office.response(&alice).headers;
+    assert!(["PRACK", "REGISTER"].iter().all(|it| headers.has_option_tag(&HeaderName::Allow, it)));
+    let supported = headers.get(&HeaderName::Supported);
+    assert_eq!(supported, Some(&"timer, replaces, 100rel, outbound".into()));
 }

@@ -65,7 +65,7 @@ fn find(world: &mut World, addresses: &[SocketAddr]) {
     assert!(!world.look_ups.is_empty(), "a name is being looked up");
     for (EngineId(engine), query) in std::mem::take(&mut world.look_ups) {
         let servers = addresses.iter().map(|at| query.at(at.ip())).collect();
-        world.input(engine, Input::Found { query, servers });
+        world.input(engine, Input::Found { query, servers, is_partial: false });
     }
 }
 

@@ -127,7 +127,7 @@ fn taken(world: &mut World) -> (String, bool) {
 }
 
 fn reply(world: &mut World, question: &Question, body: &'static str) {
-    let replied = Replied { id: question.id, result: Ok(Bytes::from(body)) };
+    let replied = Replied { id: question.id, result: Ok(Bytes::from(body)), affinity: None };
     world.input(2, Input::Replied { key: question.key, replied });
 }
 
@@ -369,7 +369,7 @@ fn a_grant_that_has_waited_is_older_and_a_reply_goes_before_its_deadline() {
     for (is_replied, told) in [(false, r#""none""#), (true, r#""in time""#)] {
         let (mut engine, now) = (world.lone_engine(9), world.site.now);
         if is_replied {
-            let replied = Replied { id: question.id, result: Ok(told.into()) };
+            let replied = Replied { id: question.id, result: Ok(told.into()), affinity: None };
             engine.handle_input(now, Input::Replied { key, replied });
         }
         engine.handle_input(now, grant.clone().after(two, three));

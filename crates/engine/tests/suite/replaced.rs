@@ -126,3 +126,17 @@ fn a_call_rises_once_above_the_copy_that_an_outranked_site_may_have_woken() {
         }
     }
 }
+
+#[test]
+fn a_site_outranks_nobody_unless_it_was_in_doubt_since_it_heard_the_other_one() {
+    for was_in_doubt in [false, true] {
+        let (mut home, mut call) = home_with_call(true);
+        home.sites(&[2], &[2], 0);
+        tell(&mut home, Condition::default());
+        doubt(&mut home, was_in_doubt);
+        doubt(&mut home, false);
+        tell(&mut home, Condition { outranks: vec![BACKUP], ..Condition::default() });
+        home.deliver(1, ALICE, call.alice.request("INFO"));
+        assert_eq!(home.last_put().header.stamp.epoch > Epoch::of_start(HOME, 1), was_in_doubt);
+    }
+}

@@ -19,7 +19,7 @@ use crate::world::{ALICE, World, b2bua, secret, serving, setting};
 const NAME: &str = "update:it";
 const SECOND: Duration = Duration::from_secs(1);
 
-struct Open;
+pub(crate) struct Open;
 
 impl Application for Open {
     const NAME: &'static str = "open";

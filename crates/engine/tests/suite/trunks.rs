@@ -16,7 +16,7 @@ use crate::world::{ALICE, World};
 const EXPIRES: Duration = Duration::from_secs(600);
 
 #[derive(Debug)]
-struct NoPassword;
+pub(crate) struct NoPassword;
 
 impl Carrier for NoPassword {
     fn is_at(&self, address: SocketAddr) -> bool {

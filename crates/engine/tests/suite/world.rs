@@ -47,6 +47,7 @@ pub(crate) struct World {
     /// What was written down of calls that ended.
     pub(crate) accounts: Vec<(Account, Epoch)>,
     pub(crate) questions: Vec<call::Question>,
+    pub(crate) logins: Vec<engine::Login>,
     /// The names that engines want looked up.
     pub(crate) look_ups: Vec<(EngineId, engine::next_hops::Query)>,
     /// The answers to events, with their tickets.
@@ -124,6 +125,7 @@ impl World {
             bounced: Vec::new(),
             accounts: Vec::new(),
             questions: Vec::new(),
+            logins: Vec::new(),
             look_ups: Vec::new(),
             heard: Vec::new(),
             notices: Vec::new(),
@@ -315,6 +317,7 @@ impl World {
             engine::Output::Ask(question) => self.questions.push(*question),
             engine::Output::Heard { ticket, heard } => self.heard.push((ticket, heard)),
             engine::Output::WhoIs(_) => {}
+            engine::Output::Verify(login) => self.logins.push(*login),
             engine::Output::Notice(notice) => self.notices.push(notice.kind),
             engine::Output::WakeAt(..) => {}
         }
@@ -372,6 +375,7 @@ impl World {
             Command::LockAndGet { .. }
             | Command::Confirm { .. }
             | Command::Count { .. }
+            | Command::Find { .. }
             | Command::Nudge { .. }
             | Command::Announce { .. }
             | Command::Retract { .. }
@@ -414,6 +418,7 @@ pub(crate) fn drain(engine: &mut Engine) -> (Commands, Vec<(call::Peer, Bytes)>)
             | engine::Output::Ask(_)
             | engine::Output::Heard { .. }
             | engine::Output::WhoIs(_)
+            | engine::Output::Verify(_)
             | engine::Output::LookUp { .. }
             | engine::Output::NextHops(_)
             | engine::Output::Notice(_)

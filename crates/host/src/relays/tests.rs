@@ -15,7 +15,14 @@ fn relays(sites: &[u16]) -> Relays {
 
 fn order(relay: &str) -> Order {
     let (relay, session) = (relay.into(), "call".into());
-    Order { relay, session, party: Party::A, task: Task::Check, renews_dtls: false }
+    Order {
+        relay,
+        session,
+        party: Party::A,
+        task: Task::Check,
+        renews_dtls: false,
+        ends: Default::default(),
+    }
 }
 
 #[test]
@@ -54,14 +61,45 @@ fn a_new_session_goes_on_from_the_near_relay_and_one_that_exists_goes_nowhere_el
     let mut relays = relays(&[2, 1]);
     let mut errand = relays.errand(&order(""));
     assert_eq!(errand.relay(), Some(1));
-    assert_eq!(relays.judge(&mut errand, Outcome::Full), Verdict { deletes: true, goes_on: true });
+    assert_eq!(
+        relays.judge(NOW, &mut errand, Outcome::Full),
+        Verdict { deletes: true, goes_on: true }
+    );
     assert_eq!(errand.relay(), Some(0));
-    assert!(!relays.judge(&mut errand, Outcome::Done).goes_on);
+    assert!(!relays.judge(NOW, &mut errand, Outcome::Done).goes_on);
     let counts: Vec<_> = relays.status(NOW).iter().map(|it| (it.sessions, it.full)).collect();
     assert_eq!(counts, [(1, 0), (0, 1)]);
 
     let mut errand = relays.errand(&order("r2"));
     assert_eq!(errand.relay(), Some(0));
-    assert!(relays.judge(&mut errand, Outcome::Gone).goes_on);
+    assert!(relays.judge(NOW, &mut errand, Outcome::Gone).goes_on);
     assert_eq!((errand.relay(), relays.errand(&order("r3")).relay()), (None, None));
+}
+
+#[test]
+fn a_relay_that_fails_where_another_succeeds_is_asked_last_for_a_while() {
+    for failure in [Outcome::Refused, Outcome::Silent] {
+        for (second, next) in [(Outcome::Done, 1), (failure, 0)] {
+            let mut relays = relays(&[1, 2]);
+            assert!(!relays.judge(NOW, &mut relays.errand(&order("")), Outcome::BadSdp).goes_on);
+            let mut errand = relays.errand(&order(""));
+            assert!(relays.judge(NOW, &mut errand, failure).goes_on);
+            assert!(!relays.judge(NOW, &mut errand, second).goes_on);
+            relays.note(NOW + PAUSE, 0, Found::Alive);
+            assert_eq!(relays.errand(&order("")).relay(), Some(next));
+            relays.note(NOW + SHUN_FOR, 0, Found::Alive);
+            assert_eq!(relays.errand(&order("")).relay(), Some(0));
+            assert_eq!(relays.status(NOW)[0].failures, 1);
+        }
+    }
+}
+
+#[test]
+fn timeouts_at_a_relay_nudge_its_calls_twice_and_seldom() {
+    let mut relays = relays(&[1]);
+    let readings = [(0, 0), (2, 1), (4, 7), (17, 7), (32, 7), (47, 7), (50, 0), (52, 1)];
+    let nudged = readings.into_iter().filter_map(|(second, count)| {
+        relays.note_timeouts(NOW + Duration::from_secs(second), 0, count).map(|_| second)
+    });
+    assert_eq!(nudged.collect::<Vec<_>>(), [2, 17, 32, 52]);
 }

@@ -1,91 +1,152 @@
-//! A listener with a limited number of open connections; further ones wait in the kernel.
+//! Serves HTTP within bounds: on open connections, and on the size and the time of a request.
 //!
-//! Idle connections are closed, because the connection pools of clients such as web servers would
-//! otherwise use up the limit for ever.
+//! A connection is a *stranger* until one of its requests has been admitted. When all places are
+//! taken, the oldest stranger makes room; without one, further connections wait in the kernel. Idle
+//! connections are closed, because the pools of clients would keep their places for ever.
 
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use axum::serve::Listener;
+use axum::Router;
+use axum::extract::Request;
+use axum::response::IntoResponse;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpListener;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, Sleep, sleep, timeout};
 
+use super::Refusal;
 use super::stream::AdminStream;
 use crate::seldom::Seldom;
 
-/// Connections open at a time.
-const CONNECTIONS_MAX: usize = 128;
-/// A connection without a byte in either direction is closed after this. No answer takes as long.
-const IDLE_MAX: Duration = Duration::from_secs(30);
+pub(super) const BOUNDS: Bounds = Bounds {
+    connections_max: 128,
+    wait_max: Duration::from_secs(30),
+    grace: Duration::from_secs(1),
+};
+/// Bytes of the request line and the headers.
+const HEAD_BYTES_MAX: usize = 64 * 1024;
 /// After an accept that failed (out of descriptors, most likely).
 const PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) struct Bounded {
-    listener: TcpListener,
-    room: Arc<Semaphore>,
-    idle_max: Duration,
+/// Strangers that have made room.
+pub(super) static EVICTED: AtomicU64 = AtomicU64::new(0);
+/// Requests whose head was too large.
+pub(super) static TOO_LARGE: AtomicU64 = AtomicU64::new(0);
+
+#[derive(Clone, Copy)]
+pub(super) struct Bounds {
+    connections_max: usize,
+    /// The time for the head of a request, for its body and answer, and for silence.
+    wait_max: Duration,
+    /// A new connection keeps its place for this long, to shake hands and show its token.
+    grace: Duration,
+}
+
+/// Whether a connection is no stranger. Each of its requests has this among its extensions.
+#[derive(Clone, Default)]
+struct IsKnown(Arc<AtomicBool>);
+
+/// The request was admitted, so its connection keeps its place.
+pub(super) fn vouch_for(request: &Request) {
+    if let Some(IsKnown(is_known)) = request.extensions().get() {
+        is_known.store(true, Ordering::Relaxed);
+    }
+}
+
+#[derive(Default)]
+struct Connections {
+    tasks: JoinSet<()>,
+    /// The oldest first, each with the end of its grace.
+    strangers: Vec<(Instant, IsKnown, AbortHandle)>,
     full_log: Seldom,
 }
 
-impl Bounded {
-    pub(super) fn new(listener: TcpListener) -> Self {
-        let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        Self { listener, room, idle_max: IDLE_MAX, full_log: Seldom::default() }
+impl Connections {
+    async fn make_room(&mut self, Bounds { connections_max, grace, .. }: Bounds) {
+        loop {
+            while self.tasks.try_join_next().is_some() {}
+            self.strangers.retain(|(_, IsKnown(is_known), task)| {
+                !is_known.load(Ordering::Relaxed) && !task.is_finished()
+            });
+            if self.tasks.len() < connections_max {
+                return;
+            }
+            if self.full_log.admit().is_some() {
+                tracing::warn!(
+                    "all {connections_max} connections of the admin API are taken, so further \
+                     ones wait: make the connection pools of its clients smaller"
+                );
+            }
+            let now = Instant::now();
+            let mut wait = self.strangers.first().map_or(grace, |(until, ..)| *until - now);
+            if wait.is_zero() {
+                self.strangers.remove(0).2.abort();
+                EVICTED.fetch_add(1, Ordering::Relaxed);
+                wait = grace;
+            }
+            drop(timeout(wait, self.tasks.join_next()).await);
+        }
     }
 }
 
-impl Listener for Bounded {
-    type Io = Counted;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (Counted, SocketAddr) {
-        if self.room.available_permits() == 0 && self.full_log.admit().is_some() {
-            tracing::warn!(
-                "all {CONNECTIONS_MAX} connections of the admin API are taken, so further ones \
-                 wait: make the connection pools of its clients smaller"
-            );
-        }
-        loop {
-            let Ok(permit) = self.room.clone().acquire_owned().await else {
-                // The semaphore is never closed; waiting for ever would be the answer if it were.
-                std::future::pending::<()>().await;
-                continue;
-            };
-            match self.listener.accept().await {
-                Ok((stream, peer)) => {
-                    let is_local = self.listener.local_addr().is_ok_and(|at| at.ip().is_loopback());
-                    let stream = AdminStream::new(stream, is_local);
-                    let (idle_max, idle) = (self.idle_max, Box::pin(sleep(self.idle_max)));
-                    return (Counted { stream, idle_max, idle, _permit: permit }, peer);
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "an admin connection cannot be taken");
-                    sleep(PAUSE).await;
-                }
+/// Serves `router` for ever.
+pub(super) async fn serve(listener: TcpListener, router: Router, bounds: Bounds) {
+    let is_local = listener.local_addr().is_ok_and(|at| at.ip().is_loopback());
+    let mut open = Connections::default();
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => {
+                open.make_room(bounds).await;
+                let (stream, is_known) = (AdminStream::new(stream, is_local), IsKnown::default());
+                let served = converse(stream, router.clone(), is_known.clone(), bounds.wait_max);
+                let task = open.tasks.spawn(served);
+                open.strangers.push((Instant::now() + bounds.grace, is_known, task));
+            }
+            Err(error) => {
+                tracing::warn!(%error, "an admin connection cannot be taken");
+                sleep(PAUSE).await;
             }
         }
     }
+}
 
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
+async fn converse(stream: AdminStream, router: Router, is_known: IsKnown, wait_max: Duration) {
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(is_known.clone());
+        let answer = timeout(wait_max, router.call(request));
+        let late = || Refusal { status: 408, error: "the request took too long".into() };
+        async move { answer.await.unwrap_or_else(|_| Ok(late().into_response())) }
+    });
+    let stream = Watched { stream, idle_max: wait_max, idle: Box::pin(sleep(wait_max)) };
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(wait_max)
+        .max_buf_size(HEAD_BYTES_MAX)
+        .serve_connection(TokioIo::new(stream), service);
+    if connection.await.is_err_and(|error| error.is_parse_too_large()) {
+        TOO_LARGE.fetch_add(1, Ordering::Relaxed);
     }
 }
 
-/// A connection that gives its place back when it ends.
-pub(super) struct Counted {
+/// A connection that fails when no byte has passed in either direction for a while.
+struct Watched {
     stream: AdminStream,
     idle_max: Duration,
     idle: Pin<Box<Sleep>>,
-    _permit: OwnedSemaphorePermit,
 }
 
-impl Counted {
+impl Watched {
     /// Turns a read or a write that has waited for too long into an error.
     fn unless_idle<T>(
         &mut self,
@@ -100,7 +161,7 @@ impl Counted {
     }
 }
 
-impl AsyncRead for Counted {
+impl AsyncRead for Watched {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -111,7 +172,7 @@ impl AsyncRead for Counted {
     }
 }
 
-impl AsyncWrite for Counted {
+impl AsyncWrite for Watched {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -131,30 +192,4 @@ impl AsyncWrite for Counted {
 }
 
 #[cfg(test)]
-mod tests {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::net::TcpStream;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn idle_connections_give_their_places_to_those_that_wait() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut clients = Vec::new();
-        for request in ["", "GET / HT", "GET / HTTP/1.1\r\nHost: a\r\n\r\n", ""] {
-            let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-            client.write_all(request.as_bytes()).await.unwrap();
-            clients.push(client);
-        }
-        let (room, idle_max) = (Arc::new(Semaphore::new(1)), Duration::from_millis(50));
-        let bounded = Bounded { room, idle_max, ..Bounded::new(listener) };
-        let began = Instant::now();
-        tokio::spawn(axum::serve(bounded, axum::Router::new()).into_future());
-        let mut answers = Vec::new();
-        for client in &mut clients {
-            let closed = tokio::time::timeout(IDLE_MAX, client.read_to_end(&mut answers)).await;
-            assert!(closed.is_ok(), "an idle connection stays open");
-        }
-        assert!(began.elapsed() >= 4 * idle_max);
-    }
-}
+mod tests;

@@ -32,7 +32,7 @@ const FILES: &[(&str, &str, &str)] = files! {
     "image/svg+xml": "icon.svg";
     "text/css; charset=utf-8": "console.css";
     "text/javascript; charset=utf-8": "api.js" "calls.js" "charts.js" "dialog.js" "dom.js"
-        "machines.js" "main.js" "orders.js" "overview.js" "story.js" "trunk-editor.js"
+        "end.js" "machines.js" "main.js" "orders.js" "overview.js" "story.js" "trunk-editor.js"
         "trunks.js" "users.js";
 };
 

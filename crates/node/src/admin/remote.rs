@@ -17,9 +17,7 @@ use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use connector::http;
 use tokio::time::timeout;
 
 use super::{ANSWER_WITHIN, BODY_BYTES_MAX, Refusal};
@@ -42,6 +40,7 @@ const PASSED: &[(&str, &str)] = &[
     ("GET", "trunks"),
     ("PUT", "trunks/*"),
     ("DELETE", "trunks/*"),
+    ("POST", "end"),
     ("POST", "backup/activate"),
     ("POST", "backup/activate/stop"),
     ("POST", "replication"),
@@ -86,34 +85,12 @@ impl Remote {
         fn said(error: impl Display) -> String {
             error.to_string()
         }
-        let mut request = hyper::Request::builder()
-            .method(method)
-            .uri(path)
-            .header(header::HOST, self.address.to_string())
-            .header(header::CONTENT_TYPE, "application/json");
-        if let Some(token) = &self.token {
-            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
-        }
-        let request = request.body(Full::new(body)).map_err(said)?;
+        let head = http::admin_request(&self.address.to_string(), self.token.as_deref());
         let stream = crate::tls::own::connect_admin(self.address).await;
         let stream = stream.map_err(|it| it.get_ref().map_or_else(|| said(it.kind()), said))?;
-        let (mut sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(said)?;
-        let exchange = async move {
-            let (head, body) = sender.send_request(request).await.map_err(said)?.into_parts();
-            let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(said)?;
-            Ok::<_, String>((head.status, body.to_bytes()))
-        };
-        let driven = async {
-            // Its errors come out of the exchange, too.
-            drop(connection.await);
-            std::future::pending().await
-        };
-        let answer = tokio::select! {
-            answer = exchange => answer,
-            never = driven => never,
-        };
-        match answer? {
+        let answer =
+            http::once(stream, head.method(method).uri(path), body, ANSWER_BYTES_MAX).await;
+        match answer.map_err(said)? {
             (StatusCode::UNAUTHORIZED, _) => {
                 Err("it wants its token: in the balancer's file, set \
                 `admin_token` of this site, and `admin.token`"

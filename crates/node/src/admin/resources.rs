@@ -93,6 +93,10 @@ async fn get_state(State(owner): State<Owner>, name: Name) -> Result<Response, R
     let Read { body, version } = read(&owner, &name).await?;
     let none = || Refusal { status: 404, error: format!("the resource {name:?} has no state") };
     let body = body.filter(|body| !body.text.is_empty()).ok_or_else(none)?;
+    // The stored state of a dialog has its real tags, with which anybody could take the call.
+    let is_dialog = |package: &str| package == "dialog" && name.starts_with("dialog:");
+    let package = applications::packages::all().into_iter().find(|it| is_dialog(it.name()));
+    let body = package.map(|package| package.notice(&body, 0)).unwrap_or(body);
     let kind = body.headers.into_iter().find(|(name, _)| name.eq_ignore_ascii_case("Content-Type"));
     let headers = [
         (header::CONTENT_TYPE, kind.map_or_else(|| "text/plain".into(), |(_, kind)| kind)),

@@ -47,6 +47,7 @@ const READ: &[&str] = &[
 
 /// Orders, without `/v1/`. A `*` stands for one segment.
 const ORDERS: &[(&str, &str)] = &[
+    ("POST", "end"),
     ("POST", "route"),
     ("POST", "backup/activate"),
     ("POST", "backup/activate/stop"),
@@ -80,8 +81,9 @@ pub(super) fn needed(method: &Method, path: &str) -> Access {
         pattern.split('/').count() == route.len()
             && pattern.split('/').zip(route).all(|(one, other)| one == "*" || one == *other)
     };
-    if is_read && fits("quarantine/*") {
+    if is_read && (fits("quarantine/*") || fits("resources/*/state")) {
         // A whole record and a raw message may hold the keys of SRTP, and credentials.
+        // The state of a resource may be a phone's profile, with its password.
         Access::Operate
     } else if is_read && route.first().is_some_and(|first| READ.contains(first)) {
         Access::Look

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use admin_api::CallsReply;
+use telephone::{Number, NumberError, Plan};
 use vocab::CallKey;
 
 use super::{Answer, Ask, Body, Owner, Refusal, answer_to, key};
@@ -37,10 +38,12 @@ pub(super) async fn search(
 
 /// A phone number without what people write between its digits; any other text as it is.
 fn as_dialled(number: &str) -> Result<String, Refusal> {
-    let is_spacing = |c: char| " -/()".contains(c);
-    let number = match number.chars().all(|c| c.is_ascii_digit() || c == '+' || is_spacing(c)) {
-        true => number.replace(is_spacing, ""),
-        false => number.trim().to_owned(),
+    let text = telephone::trim(number);
+    // Digits with dots are an address, as in many Call-IDs.
+    let number = match Number::typed(text, Plan::default()) {
+        Ok(number) if text.starts_with('+') || !text.contains('.') => number.keys().to_owned(),
+        Err(NumberError::Empty) => String::new(),
+        Ok(_) | Err(_) => text.to_owned(),
     };
     if number.is_empty() || number.len() > NUMBER_BYTES_MAX {
         let wanted = format!("1 to {NUMBER_BYTES_MAX} bytes of a number, a user or a Call-ID");
@@ -57,6 +60,8 @@ mod tests {
     fn a_number_is_sought_without_its_spacing() {
         let sought = |text: &str| as_dialled(text).ok();
         assert_eq!(sought("+49 (30) 47-11").as_deref(), Some("+49304711"));
+        assert_eq!(sought("\u{202a}+49 (0)30\u{a0}47.11").as_deref(), Some("+49304711"));
+        assert_eq!(sought("192.0.2.1").as_deref(), Some("192.0.2.1"));
         assert_eq!(sought(" front-desk ").as_deref(), Some("front-desk"));
         assert_eq!([sought(" - "), sought(&"1".repeat(257))], [None, None]);
     }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use call::REPLY_BYTES_MAX;
 
 use super::roles::Access;
-use super::{ANSWER_WITHIN, Ask, Owner, Refusal, Tokens, ask, origin};
+use super::{ANSWER_WITHIN, Ask, Owner, Refusal, Tokens, ask, bounded, origin};
 
 /// Bytes of a key, and of an idempotency key.
 const KEY_BYTES_MAX: usize = 255;
@@ -40,7 +40,10 @@ pub(super) async fn tell(
     tokens.admit(request.headers(), Access::Operate, Some(&application))?;
     // A web server may pass on its browser's `Origin`; a token shows that it is meant.
     let has_token = tokens.operator.is_some() || tokens.by_application.contains_key(&application);
-    let own = if has_token { Ok(()) } else { origin::admit(request.headers(), false) };
+    let headers = request.headers();
+    let own =
+        if has_token { Ok(()) } else { origin::admit_host(headers).and(origin::admit(headers)) };
+    bounded::vouch_for(&request);
     let posted = read(key, request).await.and_then(|posted| own.map(|()| posted));
     let mut response = ask(&owner, Ask::Tell(Box::new(Tell { application, posted }))).await;
     match response.status() {

@@ -3,9 +3,11 @@
 mod guards;
 
 use super::*;
-use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+
+const DIALOG: &str =
+    "<dialog-info><dialog id='shown'><rehome-caller>to-tag</rehome-caller></dialog></dialog-info>";
 
 /// A server whose owner has a state for every resource, and answers all else with `{}`.
 async fn server(token: Option<&str>) -> std::net::SocketAddr {
@@ -26,7 +28,7 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
         while let Some(event) = events.recv().await {
             if let Event::Admin(ask, answer) = event {
                 let state =
-                    json!({ "version": "1", "body": interface::Body::new("text/plain", "a") });
+                    json!({ "version": "1", "body": interface::Body::new("text/xml", DIALOG) });
                 let reply = match ask {
                     Ask::Resource(_) => json!({ "call": state.to_string(), "repeated": false }),
                     Ask::Tell(tell) if tell.posted.is_err() => {
@@ -53,7 +55,7 @@ async fn ask_http(
     let authorization =
         token.map_or_else(String::new, |token| format!("Authorization: Bearer {token}\r\n"));
     let request = format!(
-        "{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{authorization}\
+        "{method} {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n{authorization}\
          Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
@@ -82,9 +84,9 @@ async fn every_route_of_the_document_is_served() {
             r#"{"from":1,"to":2}"#
         } else if path.ends_with("/return") {
             r#"{"order":"pause"}"#
-        } else if path.contains("replication") {
+        } else if path.ends_with("/replication") {
             r#"{"site":2,"on":true}"#
-        } else if path.contains("backup/") {
+        } else if path.contains("backup/") || path.ends_with("/sweep") {
             r#"{"site":2}"#
         } else if path.ends_with("/move") {
             r#"{"from":0,"to":2,"replicas":3}"#
@@ -95,6 +97,14 @@ async fn every_route_of_the_document_is_served() {
         };
         let status = ask_http(address, &method.to_uppercase(), &path, None, body).await;
         assert_eq!(status, success, "{method} {path}");
+        if *method == "post" && success == 200 {
+            let asked = format!("{path}?force=true");
+            assert_eq!(ask_http(address, "POST", &asked, None, body).await, 400, "{asked}");
+            let mut more: Value = body.parse().unwrap();
+            more["forse"] = true.into();
+            let status = ask_http(address, "POST", &path, None, &more.to_string()).await;
+            assert_eq!(status, 400, "{path} ignores a field");
+        }
     }
     assert_eq!(ask_http(address, "GET", "/v1/nothing", None, "").await, 404);
 }

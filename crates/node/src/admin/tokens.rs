@@ -13,7 +13,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 
 use super::roles::{self, Access};
-use super::{Refusal, origin};
+use super::{Refusal, bounded, origin, strict};
 use crate::config::Config;
 
 /// Requests without a valid token.
@@ -87,15 +87,20 @@ pub(super) async fn want_operator(
 ) -> Result<Response, Refusal> {
     let needed = roles::needed(request.method(), request.uri().path());
     let role = tokens.admit(request.headers(), needed, None)?;
-    if !request.method().is_safe() {
-        origin::admit(request.headers(), tokens.operator.is_some())?;
+    if tokens.operator.is_none() {
+        origin::admit_host(request.headers())?;
     }
+    if !request.method().is_safe() {
+        origin::admit(request.headers())?;
+    }
+    bounded::vouch_for(&request);
+    strict::check_query(&request)?;
     request.extensions_mut().insert(role);
     Ok(next.run(request).await)
 }
 
-/// Compares without saying by its time how much of a guess was right.
+/// Compares without saying by its time how much of a guess was right. No token is empty.
 fn is_same(one: &str, other: &str) -> bool {
     let differences = one.bytes().zip(other.bytes()).fold(0, |sum, (a, b)| sum | (a ^ b));
-    one.len() == other.len() && differences == 0
+    !one.is_empty() && one.len() == other.len() && differences == 0
 }

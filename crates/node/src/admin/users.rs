@@ -133,11 +133,7 @@ fn fields(settings: &UserSettings) -> Map<String, Value> {
     fields
 }
 
-async fn set(
-    users: Shared,
-    Path(user): Path<String>,
-    body: Given<UserOrder>,
-) -> Result<StatusCode, Refusal> {
+async fn set(users: Shared, Path(user): Path<String>, body: Given) -> Result<StatusCode, Refusal> {
     let (users, UserOrder { settings, password }) = (writable(users)?, given(body)?);
     if password.as_ref().is_some_and(|it| !(1..=PASSWORD_BYTES_MAX).contains(&it.len())) {
         return Err(Refusal::bad(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")));

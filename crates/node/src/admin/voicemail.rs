@@ -80,9 +80,9 @@ impl Opened {
             let error = format!("`{user}` has no box: write NAME, or NAME@{first}");
             return Err(Refusal { status: 404, error });
         };
-        let page = boxes.storage.list(&prefix, "").await?;
+        let all = boxes.storage.list_all(&prefix).await?;
         let named = |object: Object| Some((object.key.strip_prefix(&prefix)?.to_owned(), object));
-        let objects = page.objects.into_iter().filter_map(named).collect();
+        let objects = all.into_iter().filter_map(named).collect();
         Ok(Self { storage: boxes.storage.clone(), prefix, objects, shared, user: owner })
     }
 
@@ -99,7 +99,7 @@ impl Opened {
 
     async fn show(&self) -> Result<(), Refusal> {
         let (boxes, owner) = &*self.shared;
-        let objects = self.storage.list(&self.prefix, "").await?.objects;
+        let objects = self.storage.list_all(&self.prefix).await?;
         let contents =
             Contents::of(objects.iter().filter_map(|it| it.key.strip_prefix(&self.prefix)));
         let (resource, part, body) = boxes.voicemail.lamp(&self.user, &contents);

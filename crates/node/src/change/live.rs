@@ -77,17 +77,23 @@ pub(super) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
 
 /// Whether phones begin or cease to log in, or do so in other domains. That needs a restart, and
 /// the rest of the file may rely on it: a new trunk must not be open to all until then.
+/// The same holds for another country, on which the bars rely.
 fn changes_login(running: &Config, new: &Config) -> bool {
     let domains = |config: &Config| {
         config.users.as_ref().and(config.registrar.as_ref()).map(|it| it.domains.clone())
     };
-    running.role.has_engine() && domains(running) != domains(new)
+    running.plan != new.plan || running.role.has_engine() && domains(running) != domains(new)
 }
 
 /// A new site needs a restart of the balancer, and so do regions that are at home there.
 fn has_every_home(running: &Config, new: &Config) -> bool {
     let sites = || running.balancer.iter().flat_map(|balancer| &balancer.site);
     new.region.iter().all(|region| sites().any(|site| site.id == region.home))
+}
+
+/// Whether the secret of `new` finds the records that the running one has named.
+pub(super) fn keeps_names(running: &Config, new: &Config) -> bool {
+    running.site_secret().zip(new.site_secret()).is_some_and(|(old, new)| old.names_like(&new))
 }
 
 /// Whether a change of the key counts without a restart. An entry of a list stands in `key` by its
@@ -106,6 +112,7 @@ pub(super) fn is_live(running: &Config, new: &Config, key: &[&str]) -> bool {
         | ["users", "home_prefixes" | "calls_max" | "calls_per_minute"] => {
             running.role.has_engine()
         }
+        ["site", "secret" | "secret_file"] => keeps_names(running, new),
         ["region", ..] => has_every_home(running, new),
         // These name peers and trunks, and so change with them.
         ["stir_shaken", "sign", "to" | "customers", ..] => both_have(|it| it.sign.is_some()),
@@ -127,6 +134,10 @@ pub(super) fn merged(running: &Config, new: &Config) -> Config {
     let mut next = Config { source: new.source.clone(), ..running.clone() };
     if changes_login(running, new) {
         return next;
+    }
+    if keeps_names(running, new) {
+        next.site.secret.clone_from(&new.site.secret);
+        next.site.secret_file.clone_from(&new.site.secret_file);
     }
     next.b2bua = new.b2bua.clone().or(next.b2bua);
     next.next_hops.clone_from(&new.next_hops);

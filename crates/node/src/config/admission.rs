@@ -4,7 +4,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use admission::{Algorithm, Bounds, Network, Peers, TrustedPeer, is_destination};
+use admission::{Algorithm, Bounds, Network, Peers, TrustedPeer};
 use serde::Deserialize;
 
 use super::check::{Findings, split_host_port};
@@ -26,8 +26,10 @@ pub struct Admission {
     pub source_calls_max: Option<u32>,
     /// Calls from such an address that begin within a minute.
     pub source_calls_per_minute: Option<u32>,
-    /// What a challenge offers, in this order.
-    pub algorithms: Vec<String>,
+    /// What a challenge offers, in this order. Without it, MD5 is offered wherever it can be used.
+    pub algorithms: Option<Vec<String>>,
+    /// Credentials without `qop` are taken.
+    pub allow_without_qop: bool,
     /// Beginnings of the User-Agent of phones that are offered MD5 alone.
     pub md5_agents: Vec<String>,
     /// For how long a nonce is good.
@@ -58,7 +60,8 @@ impl Default for Admission {
             priority: Vec::new(),
             source_calls_max: None,
             source_calls_per_minute: None,
-            algorithms: default.algorithms.iter().map(|it| it.as_str().into()).collect(),
+            algorithms: None,
+            allow_without_qop: default.is_qop_optional,
             md5_agents: default.md5_agents,
             nonce_s: default.nonce_life.as_secs(),
             wrong_passwords_max: default.wrong_passwords_max,
@@ -151,7 +154,12 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
         own_hosts: own_hosts.map(Into::into).collect(),
         peers: Peers(peers.collect()),
         is_for_peers_only: section.peers_only,
-        algorithms: section.algorithms.iter().filter_map(|name| Algorithm::named(name)).collect(),
+        algorithms: match &section.algorithms {
+            Some(names) => names.iter().filter_map(|name| Algorithm::named(name)).collect(),
+            None => admission::Config::default().algorithms,
+        },
+        is_md5_first: section.algorithms.is_none(),
+        is_qop_optional: section.allow_without_qop,
         md5_agents: section.md5_agents,
         nonce_life: Duration::from_secs(section.nonce_s),
         wrong_passwords_max: section.wrong_passwords_max,
@@ -160,6 +168,7 @@ pub(crate) fn resolved(config: &Config) -> Option<admission::Config> {
             WrongFrom::Refuse => admission::WrongFrom::Refused,
             WrongFrom::Correct => admission::WrongFrom::Corrected,
         },
+        plan: config.plan,
         home_prefixes: config.users.iter().flat_map(|it| it.home_prefixes.clone()).collect(),
         extension_digits: section.extension_digits,
         pickup: super::notifier::lines(config).and_then(|lines| lines.pickup),
@@ -191,9 +200,6 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     if let Some(section) = &config.admission {
         check_section(section, findings);
     }
-    if let Some(users) = &config.users {
-        check_destinations(&["users", "home_prefixes"], &users.home_prefixes, findings);
-    }
     let mut taken = Vec::new();
     for (index, peer) in config.peer.iter().enumerate() {
         let number = index.to_string();
@@ -217,7 +223,6 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
             findings.mistake(&path("ims"), what, "remove `login` or `ims`");
         }
         check_addresses(&path("address"), peer.address.all(), &mut taken, findings);
-        check_destinations(&path("dial"), peer.dial.as_deref().unwrap_or_default(), findings);
     }
 }
 
@@ -244,17 +249,6 @@ pub(super) fn check_addresses(
             findings.warning(path, "everybody is this peer, and is believed whom a call is from");
         }
         taken.push(network);
-    }
-}
-
-pub(super) fn check_destinations(path: &[&str], list: &[String], findings: &mut Findings<'_>) {
-    for wrong in list.iter().filter(|text| !is_destination(text)) {
-        findings.mistake(
-            path,
-            format!("{wrong:?} is no destination"),
-            "write a prefix like \"+49\", a barred one like \"!0900\", a domain like \
-             \"@example.org\", or \"*\" for everything",
-        );
     }
 }
 
@@ -289,18 +283,13 @@ fn check_section(section: &Admission, findings: &mut Findings<'_>) {
         let remedy = "write a namespace like \"ets\", or one value like \"wps.0\"";
         findings.mistake(&["admission", "priority"], format!("{wrong:?} is no priority"), remedy);
     }
-    let named: Vec<_> = section.algorithms.iter().map(|name| Algorithm::named(name)).collect();
+    let Some(algorithms) = &section.algorithms else { return };
+    let named: Vec<_> = algorithms.iter().map(|name| Algorithm::named(name)).collect();
     if !matches!(named[..], [Some(_)]) && !matches!(named[..], [Some(a), Some(b)] if a != b) {
         findings.mistake(
             &["admission", "algorithms"],
-            format!("{:?} cannot be offered", section.algorithms),
+            format!("{algorithms:?} cannot be offered"),
             "list \"SHA-256\", \"MD5\", or both, the preferred one first",
         );
-    }
-    for (key, numbers) in [("emergency", &section.emergency), ("internal", &section.internal)] {
-        for wrong in numbers.iter().filter(|it| !is_destination(it) || it.starts_with(['!', '@'])) {
-            let remedy = "write the whole number without spaces, like \"112\"";
-            findings.mistake(&["admission", key], format!("{wrong:?} is no number"), remedy);
-        }
     }
 }

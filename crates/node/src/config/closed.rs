@@ -15,6 +15,9 @@ use super::services::{self, Place};
 use super::tls::{TlsFiles, default_name, told};
 use crate::tls::{Material, examine, names, roots};
 
+/// A shorter token gets a warning where other machines can try it.
+const TOKEN_BYTES_MIN: usize = 16;
+
 const READABLE: &str = "name an existing file in PEM that this user may read";
 
 /// `[tls]`. All files are in PEM.
@@ -79,6 +82,14 @@ pub(super) fn read_tokens(config: &mut Config, findings: &mut Findings<'_>) {
             read_token(&["admin", key], file.as_deref(), token, findings);
         }
         let all = [&admin.token, &admin.operate_token, &admin.look_token];
+        let is_short = all.into_iter().flatten().any(|token| token.0.len() < TOKEN_BYTES_MIN);
+        if is_short && !admin.listen.ip().is_loopback() {
+            let what = format!(
+                "a token of fewer than {TOKEN_BYTES_MIN} characters can be guessed: make one with \
+                 `openssl rand -hex 32`"
+            );
+            findings.warning(&["admin"], &what);
+        }
         if (1..all.len()).any(|at| all[at].is_some() && all[..at].contains(&all[at])) {
             findings.mistake(
                 &["admin"],
@@ -103,13 +114,18 @@ fn read_token(
     token: &mut Option<Secret>,
     findings: &mut Findings<'_>,
 ) {
+    if token.as_ref().is_some_and(|token| token.0.trim().is_empty()) {
+        let inline: Vec<&str> = path.iter().map(|key| key.trim_end_matches("_file")).collect();
+        let remedy = "make one with `openssl rand -hex 32`";
+        return findings.mistake(&inline, "the token is empty".into(), remedy);
+    }
     let Some(file) = file else { return };
     if token.is_some() {
         let what = "both a token and its file are given".into();
         return findings.mistake(path, what, "keep one of the two");
     }
-    let read = std::fs::read_to_string(file);
-    let text = read.as_deref().unwrap_or_default().trim_start_matches('\u{feff}').trim();
+    let read = crate::text_file::read(file);
+    let text = read.as_deref().unwrap_or_default().trim();
     let file = file.display();
     if let Err(error) = &read {
         let what = format!("cannot read {file}: {error}");

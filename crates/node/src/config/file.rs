@@ -79,6 +79,11 @@ pub struct Config {
     /// What the process does; `--role` overrides it.
     #[serde(default)]
     pub role: Role,
+    /// Whose dialling plan numbers are read by, which is put into `plan`.
+    pub country: Option<String>,
+    /// How numbers are dialled.
+    #[serde(skip)]
+    pub plan: telephone::Plan,
     /// The site.
     pub site: Site,
     /// SIP towards the outside.
@@ -194,6 +199,9 @@ pub struct Config {
     /// The file that all this was read from.
     #[serde(skip)]
     pub source: super::source::Source,
+    /// Shared by all copies of the configuration of a process.
+    #[serde(skip)]
+    pub(crate) keyring: std::sync::Arc<std::sync::OnceLock<crate::keyring::Keyring>>,
     /// Faults that tests may ask for.
     #[serde(default)]
     pub test: Test,
@@ -208,18 +216,28 @@ pub struct Site {
     pub id: u16,
     /// Start count and inbound queue. Roles `all` and `state`.
     pub data_dir: Option<PathBuf>,
-    /// 64 hexadecimal digits, the same at every site.
+    /// 64 hexadecimal digits, the same at every site; 96 after a rotation.
     pub secret: Option<Secret>,
     /// A file that holds them.
     pub secret_file: Option<PathBuf>,
     /// A dead site is given up within this time: it derives the timers that the file does not set.
     pub failover_after_ms: Option<u64>,
+    /// Refuses plain frames between balancers and engines, and storage connections without TLS.
+    #[serde(default)]
+    pub require_encryption: bool,
 }
 
 /// 64 hexadecimal digits that are never printed.
-#[derive(Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(transparent)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Secret(pub String);
+
+/// The usual error would quote a secret that stands without quotes.
+impl<'de> Deserialize<'de> for Secret {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let unquoted = "invalid type: a secret without quotes, expected a string";
+        String::deserialize(from).map(Self).map_err(|_| serde::de::Error::custom(unquoted))
+    }
+}
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -304,11 +322,13 @@ pub struct Timers {
     pub t4_ms: u64,
     /// An unanswered INVITE is cancelled after this.
     pub ring_max_s: u64,
+    /// A call is ended so long after its answer; 0: never.
+    pub call_max_s: u32,
 }
 
 impl Default for Timers {
     fn default() -> Self {
-        Self { t1_ms: 500, t2_ms: 4_000, t4_ms: 5_000, ring_max_s: 180 }
+        Self { t1_ms: 500, t2_ms: 4_000, t4_ms: 5_000, ring_max_s: 180, call_max_s: 0 }
     }
 }
 

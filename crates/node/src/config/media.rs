@@ -1,9 +1,11 @@
 //! The `[media]` section: the relays that carry sound, and when they do.
 
-use std::net::{SocketAddr, TcpStream, UdpSocket};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr, TcpStream, UdpSocket};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ipnet::IpNet;
 use serde::Deserialize;
 
 use super::check::Findings;
@@ -59,6 +61,27 @@ pub struct Relay {
     pub site: Option<u16>,
     /// The `tap.listen` of the process that hears its digits and records its sound.
     pub tap: Option<SocketAddr>,
+    /// Its named interfaces, each with the networks of the SIP addresses that it serves.
+    #[serde(default)]
+    pub interfaces: BTreeMap<String, Vec<String>>,
+}
+
+impl Relay {
+    /// The interface with the narrowest network around this address. rtpengine calls an interface
+    /// without a name `default`.
+    pub(crate) fn interface(&self, towards: Option<IpAddr>) -> &str {
+        let all =
+            self.interfaces.iter().flat_map(|(name, all)| all.iter().map(move |it| (name, it)));
+        let fitting = all.filter_map(|(name, text)| {
+            let network = network(text)?;
+            network.contains(&towards?).then_some((network.prefix_len(), name.as_str()))
+        });
+        fitting.max().map_or("default", |(_, name)| name)
+    }
+}
+
+fn network(text: &str) -> Option<IpNet> {
+    text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
@@ -99,7 +122,11 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
 fn check_relay(config: &Config, relay: &Relay, before: &[Relay], findings: &mut Findings<'_>) {
     let number = before.len().to_string();
     let path = |word| ["media", "relays", number.as_str(), word];
-    let Relay { name, control, http, site, tap } = relay;
+    let Relay { name, control, http, site, tap, interfaces } = relay;
+    for text in interfaces.values().flatten().filter(|text| network(text).is_none()) {
+        let what = format!("`{text}` is neither an IP address nor a network");
+        findings.mistake(&path("interfaces"), what, "write for example \"10.9.0.0/16\"");
+    }
     let is_name = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
     if name.is_empty() || name.len() > NAME_MAX || !name.bytes().all(is_name) {
         findings.mistake(

@@ -10,6 +10,7 @@ use applications::menu::{Goal, Menu, Menus};
 use applications::ring::{Address, VOICEMAIL};
 use jiff::tz::TimeZone;
 use serde::Deserialize;
+use telephone::Number;
 
 use super::check::Findings;
 use super::file::Config;
@@ -27,7 +28,7 @@ const HANG_UP: &str = "hang_up";
 pub struct Section {
     name: String,
     #[serde(default)]
-    number: Texts,
+    pub(super) number: Texts,
     domain: Option<String>,
     prompt: Option<Texts>,
     #[serde(default)]
@@ -47,6 +48,13 @@ pub struct Section {
     closed: Option<String>,
 }
 
+impl Section {
+    /// Each text that says where a caller is sent.
+    pub(super) fn targets(&mut self) -> impl Iterator<Item = &mut String> {
+        self.keys.values_mut().chain(&mut self.otherwise).chain(&mut self.closed)
+    }
+}
+
 /// Checks the sections, and makes the application of them; `None` if there is none.
 pub(super) fn install(config: &Config, findings: &mut Findings<'_>) -> Option<Menus> {
     let sip =
@@ -54,6 +62,7 @@ pub(super) fn install(config: &Config, findings: &mut Findings<'_>) -> Option<Me
     let domains = config.registrar.iter().flat_map(|registrar| &registrar.domains);
     let mut all = Menus {
         menus: BTreeMap::new(),
+        plan: config.plan,
         domains: domains.map(|domain| domain.to_ascii_lowercase()).collect(),
         host: Address::of(&format!("sip:{}", sip.advertise))?.domain,
     };
@@ -132,7 +141,7 @@ impl Reader<'_, '_> {
                 self.mistake(&["number"], what, "give each its own number");
             } else if !is_name(number) {
                 let what = format!("`{number}` cannot be dialled");
-                self.mistake(&["number"], what, "write the number alone, without spaces");
+                self.mistake(&["number"], what, "write one number, or a name without spaces");
             }
         }
     }
@@ -159,7 +168,7 @@ impl Reader<'_, '_> {
 
     /// The error is a remedy.
     fn goal_of(&self, target: &str) -> Result<Goal, String> {
-        let forms = "write a user, a number without spaces, a `sip:` URI, \"voicemail:USER\", \
+        let forms = "write a user, a number, a `sip:` URI, \"voicemail:USER\", \
                      \"menu:NAME\" or \"hang_up\"";
         let address = |text: &str| match text.contains('@') {
             true => Address::of(&format!("sip:{text}")).ok_or(forms),
@@ -189,8 +198,9 @@ impl Reader<'_, '_> {
             Some(_) | None => target,
         };
         let to = address(text)?;
+        let is_it = |number: &String| Number::is_same(&to.name, number, self.config.plan);
         let has_it =
-            |it: &&Section| it.number.0.contains(&to.name) && self.domain_of(it) == to.domain;
+            |it: &&Section| it.number.0.iter().any(is_it) && self.domain_of(it) == to.domain;
         Ok(match self.config.menu.iter().find(has_it) {
             _ if text.contains('@') && !is_local(&to) => Goal::Outside(format!("sip:{text}")),
             Some(menu) => Goal::Menu(menu.name.clone()),

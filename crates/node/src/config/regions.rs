@@ -3,6 +3,7 @@
 
 use balancer::Pattern;
 use serde::Deserialize;
+use telephone::Plan;
 use vocab::SiteId;
 
 use super::check::Findings;
@@ -56,10 +57,13 @@ impl Region {
 
 /// What the balancer knows of the regions.
 pub(crate) fn resolved(config: &Config) -> Vec<balancer::Region> {
+    // A prefix like `212` begins both extensions and national numbers, so it keeps both forms.
+    let forms = |written: Pattern| written.international(config.plan).into_iter().chain([written]);
     let resolve = |region: &Region| balancer::Region {
         name: region.name.clone(),
         home: SiteId(region.home),
-        patterns: region.entries().filter_map(|entry| entry.pattern).collect(),
+        patterns: region.entries().filter_map(|entry| entry.pattern).flat_map(forms).collect(),
+        plan: config.plan,
     };
     config.region.iter().map(resolve).collect()
 }
@@ -94,7 +98,7 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
             findings.warning(&path("networks"), what);
         }
     }
-    check_patterns(&config.region, findings);
+    check_patterns(&config.region, config.plan, findings);
 }
 
 fn check_home(balancer: &Balancer, region: &Region, path: &[&str], findings: &mut Findings<'_>) {
@@ -112,7 +116,7 @@ fn check_home(balancer: &Balancer, region: &Region, path: &[&str], findings: &mu
     findings.warning(path, &format!("site {home} has {lacks}, so region `{name}` goes elsewhere"));
 }
 
-fn check_patterns(regions: &[Region], findings: &mut Findings<'_>) {
+fn check_patterns(regions: &[Region], plan: Plan, findings: &mut Findings<'_>) {
     let count = regions.iter().flat_map(Region::entries).count();
     if count > PATTERNS_MAX {
         let what = format!("the regions have {count} numbers, domains and networks");
@@ -129,6 +133,7 @@ fn check_patterns(regions: &[Region], findings: &mut Findings<'_>) {
                 findings.mistake(&path, format!("{text:?} is no {what}"), remedy);
                 continue;
             };
+            let pattern = pattern.international(plan).unwrap_or(pattern);
             let rival = earlier.iter().find(|it| it.0 != index && it.3.rivals(&pattern));
             if let Some((other, key, place, theirs)) = rival {
                 let line =
@@ -151,7 +156,7 @@ fn form_of(key: &str) -> (&'static str, &'static str) {
         "numbers" => (
             "prefix or range of numbers",
             "write a prefix like \"+4930\", or a rising range of numbers of one length like \
-             \"1000-1999\", without spaces or `*`",
+             \"1000-1999\"; a hyphen always means a range",
         ),
         "domains" => ("domain", "write it like \"west.example.com\", without `sip:`, port or `*`"),
         _ => ("address or network", "write it like \"192.0.2.0/24\" or \"2001:db8::/32\""),

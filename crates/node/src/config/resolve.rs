@@ -6,9 +6,6 @@ use std::path::{Path, PathBuf};
 use super::check::Findings;
 use super::file::{Config, Role, Secret};
 
-/// Hexadecimal digits of a secret.
-const DIGITS: usize = 64;
-
 /// Leaves the secret's digits in `config.site.secret`, unless the start has yet to make them.
 pub(super) fn secret(config: &mut Config, findings: &mut Findings<'_>) {
     if let Some(own) = own_secret_file(config) {
@@ -35,7 +32,7 @@ pub(super) fn secret(config: &mut Config, findings: &mut Findings<'_>) {
             );
         }
         (Some(_), None) => "secret",
-        (None, Some(path)) => match std::fs::read_to_string(path) {
+        (None, Some(path)) => match crate::text_file::read(path) {
             Ok(text) => {
                 config.site.secret = Some(Secret(text.trim().into()));
                 "secret_file"
@@ -50,12 +47,8 @@ pub(super) fn secret(config: &mut Config, findings: &mut Findings<'_>) {
         },
     };
     let digits = config.site.secret.as_ref().map_or("", |secret| secret.0.as_str());
-    if digits.len() != DIGITS || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        findings.mistake(
-            &["site", from],
-            format!("the secret is not {DIGITS} hexadecimal digits (it has {})", digits.len()),
-            "make one with `openssl rand -hex 32` and give it to every site",
-        );
+    if let Err((what, remedy)) = super::site_secret::parse(digits) {
+        findings.mistake(&["site", from], what, remedy);
     }
 }
 
@@ -105,28 +98,12 @@ pub(super) fn queue_secrets(config: &mut Config, findings: &mut Findings<'_>) {
 }
 
 fn read_password(path: &Path, word: &[&str], findings: &mut Findings<'_>) -> Option<Secret> {
-    match std::fs::read_to_string(path) {
+    match crate::text_file::read(path) {
         Ok(text) => Some(Secret(text.trim_end_matches(['\r', '\n']).into())),
         Err(error) => {
             let what = format!("cannot read {}: {error}", path.display());
             findings.mistake(word, what, "make the file readable for this user");
             None
         }
-    }
-}
-
-impl Config {
-    /// The secret's 32 bytes. A configuration that was not checked has none.
-    #[must_use]
-    pub fn secret_bytes(&self) -> Option<[u8; 32]> {
-        let digits = &self.site.secret.as_ref()?.0;
-        if digits.len() != DIGITS || !digits.is_ascii() {
-            return None;
-        }
-        let mut bytes = [0; DIGITS / 2];
-        for (byte, pair) in bytes.iter_mut().zip(digits.as_bytes().chunks(2)) {
-            *byte = u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()?;
-        }
-        Some(bytes)
     }
 }

@@ -47,7 +47,8 @@ pub(crate) fn application(config: &Config) -> Option<ring::Ring> {
     // A servlet may take any name.
     let has_servlet = config.installed.0.iter().any(|entry| entry.kind.deployed().is_none());
     let admission = super::admission::resolved(config)?;
-    Some(ring::Ring {
+    let ring = ring::Ring {
+        plan: config.plan,
         routed: routed.chain(has_servlet.then(String::new)).collect(),
         domains,
         host: own.map(|own| own.domain).unwrap_or_default(),
@@ -60,7 +61,8 @@ pub(crate) fn application(config: &Config) -> Option<ring::Ring> {
         may_dial: Some(Arc::new(move |dial, uri| {
             uri.parse().is_ok_and(|uri| admission.may_dial(dial, &uri))
         })),
-    })
+    };
+    Some(ring.indexed())
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
@@ -85,7 +87,7 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
     if let Some(last) = section.last.as_ref().filter(|last| ring.target(last, &user).is_none()) {
         let remedy = match last.as_str() {
             VOICEMAIL => "add [voicemail]",
-            _ => "write a user, a number without spaces, a `sip:` URI, \"voicemail\" or \"refuse\"",
+            _ => "write a user, a number, a `sip:` URI, \"voicemail\" or \"refuse\"",
         };
         findings.mistake(&["ring", "last"], format!("no call can be sent to `{last}`"), remedy);
     }

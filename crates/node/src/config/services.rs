@@ -133,9 +133,9 @@ pub(crate) fn database(url: &str) -> Result<Place, String> {
 
 /// What a `password_file` holds, without the end of its line; the error says why it is of no use.
 pub(crate) fn password(file: &Path) -> Result<String, String> {
-    let text = std::fs::read_to_string(file);
+    let text = crate::text_file::read(file);
     let text = text.map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-    match text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']) {
+    match text.trim_end_matches(['\r', '\n']) {
         "" => Err(format!("{} is empty", file.display())),
         password => Ok(password.into()),
     }
@@ -268,7 +268,7 @@ impl Section<'_, '_> {
     }
 
     fn read(&mut self, key: &str, file: Option<&PathBuf>) -> Option<Secret> {
-        let read = std::fs::read_to_string(file?);
+        let read = crate::text_file::read(file?);
         if let Err(error) = &read {
             let what = format!("cannot read {}: {error}", file?.display());
             self.mistake(key, what, "make the file readable for this user");

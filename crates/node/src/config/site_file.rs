@@ -257,7 +257,7 @@ impl Source {
             }
         }
         // Only now have the files of secrets been read.
-        let secret = |(process, _): &Examined| process.config.secret_bytes();
+        let secret = |(process, _): &Examined| process.config.site_secret();
         if let Some(other) = parts.iter().find(|part| secret(part) != secret(&parts[0]))
             && found.is_empty()
         {
@@ -294,7 +294,7 @@ impl Source {
         };
         let in_file = || {
             let file = values.get("admin")?.get("token_file")?.as_str()?;
-            Some(std::fs::read_to_string(file).ok()?.trim().to_owned())
+            Some(crate::text_file::read(file).ok()?.trim().to_owned())
         };
         Some((url, token.clone().map(|token| token.0).or_else(in_file)))
     }

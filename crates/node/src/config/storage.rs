@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-use rusty_s3::{Bucket, UrlStyle};
+use rusty_s3::{Bucket, Credentials, UrlStyle};
 use serde::Deserialize;
 
 use super::check::Findings;
@@ -45,9 +45,10 @@ pub struct S3 {
     /// The bucket is named in front of the host, and not in the path.
     #[serde(default)]
     pub virtual_host: bool,
-    /// The id of the access key.
+    /// The id of the access key, unless the file has it.
+    #[serde(default)]
     pub access_key: String,
-    /// A file that holds its secret.
+    /// A file that holds its secret, or all credentials in the form of `~/.aws/credentials`.
     pub secret_key_file: PathBuf,
     /// What that file held at the start.
     #[serde(skip)]
@@ -76,6 +77,28 @@ impl Section {
 }
 
 impl S3 {
+    /// The credentials while `secret_key_file` holds `text`. A file that has the id too lets both
+    /// change in one step, as AWS changes them.
+    pub(crate) fn credentials(&self, text: &str) -> Result<Credentials, String> {
+        let value = |name: &str| {
+            let pairs = text.lines().filter_map(|line| line.split_once('='));
+            let mut found = pairs.filter(|(key, _)| key.trim().eq_ignore_ascii_case(name));
+            match (found.next(), found.next()) {
+                (first, None) => Ok(first.map(|(_, value)| value.trim())),
+                (_, Some(_)) => Err("`secret_key_file` has several profiles"),
+            }
+        };
+        let id = value("aws_access_key_id")?.unwrap_or(&self.access_key);
+        let secret = value("aws_secret_access_key")?.unwrap_or(text.trim());
+        if id.is_empty() {
+            return Err("neither `access_key` nor `secret_key_file` has the id of the key".into());
+        }
+        Ok(match value("aws_session_token")? {
+            Some(token) => Credentials::new_with_token(id, secret, token),
+            None => Credentials::new(id, secret),
+        })
+    }
+
     pub(crate) fn bucket(&self) -> Result<Bucket, String> {
         HttpUrl::parse(&self.url)?;
         let url = self.url.parse().map_err(|error| format!("it is no URL ({error})"))?;
@@ -148,8 +171,14 @@ fn check_s3(s3: &mut S3, findings: &mut Findings<'_>) {
         let remedy = "write for example \"https://s3.example.com\"";
         mistake("url", format!("the URL of S3 cannot be used: {why}"), remedy);
     }
-    match std::fs::read_to_string(&s3.secret_key_file) {
-        Ok(text) => s3.secret_key = Secret(text),
+    match crate::text_file::read(&s3.secret_key_file) {
+        Ok(text) => {
+            if let Err(what) = s3.credentials(&text) {
+                let remedy = "give `access_key` and a file with its secret, or one AWS profile";
+                mistake("secret_key_file", what, remedy);
+            }
+            s3.secret_key = Secret(text);
+        }
         Err(error) => {
             let what = format!("cannot read {}: {error}", s3.secret_key_file.display());
             mistake("secret_key_file", what, "make the file readable for this user");

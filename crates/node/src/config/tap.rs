@@ -58,8 +58,22 @@ pub struct Mixer {
     pub site: Option<u16>,
     /// The `api_secret` of Janus.
     pub secret: Option<Secret>,
+    /// A file with that secret. It is read for each connection, so it can change at any time.
+    pub secret_file: Option<PathBuf>,
     /// The certificates that are trusted for `wss`, in place of the system's.
     pub ca_file: Option<PathBuf>,
+}
+
+impl Mixer {
+    /// The `api_secret` as it is now.
+    pub(crate) fn api_secret(&self) -> Result<Option<String>, String> {
+        let Some(file) = &self.secret_file else {
+            return Ok(self.secret.as_ref().map(|secret| secret.0.clone()));
+        };
+        let text = std::fs::read(file).and_then(|bytes| crate::text_file::text(&bytes));
+        let text = text.map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+        Ok(Some(text.trim().into()))
+    }
 }
 
 impl Config {
@@ -108,7 +122,7 @@ fn mixers(mixers: &[Mixer], findings: &mut Findings<'_>) {
         let what = format!("there are {} mixers", mixers.len());
         findings.mistake(&["media", "mixers"], what, &format!("keep at most {MIXERS_MAX}"));
     }
-    for (index, Mixer { name, url, ca_file, .. }) in mixers.iter().enumerate() {
+    for (index, mixer @ Mixer { name, url, ca_file, .. }) in mixers.iter().enumerate() {
         let place = index.to_string();
         let path = |key| ["media", "mixers", &place, key];
         let is_taken = mixers[..index].iter().any(|other| other.name == *name);
@@ -119,6 +133,16 @@ fn mixers(mixers: &[Mixer], findings: &mut Findings<'_>) {
         if let Err(why) = websocket_url(url) {
             let what = format!("the URL of the mixer `{name}` cannot be used: {why}");
             findings.mistake(&path("url"), what, "write for example \"ws://10.0.1.6:8188\"");
+        }
+        if mixer.secret.is_some() && mixer.secret_file.is_some() {
+            let what = "both `secret` and `secret_file` are given".into();
+            findings.mistake(&path("secret_file"), what, "remove one of them");
+        } else if let Err(what) = mixer.api_secret() {
+            findings.mistake(
+                &path("secret_file"),
+                what,
+                "name a text file that this user can read",
+            );
         }
         check_roots(ca_file.as_deref(), &path("ca_file"), findings);
     }

@@ -13,7 +13,12 @@ const MESSAGE_MAX_S: u64 = 600;
 pub(crate) fn application(config: &Config) -> Option<Voicemail> {
     let domains = config.registrar.as_ref()?.domains.iter().map(|it| it.to_ascii_lowercase());
     let has_lamps = super::notifier::serves(config, applications::packages::message_summary::NAME);
-    Some(Voicemail { domains: domains.collect(), has_lamps, ..config.voicemail.clone()? })
+    Some(Voicemail {
+        domains: domains.collect(),
+        has_lamps,
+        plan: config.plan,
+        ..config.voicemail.clone()?
+    })
 }
 
 pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
@@ -40,11 +45,6 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
             let what = format!("{key} = {value} is not from {least} to {most}");
             findings.mistake(&["voicemail", key], what, "change it, or remove the key");
         }
-    }
-    let is_key = |byte: u8| byte.is_ascii_digit() || b"+*#".contains(&byte);
-    if section.number.is_empty() || !section.number.bytes().all(is_key) {
-        let what = format!("`{}` cannot be dialled on a keypad", section.number);
-        findings.mistake(&["voicemail", "number"], what, "write digits, `*` and `#`, like \"*97\"");
     }
     let sounds = serde_json::json!(section.sounds);
     for (key, sound) in sounds.as_object().into_iter().flatten() {

@@ -60,6 +60,11 @@ impl Database {
         self.query.is_none() && matches!(&self.server, Server::Sqlite(file) if is_missing(file))
     }
 
+    /// Whether the users come from an operator's query or directory, which other programs fill.
+    pub(super) fn is_foreign(&self) -> bool {
+        self.query.is_some() || matches!(self.server, Server::Ldap(_))
+    }
+
     /// Reads all users, unless their checksum is `last`.
     pub(super) fn read(
         &mut self,

@@ -1,10 +1,12 @@
 //! The users of one source as they were read last, shared between its thread and the engine.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use admin_api::DirectoryStatus;
 
+use super::revoked::Changes;
 use crate::config::users::account::Accounts;
 use crate::seldom::Seldom;
 
@@ -12,11 +14,13 @@ pub(super) struct Kept {
     source: String,
     /// The engine waits for this lock, so nothing is logged or freed under it.
     state: Mutex<State>,
+    /// It is held while two readings are compared, so the engine only tries it.
+    changes: Mutex<Changes>,
     log: Seldom,
 }
 
 struct State {
-    accounts: Option<Accounts>,
+    accounts: Option<Arc<Accounts>>,
     left_out: u64,
     /// When the source was last seen to hold these users.
     confirmed: Instant,
@@ -27,7 +31,12 @@ impl Kept {
     pub(super) fn new(source: String) -> Arc<Self> {
         let trouble = Some("it has not answered yet".into());
         let state = State { accounts: None, left_out: 0, confirmed: Instant::now(), trouble };
-        Arc::new(Self { source, state: Mutex::new(state), log: Seldom::default() })
+        Arc::new(Self {
+            source,
+            state: Mutex::new(state),
+            changes: Mutex::default(),
+            log: Seldom::default(),
+        })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -36,14 +45,50 @@ impl Kept {
 
     /// Looks at the users, if they have ever been read.
     pub(super) fn with<T>(&self, look: impl FnOnce(&Accounts) -> T) -> Option<T> {
-        self.state().accounts.as_ref().map(look)
+        self.state().accounts.as_deref().map(look)
     }
 
-    pub(super) fn replace(&self, accounts: Accounts, left_out: u64) {
-        let users = accounts.len();
+    /// The source that takes this one's place. Its first reading is compared with the last of this.
+    pub(super) fn successor(&self, source: String) -> Arc<Self> {
+        let (next, mut changes) = (Self::new(source), self.await_changes());
+        *next.await_changes() = std::mem::take(&mut *changes);
+        next.state().accounts.clone_from(&self.state().accounts);
+        next
+    }
+
+    /// `None` while a new reading is being taken.
+    pub(super) fn changes(&self) -> Option<MutexGuard<'_, Changes>> {
+        self.changes.try_lock().ok()
+    }
+
+    fn await_changes(&self) -> MutexGuard<'_, Changes> {
+        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the last attempt to read the source has succeeded.
+    pub(super) fn is_sound(&self) -> bool {
+        self.state().trouble.is_none()
+    }
+
+    pub(super) fn replace(&self, accounts: Accounts) {
+        self.replace_by_rows(accounts, 0, BTreeSet::new());
+    }
+
+    /// `unusable` has the names in the rows that were left out.
+    pub(super) fn replace_by_rows(
+        &self,
+        accounts: Accounts,
+        left_out: u64,
+        unusable: BTreeSet<String>,
+    ) {
+        let mut changes = self.await_changes();
+        let before = self.state().accounts.clone();
+        changes.note(before.as_deref(), &accounts, unusable);
+        let (users, accounts) = (accounts.len(), Arc::new(accounts));
         let new =
             State { accounts: Some(accounts), left_out, confirmed: Instant::now(), trouble: None };
         let old = std::mem::replace(&mut *self.state(), new);
+        drop(changes);
         if users > 0 || old.accounts.is_some() {
             tracing::info!(source = %self.source, users, "the users were read");
         }
@@ -66,7 +111,7 @@ impl Kept {
         let state = self.state();
         DirectoryStatus {
             source: self.source.clone(),
-            users: state.accounts.as_ref().map_or(0, Accounts::len) as u64,
+            users: state.accounts.as_deref().map_or(0, Accounts::len) as u64,
             left_out: state.left_out,
             age_ms: state.confirmed.elapsed().as_millis().try_into().unwrap_or(u64::MAX),
             trouble: state.trouble.clone(),

@@ -87,7 +87,11 @@ impl Ldap {
             checksum = checksum.wrapping_add(hasher.finish());
             match self.row(&entry) {
                 Ok(row) => rows.push(row, domains),
-                Err(why) => rows.leave_out(&entry.dn.as_str().into(), &why),
+                Err(why) => {
+                    let names = self.attributes.get("name").map(|name| entry.values(name));
+                    rows.unusable.extend(names.into_iter().flatten().cloned());
+                    rows.leave_out(&entry.dn.as_str().into(), &why);
+                }
             }
             count += 1;
             rows::check_count(count)

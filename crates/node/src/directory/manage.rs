@@ -52,6 +52,8 @@ pub struct Listing {
     /// With the index of the source.
     users: BTreeMap<String, (Account, usize)>,
     sources: Vec<String>,
+    /// The index of the source that is an operator's query or directory.
+    foreign: Option<usize>,
     /// What is wrong with entries that do not count.
     pub mistakes: Vec<String>,
 }
@@ -97,11 +99,25 @@ impl Listing {
             let slips = office.of_user(&user, &account.forward, &account.dial);
             slips.into_iter().map(move |(_, what)| format!("{address}: {what}"))
         });
-        let of_hashes = rules.algorithms.iter().filter_map(|it| self.without_hash(*it));
-        let mut all = of_hashes.chain(of_ring).chain(of_users);
+        let offered = if rules.is_md5_first { &[Algorithm::Md5] } else { &rules.algorithms[..] };
+        let of_hashes = offered.iter().filter_map(|it| self.without_hash(*it));
+        let mut all = of_hashes.chain(self.without_password()).chain(of_ring).chain(of_users);
         let mut told: Vec<String> = all.by_ref().take(MISTAKES_MAX).collect();
         told.extend(Some(all.count()).filter(|it| *it > 0).map(|more| format!("and {more} more")));
         told
+    }
+
+    /// In a foreign source, a missing password is often in a column that is not read.
+    fn without_password(&self) -> Option<String> {
+        let mut users = self.users.iter().filter(|(_, (account, source))| {
+            Some(*source) == self.foreign && account.md5.is_none() && account.sha256.is_none()
+        });
+        let first = users.next()?.0;
+        Some(format!(
+            "users without a password or a hash: {}, such as {first}. They cannot log in: if they \
+             should, have the source give `password`, `md5` or `sha256`",
+            1 + users.count()
+        ))
     }
 
     /// A phone answers by an algorithm that it is offered, whichever hash its user has.
@@ -158,6 +174,7 @@ impl Manager {
             if rows.left_out > rows.mistakes.len() as u64 {
                 listing.mistakes.push(format!("{source}: {} rows are left out", rows.left_out));
             }
+            listing.foreign = database.is_foreign().then_some(listing.sources.len());
             listing.extend(source, rows.accounts);
         }
         Ok(listing)

@@ -28,6 +28,8 @@ pub(super) type Reading = (u64, Option<Rows>);
 pub(super) struct Rows {
     pub(super) accounts: Accounts,
     pub(super) left_out: u64,
+    /// The names in those rows.
+    pub(super) unusable: BTreeSet<String>,
     /// Why the first of them were left out.
     pub(super) mistakes: Vec<String>,
     /// Users whose rows differ. Rows have no order, so none of them counts.
@@ -35,7 +37,13 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    pub(super) fn push(&mut self, row: Map<String, Value>, domains: &[String]) {
+    pub(super) fn push(&mut self, mut row: Map<String, Value>, domains: &[String]) {
+        // Kamailio's table has a hash, a password or both. The hash counts, as it does in LDAP.
+        let has =
+            |key| row.get(key).and_then(Value::as_str).is_some_and(|it| !it.trim().is_empty());
+        if has("md5") || has("sha256") {
+            row.remove("password");
+        }
         let name = row.get("name").cloned().unwrap_or_default();
         let why = match account(row, domains) {
             Ok((address, account)) => {
@@ -50,6 +58,7 @@ impl Rows {
             }
             Err(why) => why,
         };
+        self.unusable.extend(as_in_a_file("name", name.clone()).as_str().map(Into::into));
         self.leave_out(&name, &why);
     }
 

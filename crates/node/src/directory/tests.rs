@@ -2,6 +2,7 @@
 
 mod databases;
 mod files;
+mod revoked;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -128,4 +129,9 @@ fn adds_changes_and_removes(office: &Office, directory: &mut Directory) {
     manager.remove("o'neil@b.example").expect("the other user is still there");
     wait(|| last_source(directory).users == 8);
     assert_eq!(ask(directory, "o'neil")["known"], false);
+    let mut revoked = Vec::new();
+    wait(|| {
+        revoked.extend(revoked::told(directory));
+        revoked.iter().filter(|name| *name == "o'neil").count() == 2
+    });
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::change::told;
 use super::database::Database;
+use super::emptied::Emptied;
 use super::kept::Kept;
 use crate::config::Mistake;
 use crate::config::users::account::Accounts;
@@ -84,7 +85,7 @@ impl FileWatch {
             let read = self.read();
             self.behind = u32::from(read.is_err());
             match read {
-                Ok(accounts) => kept.replace(accounts, 0),
+                Ok(accounts) => kept.replace(accounts),
                 Err(mistakes) => kept.fail(told(mistakes)),
             }
         }
@@ -96,7 +97,7 @@ pub(super) fn file(file: UsersFile, domains: Vec<String>) -> Result<Arc<Kept>, S
     let kept = Kept::new(file.path.display().to_string());
     let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
     let accounts = if watch.file.is_absent() { Ok(Accounts::new()) } else { watch.read() };
-    kept.replace(accounts.map_err(told)?, 0);
+    kept.replace(accounts.map_err(told)?);
     repeat(&kept, FILE_EVERY, move |kept| watch.look(kept))?;
     Ok(kept)
 }
@@ -106,9 +107,10 @@ pub(super) fn moved(
     file: UsersFile,
     domains: Vec<String>,
     accounts: Accounts,
+    before: &Kept,
 ) -> Result<Arc<Kept>, String> {
-    let kept = Kept::new(file.path.display().to_string());
-    kept.replace(accounts, 0);
+    let kept = before.successor(file.path.display().to_string());
+    kept.replace(accounts);
     let mut watch = FileWatch { stamps: vec![(file.path.clone(), None)], file, domains, behind: 0 };
     repeat(&kept, FILE_EVERY, move |kept| watch.look(kept))?;
     Ok(kept)
@@ -119,6 +121,7 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
     let kept = Kept::new(database.name.clone());
     let (tried, first_try) = mpsc::channel::<()>();
     let (mut tried, mut last) = (Some(tried), None);
+    let mut emptied = Emptied::default();
     let mut due = Instant::now();
     repeat(&kept, DATABASE_EVERY, move |kept| {
         let began = Instant::now();
@@ -130,6 +133,12 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
         let took = began.elapsed();
         let rest = database.rest(took);
         due = began + took + if read.is_ok() { rest } else { rest.min(took * PAUSE_FACTOR) };
+        let read = read.and_then(|reading| match &reading.1 {
+            Some(rows) if database.is_foreign() => {
+                emptied.check(began, rows.accounts.len()).map(|()| reading)
+            }
+            Some(_) | None => Ok(reading),
+        });
         match read {
             Ok((checksum, None)) => {
                 last = Some(checksum);
@@ -142,7 +151,7 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
                     tracing::debug!(?first, "the first user that is left out");
                     tracing::warn!(rows, "users are left out: see `rehome users check`");
                 }
-                kept.replace(rows.accounts, rows.left_out);
+                kept.replace_by_rows(rows.accounts, rows.left_out, rows.unusable);
             }
             Err(why) => kept.fail(why),
         }

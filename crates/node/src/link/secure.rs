@@ -20,8 +20,8 @@ use tokio_rustls::TlsStream;
 use vocab::SiteId;
 
 use super::{
-    Broken, Carried, Closed, FRAME_BYTES_MAX, Failed, LinkId, LinkMessage, Links, Outbox, Proven,
-    READ_BYTES, To, within,
+    Broken, Carried, Closed, FRAME_BYTES_MAX, Failed, Lease, LinkId, LinkMessage, Links, Outbox,
+    Proven, READ_BYTES, To, within,
 };
 use crate::tls::{Tls, Why};
 
@@ -170,6 +170,7 @@ impl Links {
         tls: &Tls,
         stream: TcpStream,
         link: LinkId,
+        lease: &Lease,
     ) -> Result<Proven, Failed> {
         let name =
             super::dialled_site(link).or(tls.first_peer()).and_then(|site| tls.name_of(site));
@@ -186,7 +187,7 @@ impl Links {
                 _ => Failed { why, what },
             }
         })?;
-        self.prove(&mut stream, link).await?;
+        self.prove(&mut stream, link, lease).await?;
         let named = super::dialled_site(link).into_iter().collect();
         Secured::prove(stream.into(), named)
     }
@@ -196,6 +197,7 @@ impl Links {
         tls: &Tls,
         stream: TcpStream,
         link: LinkId,
+        lease: &Lease,
     ) -> Result<Proven, Failed> {
         // A peer without TLS waits for our first message, so it says nothing.
         let (mut first, began) = ([0], tokio::time::Instant::now());
@@ -215,11 +217,16 @@ impl Links {
         let mut stream = stream.map_err(|error| failed(&error))?;
         let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
         let named = shown.map(|certificate| tls.named_by(certificate)).unwrap_or_default();
-        self.challenge(&mut stream, link).await?;
+        self.challenge(&mut stream, link, lease).await?;
         Secured::prove(stream.into(), named)
     }
 
-    pub(super) async fn run_secure<F: Carried>(&self, secured: Secured, link: LinkId) -> Closed {
+    pub(super) async fn run_secure<F: Carried>(
+        &self,
+        secured: Secured,
+        link: LinkId,
+        lease: &Lease,
+    ) -> Closed {
         let Secured { stream, socket, named } = secured;
         let pipe = Arc::new(Pipe::default());
         let to = To::Secure { pipe: pipe.clone(), named };
@@ -233,6 +240,7 @@ impl Links {
         let closed = tokio::select! {
             closed = self.read_secure::<F>(from, link) => closed,
             () = &mut writing => Closed::ByPeer,
+            () = lease.lapses(&self.secret) => Closed::ByPeer,
             closed = self.watch_peer(socket, link) => closed,
             () = pipe.gone.notified() => {
                 // What was said before that goes out, as the kernel sees to it elsewhere.

@@ -10,9 +10,9 @@ use tokio::sync::mpsc::Receiver;
 
 pub(crate) fn links(secret: u8) -> (Links, Receiver<Event>) {
     let (events, inbox) = crate::event::channel();
-    let secret = TokenSecret::new([secret; 32]);
-    let failures = Arc::default();
-    (Links { events, secret, bytes_max: LINK_BYTES_MAX, tls: None, failures }, inbox)
+    let secret = vocab::TokenSecret::new([secret; 32]).into();
+    let (failures, leases) = Default::default();
+    (Links { events, secret, leases, bytes_max: LINK_BYTES_MAX, tls: None, failures }, inbox)
 }
 
 pub(crate) async fn listen(links: &Links) -> SocketAddr {
@@ -171,4 +171,33 @@ async fn a_frame_of_another_version_ends_the_link_and_what_follows_is_not_heard(
     outbox.flush().unwrap();
     assert_eq!(next_frame(&mut heard).await, hello(1));
     assert!(matches!(next(&mut heard).await.1, LinkMessage::Down), "the version is refused");
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn a_rotation_breaks_only_the_link_that_lacks_the_new_secret() {
+    let [(there, mut inbox_there), (here, mut inbox_here), (left, mut inbox_left)] =
+        [7; 3].map(links);
+    let [_, added, swapped, removed] = crate::keyring::rotation();
+    let (address, link) = (listen(&there).await, LinkId::ToSite(SiteId(2), 0));
+    let story = async {
+        let lease = Lease::default();
+        let proven = here.connect(address, link, &lease).await.unwrap();
+        let _kept = next_up(&mut inbox_there).await;
+        let _dialling = left.dial::<SiteFrame>(address, link);
+        let _lost = (next_up(&mut inbox_left).await, next_up(&mut inbox_there).await);
+        there.secret.set(added);
+        here.secret.set(swapped);
+        here.connect(address, link, &lease).await.unwrap();
+        there.secret.set(removed.clone());
+        here.secret.set(removed);
+        assert!(matches!(next(&mut inbox_there).await, (LinkId::FromSite(2), LinkMessage::Down)));
+        assert!(left.dial_once::<SiteFrame>(address, link).await.is_err());
+
+        tokio::spawn(async move { here.run::<SiteFrame>(proven, link, &lease).await });
+        let mut outbox = next_up(&mut inbox_here).await;
+        hello(1).encode_into(outbox.buffer());
+        outbox.flush().unwrap();
+        assert_eq!(next_frame(&mut inbox_there).await, hello(1));
+    };
+    tokio::time::timeout(Duration::from_secs(60), story).await.unwrap();
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use call::QuestionId;
 use call::media::order::Order;
 use http_body_util::Full;
 use hyper::Request;
@@ -15,6 +14,10 @@ use crate::config::media;
 use crate::config::services::HttpUrl;
 use crate::connections::Connections;
 use crate::ng::{self, Error, Ng};
+use crate::sound_file::{self, Playable};
+
+/// Bytes of a command beside its sound, at most.
+const COMMAND_MAX: usize = 256;
 
 pub(super) struct Relay {
     pub(super) config: media::Relay,
@@ -35,32 +38,50 @@ impl Relay {
         })
     }
 
-    /// Begins to play a sound file, and gives its length in milliseconds. The question is the
-    /// cookie, so the sound does not begin anew when another engine repeats the order.
+    /// Begins to play a sound file, and gives its length in milliseconds. With the same cookie, the
+    /// sound does not begin anew when another engine repeats the order.
     pub(super) async fn play(
         &self,
-        id: QuestionId,
+        cookie: &str,
         order: &Order,
-        sound: Bytes,
+        Playable { wav, mp3 }: Playable,
     ) -> Result<u64, Error> {
+        let voc = tokio::task::spawn_blocking(move || sound_file::as_voc(&wav)).await;
+        let (file, ms) = voc.ok().flatten().ok_or(Error::Refused("it has no samples".into()))?;
+        // An MP3 may fit a datagram where its samples do not, and most versions play it.
+        let is_too_long = self.http.is_none() && file.len() + COMMAND_MAX > ng::DATAGRAM_MAX;
+        let file = mp3.filter(|_| is_too_long).map_or(file, Vec::from);
         let command = BTreeMap::from([
             ("command", Bencoded::from("play media")),
             ("call-id", order.session.as_str().into()),
             ("from-tag", ng::tag(order.party).into()),
-            ("blob", Bencoded::Bytes(sound.into())),
+            ("blob", Bencoded::Bytes(file)),
         ]);
-        let message = ng::encode(&id.to_string(), &command)?;
+        let message = ng::encode(cookie, &command)?;
         drop(command);
-        let reply = match &self.http {
-            Some(http) => ng::decode(&post(http, message).await.map_err(Error::Silent)?)?,
-            None if message.len() <= ng::DATAGRAM_MAX => self.ng.send(&message).await?,
-            None => {
-                let name = &self.config.name;
-                let why = format!("the sound is too long for a datagram: give `{name}` its `http`");
-                return Err(Error::Refused(why));
+        if message.len() <= ng::DATAGRAM_MAX {
+            match self.ng.send(&message).await {
+                // Some networks drop the fragments of a long datagram.
+                Err(Error::Silent(_)) if self.http.is_some() => {}
+                reply => return reply.map(|_| ms),
             }
+        }
+        let Some(http) = &self.http else {
+            let name = &self.config.name;
+            let why = format!("the sound is too long for a datagram: give `{name}` its `http`");
+            return Err(Error::Refused(why));
         };
-        Ok(reply["duration"].as_u64().unwrap_or(0))
+        ng::decode(&post(http, message).await.map_err(Error::Silent)?).map(|_| ms)
+    }
+
+    /// How many sessions the relay has ended by itself, or at the command of its own operator.
+    pub(super) async fn timeouts(&self) -> Result<u64, Error> {
+        let reply = self.ng.ask(&serde_json::json!({ "command": "statistics" })).await?;
+        let totals = &reply["statistics"]["totalstatistics"];
+        let kinds =
+            ["timeout", "silenttimeout", "finaltimeout", "offertimeout", "forcedterminated"];
+        let counts = kinds.iter().map(|kind| totals[format!("{kind}sessions")].as_u64());
+        counts.sum::<Option<u64>>().ok_or_else(|| Error::Refused("its statistics lack them".into()))
     }
 }
 

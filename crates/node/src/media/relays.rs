@@ -2,15 +2,17 @@
 //! tap.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
 
 use call::QuestionId;
 use call::media::order::{Done, Order, Task};
 use host::relays::{Outcome, PAUSE, Patience, gone};
 
+use super::guard::{Guard, Sender};
 use super::lone;
 use super::relay::Relay;
-use super::session::{Said, Session};
+use super::session::{Said, Session, other};
 use super::sounds::Sounds;
 use crate::clock::Clock;
 use crate::failure::Failure;
@@ -21,6 +23,7 @@ pub(super) struct Relays {
     pub(super) clock: Clock,
     pub(super) health: Mutex<host::relays::Relays>,
     pub(super) all: Vec<Relay>,
+    pub(super) guard: Guard,
     pub(super) sounds: Sounds,
     /// By the names of their relays.
     pub(super) taps: BTreeMap<String, Client>,
@@ -40,11 +43,13 @@ impl Relays {
                 Ok(None) => Outcome::Gone,
                 Err(Error::Silent(_)) => Outcome::Silent,
                 Err(refusal) if refusal.is_full() => Outcome::Full,
+                Err(refusal) if refusal.is_bad_sdp() => Outcome::BadSdp,
                 Err(_) => Outcome::Refused,
             };
-            let verdict = self.health().judge(&mut errand, outcome);
+            let verdict = self.health().judge(self.clock.now(), &mut errand, outcome);
             if verdict.deletes {
-                drop(Session::of(&self.all[index].ng, order).delete().await);
+                let session = Session { relay: &self.all[index], guard: &self.guard, order };
+                drop(session.delete().await);
             }
             if !verdict.goes_on {
                 return Ok(result?.unwrap_or_else(|| gone(order)));
@@ -88,12 +93,20 @@ impl Relays {
     }
 
     async fn work(&self, relay: &Relay, id: QuestionId, order: &Order) -> Result<Done, Error> {
-        let session = Session::of(&relay.ng, order);
-        let said = |sdp, from: &_| Said { by: order.party, sdp, from: *from, is_phone: true };
+        let (session, ends) = (Session { relay, guard: &self.guard, order }, &order.ends);
+        let phone = |from: Option<IpAddr>, is_confined| {
+            Some(Sender { from: from.map(|ip| ip.to_canonical()), is_confined })
+        };
+        let said =
+            |sdp, from: &_| Said { by: order.party, sdp, phone: phone(*from, ends.is_confined) };
         let mut done = Done::default();
         match &order.task {
             Task::Offer { sdp, from, to } => {
                 done.sdp = session.offer(said(sdp, from), *to, &[]).await?;
+                if let Some((sdp, is_confined)) = &ends.answer {
+                    let phone = phone(ends.hearer, *is_confined);
+                    session.answer(Said { by: other(order.party), sdp, phone }).await?;
+                }
             }
             Task::Answer { sdp, from } => done.sdp = session.answer(said(sdp, from)).await?,
             Task::Meet { sdp, from } => done.sdp = lone::meet(&session, said(sdp, from)).await?,
@@ -106,7 +119,7 @@ impl Relays {
             }
             Task::Play { sound, is_linked } => {
                 let file = self.sounds.fetch(sound).await?;
-                done.ms = relay.play(id, order, file).await?;
+                done.ms = relay.play(&id.to_string(), order, file).await?;
                 if *is_linked {
                     session.interrupt(order.party).await?;
                 }

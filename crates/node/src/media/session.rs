@@ -3,12 +3,13 @@
 //! The relay sends to where a phone's packets come from, whatever its description says (latching,
 //! RFC 7362). Between two phones it changes the profile, but no codec.
 
-use std::net::IpAddr;
-
-use call::media::order::{Order, Party, Profile};
+use call::media::order::{Order, Party, Profile, Task};
+use call::sdp::Sdp;
 use serde_json::{Value, json};
 
-use crate::ng::{Error, Ng, tag};
+use super::guard::{Guard, Sender, family};
+use super::relay::Relay;
+use crate::ng::{Error, tag};
 
 /// Of the twelve suites that rtpengine offers, two do not encrypt, and all of them together make an
 /// INVITE too long for one packet. Both AES-GCM and both AES-CM-128 suites are left.
@@ -25,26 +26,20 @@ const SDES: [&str; 9] = [
 ];
 
 pub(super) struct Session<'a> {
-    pub(super) ng: &'a Ng,
-    pub(super) name: &'a str,
-    renews_dtls: bool,
+    pub(super) relay: &'a Relay,
+    pub(super) guard: &'a Guard,
+    pub(super) order: &'a Order,
 }
 
 /// A session description, and whose it is.
 pub(super) struct Said<'a> {
     pub(super) by: Party,
     pub(super) sdp: &'a str,
-    /// Where its SIP came from.
-    pub(super) from: Option<IpAddr>,
-    /// If not, it is the far side of a phone that is alone.
-    pub(super) is_phone: bool,
+    /// `None` for the far side of a phone that is alone.
+    pub(super) phone: Option<Sender>,
 }
 
-impl<'a> Session<'a> {
-    pub(super) fn of(ng: &'a Ng, order: &'a Order) -> Self {
-        Self { ng, name: &order.session, renews_dtls: order.renews_dtls }
-    }
-
+impl Session<'_> {
     /// Gives the offer for the other party. The relay adds `codecs` to it, and converts them.
     pub(super) async fn offer(
         &self,
@@ -68,7 +63,8 @@ impl<'a> Session<'a> {
         command["command"] = "offer".into();
         // Against a lite agent a browser always leads (RFC 8445 §6.1.1). Otherwise the roles change
         // with each offer, and a browser needs many seconds to move to another relay.
-        let offerer_leads = said.sdp.contains("a=ice-ufrag") && !said.sdp.contains("a=ice-lite");
+        let offerer_leads =
+            Sdp::of(said.sdp).has("ice-ufrag") && !Sdp::of(said.sdp).has("ice-lite");
         match (offerer_leads, to == Profile::WebRtc) {
             (true, true) => command["ICE-lite"] = "both".into(),
             (true, false) => command["ICE-lite"] = "backward".into(),
@@ -77,6 +73,16 @@ impl<'a> Session<'a> {
         }
         if !codecs.is_empty() {
             command["codec"] = json!({ "transcode": codecs });
+        }
+        let ends = &self.order.ends;
+        // A lone phone and its far side have one family, since a tap reaches both by one socket.
+        if let (Some(is_ipv6), Task::Offer { .. }) = (ends.hears_ipv6, &self.order.task) {
+            command["address family"] = family(is_ipv6).into();
+        }
+        if !self.relay.config.interfaces.is_empty() {
+            let speaker = said.phone.map_or(ends.hearer, |phone| phone.from);
+            command["direction"] =
+                json!([speaker, ends.hearer].map(|it| self.relay.config.interface(it)));
         }
         self.describe(command, said.by, said).await
     }
@@ -92,39 +98,46 @@ impl<'a> Session<'a> {
         offerer: Party,
         said: Said<'_>,
     ) -> Result<String, Error> {
-        command["call-id"] = self.name.into();
+        command["call-id"] = self.order.session.as_str().into();
         command["from-tag"] = tag(offerer).into();
-        command["to-tag"] = tag(other(offerer)).into();
-        command["sdp"] = said.sdp.into();
-        // A hold by the address 0.0.0.0 becomes one by direction (RFC 3264 §8.4).
+        // Since 12.5, each copy of a first offer that has this tag gets other ports.
+        if said.by != offerer || !self.order.relay.is_empty() {
+            command["to-tag"] = tag(other(offerer)).into();
+        }
+        command["sdp"] = match said.phone {
+            Some(sender) => self.guard.vetted(said.sdp, sender).map_err(Error::bad_sdp)?.into(),
+            None => said.sdp.into(),
+        };
+        // No phone is told the address 0.0.0.0, which it would take for a hold.
         command["replace"] = json!(["origin", "session-connection", "zero-address"]);
         // Once the relay has learned where a phone is, nobody else can speak or press keys for it.
         // Of a far side it learns nothing, or whoever sent a packet there would hear the phone.
-        let source = if said.is_phone { "strict-source" } else { "asymmetric" };
+        let source = if said.phone.is_some() { "strict-source" } else { "asymmetric" };
         // A party keeps its port at the relay when the other one moves, as after a forked INVITE.
         command["flags"] = json!([source, "port-latching"]);
-        if let Some(from) = said.from.map(|from| from.to_canonical()) {
-            command["received-from"] = json!([family(from), from.to_string()]);
+        if let Some(from) = said.phone.and_then(|phone| phone.from) {
+            command["received-from"] = json!([family(from.is_ipv6()), from.to_string()]);
         }
-        if self.renews_dtls {
+        if self.order.renews_dtls {
             // A relay has one certificate for all sessions, so only another hash gives another
             // fingerprint. The session keeps the hash of its first description.
             command["DTLS-fingerprint"] = "sha-384".into();
         }
-        let reply = self.ng.ask(&command).await?;
-        let sdp = reply["sdp"].as_str().map(str::to_owned);
+        let reply = self.relay.ng.ask(&command).await?;
+        let sdp = reply["sdp"].as_str().filter(|sdp| !sdp.is_empty()).map(str::to_owned);
         sdp.ok_or_else(|| Error::Refused("the relay gave no session description".into()))
     }
 
     /// All that the relay knows of the session.
     pub(super) async fn query(&self) -> Result<Value, Error> {
-        self.ng.ask(&json!({ "command": "query", "call-id": self.name })).await
+        self.relay.ng.ask(&json!({ "command": "query", "call-id": self.order.session })).await
     }
 
     /// Frees the ports at once. A session that is unknown counts as deleted.
     pub(super) async fn delete(&self) -> Result<(), Error> {
-        let command = json!({ "command": "delete", "call-id": self.name, "delete-delay": 0 });
-        self.ng.ask(&command).await.map(drop)
+        let command =
+            json!({ "command": "delete", "call-id": self.order.session, "delete-delay": 0 });
+        self.relay.ng.ask(&command).await.map(drop)
     }
 
     /// Keeps the other party's sound from this one, which could not make sense of two streams.
@@ -142,19 +155,15 @@ impl<'a> Session<'a> {
     }
 
     async fn tell(&self, command: &str, party: Party) -> Result<(), Error> {
-        let command = json!({ "command": command, "call-id": self.name, "from-tag": tag(party) });
-        self.ng.ask(&command).await.map(drop)
+        let command =
+            json!({ "command": command, "call-id": self.order.session, "from-tag": tag(party) });
+        self.relay.ng.ask(&command).await.map(drop)
     }
 }
 
-fn other(party: Party) -> Party {
+pub(super) fn other(party: Party) -> Party {
     match party {
         Party::A => Party::B,
         Party::B => Party::A,
     }
-}
-
-/// The address type of RFC 8866 §5.7.
-fn family(address: IpAddr) -> &'static str {
-    if address.is_ipv4() { "IP4" } else { "IP6" }
 }

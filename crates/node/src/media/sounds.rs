@@ -17,7 +17,7 @@ use crate::config::media::Media;
 use crate::config::services::HttpUrl;
 use crate::connections::Connections;
 use crate::failure::Failure;
-use crate::sound_file::{BYTES_MAX, file, playable, tone, too_long};
+use crate::sound_file::{BYTES_MAX, Playable, file, playable, tone, too_long};
 use crate::storage::Storage;
 
 const DOWNLOAD_MAX: Duration = Duration::from_secs(4);
@@ -40,7 +40,7 @@ impl Sounds {
         Self { folder, ca_file, storage, servers: Mutex::default() }
     }
 
-    pub(super) async fn fetch(&self, sound: &str) -> Result<Bytes, Failure> {
+    pub(super) async fn fetch(&self, sound: &str) -> Result<Playable, Failure> {
         let found = match sound.split_once(':') {
             Some(("tone", which)) => {
                 let which = which.to_owned();

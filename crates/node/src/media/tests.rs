@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use admin_api::RelayStatus;
 use call::QuestionId;
-use call::media::order::{Done, Party, Profile};
+use call::media::order::{BAD_SDP, Done, Ends, Party, Profile};
 
 use vocab::{Label, LabelKind};
 
@@ -29,6 +29,8 @@ struct Desk {
     media: Arc<Media>,
     events: mpsc::Receiver<Event>,
     nudged: BTreeSet<Label>,
+    /// What the next orders say of the phones.
+    ends: Ends,
 }
 
 impl Desk {
@@ -36,14 +38,20 @@ impl Desk {
         let config = node_config(&format!("[media]\n{section}"));
         let (sender, events) = crate::event::channel();
         let media = Media::open(&config, &sender).unwrap().unwrap();
-        Self { media, events, nudged: BTreeSet::new() }
+        Self { media, events, nudged: BTreeSet::new(), ends: Ends::default() }
     }
 
     /// Repeats an order for `RELAY/SESSION` until it has a reply, as a call does.
     async fn order(&mut self, at: &str, party: Party, task: Task) -> Result<Done, String> {
         let (relay, session) = at.split_once('/').unwrap();
-        let order =
-            Order { relay: relay.into(), session: session.into(), party, task, renews_dtls: false };
+        let order = Order {
+            relay: relay.into(),
+            session: session.into(),
+            party,
+            task,
+            renews_dtls: false,
+            ends: self.ends.clone(),
+        };
         let key = vocab::CallKey(crate::ng::cookie().as_bytes().try_into().unwrap());
         let service = call::media::SERVICE.into();
         let question = Box::new(Question {
@@ -55,6 +63,7 @@ impl Desk {
             body: serde_json::to_vec(&order).unwrap().into(),
             within: SOON,
             is_repeated: false,
+            affinities: Vec::new(),
         });
         let began = Instant::now();
         loop {

@@ -9,13 +9,10 @@ use std::time::Duration;
 use admin_api::{HealthState, SitesReply};
 use bytes::Bytes;
 use futures_util::future::join_all;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::client::conn::http1;
-use hyper::{Request, header};
-use hyper_util::rt::TokioIo;
+use hyper::Method;
 use tokio::sync::oneshot;
 
-use super::{ANSWER_BYTES_MAX, Orders};
+use super::{Orders, exchange};
 use crate::admin::{Answer, Body};
 
 /// Who asks in a disaster must not wait for these numbers.
@@ -52,15 +49,5 @@ impl Orders {
 }
 
 async fn get(address: SocketAddr, token: Option<&str>) -> Option<SitesReply> {
-    let stream = crate::tls::own::connect_admin(address).await.ok()?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.ok()?;
-    // Its errors come out at the request, too; it ends with the sender.
-    tokio::spawn(async move { drop(connection.await) });
-    let mut request = Request::get("/v1/sites").header(header::HOST, address.to_string());
-    if let Some(token) = token {
-        request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
-    }
-    let response = sender.send_request(request.body(Empty::<Bytes>::new()).ok()?).await.ok()?;
-    let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await.ok()?;
-    serde_json::from_slice(&body.to_bytes()).ok()
+    exchange(address, token, (Method::GET, "/v1/sites", Bytes::new())).await.ok()
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use admin_api::PortAddress;
 use bytes::Bytes;
-use call::{Question, REPLY_BYTES_MAX, Whom};
+use call::{Affinity, Question, REPLY_BYTES_MAX, Whom};
 use diameter_client::{
     Asked, Client, Counters, Dictionary, Input, Link, Message, Names, Output, Settings, Translator,
 };
@@ -39,8 +39,8 @@ pub(crate) struct Diameter {
     trouble: Trouble,
 }
 
-/// A request, the time for it, and who waits for its answer.
-type Order = (Message, Duration, oneshot::Sender<Message>);
+/// A request, the server of its session, the time for it, and who waits for its answer.
+type Order = (Message, Option<Bytes>, Duration, oneshot::Sender<Message>);
 
 /// What the port and its tasks share.
 struct Common {
@@ -108,8 +108,12 @@ impl Diameter {
         Ok(Self { translator, orders, common, trouble })
     }
 
-    /// `None` is silence.
-    pub(super) async fn ask(&self, question: &Question) -> Option<Verdict> {
+    /// `None` is silence. An answer within a session leaves its server in `affinity`.
+    pub(super) async fn ask(
+        &self,
+        question: &Question,
+        affinity: &mut Option<Box<Affinity>>,
+    ) -> Option<Verdict> {
         let Whom::Service { name, is_tell, .. } = &question.whom else { return None };
         let Question { id, call, application, body, is_repeated, .. } = question;
         let asked = Asked { id: id.0.0, call, application, name, body, is_repeated: *is_repeated };
@@ -119,9 +123,14 @@ impl Diameter {
             Err(why) if *is_tell => return self.trouble.note(question, Err(Failure::Silent(why))),
             Err(why) => return Some(Err(why)),
         };
+        let session = request.session_at(&self.common.name);
+        let known = question.affinities.iter().find(|it| Some(it.session) == session);
+        let server = known.map(|it| it.server.clone());
         let (sender, answer) = oneshot::channel();
-        self.orders.send((request, question.within, sender)).await.ok()?;
+        self.orders.send((request, server, question.within, sender)).await.ok()?;
         let answer = answer.await.ok()?;
+        let both = session.zip(answer.session_server());
+        *affinity = both.map(|(session, server)| Box::new(Affinity { session, server }));
         match self.translator.verdict(&template, *is_tell, &answer) {
             diameter_client::Verdict::Reply(reply) => {
                 let reply = Some(Bytes::from(reply.to_string()));
@@ -187,10 +196,10 @@ async fn run(mut client: Client, common: Arc<Common>, mut orders: mpsc::Receiver
             biased;
             () = common.leave.notified() => Input::Leave,
             order = orders.recv() => {
-                let Some((request, within, sender)) = order else { return };
+                let Some((request, server, within, sender)) = order else { return };
                 ticket += 1;
                 waiting.insert(ticket, sender);
-                Input::Send { ticket, request, within }
+                Input::Send { ticket, request, server, within }
             }
             Some(input) = heard.recv() => input,
             () = tokio::time::sleep_until(wake_at) => Input::Wake,

@@ -71,7 +71,8 @@ impl Known {
 impl Http {
     pub(super) fn of_service(urls: Vec<HttpUrl>, service: &Service) -> Result<Self, String> {
         let secret = service.secret.as_ref().map(|secret| secret.0.as_str());
-        let mut http = Self::new(urls, secret, service.ca_file.as_deref())?;
+        let mut http =
+            Self::new(urls, secret, service.secret_file.as_deref(), service.ca_file.as_deref())?;
         let xml = xml::Xml::of(service)?.map(Arc::new);
         for address in &mut http.addresses {
             address.client.xml.clone_from(&xml);
@@ -81,19 +82,28 @@ impl Http {
 
     pub(super) fn of_server(server: &Server) -> Result<Self, String> {
         let urls = server.urls.iter().map(|url| HttpUrl::parse(url)).collect::<Result<_, _>>()?;
-        let http = Self::new(urls, server.secret.as_deref(), server.ca_file.as_deref())?;
+        let http = Self::new(
+            urls,
+            server.secret.as_deref(),
+            server.secret_file.as_deref(),
+            server.ca_file.as_deref(),
+        )?;
         Ok(Self { within: server.within, wait_max: server.within.max(STEP_WAIT_MAX), ..http })
     }
 
     fn new(
         urls: Vec<HttpUrl>,
         secret: Option<&str>,
+        secret_file: Option<&Path>,
         ca_file: Option<&Path>,
     ) -> Result<Self, String> {
         let mut addresses = Vec::new();
         for url in urls {
             let trouble = Trouble::at(url.to_string());
-            let client = Client::new(url, secret, ca_file)?;
+            let mut client = Client::new(url, secret, ca_file)?;
+            if let Some(signer) = &mut client.signer {
+                signer.file = secret_file.map(Path::to_path_buf);
+            }
             addresses.push(Address { client, trouble, known: Mutex::default() });
         }
         Ok(Self {

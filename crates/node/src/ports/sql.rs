@@ -91,7 +91,11 @@ impl Sql {
         let Whom::Service { name, is_tell, .. } = &question.whom else { return None };
         let within = question.within.min(WAIT_MAX);
         let result = timeout(within, self.run(question, name, *is_tell)).await;
-        self.trouble.note(question, result.unwrap_or_else(|_| Err(Failure::late(within))))
+        let result = result.unwrap_or_else(|_| Err(Failure::late(within)));
+        if let (Err(Failure::Silent(_)), Database::Postgres(postgres)) = (&result, &self.database) {
+            postgres.close_idle();
+        }
+        self.trouble.note(question, result)
     }
 
     async fn run(&self, question: &Question, name: &str, is_tell: bool) -> Result<Bytes, Failure> {

@@ -75,6 +75,7 @@ fn ask(name: &str, body: &Value) -> Question {
         body: body.to_string().into(),
         within: SOON,
         is_repeated: false,
+        affinities: Vec::new(),
     }
 }
 

@@ -88,6 +88,7 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
             tries.http("storage.s3.url", "the bucket", &s3.url, s3.ca_file.as_deref());
         }
     }
+    of_media(config, &mut tries);
     if let Some(snmp) = &config.snmp {
         let attempt = crate::snmp::connect(&snmp.agentx);
         let attempt = attempt.map(|it| it.map(|_| "accepts connections").map_err(told));
@@ -121,6 +122,29 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
     }
     // A name that is still being looked up must not keep the command from ending.
     runtime.shutdown_background();
+}
+
+fn of_media<'a>(config: &'a Config, tries: &mut Tries<'a>) {
+    let media = config.media.iter().filter(|_| config.role.has_engine());
+    for (index, relay) in media.flat_map(|media| &media.relays).enumerate() {
+        let name = format!("the relay `{}` at {}", relay.name, relay.control);
+        tries.add(
+            &format!("media.relays.{index}.control"),
+            name,
+            crate::media::trial::session(relay),
+        );
+    }
+    let has_mixers = config.role.has_engine() || config.tap.is_some();
+    for (index, mixer) in config.mixers().iter().enumerate().filter(|_| has_mixers) {
+        let seat = async move {
+            crate::tap::Mixers::of(config)?.try_seat(index).await.map(|()| "seats a caller")
+        };
+        tries.add(
+            &format!("media.mixers.{index}.url"),
+            format!("the mixer `{}`", mixer.name),
+            seat,
+        );
+    }
 }
 
 fn of_tier<'a>(config: &'a Config, tries: &mut Tries<'a>) {
@@ -216,7 +240,7 @@ async fn admin(address: SocketAddr) -> Outcome {
 }
 
 async fn etcd(url: HttpUrl) -> Outcome {
-    let stream = TcpStream::connect(url.host_and_port()).await.map_err(told)?;
+    let stream = connector::tcp::connect(url.host_and_port()).await.map_err(told)?;
     if !url.is_https {
         return Ok("accepts connections");
     }
@@ -232,7 +256,7 @@ async fn accepted(mut stream: impl own::Io) -> Outcome {
 }
 
 async fn http(url: HttpUrl, ca_file: Option<&Path>) -> Outcome {
-    let stream = TcpStream::connect(url.host_and_port()).await.map_err(told)?;
+    let stream = connector::tcp::connect(url.host_and_port()).await.map_err(told)?;
     if !url.is_https {
         return Ok("accepts connections");
     }
@@ -243,7 +267,7 @@ async fn http(url: HttpUrl, ca_file: Option<&Path>) -> Outcome {
 
 /// No capabilities are exchanged, because the peer may have a connection of this name already.
 async fn diameter(url: services::diameter::Url, service: &services::Service) -> Outcome {
-    let stream = TcpStream::connect(url.at.host_and_port()).await.map_err(told)?;
+    let stream = connector::tcp::connect(url.at.host_and_port()).await.map_err(told)?;
     let Some((connector, name)) = url.tls(service)? else { return Ok("accepts connections") };
     connector.connect(name, stream).await.map_err(|error| format!("TLS fails: {error}"))?;
     Ok("has a good certificate")
@@ -251,7 +275,7 @@ async fn diameter(url: services::diameter::Url, service: &services::Service) -> 
 
 async fn postgres(mut server: Box<tokio_postgres::Config>, password: Option<&Path>) -> Outcome {
     if let Some(file) = password {
-        let text = std::fs::read_to_string(file).map_err(told)?;
+        let text = crate::text_file::read(file).map_err(told)?;
         server.password(text.trim_end_matches(['\r', '\n']));
     }
     let mode = secure::mode(&server);

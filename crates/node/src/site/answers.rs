@@ -27,6 +27,7 @@ impl Site {
     pub(super) fn answer(&mut self, now: Instant, ask: Ask) -> Answer {
         self.way_in.forget_those_gone();
         match ask {
+            Ask::Health => Body::healthy(),
             Ask::Status => Body::json(&status::of_site(self, now)),
             Ask::Metrics => {
                 let tier = self.host.tier();
@@ -53,6 +54,7 @@ impl Site {
             Ask::Applications | Ask::Tell(_) | Ask::Resource(_) => {
                 Err(Refusal::wrong_role("a state process runs no applications; ask an engine"))
             }
+            Ask::End(_) => Err(Refusal::wrong_role("a state process ends nothing; ask an engine")),
             Ask::Quarantine => self.quarantine(now),
             Ask::Quarantined(key) => self.quarantined(now, key),
             Ask::DropQuarantined(key) => reply(self.host.drop_quarantined(now, key)),

@@ -22,13 +22,19 @@ impl Site {
             if let Some(signer) = &mut shell.ports.stir_shaken.signer {
                 signer.change(&config);
             }
+            shell
+                .transport
+                .tunnels
+                .iter_mut()
+                .for_each(|it| it.set_secret(setting::secret(&config)));
             shell.trunks.change(&config);
             let view = setting::view(&config, self.start);
             let engine = setting::engine(&config, shell.id, self.start, view);
-            shell.trusted = engine.admission.as_ref().map(|rules| rules.peers.clone());
+            shell.has_admission = engine.admission.is_some();
             give(&mut self.host, now, [engine::Input::Changed(Box::new(engine))]);
         }
         self.tell_trunks(now);
+        self.rotation = super::rotation::Count::of(&config);
         self.config = config;
     }
 }

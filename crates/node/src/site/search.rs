@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use admin_api::{CallLine, CallsReply};
 use call::{Call, Parties};
+use telephone::{Number, Plan};
 use tier_protocol::Record;
 use vocab::{CallKey, Instant};
 
@@ -24,6 +25,7 @@ impl Site {
         limit: usize,
         number: &str,
     ) -> Answer {
+        let number = in_every_spelling(number, self.config.plan);
         let replica = &self.tier()?.replica;
         let page = replica.calls(cursor, LOOKED_AT_MAX);
         let in_memory = page.iter().filter(|call| !call.is_spilled && call.stamp.is_some()).count();
@@ -48,6 +50,15 @@ impl Site {
     }
 }
 
+/// The part of a number that all its spellings have. A few digits are sought as they are, because
+/// their leading zero may lie in the middle of a number.
+fn in_every_spelling(text: &str, plan: Plan) -> &str {
+    const DIGITS_MIN: usize = 6;
+    let number = Number::dialled(text, plan).filter(|number| number.keys() == text);
+    let digits = number.map(|number| number.significant().len()).filter(|it| *it >= DIGITS_MIN);
+    digits.map_or(text, |digits| &text[text.len() - digits..])
+}
+
 fn parties(record: &Record, now: Instant, number: &str) -> Option<Parties> {
     let Record { header, crossing, local } = record;
     if !Call::may_have_party(crossing, number) {
@@ -59,4 +70,16 @@ fn parties(record: &Record, now: Instant, number: &str) -> Option<Parties> {
         decoded.ok()?.0.parties_with(number)
     }));
     found.ok().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_whole_number_is_sought_by_what_its_spellings_share() {
+        let sought = ["+49304711", "0304711", "0044207946", "0815", "bob"];
+        let sought = sought.map(|text| in_every_spelling(text, Plan::of("DE").unwrap()));
+        assert_eq!(sought, ["304711", "304711", "44207946", "0815", "bob"]);
+    }
 }

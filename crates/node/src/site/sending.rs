@@ -18,10 +18,6 @@ impl EngineShell {
         name: Option<Bytes>,
         bytes: Bytes,
     ) {
-        let bytes = match &self.trusted {
-            Some(peers) => peers.shown_to(to.addr, bytes),
-            None => bytes,
-        };
         let bytes = match &mut self.ports.stir_shaken.signer {
             Some(signer) => signer.leaving(to.addr, bytes),
             None => bytes,

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use admin_api::ToldReply;
-use call::{Heard, Told};
+use admin_api::{EndOrder, ToldReply};
+use call::{Heard, Told, termination};
 use tokio::sync::oneshot;
 use vocab::Instant;
 
 use super::resources;
 use crate::admin::resources::Access;
-use crate::admin::{Answer, Body, Posted, Refusal, Tell};
+use crate::admin::{Answer, Body, Posted, Refusal, Tell, end};
 use crate::config::Config;
 use crate::setting;
 
@@ -144,10 +144,34 @@ impl WayIn {
         None
     }
 
+    /// The same for an operator who ends something.
+    pub(crate) fn end(
+        &mut self,
+        config: &Config,
+        order: EndOrder,
+        answer: oneshot::Sender<Answer>,
+    ) -> Option<engine::Input> {
+        self.forget_those_gone();
+        let client = Client { application: termination::APPLICATION.into(), answer };
+        let domains = config.registrar.as_ref().map_or(&[][..], |it| &it.domains);
+        self.last_ticket += 1;
+        match end::told(order, domains, self.last_ticket) {
+            Ok(told) => {
+                self.waiting.insert(told.ticket, client);
+                return Some(engine::Input::Told(Box::new(told)));
+            }
+            Err(refusal) => self.answer(client, Err(refusal)),
+        }
+        None
+    }
+
     pub(crate) fn heard(&mut self, ticket: u64, heard: Heard) {
         if let Some(client) = self.waiting.remove(&ticket) {
-            let is_resource = client.application == interface::RESOURCES;
-            let answer = if is_resource { answer_of_resource(heard) } else { answer_of(heard) };
+            let answer = match client.application.as_str() {
+                interface::RESOURCES => answer_of_resource(heard),
+                termination::APPLICATION => end::answer_of(&heard),
+                _ => answer_of(heard),
+            };
             self.answer(client, answer);
         }
     }

@@ -18,6 +18,10 @@ use crate::config::stir_shaken::Policy;
 
 /// Bytes of the value of an Identity header. One of SHAKEN has about 500.
 const IDENTITY_BYTES_MAX: usize = 2_048;
+/// Identity headers of one call that are verified. Each may cost a fetch.
+const IDENTITIES_MAX: usize = 3;
+/// Bytes of all of them, which have to fit a question even if each byte is escaped.
+const IDENTITIES_BYTES_MAX: usize = 3_072;
 /// A reply is waited for this much longer than a certificate.
 const MARGIN: Duration = Duration::from_secs(2);
 const NOT_VERIFIED: &str = "No-TN-Validation";
@@ -49,14 +53,20 @@ impl Verification {
         for (name, value) in &request.headers {
             headers.push(HeaderName::parse(name.as_bytes()), Bytes::from(value.clone()));
         }
-        let identity = headers.values(&HeaderName::Identity).find(|it| passport::is_shaken(it));
+        let shaken = headers.values(&HeaderName::Identity).filter(|it| passport::is_shaken(it));
         // What cannot be a PASSporT is asked about as an empty one, and so fits a question.
         let fits = |it: &String| {
             it.len() <= IDENTITY_BYTES_MAX && !it.contains(|c: char| c.is_control() && c != '\t')
         };
         let text = |it: Bytes| String::from_utf8(it.to_vec()).ok().filter(fits).unwrap_or_default();
+        let mut bytes = 0;
+        let mut identities = shaken.take(IDENTITIES_MAX).map(text).take_while(|identity| {
+            bytes += identity.len();
+            bytes <= IDENTITIES_BYTES_MAX
+        });
         Asked {
-            identity: identity.map(text),
+            identity: identities.next(),
+            further: identities.collect(),
             caller: self.numbers.caller(&headers, &[HeaderName::PAssertedIdentity]),
             callee: self.numbers.callee(&headers),
             target: request.uri.parse().ok().and_then(|uri| self.numbers.public(&uri)),

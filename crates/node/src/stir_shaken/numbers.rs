@@ -7,19 +7,24 @@ use std::ops::RangeInclusive;
 use call::telephone_number;
 use serde::Deserialize;
 use sip_message::{HeaderName, Headers, Uri};
+use telephone::{Number, Plan};
 
 use crate::config::Config;
 
 /// A number with fewer digits is an extension or a short code. The most is that of E.164.
 const DIGITS: RangeInclusive<usize> = 7..=15;
 
-/// `stir_shaken.national`.
+/// `stir_shaken.national`, and the plan of `country`, which counts where that is empty.
 #[derive(Clone, Debug, Default, Deserialize)]
-pub(super) struct Numbers(pub(super) BTreeMap<String, String>);
+#[serde(transparent)]
+pub(super) struct Numbers(pub(super) BTreeMap<String, String>, #[serde(skip)] pub(super) Plan);
 
 impl Numbers {
     pub(super) fn of(config: &Config) -> Self {
-        Self(config.stir_shaken.as_ref().map(|it| it.national.clone()).unwrap_or_default())
+        Self(
+            config.stir_shaken.as_ref().map(|it| it.national.clone()).unwrap_or_default(),
+            config.plan,
+        )
     }
 
     /// A short code, such as an emergency number, stays as it is.
@@ -31,6 +36,9 @@ impl Numbers {
             .filter(|(dialled, _)| is_national && number.starts_with(dialled.as_str()));
         let whole = match rules.max_by_key(|(dialled, _)| dialled.len()) {
             Some((dialled, whole)) => format!("{whole}{}", &number[dialled.len()..]),
+            None if is_national && self.0.is_empty() && self.1.has_country() => {
+                Number::dialled(number, self.1)?.canonical().into_owned()
+            }
             None => number.to_owned(),
         };
         Some(whole.trim_start_matches('+').to_owned()).filter(|it| it.len() <= *DIGITS.end())

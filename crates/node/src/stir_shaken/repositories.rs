@@ -8,6 +8,8 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use admission::Network;
+use connector::staggered::first_success;
+use futures_util::TryFutureExt;
 use http_body_util::Full;
 use hyper::header::HOST;
 use ipnet::IpNet;
@@ -96,15 +98,9 @@ impl Repositories {
         let (found, _place) = looked_up.map_err(|error| failed(&error))?;
         let found = found.map_err(|error| failed(&error))?;
         let allowed = found.filter(|address| is_allowed(*address, &self.networks));
-        let allowed: Vec<SocketAddr> = allowed.take(ADDRESSES_MAX).collect();
-        let mut last = Unfetched::Forbidden;
-        for address in allowed {
-            match self.at_address(url, address).await {
-                Ok(chain) => return Ok(chain),
-                Err(why) => last = Unfetched::Failed(why),
-            }
-        }
-        Err(last)
+        let fetch = |address| self.at_address(url, address).map_err(Unfetched::Failed);
+        let attempts = allowed.take(ADDRESSES_MAX).map(fetch).collect();
+        first_success(attempts, Unfetched::Forbidden).await
     }
 
     async fn at_address(

@@ -18,7 +18,15 @@ use crate::config::tests::{node_config, node_text};
 use crate::stir_certificate::{self as certificate, TnAuthList, now_s};
 
 fn numbers(rules: &[(&str, &str)]) -> Numbers {
-    Numbers(rules.iter().map(|(dialled, whole)| ((*dialled).into(), (*whole).into())).collect())
+    let rules = rules.iter().map(|(dialled, whole)| ((*dialled).into(), (*whole).into()));
+    Numbers(rules.collect(), telephone::Plan::default())
+}
+
+#[test]
+fn the_country_makes_numbers_international_where_no_rule_is_given() {
+    let numbers = Numbers::of(&crate::config::tests::node_config("country = 'US'"));
+    let signed = ["2125550100", "011442079460000", "911"].map(|it| numbers.canonical(it).unwrap());
+    assert_eq!(signed, ["12125550100", "442079460000", "911"]);
 }
 
 #[test]
@@ -80,7 +88,7 @@ fn a_certificate_covers_its_numbers_and_ranges_and_a_damaged_one_nothing() {
     params.not_after = rcgen::date_time_ymd(2033, 5, 18);
     let key = KeyPair::generate().unwrap();
     let der = params.self_signed(&key).unwrap().der().to_vec();
-    assert_eq!(certificate::key(&der), Some(key.public_key_raw()));
+    assert_eq!(certificate::key(&der).as_deref(), Some(key.public_key_raw()));
     assert_eq!(certificate::ends_at(&der), Some(1_999_987_200));
     let found = TnAuthList::of(&der).unwrap();
     let all = ["12025550100", "12025550101", "13035550099", "13035550109", "13035550110"];
@@ -136,7 +144,7 @@ async fn the_cache_is_bounded_and_remembers_what_has_failed() {
     for number in (0..CACHED_MAX + 5).chain([CACHED_MAX]) {
         let identity = Some(identity(&format!("http://a.invalid/{number}")));
         let (caller, callee) = (Some("1".into()), Some("2".into()));
-        let asked = Asked { identity, caller, callee, target: None };
+        let asked = Asked { identity, caller, callee, ..Asked::default() };
         assert_eq!(verifier.verify(&asked).await, Err(Fault::Unavailable));
     }
     let counts = lock(&counts.0).clone();

@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use rustls::RootCertStore;
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::CertificateDer;
 use serde::{Deserialize, Serialize};
-use webpki::{EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeIdIter};
 
+use super::chain::{Credential, check};
 use super::passport::Passport;
 use super::repositories::{Repositories, Unfetched};
 use super::watched::Watched;
@@ -19,7 +20,7 @@ use super::{Counts, lock};
 use crate::config::stir_shaken::Verify;
 use crate::failure::{Verdict, shortened};
 use crate::seldom::Seldom;
-use crate::stir_certificate::{self as certificate, TnAuthList, now_s};
+use crate::stir_certificate::now_s;
 
 /// URLs of which something is remembered.
 pub(super) const CACHED_MAX: usize = 1_024;
@@ -46,8 +47,11 @@ const COUNTERS: [&str; 12] = [
 /// The question about a call. Its numbers are canonical.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Asked {
-    /// The value of its Identity header.
+    /// The value of its first Identity header of SHAKEN.
     pub(super) identity: Option<String>,
+    /// The values of further ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) further: Vec<String>,
     pub(super) caller: Option<String>,
     /// The number in To.
     pub(super) callee: Option<String>,
@@ -71,13 +75,6 @@ pub(super) enum Fault {
 
 /// The reply: the attestation of a call that has passed.
 pub(super) type Found = Result<String, Fault>;
-
-/// A certificate that leads to an authority.
-struct Credential {
-    key: Vec<u8>,
-    /// Its own, and those of the certificates above it: each must cover a number (RFC 9060 §4).
-    lists: Vec<TnAuthList>,
-}
 
 #[derive(Default)]
 struct Cached {
@@ -139,8 +136,14 @@ impl Verifier {
         serde_json::to_vec(&found).map(Into::into).map_err(|error| error.to_string())
     }
 
+    /// One valid header suffices (RFC 8224 §6.2.1). Without one, the fault is that of the first.
     pub(super) async fn verify(&self, asked: &Asked) -> Found {
-        let identity = asked.identity.as_deref().ok_or(Fault::Missing)?;
+        let identities = asked.identity.iter().chain(&asked.further);
+        let all = join_all(identities.map(|identity| self.verify_one(identity, asked))).await;
+        all.into_iter().min_by_key(Result::is_err).unwrap_or(Err(Fault::Missing))
+    }
+
+    async fn verify_one(&self, identity: &str, asked: &Asked) -> Found {
         let passport = Passport::read(identity).ok_or(Fault::Invalid)?;
         let claims = &passport.claims;
         let is = |signed: &String, number: &Option<String>| {
@@ -185,12 +188,19 @@ impl Verifier {
         cached.checked.insert(checked).credential.clone().ok_or(Fault::Untrusted)
     }
 
-    /// While a repository is away, the certificate that it gave last is used until that ends.
+    /// While a repository is away or gives a broken chain, its last good one is used until it ends.
     async fn fetch(&self, url: &str, cached: &mut Cached) {
         let (counter, pause) = match self.repositories.fetch(url).await {
             Ok(chain) => {
-                (cached.chain, cached.checked) = (chain, None);
-                ("fetched", self.cached_for)
+                let by = lock(&self.authorities).current().clone();
+                let checked = check(&chain, &by);
+                match &checked {
+                    Err(why) if check(&cached.chain, &by).is_ok() => {
+                        self.warn(url, "was replaced by one that is not trusted", why);
+                    }
+                    Ok(_) | Err(_) => (cached.chain, cached.checked) = (chain, None),
+                }
+                ("fetched", checked.map_or(self.cached_for.min(FAILED_FOR), |_| self.cached_for))
             }
             Err(Unfetched::Full) => ("fetch_full", Duration::ZERO),
             Err(Unfetched::Forbidden) => {
@@ -236,24 +246,5 @@ impl Verifier {
     }
 }
 
-/// What makes a certificate fit for STIR is its TNAuthList, and not a purpose.
-struct AnyPurpose;
-
-impl ExtendedKeyUsageValidator for AnyPurpose {
-    fn validate(&self, _: KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
-        Ok(())
-    }
-}
-
-fn check(chain: &[CertificateDer<'static>], roots: &RootCertStore) -> Result<Credential, String> {
-    let (leaf, others) = chain.split_first().ok_or("there is none")?;
-    let parsed = EndEntityCert::try_from(leaf).map_err(|error| error.to_string())?;
-    let (algorithms, now) = (webpki::ALL_VERIFICATION_ALGS, UnixTime::now());
-    let path =
-        parsed.verify_for_usage(algorithms, &roots.roots, others, now, AnyPurpose, None, None);
-    let path = path.map_err(|error| error.to_string())?;
-    let mut lists = vec![TnAuthList::of(leaf).ok_or("it has no TNAuthList")?];
-    lists.extend(path.intermediate_certificates().filter_map(|it| TnAuthList::of(&it.der())));
-    let key = certificate::key(leaf).ok_or("its key is not on P-256")?.to_vec();
-    Ok(Credential { key, lists })
-}
+#[cfg(test)]
+mod tests;

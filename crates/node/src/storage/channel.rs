@@ -1,28 +1,26 @@
 //! One request to the volume of another process and its answer, on a TCP connection of their own.
 //!
-//! Each end first sends 32 random bytes. The key of each direction is the HMAC-SHA256 of both under
-//! the secret of the sites, and all that follows is sealed with ChaCha20-Poly1305 (RFC 8439) under
-//! counted nonces. So without the secret nothing can be read, changed or played again.
-//!
-//! A message is a head in JSON and a content, each after its length and sealed in pieces.
+//! The connection has TLS, unless the other end is of a release without it. A message is a head in
+//! JSON and a content, each after its length.
 
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use ring::hmac;
-use ring::rand::{SecureRandom, SystemRandom};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tokio_rustls::TlsStream;
 
 use super::folder::Version;
+use super::legacy::Legacy;
 use super::object::{OBJECT_BYTES_MAX, Page};
+use super::tls;
 use crate::failure::Failure;
+use crate::keyring::Keyring;
 
 /// Bytes that are sealed at a time. Calls get their turn between two pieces.
 const PIECE_BYTES: usize = 64 << 10;
@@ -30,7 +28,6 @@ const PIECE_BYTES: usize = 64 << 10;
 const GREET_WITHIN: Duration = Duration::from_secs(3);
 /// For each piece, and so also for the disks before an answer.
 const PIECE_WITHIN: Duration = Duration::from_secs(15);
-const PROTOCOL: &[u8] = b"rehome storage 1";
 
 /// What a volume is asked. `Offer` and `Copy` come from its mirror.
 #[derive(Debug, Serialize, Deserialize)]
@@ -63,13 +60,12 @@ pub(super) enum Answer {
 /// Asks the volume at `address`.
 pub(super) async fn ask(
     address: SocketAddr,
-    secret: &[u8; 32],
+    credentials: &Credentials,
     request: &Request,
     content: &[u8],
 ) -> Result<(Answer, Bytes), Failure> {
     let exchange = async {
-        let stream = timeout(GREET_WITHIN, TcpStream::connect(address)).await??;
-        let mut channel = Channel::greet(stream, secret, true).await?;
+        let mut channel = Box::pin(Channel::dial(address, credentials)).await?;
         channel.send(request, content).await?;
         channel.receive().await
     };
@@ -81,57 +77,54 @@ pub(super) async fn ask(
     }
 }
 
-pub(super) fn random<const N: usize>() -> io::Result<[u8; N]> {
-    let mut bytes = [0; N];
-    SystemRandom::new().fill(&mut bytes).map_err(|_| io::Error::other("no random numbers"))?;
-    Ok(bytes)
+/// What a process proves itself with, and asks of the other end.
+#[derive(Clone)]
+pub(super) struct Credentials {
+    pub(super) keyring: Keyring,
+    pub(super) requires_tls: bool,
+}
+
+impl Credentials {
+    /// The key for an older release. None of those can have a secret that was rotated.
+    fn legacy_key(&self) -> io::Result<[u8; 32]> {
+        let key = *self.keyring.get().current();
+        match self.requires_tls || key.id() != 0 {
+            true => Err(io::Error::other("the other end speaks no TLS: upgrade it")),
+            false => Ok(key.bytes()),
+        }
+    }
 }
 
 /// A connection whose other end knows the secret.
-pub(super) struct Channel {
-    stream: TcpStream,
-    sending: Direction,
-    receiving: Direction,
+pub(super) enum Channel {
+    Tls(Box<TlsStream<TcpStream>>),
+    Legacy(Legacy),
 }
 
-struct Direction {
-    key: Box<LessSafeKey>,
-    pieces: u64,
-}
-
-impl Direction {
-    fn new(secret: &[u8; 32], is_from_client: bool, sender: &[u8], receiver: &[u8]) -> Self {
-        let context = [PROTOCOL, &[u8::from(is_from_client)], sender, receiver].concat();
-        let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), &context);
-        let key = UnboundKey::new(&CHACHA20_POLY1305, key.as_ref()).expect("both have 32 bytes");
-        Self { key: Box::new(LessSafeKey::new(key)), pieces: 0 }
-    }
-
-    fn next_nonce(&mut self) -> Nonce {
-        self.pieces += 1;
-        let mut nonce = [0; NONCE_LEN];
-        nonce[..8].copy_from_slice(&self.pieces.to_be_bytes());
-        Nonce::assume_unique_for_key(nonce)
-    }
+async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+    let stream = timeout(GREET_WITHIN, TcpStream::connect(address)).await??;
+    stream.set_nodelay(true)?;
+    Ok(stream)
 }
 
 impl Channel {
-    pub(super) async fn greet(
-        mut stream: TcpStream,
-        secret: &[u8; 32],
-        is_client: bool,
-    ) -> io::Result<Self> {
+    pub(super) async fn dial(address: SocketAddr, credentials: &Credentials) -> io::Result<Self> {
+        let (stream, secret) = (connect(address).await?, credentials.keyring.get());
+        if let Some(stream) = timeout(GREET_WITHIN, tls::connect(stream, &secret)).await?? {
+            return Ok(Self::Tls(Box::new(stream)));
+        }
+        let (key, stream) = (credentials.legacy_key()?, connect(address).await?);
+        timeout(GREET_WITHIN, Legacy::greet(stream, &key, true)).await?.map(Self::Legacy)
+    }
+
+    pub(super) async fn accept(stream: TcpStream, credentials: Credentials) -> io::Result<Self> {
         let greeting = async {
-            let (ours, mut theirs) = (random::<32>()?, [0; 32]);
             stream.set_nodelay(true)?;
-            stream.write_all(&ours).await?;
-            stream.read_exact(&mut theirs).await?;
-            let sending = Direction::new(secret, is_client, &ours, &theirs);
-            let receiving = Direction::new(secret, !is_client, &theirs, &ours);
-            let mut channel = Self { stream, sending, receiving };
-            channel.write(PROTOCOL).await?;
-            channel.read(PROTOCOL.len()).await?;
-            Ok(channel)
+            if tls::is_spoken(&stream).await? {
+                let secret = credentials.keyring.get();
+                return Ok(Self::Tls(Box::new(tls::accept(stream, &secret).await?)));
+            }
+            Legacy::greet(stream, &credentials.legacy_key()?, false).await.map(Self::Legacy)
         };
         timeout(GREET_WITHIN, greeting).await?
     }
@@ -159,25 +152,27 @@ impl Channel {
 
     async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         for piece in bytes.chunks(PIECE_BYTES) {
-            let (mut piece, nonce) = (piece.to_vec(), self.sending.next_nonce());
-            let sealed = self.sending.key.seal_in_place_append_tag(nonce, Aad::empty(), &mut piece);
-            sealed.expect("a piece is far shorter than the cipher allows");
-            timeout(PIECE_WITHIN, self.stream.write_all(&piece)).await??;
+            match self {
+                Self::Tls(stream) => {
+                    timeout(PIECE_WITHIN, stream.write_all(piece)).await??;
+                    timeout(PIECE_WITHIN, stream.flush()).await??;
+                }
+                Self::Legacy(legacy) => timeout(PIECE_WITHIN, legacy.write(piece)).await??,
+            }
             tokio::task::yield_now().await;
         }
         Ok(())
     }
 
     async fn read(&mut self, length: usize) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::with_capacity(length);
-        while bytes.len() < length {
-            let sealed = PIECE_BYTES.min(length - bytes.len()) + CHACHA20_POLY1305.tag_len();
-            let (mut piece, nonce) = (vec![0; sealed], self.receiving.next_nonce());
-            timeout(PIECE_WITHIN, self.stream.read_exact(&mut piece)).await??;
-            let opened = self.receiving.key.open_in_place(nonce, Aad::empty(), &mut piece);
-            bytes.extend_from_slice(opened.map_err(|_| {
-                io::Error::other("the other end is no storage with the same `site.secret`")
-            })?);
+        let mut bytes = vec![0; length];
+        for piece in bytes.chunks_mut(PIECE_BYTES) {
+            match self {
+                Self::Tls(stream) => {
+                    timeout(PIECE_WITHIN, stream.read_exact(piece)).await??;
+                }
+                Self::Legacy(legacy) => timeout(PIECE_WITHIN, legacy.read(piece)).await??,
+            }
             tokio::task::yield_now().await;
         }
         Ok(bytes)

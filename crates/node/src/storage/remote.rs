@@ -5,18 +5,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
-use super::channel::{self, Answer, Request};
+use super::channel::{self, Answer, Credentials, Request};
 use super::object::Page;
 use crate::failure::Failure;
 
 pub(super) struct Remote {
     servers: Vec<SocketAddr>,
-    secret: [u8; 32],
+    secret: Credentials,
     first: AtomicUsize,
 }
 
 impl Remote {
-    pub(super) fn new(servers: &[SocketAddr], secret: [u8; 32]) -> Self {
+    pub(super) fn new(servers: &[SocketAddr], secret: Credentials) -> Self {
         Self { servers: servers.to_vec(), secret, first: AtomicUsize::new(0) }
     }
 

@@ -2,13 +2,17 @@
 //!
 //! The bucket must exist. That it outlives a site is the business of whoever runs it.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{CONTENT_LENGTH, HOST};
+use hyper::http::request::Builder;
 use hyper::{Method, Request, StatusCode};
-use rusty_s3::actions::ListObjectsV2;
+use md5::{Digest, Md5};
+use rusty_s3::actions::{ListObjectsV2, ListObjectsV2Response};
 use rusty_s3::{Bucket, Credentials, S3Action};
 
 use super::object::{OBJECT_BYTES_MAX, Object, PAGE_MAX, Page};
@@ -23,6 +27,9 @@ const TRANSFER_WITHIN: Duration = Duration::from_secs(60);
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// A signature holds for this long, which allows for clocks that differ.
 const SIGNED_FOR: Duration = Duration::from_secs(900);
+/// Requests for one page. A server may answer each with few keys, or with none.
+const LIST_REQUESTS_MAX: usize = PAGE_MAX;
+const CONTENT_MD5: &str = "content-md5";
 
 pub(super) struct S3 {
     section: storage::S3,
@@ -40,60 +47,82 @@ impl S3 {
     }
 
     pub(super) async fn put(&self, key: &str, content: Bytes) -> Result<(), Failure> {
-        let url = self.bucket.put_object(Some(&self.credentials().await), key).sign(SIGNED_FOR);
-        self.send(Method::PUT, url.as_str(), content, TRANSFER_WITHIN).await.map(drop)
+        // A bucket with Object Lock demands the checksum. Hashing an hour of sound would hold up
+        // the calls of this thread.
+        let hashed = content.clone();
+        let checksum =
+            tokio::task::spawn_blocking(move || STANDARD.encode(Md5::digest(hashed))).await;
+        let checksum = checksum.map_err(|error| Failure::Silent(error.to_string()))?;
+        let credentials = self.credentials().await?;
+        let mut put = self.bucket.put_object(Some(&credentials), key);
+        put.headers_mut().insert(CONTENT_MD5, checksum.clone());
+        let request = Request::builder().method(Method::PUT).header(CONTENT_MD5, checksum);
+        self.send(request, put.sign(SIGNED_FOR).as_str(), content, TRANSFER_WITHIN).await.map(drop)
     }
 
     pub(super) async fn get(&self, key: &str) -> Result<Option<Bytes>, Failure> {
-        let url = self.bucket.get_object(Some(&self.credentials().await), key).sign(SIGNED_FOR);
-        self.send(Method::GET, url.as_str(), Bytes::new(), TRANSFER_WITHIN).await
+        let url = self.bucket.get_object(Some(&self.credentials().await?), key).sign(SIGNED_FOR);
+        let request = Request::builder().method(Method::GET);
+        self.send(request, url.as_str(), Bytes::new(), TRANSFER_WITHIN).await
     }
 
     pub(super) async fn delete(&self, key: &str) -> Result<(), Failure> {
-        let url = self.bucket.delete_object(Some(&self.credentials().await), key).sign(SIGNED_FOR);
-        self.send(Method::DELETE, url.as_str(), Bytes::new(), ANSWER_WITHIN).await.map(drop)
+        let url = self.bucket.delete_object(Some(&self.credentials().await?), key).sign(SIGNED_FOR);
+        let request = Request::builder().method(Method::DELETE);
+        self.send(request, url.as_str(), Bytes::new(), ANSWER_WITHIN).await.map(drop)
     }
 
+    /// A page is short only at the end of the list, however few keys the server gives at a time.
     pub(super) async fn list(&self, prefix: &str, after: &str) -> Result<Page, Failure> {
-        let credentials = self.credentials().await;
-        let mut list = self.bucket.list_objects_v2(Some(&credentials));
-        list.with_prefix(prefix);
-        list.with_max_keys(PAGE_MAX);
-        if !after.is_empty() {
-            list.with_start_after(after);
+        let credentials = self.credentials().await?;
+        let (mut objects, mut token) = (Vec::new(), None::<String>);
+        let began = Instant::now();
+        for _ in 0..LIST_REQUESTS_MAX {
+            let mut list = self.bucket.list_objects_v2(Some(&credentials));
+            list.with_prefix(prefix);
+            list.with_max_keys(PAGE_MAX - objects.len());
+            match token {
+                Some(token) => list.with_continuation_token(token),
+                None if after.is_empty() => {}
+                None => list.with_start_after(after),
+            }
+            let url = list.sign(SIGNED_FOR);
+            let request = Request::builder().method(Method::GET);
+            let body = self.send(request, url.as_str(), Bytes::new(), ANSWER_WITHIN).await?;
+            let part = listed(&String::from_utf8_lossy(&body.unwrap_or_default()))?;
+            objects.extend(part.contents.into_iter().map(|object| Object {
+                key: object.key,
+                bytes: object.size.unwrap_or_default(),
+                at_risk: false,
+            }));
+            token = part.next_continuation_token;
+            if token.is_none() || objects.len() >= PAGE_MAX {
+                return Ok(Page { objects, has_more: token.is_some() });
+            }
+            if began.elapsed() > TRANSFER_WITHIN {
+                break;
+            }
         }
-        let url = list.sign(SIGNED_FOR);
-        let body = self.send(Method::GET, url.as_str(), Bytes::new(), ANSWER_WITHIN).await?;
-        let page =
-            ListObjectsV2::parse_response(&String::from_utf8_lossy(&body.unwrap_or_default()))
-                .map_err(|error| {
-                    Failure::Silent(format!("the list of S3 cannot be read: {error}"))
-                })?;
-        let objects = page.contents.into_iter().map(|object| Object {
-            key: object.key,
-            bytes: object.size.unwrap_or_default(),
-            at_risk: false,
-        });
-        Ok(Page { objects: objects.collect(), has_more: page.next_continuation_token.is_some() })
+        Err(Failure::Silent("the list of S3 does not come to an end".into()))
     }
 
-    async fn credentials(&self) -> Credentials {
-        let storage::S3 { access_key, secret_key_file, secret_key, .. } = &self.section;
-        let secret = secret_file::read(Some(secret_key_file), secret_key).await;
-        Credentials::new(access_key, secret.0.trim_start_matches('\u{feff}').trim())
+    async fn credentials(&self) -> Result<Credentials, Failure> {
+        let storage::S3 { secret_key_file, secret_key, .. } = &self.section;
+        let text = secret_file::read(Some(secret_key_file), secret_key).await;
+        self.section.credentials(&text.0).map_err(Failure::Silent)
     }
 
     /// The body of the answer; `None` if the bucket has no such key.
     async fn send(
         &self,
-        method: Method,
+        request: Builder,
         url: &str,
         content: Bytes,
         within: Duration,
     ) -> Result<Option<Bytes>, Failure> {
         let url = HttpUrl::parse(url).map_err(Failure::Rejected)?;
-        let is_put = method == Method::PUT;
-        let request = Request::builder().method(method).uri(url.target);
+        let is_put = request.method_ref() == Some(&Method::PUT);
+        let request = request.uri(url.target);
         // S3 wants the length of an empty object, too.
         let request = request.header(HOST, url.host_header).header(CONTENT_LENGTH, content.len());
         let request = request.body(Full::new(content)).expect("all its parts have their types");
@@ -115,6 +144,7 @@ impl S3 {
             return Ok(None);
         }
         let remedy = match head.status.as_u16() {
+            _ if code == Some("ExpiredToken") => "renew the credentials in `secret_key_file`",
             401 | 403 => "check `access_key`, `secret_key_file`, `region`, and the clock",
             404 => "create the bucket, or mend `bucket`",
             300..=400 => "check `url`, `region` and `virtual_host`",
@@ -124,3 +154,17 @@ impl S3 {
         Err(Failure::Silent(format!("S3 answers {} ({code}): {remedy}", head.status)))
     }
 }
+
+/// Reads a list. The library demands the XML namespace of AWS, and other servers write their own
+/// or none, so the root element is replaced.
+fn listed(text: &str) -> Result<ListObjectsV2Response, Failure> {
+    const ROOT: &str = r#"<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">"#;
+    let unread = |why: &str| Failure::Silent(format!("the list of S3 cannot be read: {why}"));
+    let root = text.split_once("<ListBucketResult").and_then(|(_, rest)| rest.split_once('>'));
+    let whole = root.filter(|(_, rest)| rest.contains("</ListBucketResult"));
+    let (_, rest) = whole.ok_or_else(|| unread("it is no whole ListBucketResult"))?;
+    ListObjectsV2::parse_response(&format!("{ROOT}{rest}")).map_err(|it| unread(&it.to_string()))
+}
+
+#[cfg(test)]
+mod tests;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::channel::{Answer, Channel, Request};
+use super::channel::{Answer, Channel, Credentials, Request};
 use super::volume::Volume;
 use crate::failure::Failure;
 
@@ -20,7 +20,11 @@ const REQUESTS_MAX: usize = 256;
 /// After an accept that failed, most likely for lack of descriptors.
 const PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) fn start(address: SocketAddr, volume: &Arc<Volume>, secret: [u8; 32]) -> io::Result<()> {
+pub(super) fn start(
+    address: SocketAddr,
+    volume: &Arc<Volume>,
+    secret: Credentials,
+) -> io::Result<()> {
     let listener = std::net::TcpListener::bind(address)?;
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
@@ -28,7 +32,7 @@ pub(super) fn start(address: SocketAddr, volume: &Arc<Volume>, secret: [u8; 32])
     Ok(())
 }
 
-async fn listen(listener: TcpListener, volume: Weak<Volume>, secret: [u8; 32]) {
+async fn listen(listener: TcpListener, volume: Weak<Volume>, secret: Credentials) {
     let (mut greetings, mut requests) = (JoinSet::new(), JoinSet::new());
     let mut unproven: VecDeque<AbortHandle> = VecDeque::new();
     loop {
@@ -53,7 +57,7 @@ async fn listen(listener: TcpListener, volume: Weak<Volume>, secret: [u8; 32]) {
                 if unproven.len() >= UNPROVEN_MAX && let Some(oldest) = unproven.pop_front() {
                     oldest.abort();
                 }
-                let greeting = async move { Channel::greet(stream, &secret, false).await };
+                let greeting = Channel::accept(stream, secret.clone());
                 unproven.push_back(greetings.spawn(greeting));
             }
         }

@@ -9,13 +9,18 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::channel::{self, Request};
+use super::channel::{self, Answer, Channel, Request};
+use super::legacy::Legacy;
 use super::*;
 use crate::scratch::Scratch;
 use crate::servers::free_port;
 use crate::servers::s3::{ACCESS_KEY, BUCKET, S3Server, SECRET_KEY};
 
 const SECRET: [u8; 32] = [7; 32];
+
+fn knowing(secret: [u8; 32]) -> Credentials {
+    Credentials { keyring: vocab::TokenSecret::new(secret).into(), requires_tls: false }
+}
 
 /// Two folders that are each other's mirror. `host` keeps the ports of a test its own.
 fn pair(scratch: &Scratch, host: u8) -> [Section; 2] {
@@ -30,7 +35,7 @@ fn pair(scratch: &Scratch, host: u8) -> [Section; 2] {
 
 fn through(servers: impl IntoIterator<Item = SocketAddr>, secret: [u8; 32]) -> Storage {
     let section = Section { servers: servers.into_iter().collect(), ..Section::default() };
-    Storage::open(&section, secret).unwrap()
+    Storage::open(&section, knowing(secret)).unwrap()
 }
 
 fn volume(storage: &Storage) -> &Arc<Volume> {
@@ -50,7 +55,7 @@ async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 }
 
 async fn start(section: &Section) -> Storage {
-    until("the lock and the port", || Storage::open(section, SECRET).ok()).await
+    until("the lock and the port", || Storage::open(section, knowing(SECRET)).ok()).await
 }
 
 async fn stop(storage: Storage) {
@@ -114,7 +119,8 @@ async fn a_bucket_conforms_and_names_what_is_amiss() {
         let s3 = json!({
             "url": server.url, "bucket": bucket, "access_key": ACCESS_KEY, "secret_key_file": file
         });
-        Storage::open(&serde_json::from_value(json!({ "s3": s3 })).unwrap(), SECRET).unwrap()
+        Storage::open(&serde_json::from_value(json!({ "s3": s3 })).unwrap(), knowing(SECRET))
+            .unwrap()
     };
     let storage = open(BUCKET);
     fs::write(&file, "another").unwrap();
@@ -192,7 +198,8 @@ async fn a_folder_takes_nothing_beyond_its_bounds_or_outside_itself() {
         for request in
             [Request::Put { key: key.into() }, Request::Copy { key: key.into(), version }]
         {
-            let answer = channel::ask(section.listen.unwrap(), &SECRET, &request, &[]).await;
+            let answer =
+                channel::ask(section.listen.unwrap(), &knowing(SECRET), &request, &[]).await;
             assert!(matches!(answer, Err(Failure::Rejected(_))), "{request:?}: {answer:?}");
         }
     }
@@ -227,10 +234,50 @@ async fn without_the_secret_nothing_is_read_and_nothing_is_played_again() {
     });
     client.put("private", "private".into()).await.unwrap();
     let seen = carried.await.unwrap();
+    assert!(seen.starts_with(&[22, 3]), "it is TLS");
     assert!(!String::from_utf8_lossy(&seen).contains("private"));
     storage.delete("private").await.unwrap();
     let mut again = TcpStream::connect(address).await.unwrap();
     again.write_all(&seen).await.unwrap();
     until("two refusals", || (volume(&storage).status().turned_away == 2).then_some(())).await;
     assert_eq!(storage.get("private").await, Ok(None));
+}
+
+#[tokio::test]
+async fn ends_that_are_one_step_of_a_rotation_apart_agree_and_no_others() {
+    let scratch = Scratch::in_memory("storage-rotation");
+    let ([section, _], server, client) = (pair(&scratch, 21), knowing(SECRET), knowing(SECRET));
+    let (_storage, address) =
+        (Storage::open(&section, server.clone()).unwrap(), section.listen.unwrap());
+    for (there, secret) in crate::keyring::rotation().into_iter().enumerate() {
+        server.keyring.set(secret);
+        for (here, secret) in crate::keyring::rotation().into_iter().enumerate() {
+            client.keyring.set(secret);
+            let asked =
+                channel::ask(address, &client, &Request::Get { key: "a".into() }, &[]).await;
+            assert_eq!(asked.is_ok(), here.abs_diff(there) <= 1, "{here} asks {there}: {asked:?}");
+        }
+        let older = Legacy::greet(TcpStream::connect(address).await.unwrap(), &SECRET, true).await;
+        assert_eq!(older.is_ok(), there < 2);
+    }
+}
+
+#[tokio::test]
+async fn an_older_server_is_asked_in_its_own_way_unless_tls_is_required() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let Ok(legacy) = Legacy::greet(stream, &SECRET, false).await else { continue };
+            let mut channel = Channel::Legacy(legacy);
+            let (_, content) = channel.receive::<Request>().await.unwrap();
+            channel.send(&Answer::Done, &content).await.unwrap();
+        }
+    });
+    let (request, content) = (Request::Put { key: "a".into() }, vec![5; 100_000]);
+    let (_, echo) = channel::ask(address, &knowing(SECRET), &request, &content).await.unwrap();
+    assert_eq!(echo, content);
+    let strict = Credentials { requires_tls: true, ..knowing(SECRET) };
+    let refused = channel::ask(address, &strict, &request, &[]).await.unwrap_err();
+    assert!(refused.to_string().contains("no TLS"), "{refused}");
 }

@@ -15,7 +15,7 @@ use admin_api::StorageStatus;
 use bytes::Bytes;
 use tokio::task::JoinSet;
 
-use super::channel::{self, Answer, Request};
+use super::channel::{self, Answer, Credentials, Request};
 use super::folder::{Folder, Version};
 use super::object::{PAGE_MAX, check_key};
 use crate::clock::wall_time;
@@ -32,7 +32,7 @@ pub(super) struct Volume {
     /// Held during work on the disk, so that a disk that hangs takes one thread.
     disk: Arc<tokio::sync::Mutex<()>>,
     mirror: Option<SocketAddr>,
-    secret: [u8; 32],
+    secret: Credentials,
     life: [u8; 16],
     bytes_max: u64,
     objects_max: u64,
@@ -54,13 +54,17 @@ pub(super) struct State {
 }
 
 impl Volume {
-    pub(super) fn start(path: &Path, section: &Section, secret: [u8; 32]) -> io::Result<Arc<Self>> {
+    pub(super) fn start(
+        path: &Path,
+        section: &Section,
+        secret: Credentials,
+    ) -> io::Result<Arc<Self>> {
         let volume = Arc::new(Self {
             folder: Arc::new(Folder::open(path, section.mirror.is_some())?),
             disk: Arc::default(),
             mirror: section.mirror,
             secret,
-            life: channel::random()?,
+            life: super::legacy::random()?,
             bytes_max: section.bytes_max(),
             objects_max: section.objects_max(),
             state: Mutex::default(),

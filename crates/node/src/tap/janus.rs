@@ -114,6 +114,23 @@ impl Janus {
         }
     }
 
+    /// Makes a room, unless it exists.
+    pub(super) async fn create(
+        &mut self,
+        (id, name, pin): (u64, &str, &str),
+    ) -> Result<(), String> {
+        let create = json!({
+            "request": "create", "room": id, "description": format!("{OURS}{name}"), "pin": pin,
+            "secret": pin, "sampling_rate": 8000, "allow_rtp_participants": true,
+        });
+        self.bridge(create, Some(ROOM_EXISTS)).await.map(drop)
+    }
+
+    pub(super) async fn exists(&mut self, room: u64) -> Result<bool, String> {
+        let said = self.bridge(json!({"request": "exists", "room": room}), None).await?;
+        said["exists"].as_bool().ok_or_else(|| "Janus does not say whether a room exists".into())
+    }
+
     /// Enters a room, which is made if need be. Gives the address to which sound is to be sent.
     pub(super) async fn join(
         &mut self,
@@ -121,11 +138,7 @@ impl Janus {
         who: &str,
         hears_at: SocketAddr,
     ) -> Result<SocketAddr, String> {
-        let create = json!({
-            "request": "create", "room": id, "description": format!("{OURS}{name}"), "pin": pin,
-            "secret": pin, "sampling_rate": 8000, "allow_rtp_participants": true,
-        });
-        self.bridge(create, Some(ROOM_EXISTS)).await?;
+        self.create((id, name, pin)).await?;
         let join = json!({
             "request": "join", "room": id, "pin": pin, "display": who, "codec": "pcmu",
             "rtp": {"ip": hears_at.ip(), "port": hears_at.port(), "payload_type": 0},
@@ -142,7 +155,7 @@ impl Janus {
             let room = Room::deserialize(room).ok()?;
             Some(Room { name: room.name.strip_prefix(OURS)?.into(), ..room })
         };
-        Ok(said["list"].as_array().into_iter().flatten().filter_map(ours).collect())
+        Ok(said["list"].as_array().ok_or("Janus lists no rooms")?.iter().filter_map(ours).collect())
     }
 
     pub(super) async fn members(&mut self, room: u64) -> Result<Vec<String>, String> {
@@ -150,6 +163,19 @@ impl Janus {
         let said = self.bridge(list, Some(NO_SUCH_ROOM)).await?;
         let all = said["participants"].as_array().into_iter().flatten();
         Ok(all.map(|member| member["display"].as_str().unwrap_or_default().into()).collect())
+    }
+
+    /// Nothing happens if there is no such room, or if its pin is not `old`.
+    pub(super) async fn change_pin(
+        &mut self,
+        room: u64,
+        old: &str,
+        new: &str,
+    ) -> Result<(), String> {
+        let edit = json!({
+            "request": "edit", "room": room, "secret": old, "new_secret": new, "new_pin": new,
+        });
+        self.ask("message", Some(("body", edit))).await.map(drop)
     }
 
     pub(super) async fn destroy(&mut self, room: u64, pin: &str) -> Result<(), String> {

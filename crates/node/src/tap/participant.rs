@@ -59,6 +59,7 @@ impl Participant {
         let Some(mixer) = mixer else { return std::future::pending().await };
         if let Err(why) = self.sit(mixer).await {
             counters::SEATS_LOST.count();
+            self.mixers.doubts[mixer].notify_one();
             if let Some(left_out) = LOST_LOG.admit() {
                 let (room, mixer) = (crate::discreet::text(&self.room), self.mixers.name(mixer));
                 tracing::warn!(?room, mixer, %why, left_out, "a caller has no seat at a mixer");
@@ -72,7 +73,8 @@ impl Participant {
         let no_way = |error| format!("there is no socket towards the mixer: {error}");
         let mut janus = self.mixers.open(mixer).await?;
         let socket = rtp::socket_to(janus.peer).await.map_err(no_way)?;
-        let ((id, pin), here) = (self.mixers.id_and_pin(&self.room), socket.local_addr());
+        let (id, pin) = self.mixers.unlock(&mut janus, &self.room).await?;
+        let here = socket.local_addr();
         let there = janus.join((id, &self.room, &pin), &self.who, here.map_err(no_way)?).await?;
         counters::SEATS_TAKEN.count();
         socket.connect(there).await.map_err(no_way)?;

@@ -7,6 +7,7 @@
 use std::net::SocketAddr;
 
 use call::media::order::Party;
+use call::sdp::{MediaLine, Sdp};
 use serde_json::{Value, json};
 
 use crate::ng::{self, Error, Ng};
@@ -96,20 +97,17 @@ fn answer(offer: &str, to: SocketAddr) -> String {
     let address = format!("IN {family} {}", to.ip());
     let mut sdp = format!("v=0\r\no=- 1 1 {address}\r\ns=-\r\nc={address}\r\nt=0 0\r\n");
     let mut has_sound = false;
-    for stream in offer.split("\nm=").skip(1) {
-        let words: Vec<&str> = stream.lines().next().unwrap_or_default().split(' ').collect();
-        let [kind, _, rest @ ..] = &words[..] else { continue };
-        if *kind != "audio" || std::mem::replace(&mut has_sound, true) {
-            sdp += &format!("m={kind} 0 {}\r\n", rest.join(" ").trim());
+    for stream in Sdp::of(offer).streams() {
+        let Some(MediaLine { kind, protocol, formats, .. }) = stream.media() else { continue };
+        if kind != "audio" || std::mem::replace(&mut has_sound, true) {
+            sdp += &format!("m={kind} 0 {protocol} {formats}\r\n");
             continue;
         }
         let (mut formats, mut maps) = (String::new(), String::new());
-        for map in stream.lines().filter_map(|line| line.trim().strip_prefix("a=rtpmap:")) {
-            if let Some((format, name)) = map.split_once(' ')
-                && (["0", "8"].contains(&format) || name == "telephone-event/8000")
-            {
+        for (format, name) in stream.rtpmaps() {
+            if ["0", "8"].contains(&format) || Some(format) == stream.dtmf() {
                 formats += &format!(" {format}");
-                maps += &format!("a=rtpmap:{map}\r\n");
+                maps += &format!("a=rtpmap:{format} {name}\r\n");
             }
         }
         // The next port may be anybody's, so RTCP is sent to this one.

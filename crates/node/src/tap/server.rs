@@ -9,13 +9,13 @@ use std::time::Duration;
 use call::media::order::{Order, Task};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, interval, timeout};
-use vocab::TokenSecret;
 
 use super::orders::Orders;
 use super::task::lock;
 use super::{counters, rtp};
 use crate::config::tap::Tap;
 use crate::failure::Failure;
+use crate::keyring::Keyring;
 use crate::seldom::Seldom;
 use crate::tap_link::datagram::{self, BYTES_MAX, HOLD, Pulse, Reply, Request};
 
@@ -25,7 +25,7 @@ const PRUNE_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) struct Server {
     socket: UdpSocket,
-    secret: TokenSecret,
+    secret: Keyring,
     /// The relay's address, and this machine's own, from which a relay on it sends.
     keys_from: [IpAddr; 2],
     orders: Orders,
@@ -36,7 +36,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    pub(super) fn new(socket: UdpSocket, secret: TokenSecret, tap: &Tap, orders: Orders) -> Self {
+    pub(super) fn new(socket: UdpSocket, secret: Keyring, tap: &Tap, orders: Orders) -> Self {
         Self {
             socket,
             secret,
@@ -68,7 +68,7 @@ impl Server {
     async fn take(self: &Arc<Self>, bytes: &[u8], from: SocketAddr) {
         let source = from.ip().to_canonical();
         let is_relay = source.is_loopback() || self.keys_from.contains(&source);
-        match datagram::open(&self.secret, bytes) {
+        match datagram::open(&self.secret.get(), bytes) {
             Some((id, Request::Order(order))) => self.begin(id, order, from),
             Some((id, Request::Ping)) => {
                 let (life, uptime_s) = (self.life, self.began.elapsed().as_secs());
@@ -115,6 +115,6 @@ impl Server {
 
     async fn reply(&self, id: u64, reply: Reply, to: SocketAddr) {
         // Whoever gets no reply asks again.
-        drop(self.socket.send_to(&datagram::seal(&self.secret, id, &reply), to).await);
+        drop(self.socket.send_to(&datagram::seal(&self.secret.get(), id, &reply), to).await);
     }
 }

@@ -18,14 +18,13 @@ use crate::rtp::Endpoint;
 use crate::scratch::Scratch;
 use crate::servers::free_port;
 use crate::servers::rtpengine::Rtpengine;
-use crate::setting;
 use crate::tap_link::Client;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Half a second of sound.
 const PACKETS: usize = 25;
 /// What engines make the far side of a lone phone.
-const NOBODY: &str = "v=0\r\no=- 1 1 IN IP4 0.0.0.0\r\ns=-\r\nc=IN IP4 0.0.0.0\r\nt=0 0\r\n\
+const NOBODY: &str = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\n\
                       m=audio 9 RTP/AVP 0 101\r\na=rtpmap:101 telephone-event/8000\r\n";
 
 /// A relay and its tap.
@@ -50,7 +49,7 @@ impl Tapped {
         let folder = Some(scratch.path().join("storage"));
         config.storage = Some(config::storage::Section { folder, ..Default::default() });
         super::start(&config).unwrap();
-        Self { relay, client: Client::new(listen, setting::secret(&config)), config }
+        Self { relay, client: Client::new(listen, config.keyring()), config }
     }
 
     async fn ng(&self, command: Value) -> Value {
@@ -64,7 +63,7 @@ impl Tapped {
                 "command": command, "call-id": session, "from-tag": "a", "to-tag": "b", "sdp": sdp,
                 "flags": ["port-latching"],
             });
-            self.ng(command).await["sdp"].as_str().unwrap().replace("0.0.0.0", "127.0.0.1")
+            self.ng(command).await["sdp"].as_str().unwrap().to_owned()
         };
         let to_b = say("offer", offer).await;
         [say("answer", answer).await, to_b]
@@ -84,6 +83,7 @@ impl Tapped {
             party,
             task,
             renews_dtls: false,
+            ends: Default::default(),
         };
         until(&format!("{order:?}"), async || match self.client.carry(&order).await {
             Ok(done) => Some(Ok(done)),

@@ -51,6 +51,9 @@ impl Dialler {
         protocol: Option<&'static str>,
     ) -> Result<(WebSocket, SocketAddr), Box<dyn std::error::Error + Send + Sync>> {
         let mut request = self.url.as_str().into_client_request()?;
+        request
+            .headers_mut()
+            .insert("user-agent", HeaderValue::from_static(connector::http::PRODUCT));
         if let Some(name) = protocol {
             request.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(name));
         }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use call::media::order::{Done, Order, Task};
 use tokio::time::timeout;
-use vocab::TokenSecret;
 
 use super::datagram::{self, BYTES_MAX, HOLD, Pulse, Reply, Request};
 use super::{random, socket_to};
 use crate::failure::Failure;
+use crate::keyring::Keyring;
 
 const REPEAT_AFTER: Duration = Duration::from_millis(450);
 /// For the way there and back.
@@ -20,11 +20,11 @@ const TRAVEL_MAX: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct Client {
     pub(super) address: SocketAddr,
-    secret: TokenSecret,
+    secret: Keyring,
 }
 
 impl Client {
-    pub(crate) fn new(address: SocketAddr, secret: TokenSecret) -> Self {
+    pub(crate) fn new(address: SocketAddr, secret: Keyring) -> Self {
         Self { address, secret }
     }
 
@@ -54,7 +54,7 @@ impl Client {
 
     async fn ask(&self, request: &Request, within: Duration) -> Result<Reply, Failure> {
         let id = random();
-        let bytes = datagram::seal(&self.secret, id, request);
+        let bytes = datagram::seal(&self.secret.get(), id, request);
         if bytes.len() > BYTES_MAX {
             return Err(Failure::Rejected(format!("the order has more than {BYTES_MAX} bytes")));
         }
@@ -73,7 +73,7 @@ impl Client {
         loop {
             socket.send(request).await?;
             if let Ok(read) = timeout(REPEAT_AFTER, socket.recv(&mut area)).await
-                && let Some((of, reply)) = datagram::open(&self.secret, &area[..read?])
+                && let Some((of, reply)) = datagram::open(&self.secret.get(), &area[..read?])
                 && of == id
             {
                 return Ok(reply);

@@ -15,6 +15,7 @@ pub(crate) const BYTES_MAX: usize = 8 * 1024;
 pub(crate) const HOLD: Duration = Duration::from_secs(2);
 /// It sets these datagrams apart from the relay's log of keys, which begins with `{`.
 const VERSION: &[u8] = b"T1";
+const PURPOSE: &[u8] = b"rehome tap";
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -47,15 +48,11 @@ pub(crate) struct Pulse {
 /// A reply has the `id` of its request.
 pub(crate) fn seal(secret: &TokenSecret, id: u64, message: &impl Serialize) -> Vec<u8> {
     let json = serde_json::to_vec(&(id, message)).expect("messages are plain data");
-    [VERSION, &signature(secret, &json).to_be_bytes(), &json].concat()
+    [VERSION, &secret.sign(&[PURPOSE, &json]).to_be_bytes(), &json].concat()
 }
 
 pub(crate) fn open<T: DeserializeOwned>(secret: &TokenSecret, bytes: &[u8]) -> Option<(u64, T)> {
     let (given, json) = bytes.strip_prefix(VERSION)?.split_first_chunk()?;
-    let is_signed = u64::from_be_bytes(*given) == signature(secret, json);
+    let is_signed = secret.verifies(&[PURPOSE, json], u64::from_be_bytes(*given));
     is_signed.then(|| serde_json::from_slice(json).ok())?
-}
-
-fn signature(secret: &TokenSecret, json: &[u8]) -> u64 {
-    secret.authenticate(&[b"rehome tap", json])
 }

@@ -78,18 +78,9 @@ pub(crate) fn names(certificate: &CertificateDer<'_>, name: &str) -> bool {
     verify_server_name(&parsed, &name).is_ok()
 }
 
-/// When a certificate ends: what the verifier says of it at the end of all times.
+/// When a certificate ends, in seconds since 1970.
 pub(super) fn ends_at(leaf: &CertificateDer<'_>) -> Option<u64> {
-    let never = UnixTime::since_unix_epoch(Duration::from_secs(u64::from(u32::MAX) * 1_000));
-    let mut roots = RootCertStore::empty();
-    // Any root does: its dates are looked at first.
-    roots.add(leaf.clone().into_owned()).ok()?;
-    match as_dialled(&Arc::new(roots), leaf, &[], never) {
-        Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-            Some(not_after.as_secs())
-        }
-        _ => None,
-    }
+    crate::stir_certificate::ends_at(leaf)?.try_into().ok()
 }
 
 /// As one who dials this end sees it, its name aside.

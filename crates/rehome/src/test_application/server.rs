@@ -81,6 +81,7 @@ impl testkit::remote::Server for Server {
             body: Bytes::copy_from_slice(step),
             within: WITHIN,
             is_repeated: false,
+            affinities: Vec::new(),
         };
         let began = Instant::now();
         let answer = match self.client.post(&question) {

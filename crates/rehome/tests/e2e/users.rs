@@ -73,6 +73,10 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
     assert!(!users(&stage, "check ann --password-stdin", "first").0);
     assert!(users(&stage, "remove bob", "").0);
     let removed = time_until_refused(&stage, sip, "bob", bobs);
+    wait_for("their registrations to end", PATIENCE, || {
+        let left: admin_api::RegistrationsReply = node.admin().get("/v1/registrations").ok()?;
+        left.phones.is_empty().then_some(())
+    });
     let ann = users(&stage, "list", "").1["users"][0].take();
     assert_eq!(
         json!([ann["dial"], ann["ring_s"], ann["md5"]]),

@@ -31,7 +31,8 @@ fn real_phones_log_in_and_ring_each_other() {
 fn two_sites(stage: &Stage) -> Outcome {
     let file = stage.write("users.toml", "");
     let edge = Ear::at(EDGE.ip());
-    let mut office = Office::two_sites(stage, &[], |_| format!("file = {file:?}"));
+    let more = format!("file = {file:?}\n[admission]\nalgorithms = ['SHA-256', 'MD5']");
+    let mut office = Office::two_sites(stage, &[], |_| more.clone());
     for user in ["alice", "bob", "carol", "dave"] {
         change_users(stage, "add", user);
     }

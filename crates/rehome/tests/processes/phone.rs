@@ -73,6 +73,18 @@ impl Call {
         self.ask(Method::Bye);
     }
 
+    /// Waits until both ends have got a BYE.
+    #[allow(dead_code, reason = "the end-to-end tests share this file")]
+    pub(crate) fn is_hung_up(&mut self) {
+        let began = Instant::now();
+        for end in [&mut self.caller, &mut self.callee] {
+            while !end.seen.iter().any(|it| matches!(it, Fact::Asked { method: Method::Bye, .. })) {
+                assert!(began.elapsed() < WITHIN, "no BYE: {:?}", end.seen);
+                end.turn(self.began);
+            }
+        }
+    }
+
     fn ask(&mut self, method: Method) {
         assert!(self.caller.phone.ask(self.began.elapsed(), method.clone()), "it cannot ask now");
         self.wait_for(&Fact::Answered(method.clone(), 200), |fact| {

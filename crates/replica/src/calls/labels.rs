@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use hashbrown::HashMap;
 use tier_protocol::Count;
-use vocab::{CallKey, Instant, Label};
+use vocab::{CallKey, Instant, Label, LabelKind};
 
 use crate::calls::Calls;
 use crate::calls::call::Call;
@@ -22,6 +22,8 @@ const BEGUN_MAX: usize = 1 << 20;
 const QUIET_FOR: Duration = Duration::from_secs(1);
 /// Each nudged call may send two re-INVITEs, and new calls must get through beside them.
 const NUDGES_PER_S: u32 = 1_000;
+/// Keys in one answer to `Find`. The engine works on all of them at once.
+const FOUND_MAX: usize = 64;
 
 /// The lines in which calls wait for their nudge, in the order in which they are served. Spilled
 /// calls come last, so that a database that is away delays no other.
@@ -37,6 +39,8 @@ enum Rank {
 pub(crate) struct Labels {
     by_key: HashMap<CallKey, Box<[Label]>>,
     counts: BTreeMap<Label, Count>,
+    /// The subscriptions of each user. One change of the directory may ask for those of thousands.
+    subscriptions: BTreeSet<(Label, CallKey)>,
     /// The calls that began in the last minute, the oldest first.
     begun: VecDeque<(Instant, Label)>,
     /// The calls that can be nudged, and from when on.
@@ -53,6 +57,7 @@ impl Labels {
         Self {
             by_key: HashMap::new(),
             counts: BTreeMap::new(),
+            subscriptions: BTreeSet::new(),
             begun: VecDeque::new(),
             users: BTreeMap::new(),
             owed: BTreeMap::new(),
@@ -73,6 +78,9 @@ impl Labels {
         for label in self.by_key.remove(&key).unwrap_or_default() {
             if label.is_counted() {
                 self.change(label, |count| count.calls -= 1);
+                if label.is(LabelKind::Subscriber) {
+                    self.subscriptions.remove(&(label, key));
+                }
             } else if !labels.contains(&label) {
                 self.users.remove(&(label, key));
             }
@@ -80,6 +88,9 @@ impl Labels {
         for label in labels {
             if label.is_counted() {
                 self.change(*label, |count| count.calls += 1);
+                if label.is(LabelKind::Subscriber) {
+                    self.subscriptions.insert((*label, key));
+                }
             } else {
                 self.users.entry((*label, key)).or_default();
             }
@@ -125,6 +136,31 @@ impl Labels {
     pub(crate) fn count(&mut self, now: Instant, labels: &[Label]) -> Vec<Count> {
         self.forget_begun(now);
         labels.iter().map(|label| self.counts.get(label).copied().unwrap_or_default()).collect()
+    }
+
+    /// The lowest keys above `after` among `named` and the records with these counted labels, and
+    /// whether there are more.
+    pub(crate) fn find(
+        &self,
+        labels: &[Label],
+        named: Option<CallKey>,
+        after: Option<CallKey>,
+    ) -> (Vec<CallKey>, bool) {
+        let is_next = |key: &CallKey| Some(*key) > after;
+        let mut keys: BTreeSet<CallKey> = named.into_iter().filter(is_next).collect();
+        for label in labels {
+            if label.is(LabelKind::Subscriber) {
+                let from = self.subscriptions.range((*label, after.unwrap_or(CallKey([0; 16])))..);
+                let own = from.take_while(|(of, _)| of == label).map(|(_, key)| *key);
+                keys.extend(own.filter(is_next).take(FOUND_MAX + 1));
+            } else if self.counts.get(label).is_some_and(|count| count.calls > 0) {
+                // Only an operator asks for calls, so no call pays for an index.
+                let own = self.by_key.iter().filter(|(_, labels)| labels.contains(label));
+                keys.extend(own.map(|(key, _)| *key).filter(is_next));
+            }
+        }
+        let has_more = keys.len() > FOUND_MAX;
+        (keys.into_iter().take(FOUND_MAX).collect(), has_more)
     }
 
     /// Cancels the nudge that the call is owed. Returns whether it was owed one.

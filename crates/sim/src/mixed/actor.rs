@@ -49,6 +49,9 @@ pub(super) enum Deed {
     },
     /// A request to the admin API of a site. The upper half of its ticket is the actor's number.
     Tell(usize, Box<Told>),
+    /// What the directory of a site tells its engine.
+    #[cfg(test)]
+    Directory(usize, Box<host::Input>),
 }
 
 /// The world, as one actor meets it at one moment.

@@ -14,7 +14,6 @@ use super::layout::{
     site_id, site_of,
 };
 use super::net::{Datagram, Mail, Net};
-use super::setup::secret;
 use super::streams::Streams;
 
 /// The program waits so long for the answer to an order.
@@ -46,7 +45,7 @@ impl Fronts {
         let now = net.clock(place);
         match place {
             Place::Balancer(at) if net.layout.front != Front::Foreign => {
-                let mut config = balancer_config(&net.layout);
+                let mut config = balancer_config(&net.layout, net.secret(place));
                 config.edge.life = net.rng.next();
                 let mut balancer = Balancer::new(now, config);
                 net.bug.iter().for_each(|bug| bug.in_balancer(&mut balancer));
@@ -88,6 +87,13 @@ impl Fronts {
                 for input in self.streams[at].accept(balancer, message) {
                     self.run_balancer(net, at, input, None);
                 }
+            }
+            (Place::Balancer(at), Mail::Reload) => {
+                let secret = Box::new(net.secret(place));
+                self.run_balancer(net, at, Input::SetSecret(secret), None);
+            }
+            (Place::Witness, Mail::Reload) => {
+                self.witness.iter_mut().for_each(|it| it.set_secret(net.secret(place)));
             }
             (Place::Balancer(at), Mail::Wake) => self.run_balancer(net, at, Input::Wake, None),
             (_, Mail::Datagram(Datagram { bytes, .. })) => {
@@ -227,12 +233,12 @@ fn order(net: &mut Net, by: usize, home: SiteId, site: usize) {
     }
 }
 
-fn balancer_config(layout: &Layout) -> balancer::Config {
+fn balancer_config(layout: &Layout, secret: vocab::TokenSecret) -> balancer::Config {
     let all = || 0..layout.sites;
     let mut policy = Policy::own_calls(all().map(site_id));
     policy.weights = all().map(|site| (site_id(site), layout.weight(site))).collect();
     let engines = all().map(|site| (site_id(site), vec![engine_address(site)])).collect();
-    let mut config = balancer::Config::new(engines, secret(), policy);
+    let mut config = balancer::Config::new(engines, secret, policy);
     let listener = edge::Listener { transport: Transport::Tcp, host: None, port: EDGE.port() };
     config.edge.listeners.push(listener);
     config.health.auto_failover = true;
@@ -253,6 +259,6 @@ fn witness_config(net: &Net) -> witness::Config {
         report_to: balancers().map(inner_address).collect(),
         interval: Timers::of(FAILOVER_AFTER).probe_every,
         timeout: Timers::of(FAILOVER_AFTER).probe_timeout,
-        secret: secret(),
+        secret: net.secret(Place::Witness),
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use call::{Heard, Question};
 use sip_message::Bytes;
-use vocab::{Instant, SiteId};
+use vocab::{Instant, SiteId, TokenSecret};
 
 use super::layout::{Layout, PLACES, Place};
 use super::planted::Bug;
@@ -37,6 +37,8 @@ pub(super) enum Mail {
     Balancer(Box<balancer::Input>),
     /// The time has come at which the process wants to be woken.
     Wake,
+    /// The process reads its secret again.
+    Reload,
     /// A site tries to connect to this other one.
     Dial(usize),
     /// A balancer orders a site to wake the calls of a home.
@@ -98,6 +100,8 @@ pub(super) struct Net {
     pub(super) lives: [u64; PLACES],
     /// When each process is woken next.
     pub(super) wakes: [Option<Duration>; PLACES],
+    /// When which process is given another secret, in the order of the steps.
+    pub(super) secrets: Vec<(Duration, Place, TokenSecret)>,
     agenda: BinaryHeap<Due>,
     added: u64,
 }
@@ -120,9 +124,16 @@ impl Net {
             inputs_during: shown.unwrap_or_default(),
             lives: [0; PLACES],
             wakes: [None; PLACES],
+            secrets: Vec::new(),
             agenda: BinaryHeap::new(),
             added: 0,
         }
+    }
+
+    /// The secret that the configuration of a process has now.
+    pub(super) fn secret(&self, place: Place) -> TokenSecret {
+        let given = self.secrets.iter().rfind(|(at, whom, _)| *whom == place && *at <= self.now);
+        given.map_or_else(|| TokenSecret::new([38; 32]), |(.., secret)| secret.clone())
     }
 
     pub(super) fn at(&mut self, at: Duration, event: Event) {

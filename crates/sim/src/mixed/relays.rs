@@ -32,6 +32,14 @@ pub(super) struct Death {
     pub(super) is_closed: bool,
 }
 
+impl Death {
+    /// A relay that is never away has no closed port, so that case stands for another one: the
+    /// process lives on, and has timed its sessions out.
+    fn is_timeout(&self) -> bool {
+        self.during.is_empty() && self.is_closed
+    }
+}
+
 /// The relays themselves, which sites and phones share.
 #[derive(Debug, Default)]
 pub(super) struct Farm {
@@ -47,6 +55,11 @@ impl Farm {
 
     fn life(&self, now: Duration, relay: usize) -> usize {
         self.deaths.iter().filter(|it| it.relay == relay && it.during.start <= now).count()
+    }
+
+    fn timeouts(&self, now: Duration, relay: usize) -> usize {
+        let past = self.deaths.iter().filter(|it| it.relay == relay && it.during.start <= now);
+        past.filter(|it| it.is_timeout()).count()
     }
 
     fn seat(&self, now: Duration, relay: usize, session: &str) -> String {
@@ -111,7 +124,8 @@ impl Desk {
         for (relay, name) in NAMES.iter().enumerate() {
             let (farm, (known, missed)) = (self.farm.borrow(), &mut self.probed[relay]);
             let is_reached = net.truth.are_joined(here, Place::Outside);
-            let (life, death) = (farm.life(net.now, relay), farm.death(net.now, relay));
+            let timeouts = farm.timeouts(net.now, relay);
+            let (life, death) = (farm.life(net.now, relay) - timeouts, farm.death(net.now, relay));
             *missed = if is_reached && death.is_none() { 0 } else { *missed + 1 };
             let found = match death {
                 Some(death) if death.is_closed && is_reached => Found::Closed,
@@ -120,7 +134,11 @@ impl Desk {
                 _ if known.replace(life).is_some_and(|known| known != life) => Found::Restarted,
                 _ => Found::Alive,
             };
-            let label = self.health.note(net.clock(here), relay, found);
+            let mut label = self.health.note(net.clock(here), relay, found);
+            if found == Found::Alive {
+                label =
+                    label.or(self.health.note_timeouts(net.clock(here), relay, timeouts as u64));
+            }
             if let Some(label) = label.filter(|_| net.bug != Some(Bug::NoNudge)) {
                 net.note(format_args!("{here} finds relay {name} {found:?}"));
                 self.tell(net, engine::Input::Nudge(label));
@@ -148,7 +166,7 @@ impl Desk {
                 }
             };
             let outcome = if done.is_some() { Outcome::Done } else { Outcome::Gone };
-            if !self.health.judge(&mut errand, outcome).goes_on {
+            if !self.health.judge(net.clock(here), &mut errand, outcome).goes_on {
                 break done.unwrap_or_else(|| relays::gone(&order));
             }
         };
@@ -156,7 +174,7 @@ impl Desk {
         let (session, Done { relay, is_gone, .. }) = (&order.session, &done);
         net.note(format_args!("{here} orders {task:.9} of {session} at {relay}; gone: {is_gone}"));
         let result = Ok(serde_json::json!(done).to_string().into());
-        let replied = Replied { id: question.id, result };
+        let replied = Replied { id: question.id, result, affinity: None };
         self.tell(net, engine::Input::Replied { key: question.key, replied });
     }
 

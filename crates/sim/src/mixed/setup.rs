@@ -32,10 +32,6 @@ use super::sound;
 /// How long a user's phones ring before the call is forwarded.
 pub(super) const RING_S: u32 = 4;
 
-pub(super) fn secret() -> TokenSecret {
-    TokenSecret::new([38; 32])
-}
-
 #[derive(Default)]
 pub(super) struct Setup {
     /// Who may call without a login.
@@ -53,6 +49,10 @@ pub(super) struct Setup {
     pub(super) users: BTreeMap<String, Vec<String>>,
     /// The applications in front of the one that rings users.
     pub(super) chain: Vec<Deployed>,
+    /// `timers.call_max_s`.
+    pub(super) call_max_s: u32,
+    /// The directory verifies no login, as if it had changed while no engine looked.
+    pub(super) denies_logins: bool,
 }
 
 impl Setup {
@@ -60,22 +60,9 @@ impl Setup {
     pub(super) fn host(&self, net: &Net, site: usize) -> host::Config {
         let Net { layout, .. } = net;
         let start = net.lives[Place::Site(site).index()];
-        let others = (0..layout.sites).filter(|other| *other != site);
-        let config = host::SiteConfig {
-            here: site_id(site),
-            peers: others.map(|other| (site_id(other), vec![engine_address(other)])).collect(),
-            backup_to: Some(site_id(layout.backup_of(site))),
-        };
-        let id = EngineId(start << 8 | site as u64);
-        let setting = self.setting(site, net.bug);
-        let core = Engine::new(engine::Config {
-            start,
-            backup: config.backup_to,
-            next_hops: self.groups.clone(),
-            admission: Some(self.admission()),
-            ..joined_cores::engine_config(id, config.lone_view(start), setting)
-        });
-        let (name, edge) = (format!("site {}", site + 1), edge(layout));
+        let (config, engine) = (site_config(layout, site), self.engine(net, site));
+        let (name, edge) = (format!("site {}", site + 1), edge(layout, &engine.setting.secret));
+        let (id, core) = (engine.engine, Engine::new(engine));
         let engine = host::EngineConfig { core, id, name, connect: Vec::new(), edge };
         let mut tier = config.lone_tier(start);
         let timers = Timers::of(FAILOVER_AFTER);
@@ -84,7 +71,21 @@ impl Setup {
         host::Config { site: config, start, engine: Some(engine), tier: Some(tier) }
     }
 
-    pub(super) fn setting(&self, site: usize, bug: Option<Bug>) -> Setting {
+    pub(super) fn engine(&self, net: &Net, site: usize) -> engine::Config {
+        let (start, config) =
+            (net.lives[Place::Site(site).index()], site_config(&net.layout, site));
+        let id = EngineId(start << 8 | site as u64);
+        let setting = self.setting(site, net.secret(Place::Site(site)), net.bug);
+        engine::Config {
+            start,
+            backup: config.backup_to,
+            next_hops: self.groups.clone(),
+            admission: Some(self.admission()),
+            ..joined_cores::engine_config(id, config.lone_view(start), setting)
+        }
+    }
+
+    fn setting(&self, site: usize, secret: TokenSecret, bug: Option<Bug>) -> Setting {
         let route = |(prefix, hop): &(String, SocketAddr)| Route {
             when: Match::prefix(prefix),
             next_hop: NextHop::Addr(*hop),
@@ -104,8 +105,9 @@ impl Setup {
         let applications: Vec<Arc<dyn Application>> =
             vec![Arc::new(b2bua), Arc::new(Registrar::new(registrar))];
         let edge = call::Edge { host: Host::Ip(EDGE.ip()), port: EDGE.port() };
-        let mut setting = Setting::new(site_id(site), secret(), edge, applications);
+        let mut setting = Setting::new(site_id(site), secret, edge, applications);
         setting.chain.clone_from(&self.chain);
+        setting.limits.duration_max_s = self.call_max_s;
         setting.trunks.clone_from(&self.trunks);
         setting.media = self.relays.as_ref().map(|_| self.media());
         setting.packages = applications::packages::all();
@@ -122,9 +124,8 @@ impl Setup {
 
     fn media(&self) -> MediaSetting {
         let relayed = self.routes.iter().filter(|(prefix, _)| prefix.starts_with(sound::PREFIX));
-        let routes = relayed.map(|(prefix, hop)| RouteSound {
+        let routes = relayed.map(|(_, hop)| RouteSound {
             to: (*hop).into(),
-            user_prefix: prefix.clone(),
             relay: Some(Relay::Always),
             profile: None,
         });
@@ -147,7 +148,7 @@ impl Setup {
             weight: None,
         };
         let servers = self.hosts.get(&query.name).into_iter().flatten().map(server).collect();
-        engine::Input::Found { query, servers }
+        engine::Input::Found { query, servers, is_partial: false }
     }
 
     fn admission(&self) -> admission::Config {
@@ -187,9 +188,18 @@ impl Setup {
     }
 }
 
-fn edge(layout: &Layout) -> Option<host::EdgeConfig> {
+fn site_config(layout: &Layout, site: usize) -> host::SiteConfig {
+    let others = (0..layout.sites).filter(|other| *other != site);
+    host::SiteConfig {
+        here: site_id(site),
+        peers: others.map(|other| (site_id(other), vec![engine_address(other)])).collect(),
+        backup_to: Some(site_id(layout.backup_of(site))),
+    }
+}
+
+fn edge(layout: &Layout, secret: &TokenSecret) -> Option<host::EdgeConfig> {
     (layout.front != Front::Foreign).then(|| host::EdgeConfig {
-        secret: secret(),
+        secret: secret.clone(),
         balancers: (0..layout.balancers()).map(inner_address).collect(),
         ours: EDGE.to_string().into(),
     })

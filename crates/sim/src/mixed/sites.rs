@@ -87,6 +87,10 @@ impl Sites {
                 host.handle_input(now, Input::Edge { from, bytes });
             }
             Mail::Host(input) => host.handle_input(now, *input),
+            Mail::Reload => {
+                let config = Box::new(self.setup.engine(net, site));
+                host.handle_input(now, Input::Engine(engine::Input::Changed(config)));
+            }
             Mail::Wake => host.handle_input(now, Input::Wake),
             Mail::Dial(to) => return self.links.connect(net, site, to),
             Mail::Activate { by, home } => activate(net, host, (site, by), home),
@@ -179,14 +183,22 @@ fn obey_engine(
         engine::Output::LookUp { query, .. } => {
             net.give(LOOK_UP, here, Mail::Host(Box::new(Input::Engine(setup.find(query)))));
         }
+        engine::Output::Verify(login) => {
+            let user = setup.who_is(&login.name).filter(|_| !setup.denies_logins);
+            let valid = user.map(|user| user.hashes.clone()).unwrap_or_default();
+            return Some(engine::Input::Verified(login, valid));
+        }
         engine::Output::WhoIs(name) => {
             let user = setup.who_is(&name);
             return Some(engine::Input::Is(name, user));
         }
         engine::Output::Ask(question) if is_for(&question, interface::USERS) => {
             let body = serde_json::from_slice(&question.body).unwrap_or_default();
-            let replied =
-                Replied { id: question.id, result: Ok(setup.describe(&body).to_string().into()) };
+            let replied = Replied {
+                id: question.id,
+                result: Ok(setup.describe(&body).to_string().into()),
+                affinity: None,
+            };
             return Some(engine::Input::Replied { key: question.key, replied });
         }
         engine::Output::Ask(question) if net.truth.are_joined(here, Place::Outside) => {

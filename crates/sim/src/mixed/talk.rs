@@ -90,6 +90,13 @@ impl Talk {
         }
     }
 
+    /// Makes it a short call at this time.
+    #[cfg(test)]
+    pub(super) fn move_to(&mut self, at: Duration) {
+        (self.begins_at, self.ends_at) = (at, at + Duration::from_secs(15));
+        self.holds.clear();
+    }
+
     pub(super) fn is_over(&self) -> bool {
         matches!(self.phase, Phase::Ended | Phase::Broken)
     }
@@ -97,6 +104,8 @@ impl Talk {
     pub(super) fn activity(&self) -> Activity {
         match self.phase {
             Phase::SetUp => Activity::Beginning,
+            // The BYE is under way until the other phone has it.
+            Phase::HangingUp(_) => Activity::Asking,
             _ if self.lines.iter().any(Line::is_busy) => Activity::Asking,
             _ => Activity::Steady,
         }

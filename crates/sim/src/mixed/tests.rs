@@ -1,5 +1,8 @@
 //! The mixed world is a function of its seed, and the seeds that found rare faults are clean.
 
+mod access;
+mod rotation;
+
 use super::{Weather, run};
 
 #[test]

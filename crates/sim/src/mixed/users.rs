@@ -23,6 +23,17 @@ pub(super) fn cast(cast: &mut Cast<'_>) {
     (0..2).for_each(|_| cast.add(Users::new));
 }
 
+/// Users who register as usual, and call each other only at this time.
+#[cfg(test)]
+pub(super) fn cast_late(cast: &mut Cast<'_>, at: Duration, kind: &'static str) {
+    cast.add(|cast, seat| {
+        let mut users = Users::new(cast, seat);
+        users.talk.move_to(at);
+        users.talk.kind = kind;
+        users
+    });
+}
+
 /// One user calls another one.
 struct Users {
     talk: Talk,

@@ -47,6 +47,9 @@ impl Simulation {
             net.at(episode.from, Event::Fault(number, true));
             net.at(episode.until, Event::Fault(number, false));
         }
+        for (at, place, _) in net.secrets.clone() {
+            net.at(at, Event::Arrive(place, None, Mail::Reload));
+        }
         net.at(Duration::ZERO, Event::Survey);
         Self {
             net,
@@ -212,7 +215,8 @@ impl Simulation {
         self.net.note(format_args!("#{actor} < site {}: {:?} {body}", site + 1, question.id));
         let mut reply = Value::Null;
         self.play(actor as usize, Some(site), |it, stage| reply = it.serve(stage, question, &body));
-        let replied = Replied { id: question.id, result: Ok(reply.to_string().into()) };
+        let replied =
+            Replied { id: question.id, result: Ok(reply.to_string().into()), affinity: None };
         let input = host::Input::Engine(engine::Input::Replied { key: question.key, replied });
         self.net.carry(Place::Outside, Place::Site(site), Mail::Host(Box::new(input)));
     }
@@ -258,6 +262,10 @@ fn carry_out(net: &mut Net, (actor, edge): (usize, Place), deed: Deed) {
             let datagram = Datagram { from, to, bytes, speaker: None };
             let mail = if is_stream { Mail::Stream } else { Mail::Datagram };
             net.carry(Place::Outside, edge, mail(datagram));
+        }
+        #[cfg(test)]
+        Deed::Directory(site, input) => {
+            net.give(Duration::ZERO, Place::Site(site), Mail::Host(input))
         }
         Deed::Tell(site, told) => {
             net.note(format_args!("#{actor} > site {}: event {}", site + 1, told.ticket as u32));

@@ -154,3 +154,15 @@ fn comparison_of_rfc_3261_19_1_4() {
         assert!(!uri(one).equivalent(&uri(two)) && !uri(two).equivalent(&uri(one)), "{one} {two}");
     }
 }
+
+#[test]
+fn only_base64_in_a_parameter_may_stand_in_quotes() {
+    for text in ["sip:h;thinfo=Wm9v+mFy/A==", "sip:a@h;thinfo=\"Wm9v+mFy/A==\";lr?a=b"] {
+        assert_eq!(text.parse::<Uri>().map(|uri| uri.to_string()).as_deref(), Ok(text));
+    }
+    let wrong = r#"sip:h;a="b sip:h;a=" sip:h;a="b;c" sip:h;a="b,c" sip:h;a=b"c" sip:h;"a"="b"
+                   sip:u;a="b";c@h sip:h;a?b="c" sip:"a"@h tel:1;a="b" sip:h;a="b""c""#;
+    for text in wrong.split_whitespace() {
+        check(text, Err(UriError::IllegalByte));
+    }
+}

@@ -144,6 +144,7 @@ impl Turns<'_> {
             | Reply::Got { .. }
             | Reply::Confirmed { .. }
             | Reply::Counted { .. }
+            | Reply::Found { .. }
             | Reply::Announce { .. }
             | Reply::Quarantined { .. }
             | Reply::Dormant { .. } => {}

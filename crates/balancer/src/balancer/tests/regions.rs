@@ -8,7 +8,12 @@ const SITE3: SiteId = SiteId(3);
 /// The domain of [`request`] is at home at this site.
 fn at(home: SiteId) -> Input {
     let patterns = Pattern::domain("x").into_iter().collect();
-    Input::SetRegions(vec![Region { name: "west".into(), home, patterns }])
+    Input::SetRegions(vec![Region {
+        name: "west".into(),
+        home,
+        patterns,
+        plan: telephone::Plan::default(),
+    }])
 }
 
 fn shares(version: u64, [one, two]: [u32; 2]) -> Policy {

@@ -117,3 +117,29 @@ fn an_idempotency_key_is_remembered_for_an_hour() {
     stage.after(1);
     assert!(stage.world.call.is_over());
 }
+
+#[test]
+fn the_server_of_a_session_crosses_with_its_call_and_outlives_its_application() {
+    let start = json!({ "type": "tell", "name": "start", "service": "billing", "body": 1 });
+    let affinity = crate::Affinity { session: 7, server: "ocs2".into() };
+    for is_answered_late in [false, true] {
+        let mut stage = Stage::talking(&["a"]);
+        stage.take_over();
+        stage.hears("a", "taken_over", std::slice::from_ref(&start));
+        let (id, result) = (ids_at_the_service(&stage)[0], Ok(Bytes::new()));
+        let replied = Replied { id, result, affinity: Some(Box::new(affinity.clone())) };
+        if !is_answered_late {
+            stage.input(Input::Replied(&replied));
+        }
+        stage.take_over();
+        stage.hears("a", "taken_over", &[]);
+        stage.sends("alice", Bye);
+        stage.hears("a", "ended caller hung_up", &[tell(1)]);
+        stage.hears("a", "ended next other_hung_up", &[]);
+        stage.input(Input::Replied(&replied));
+        stage.take_over();
+        stage.after(5);
+        let charge = stage.questions().pop().expect("the charge is repeated");
+        assert_eq!(charge.affinities, std::slice::from_ref(&affinity));
+    }
+}

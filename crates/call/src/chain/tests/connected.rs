@@ -26,7 +26,7 @@ fn finds_alice(stage: &mut Stage, sent: &[Sent]) -> Request {
     let question = stage.questions().pop().expect("the registrar is asked").clone();
     assert!(String::from_utf8_lossy(&question.body).contains(r#""user":"sip:alice@example.com""#));
     let found = json!({ "line": Line::to(on(2)).to_string(), "contact": request.uri.to_string() });
-    let replied = Replied { id: question.id, result: Ok(found.to_string().into()) };
+    let replied = Replied { id: question.id, result: Ok(found.to_string().into()), affinity: None };
     let again = Sent { to: Destination::Peer(on(2)), message: Message::Request(request.clone()) };
     assert_eq!(stage.world.input(Input::Replied(&replied)), [again]);
     request

@@ -2,6 +2,7 @@
 //! calls and questions are in them, and must not change either.
 
 use super::*;
+use crate::media::order::{Ends, Order};
 
 /// Two applications with all that they can keep: one waits for its server, with legs that ring.
 fn chained() -> Stage {
@@ -40,6 +41,12 @@ fn with_sound() -> Stage {
     stage.relay("Play A", &json!({ "ms": 2_000 }));
     stage.sends("alice", Method::Invite);
     stage.hears("a", "request caller", &[]);
+    // The orders of that release say nothing of their ends.
+    for ordered in &mut stage.world.call.crossing.sound.as_mut().expect("sound").orders {
+        let order = serde_json::from_slice(&ordered.body).expect("an order");
+        let order = Order { ends: Ends::default(), ..order };
+        ordered.body = serde_json::to_vec(&order).expect("JSON").into();
+    }
     stage
 }
 

@@ -114,7 +114,7 @@ fn what_a_request_requires_is_for_the_phone_behind_a_proxy_to_judge() {
     ] {
         let mut stage = Stage::new(&["a"]);
         let mut invite = stage.world.invite();
-        invite.headers.set(HeaderName::Require, "precondition");
+        invite.headers.set(HeaderName::Require, "sec-agree");
         stage.request("alice", &invite);
         assert_eq!(stage.hears("a", "begin", &actions), sent);
     }

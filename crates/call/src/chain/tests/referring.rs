@@ -91,7 +91,8 @@ fn a_refer_in_a_domain_of_the_registrar_is_accepted_where_there_are_users() {
         let mut stage = Stage::for_events();
         stage.world.setting.applications.push(Arc::new(Claiming));
         if has_users {
-            stage.world.setting.is_trusted = Some(Arc::new(|_| false));
+            let rules = admission::Config { domains: vec!["d.test".into()], ..Default::default() };
+            stage.world.setting.rules = Some(Arc::new(rules));
         }
         let refer = stage.first(Method::Refer, &[TARGET]);
         stage.request("alice", &refer);

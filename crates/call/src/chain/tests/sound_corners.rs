@@ -4,6 +4,7 @@ use interface::Relay;
 
 use super::sound::{collect, gone, port};
 use super::*;
+use crate::media::order::{BAD_SDP, Ends, Order};
 use crate::tests::{ANSWER, OFFER};
 
 fn secure(described: &str) -> String {
@@ -101,8 +102,8 @@ fn a_caller_on_a_websocket_that_makes_no_offer_is_offered_webrtc() {
 #[test]
 fn a_next_hop_is_offered_only_what_its_route_says() {
     let mut stage = Stage::with_relay(Relay::Always, &[]);
-    let (to, user_prefix) = (address("bob").into(), String::new());
-    let route = crate::media::RouteSound { to, user_prefix, relay: None, profile: None };
+    let to = address("bob").into();
+    let route = crate::media::RouteSound { to, relay: None, profile: None };
     stage.world.setting.media.as_mut().expect("[media]").routes.push(route);
     let mut invite = stage.world.invite();
     invite.body = secure(OFFER).into();
@@ -112,12 +113,44 @@ fn a_next_hop_is_offered_only_what_its_route_says() {
     assert_eq!(stage.responds("bob", Method::Invite, 488), "ACK>bob 488>alice");
 }
 
+/// Sends each call to Bob, as the route of this place does. `None`: as an author's servlet does.
+struct ByRoute(Option<usize>);
+
+impl servlet::Application for ByRoute {
+    fn name(&self) -> &str {
+        "b2bua"
+    }
+
+    fn on_initial_request(&self, cx: &mut servlet::Cx<'_>, it: &Request) -> servlet::Decision {
+        *cx.route_mut() = self.0;
+        let leg = servlet::OutboundLeg::new(it.uri.clone());
+        servlet::Decision::BackToBack(leg.via(servlet::NextHop::Addr(address("bob"))))
+    }
+}
+
+#[test]
+fn of_several_routes_to_one_next_hop_the_chosen_one_gives_the_profile() {
+    for (chosen, expected) in
+        [(Some(0), "rtp"), (Some(1), "srtp"), (Some(2), "rtp"), (None, "srtp")]
+    {
+        let mut stage = Stage::with_relay(Relay::Always, &[]);
+        let routes = [None, Some(crate::media::order::Profile::Srtp), None].map(|profile| {
+            crate::media::RouteSound { to: address("bob").into(), relay: None, profile }
+        });
+        stage.world.setting.media.as_mut().expect("[media]").routes = routes.into();
+        stage.world.setting.applications = vec![std::sync::Arc::new(ByRoute(chosen))];
+        let invite = stage.world.invite();
+        stage.request("alice", &invite);
+        assert_eq!(stage.ordered_profile(), expected, "{chosen:?}");
+    }
+}
+
 /// Alice calls Bob, whose route says `profile = "srtp"`.
 fn to_secure_hop(applications: &[&str], offer: &str) -> Stage {
     let mut stage = Stage::with_relay(Relay::Nat, applications);
-    let (to, user_prefix) = (address("bob").into(), String::new());
+    let to = address("bob").into();
     let (relay, profile) = (Some(Relay::Always), Some(crate::media::order::Profile::Srtp));
-    let route = crate::media::RouteSound { to, user_prefix, relay, profile };
+    let route = crate::media::RouteSound { to, relay, profile };
     stage.world.setting.media.as_mut().expect("[media]").routes.push(route);
     let mut invite = stage.world.invite();
     invite.body = offer.to_owned().into();
@@ -216,7 +249,7 @@ fn a_refused_fax_is_undone_at_the_relay_soon_and_costs_no_encryption() {
     stage.offers("alice", Method::Invite, &fax);
     stage.relay("Offer A", &port(30_000));
     stage.responds("bob", Method::Invite, 488);
-    stage.after(1);
+    stage.sends("alice", Method::Ack);
     stage.relay("Offer A", &port(30_000));
     stage.responds("bob", Method::Invite, 200);
     stage.relay("Answer B", &port(30_002));
@@ -302,4 +335,76 @@ fn a_seat_in_a_conference_waits_15_s_for_a_relay() {
             stage.hears("app", "sound_failed caller", &[]);
         }
     }
+}
+
+impl Stage {
+    fn ordered_ends(&self) -> Ends {
+        let sound = self.world.call.crossing.sound.as_ref().expect("sound");
+        let body = &sound.orders.last().expect("an order").body;
+        serde_json::from_slice::<Order>(body).expect("an order").ends
+    }
+
+    fn relay_cannot_read(&mut self) -> String {
+        let replied =
+            crate::Replied { id: self.orders()[0].0, result: Err(BAD_SDP.into()), affinity: None };
+        self.input(Input::Replied(&replied))
+    }
+}
+
+#[test]
+fn a_refused_plain_offer_is_undone_at_the_relay_before_its_sender_hears_of_it() {
+    let mut stage = Stage::relayed();
+    let answer = String::from_utf8_lossy(&stage.world.call.crossing.legs[0].sdp).into_owned();
+    let fax = OFFER.replace("audio 4000 RTP/AVP 0", "image 4000 udptl t38");
+    stage.offers("alice", Method::Invite, &fax);
+    stage.relay("Offer A", &port(30_000));
+    assert_eq!(stage.responds("bob", Method::Invite, 488), "");
+    assert_eq!(stage.orders()[0].2["offer"]["sdp"], OFFER);
+    assert_eq!(stage.ordered_ends().answer, Some((answer, false)));
+    assert_eq!(stage.relay("Offer A", &port(30_000)), "ACK>bob 488>alice");
+    assert_eq!(stage.orders(), []);
+}
+
+#[test]
+fn sdp_that_the_relay_cannot_read_is_refused_and_the_session_stays() {
+    let mut stage = Stage::calling(|_| {});
+    assert_eq!(stage.relay_cannot_read(), "488>alice");
+    stage.after(40);
+    assert_eq!(stage.requests("bob").count(), 0);
+
+    for method in [Method::Invite, Method::Update] {
+        let mut stage = Stage::relayed();
+        let before = stage.requests("bob").count();
+        stage.offers("alice", method, "v=0\r\nm=audio\r\n");
+        assert_eq!(stage.relay_cannot_read(), "488>alice");
+        stage.after(40);
+        assert_eq!((stage.requests("bob").count(), stage.orders()), (before, vec![]));
+        assert_eq!(stage.world.call.labels().len(), 1);
+    }
+
+    let mut stage = Stage::relayed();
+    stage.offers("alice", Method::Invite, OFFER);
+    stage.relay("Offer A", &port(30_000));
+    stage.responds("bob", Method::Invite, 200);
+    assert_eq!(stage.relay_cannot_read(), "200>alice");
+    assert!(stage.text("alice").contains("m=audio 30002"));
+    stage.sends("alice", Method::Ack);
+    assert_eq!((stage.after(40), stage.orders()), (String::new(), vec![]));
+}
+
+#[test]
+fn the_relay_is_told_who_is_no_peer_and_which_family_the_callee_has() {
+    let mut stage = Stage::with_relay(Relay::Always, &[]);
+    let networks = vec![address("bob").to_string().parse().expect("an address")];
+    let peers = admission::Peers(vec![admission::TrustedPeer { networks, ..Default::default() }]);
+    let rules = admission::Config { domains: vec!["d.test".into()], peers, ..Default::default() };
+    stage.world.setting.rules = Some(std::sync::Arc::new(rules));
+    let mut invite = stage.world.invite();
+    invite.body = OFFER.replace("IP4 192.0.2.1", "IP6 2001:db8::1").into();
+    stage.request("alice", &invite);
+    let (hearer, hears_ipv6) = (Some(address("bob").ip()), Some(false));
+    assert_eq!(stage.ordered_ends(), Ends { is_confined: true, hearer, hears_ipv6, answer: None });
+    stage.relay("Offer A", &port(30_000));
+    stage.responds("bob", Method::Invite, 200);
+    assert!(!stage.ordered_ends().is_confined);
 }

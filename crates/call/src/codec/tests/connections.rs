@@ -30,7 +30,7 @@ fn add_connection(call: &mut Call, now: Instant) {
     call.crossing.legs[0].dialogs[0].line = Some(Box::new(line.clone()));
     let asking = &mut call.local.askings[0];
     asking.request_mut().to = Destination::Peer(peer);
-    asking.insecure_at = Some(after(3));
+    asking.withheld_at = Some(after(3));
     asking.way_back = Some(Box::new(WayBack {
         line,
         is_believed: true,

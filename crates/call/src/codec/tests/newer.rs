@@ -24,15 +24,15 @@ struct Level {
     inner: &'static [(u32, &'static Level)],
 }
 
-const DIALOG: Level = Level { name: "dialog", last: 71, inner: &[] };
-const LEG: Level = Level { name: "leg", last: 71, inner: &[(10, &DIALOG)] };
+const DIALOG: Level = Level { name: "dialog", last: 73, inner: &[] };
+const LEG: Level = Level { name: "leg", last: 73, inner: &[(10, &DIALOG)] };
 const APPLICATION: Level = Level { name: "application", last: 6, inner: &[] };
-const SERVING: Level = Level { name: "serving", last: 71, inner: &[] };
-const ASKING: Level = Level { name: "asking", last: 72, inner: &[] };
+const SERVING: Level = Level { name: "serving", last: 72, inner: &[] };
+const ASKING: Level = Level { name: "asking", last: 73, inner: &[] };
 /// The transactions of a call that rings and crosses: its own level is written anew.
 const EARLY: Level = Level { name: "", last: 8, inner: &[(2, &SERVING), (3, &ASKING)] };
 const CROSSING: Level =
-    Level { name: "call", last: 71, inner: &[(4, &LEG), (5, &APPLICATION), (6, &EARLY)] };
+    Level { name: "call", last: 72, inner: &[(4, &LEG), (5, &APPLICATION), (6, &EARLY)] };
 const LOCAL: Level = Level { name: "local", last: 8, inner: &[(2, &SERVING), (3, &ASKING)] };
 
 /// Each field of a message: its number, how it is written, and its bytes, the key included; of a

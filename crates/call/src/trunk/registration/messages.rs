@@ -57,6 +57,10 @@ impl Registrant<'_, '_> {
         let [high, low, ..] = id.to_be_bytes();
         let mut request = self.request(Method::Options, u16::from_be_bytes([high, low]), id);
         request.headers.set(HeaderName::To, format!("<{}>", request.uri));
+        // Some carriers know their customer by the host of the Contact, also in an OPTIONS.
+        let edge = &self.step.setting.edge;
+        let contact = Uri::sip(None, edge.host.clone(), Some(edge.port));
+        request.headers.push(HeaderName::Contact, format!("<{contact}>"));
         request
     }
 

@@ -26,7 +26,7 @@ fn what_waited_for_a_name_leaves_once_when_it_is_found() {
         wait(&mut names, NOW, &name, bytes.into());
     }
     assert_eq!(names.asks, [(name.clone(), false)]);
-    let ready = names.note(NOW, &name, vec![server("192.0.2.1")]);
+    let ready = names.note(NOW, &name, vec![server("192.0.2.1")], false);
     assert_eq!(ready.into_iter().map(|it| it.bytes).collect::<Vec<_>>(), ["one", "two"]);
     assert_eq!(names.find(NOW, &name), Some(vec![server("192.0.2.1")]));
 }
@@ -46,7 +46,7 @@ fn an_address_needs_no_look_up_and_a_flood_of_names_is_bounded() {
 fn a_name_that_was_found_waits_for_no_other_look_up() {
     let (mut names, name, ip) = (Names::default(), query("a.example"), server("192.0.2.1"));
     wait(&mut names, NOW, &name, "INVITE".into());
-    assert_eq!(names.note(NOW, &name, vec![ip]).len(), 1);
+    assert_eq!(names.note(NOW, &name, vec![ip], false).len(), 1);
     let later = NOW + KEPT_FOR;
     for n in 0..2 * NAMES_MAX {
         wait(&mut names, later, &query(&format!("host{n}.invalid")), "INVITE".into());
@@ -54,7 +54,7 @@ fn a_name_that_was_found_waits_for_no_other_look_up() {
     names.asks.clear();
     assert_eq!(names.find(later, &name), Some(vec![ip]));
     assert_eq!(names.asks, [(name.clone(), false)], "it is looked up beside");
-    assert!(names.note(later, &name, Vec::new()).is_empty());
+    assert!(names.note(later, &name, Vec::new(), false).is_empty());
     assert_eq!(names.find(later, &name), Some(vec![ip]), "until it is found anew");
 }
 
@@ -67,6 +67,25 @@ fn what_waits_for_names_is_bounded_in_bytes() {
     }
     let fit = WAITING_BYTES_MAX / 60_000;
     assert_eq!(names.dropped, 400 - fit as u64);
-    let waited: usize = all.iter().map(|name| names.note(NOW, name, Vec::new()).len()).sum();
+    let waited: usize = all.iter().map(|name| names.note(NOW, name, Vec::new(), false).len()).sum();
     assert_eq!((waited, names.waiting_bytes), (fit, 0));
+}
+
+#[test]
+fn known_servers_outlast_failures_and_partial_answers_but_not_their_withdrawal() {
+    let (mut names, name) = (Names::default(), query("a.example"));
+    let [old, new] = ["192.0.2.1", "192.0.2.2"].map(server);
+    assert_eq!(names.find(NOW, &name), None);
+    let mut after = |times: u8, found: &[Server], is_partial| {
+        for _ in 0..times {
+            names.note(NOW, &name, found.to_vec(), is_partial);
+        }
+        names.find(NOW, &name).unwrap()
+    };
+    assert_eq!(after(1, &[old], false), [old]);
+    assert_eq!(after(200, &[], true), [old]);
+    assert_eq!(after(DENIALS_MAX - 1, &[], false), [old]);
+    assert_eq!(after(PARTIAL_ANSWERS_MAX, &[new], true), [old, new]);
+    assert_eq!(after(1, &[new], true), [new]);
+    assert_eq!(after(DENIALS_MAX, &[], false), []);
 }

@@ -8,7 +8,7 @@ use call::Peer;
 use sip_message::{HeaderName, Limits, Message, Request, parse_datagram};
 
 use super::super::pressure::Advice;
-use super::super::{refusal, via};
+use super::super::{fuzzed, refusal, via};
 use super::Glance;
 
 /// The forms of each line of a request. An empty one leaves the line out.
@@ -88,6 +88,7 @@ fn a_request_of_any_form_is_read_and_answered_as_the_parser_would() {
     let mut dice = Dice(7339);
     for _ in 0..1_000 {
         let text = dice.request();
+        fuzzed::check(text.as_bytes());
         let Some(Message::Request(request)) = parse(text.as_bytes()) else { panic!("{text}") };
         let (glance, asked) = (Glance::of(text.as_bytes()).unwrap(), &request.headers);
         assert_agree(&glance, &request);
@@ -132,6 +133,7 @@ fn a_damaged_request_breaks_nothing_and_is_read_as_the_parser_reads_it() {
                 }
             }
         }
+        fuzzed::check(&bytes);
         let Some(glance) = Glance::of(&bytes) else { continue };
         let top = via::Top::of(glance.via);
         assert_eq!(top.way_back(source()).addr.ip(), source().addr.ip());

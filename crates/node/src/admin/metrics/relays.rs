@@ -25,4 +25,12 @@ pub(super) fn print(page: &mut Page, relays: &[RelayStatus]) {
     for relay in relays {
         page.sample("relay_losses_total", &labels(relay), relay.losses);
     }
+    page.family("relay_failures", "counter", "New sessions that a relay failed to make.");
+    for relay in relays {
+        page.sample("relay_failures_total", &labels(relay), relay.failures);
+    }
+    page.family("relay_timeouts", "counter", "Sessions that a relay ended by itself.");
+    for relay in relays {
+        page.sample("relay_timeouts_total", &labels(relay), relay.timeouts);
+    }
 }

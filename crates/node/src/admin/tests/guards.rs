@@ -75,3 +75,52 @@ async fn a_process_without_a_token_changes_no_user() {
         assert_eq!(status, 403);
     }
 }
+
+#[tokio::test(flavor = "current_thread")]
+async fn without_a_token_nothing_is_read_under_a_foreign_name() {
+    let address = server(None).await;
+    for (method, path) in admin_api::ROUTES.iter().filter(|it| it.1 != "/v1/health") {
+        let line = format!("{} {}", method.to_uppercase(), path.replace(['{', '}'], ""));
+        let reply = exchange(address, &line, "Host: page.example:8080\r\n").await;
+        assert!(reply.starts_with("HTTP/1.0 403"), "{line}");
+    }
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn an_empty_token_admits_nobody() {
+    assert_eq!(ask_http(server(Some("")).await, "GET", "/v1/status", None, "").await, 401);
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn the_probes_of_the_kubernetes_manifests_need_no_token() {
+    let address = server(Some("open sesame")).await;
+    for name in ["alone", "site"] {
+        let file = format!("{}/../../deploy/kubernetes/{name}.yaml", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(file).unwrap();
+        let path = text.split_once(", path: ").unwrap().1.split_once('}').unwrap().0;
+        let reply = exchange(address, &format!("GET {path}"), "").await;
+        assert!(reply.starts_with("HTTP/1.0 200") && text.contains("REHOME_TOKEN"), "{name}");
+    }
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn who_only_looks_reads_no_state_and_nobody_reads_the_tags_of_a_dialog() {
+    let path = "/v1/resources/dialog:ann@a.example/state";
+    assert_eq!(roles::needed(&axum::http::Method::GET, path), roles::Access::Operate);
+    assert_eq!(roles::needed(&axum::http::Method::POST, "/v1/end"), roles::Access::Operate);
+    let reply = exchange(server(None).await, &format!("GET {path}"), "").await;
+    assert!(reply.contains("shown") && !reply.contains("to-tag"), "{reply}");
+}
+
+#[test]
+fn a_password_among_the_settings_of_a_user_is_refused_by_name() {
+    let body = Json(json!({ "settings": { "password": "new" } }));
+    let refusal = given::<admin_api::UserOrder>(Ok(body)).err().unwrap();
+    assert!(refusal.error.contains("no field `settings.password`"), "{refusal:?}");
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn a_routing_policy_may_be_posted_as_it_was_read() {
+    let body = json!(RouteReply { serves: [(1, 2)].into(), ..RouteReply::default() }).to_string();
+    assert_eq!(ask_http(server(None).await, "POST", "/v1/route", None, &body).await, 200);
+}

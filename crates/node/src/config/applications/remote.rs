@@ -30,6 +30,8 @@ pub struct Server {
     pub urls: Vec<String>,
     /// What requests and answers are signed with.
     pub secret: Option<String>,
+    /// The file that the secret came from.
+    pub secret_file: Option<PathBuf>,
     /// The events that are sent to it.
     pub events: BTreeSet<EventKind>,
     /// How long a phone waits for it.
@@ -67,7 +69,7 @@ pub(super) fn read(
     }
     let keys: Keys = section.read(findings)?;
     let remote = patience(section, &keys, findings);
-    let secret = section.secret("secret", keys.secret, keys.secret_file, findings);
+    let secret = section.secret("secret", keys.secret, keys.secret_file.clone(), findings);
     let (Texts(urls), ca_file) = (keys.url, keys.ca_file);
     if let Some(Err(what)) = ca_file.as_deref().map(roots) {
         let remedy = "name a readable file of certificates in PEM form";
@@ -90,7 +92,15 @@ pub(super) fn read(
         runs: Runs::Remote(remote),
     };
     let secret = secret.map(|secret| secret.0);
-    let server = Server { name: name.into(), urls, secret, events, within: remote.within, ca_file };
+    let server = Server {
+        name: name.into(),
+        urls,
+        secret,
+        secret_file: keys.secret_file,
+        events,
+        within: remote.within,
+        ca_file,
+    };
     Some(Kind::Http(deployed, server))
 }
 

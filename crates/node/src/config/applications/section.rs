@@ -116,7 +116,7 @@ impl<'a> Section<'a> {
         let text = match (inline, file) {
             (None, None) => return None,
             (Some(secret), None) => Ok(secret.0),
-            (None, Some(file)) => std::fs::read_to_string(&file).map_err(|error| {
+            (None, Some(file)) => crate::text_file::read(&file).map_err(|error| {
                 let what = format!("cannot read {}: {error}", file.display());
                 (what, "name a text file in UTF-8 that this user may read")
             }),
@@ -124,8 +124,7 @@ impl<'a> Section<'a> {
                 Err((format!("both `{key}` and `{file_key}` are given"), "keep one of the two"))
             }
         };
-        // Some editors begin a file with a byte order mark.
-        let secret = text.and_then(|text| match text.trim_start_matches('\u{feff}').trim() {
+        let secret = text.and_then(|text| match text.trim() {
             "" => Err((format!("the {key} is empty"), "make one with `openssl rand -hex 32`")),
             secret => Ok(Secret(secret.into())),
         });

@@ -3,9 +3,12 @@
 use std::net::IpAddr;
 
 use applications::ring::{Address, Ring, VOICEMAIL};
+use sip_message::Uri;
+use telephone::Number;
 
 use crate::config::check::Findings;
 use crate::config::file::Config;
+use crate::config::numbers;
 
 /// How the passwords of the example files begin.
 const EXAMPLE_PASSWORD: &str = "change-me";
@@ -31,7 +34,11 @@ pub(super) fn warn(
         findings.warning(&["registrar", "domains"], &what);
     }
     if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.next_hop.is_none()) {
-        let is_routed = |number: &str| ring.routed.iter().any(|it| number.starts_with(it));
+        let table = numbers::table(config);
+        let is_routed = |number: &str| {
+            ring.routed.iter().any(String::is_empty)
+                || table.find(&Uri::sip(Some(number), first.as_str(), None)).is_some()
+        };
         for number in rules.emergency.iter().filter(|number| !is_routed(number)) {
             let remedy = "add a route or a `next_hop`, or list others in `admission.emergency`";
             let what = format!("no route takes the emergency number {number}: {remedy}");
@@ -74,6 +81,8 @@ impl Office<'_> {
             let what = "whoever dials this user makes an emergency call: choose another name";
             slips.push(("name", what.into()));
         }
+        let wildcards = dial.iter().filter_map(|prefix| numbers::wildcard_warning(prefix));
+        slips.extend(wildcards.map(|what| ("dial", what)));
         for target in forward.iter().filter(|target| *target != VOICEMAIL) {
             let Some(uri) = self.ring.forwarded_to(target, user) else { continue };
             let Some(to) = Address::of(&uri) else { continue };
@@ -112,9 +121,9 @@ impl Office<'_> {
     /// Menus and conferences stand before the ringing of users, and a call never goes back to them.
     fn out_of_reach(&self, target: &str, to: &Address) -> Option<String> {
         let mut menus = self.config.menus.iter().flat_map(|all| all.menus.values());
-        let is_taken = menus
-            .any(|menu| menu.domain == to.domain && menu.numbers.contains(&to.name))
-            || self.config.conference.iter().any(|room| room.number == to.name);
+        let is_it = |number: &String| Number::is_same(&to.name, number, self.config.plan);
+        let is_taken = menus.any(|menu| menu.domain == to.domain && menu.numbers.iter().any(is_it))
+            || self.config.conference.iter().any(|room| is_it(&room.number));
         (is_taken && self.ring.domains.contains(&to.domain)).then(|| {
             format!("a menu or a conference cannot be a target: name a user in place of `{target}`")
         })

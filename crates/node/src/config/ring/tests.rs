@@ -91,7 +91,7 @@ fn a_mistake_names_its_line_and_a_remedy() {
     for (key, remedy) in [
         ("ring_s = 0", "30 is the default"),
         ("last = \"voicemail\"", "add [voicemail]"),
-        ("last = \"030 123\"", "without spaces"),
+        ("last = \"030 12x\"", "a number"),
         ("last = \"sips:a@b\"", "`sip:` URI"),
         ("numbers = { 11 = \"bob@elsewhere.org\" }", "alice@example.com"),
     ] {
@@ -155,7 +155,8 @@ fn a_menu_is_no_target() {
 #[test]
 fn a_conference_takes_no_emergency_call() {
     let rooms = serde_json::from_value(json!([{ "number": "112" }])).unwrap();
-    let conference = applications::conference::Conference { rooms };
+    let conference =
+        applications::conference::Conference { rooms, plan: telephone::Plan::default() };
     let (mut request, mut noted) = (call_to("112"), Noted(Vec::new()));
     request.emergency = true;
     let (application, version, call, now_ms, state) = Default::default();

@@ -4,13 +4,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use diameter_client::{Definition, Dictionary, Interface, Template};
 use rustls::ClientConfig;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::ServerName;
 use serde::Deserialize;
 use tokio_rustls::TlsConnector;
 
@@ -93,10 +92,8 @@ impl Url {
         else {
             return Err("`aaas://` needs `ca_file`, `cert_file` and `key_file`".into());
         };
-        let unread = |file: &Path, error| format!("cannot read {}: {error}", file.display());
-        let chain = CertificateDer::pem_file_iter(cert).and_then(Iterator::collect);
-        let chain: Vec<CertificateDer<'_>> = chain.map_err(|error| unread(cert, error))?;
-        let private = PrivateKeyDer::from_pem_file(key).map_err(|error| unread(key, error))?;
+        let chain = crate::tls::certificates("cert_file", cert).map_err(|it| it.what)?;
+        let private = crate::tls::private_key("key_file", key).map_err(|it| it.what)?;
         let config =
             ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
                 .with_safe_default_protocol_versions()

@@ -87,7 +87,8 @@ impl fmt::Display for HttpUrl {
 pub fn roots(ca_file: &Path) -> Result<RootCertStore, String> {
     let unread = |error: &dyn fmt::Display| format!("cannot read {}: {error}", ca_file.display());
     let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_file_iter(ca_file).map_err(|error| unread(&error))? {
+    let text = crate::text_file::read_pem(ca_file).map_err(|error| unread(&error))?;
+    for certificate in CertificateDer::pem_slice_iter(&text) {
         roots.add(certificate.map_err(|error| unread(&error))?).map_err(|error| unread(&error))?;
     }
     if roots.is_empty() {

@@ -14,7 +14,8 @@ type Part<'a> = (Process, Lines<'a>);
 type Key<T> = (&'static str, fn(&Config) -> Option<T>);
 
 /// What all processes have alike.
-const ALIKE: [Key<String>; 6] = [
+const ALIKE: [Key<String>; 7] = [
+    ("country", |it| Some(format!("{:?}", it.country.as_deref().and_then(telephone::Plan::of)))),
     ("site.id", |it| it.role.is_of_site().then(|| it.site.id.to_string())),
     ("site.secret", |it| Some(it.site.secret.as_ref()?.0.to_lowercase())),
     ("sites.backup_to", |it| {

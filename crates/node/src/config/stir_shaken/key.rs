@@ -6,7 +6,7 @@ use rustls::pki_types::PrivateKeyDer;
 
 use super::Sign;
 use crate::config::services::HttpUrl;
-use crate::stir_certificate::{self as certificate, TnAuthList, Values, now_s};
+use crate::stir_certificate::{self as certificate, TnAuthList, now_s};
 use crate::tls::{self, Unusable};
 
 /// The operator's key, with what others need to know of it.
@@ -22,7 +22,8 @@ impl Key {
         let unusable = |word, what: &str| Unusable { word, what: what.into() };
         let chain = tls::certificates("cert_file", &sign.cert_file)?;
         let public = certificate::key(&chain[0]);
-        let public = public.ok_or_else(|| unusable("cert_file", "its key is not on P-256"))?;
+        let public =
+            public.as_deref().ok_or_else(|| unusable("cert_file", "its key is not on P-256"))?;
         let random = SystemRandom::new();
         let pair = match tls::private_key("key_file", &sign.key_file)? {
             PrivateKeyDer::Pkcs8(key) => {
@@ -30,7 +31,7 @@ impl Key {
             }
             // RFC 5915 §3: the secret follows the version.
             key => certificate::inside(key.secret_der()).and_then(|fields| {
-                let (_, secret) = Values(fields).nth(1)?;
+                let secret = certificate::values(fields).nth(1)?.data;
                 EcdsaKeyPair::from_private_key_and_public_key(&ES256, secret, public, &random).ok()
             }),
         };
@@ -52,7 +53,7 @@ fn url(sign: &Sign) -> Result<String, Unusable> {
         (Some(url), None) => ("url", Ok(url.clone())),
         (None, Some(file)) => {
             let unread = |error| format!("cannot read {}: {error}", file.display());
-            ("url_file", std::fs::read_to_string(file).map_err(unread))
+            ("url_file", crate::text_file::read(file).map_err(unread))
         }
         _ => ("url", Err("one of `url` and `url_file` is needed, and not both".into())),
     };

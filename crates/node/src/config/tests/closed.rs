@@ -73,3 +73,28 @@ fn no_shipped_file_is_an_open_relay_or_opens_the_admin_api() {
     }
     assert!(relays >= 10, "{relays}");
 }
+
+#[test]
+fn an_empty_token_is_a_mistake_and_a_short_one_gets_a_warning() {
+    let with = |token: &str| {
+        let admin = format!("[admin]\nlisten = '0.0.0.0:8080'\ntoken = '{token}'");
+        node_text(&format!("b2bua.next_hop = '127.0.0.1:5080'\n{admin}"))
+    };
+    for token in ["", " "] {
+        assert_mistake(&with(token), 6, "the token is empty");
+    }
+    assert_eq!(["a", SECRET].map(|it| warnings(&with(it)).contains("guessed")), [true, false]);
+}
+
+#[test]
+fn a_secret_without_quotes_is_not_repeated() {
+    let file = users::entries::UsersFile { path: "users.toml".into(), is_configuration: false };
+    for value in ["4711471147", "4711.5", "471147114711471147114711", "x4711", "[4711]"] {
+        let user = format!("[[user]]\nname = 'a'\npassword = {value}");
+        let admin = node_text(&format!("admin = {{ listen = '127.0.0.1:1', token = {value} }}"));
+        for mistakes in [file.entries(&user).unwrap_err(), parse("f", &admin, None).unwrap_err()] {
+            assert!(!format!("{mistakes:?}").contains("4711"), "{mistakes:?}");
+            assert!(mistakes.iter().any(|it| it.line == 3), "{mistakes:?}");
+        }
+    }
+}

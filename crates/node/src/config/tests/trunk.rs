@@ -8,7 +8,7 @@ use super::*;
 #[test]
 fn trunks_that_cannot_work_are_told() {
     let more = "[[trunk]]\nname = 'a'\ndomain = 'sip:c.test'\nregister = true\nexpires_s = 0\n\
-                number = '030 1'\nnumbers = { alice = '+49301' }\nfrom = ['c.test']\n\
+                number = '030 x'\nnumbers = { alice = '+49301' }\nfrom = ['c.test']\n\
                 [[trunk]]\nname = 'a'\ndomain = 'c.test'\nto = []\nuser = 'me@c.test'\n\
                 password_file = 'no-such-file'\nbulk = true\n";
     check_golden("trunk", &(whole() + more), None);

@@ -18,7 +18,7 @@ fn office(more: &str) -> String {
 fn mistakes_in_storage_voicemail_and_menus() {
     let menu = r#"[[menu]]
 name = "main"
-number = ["100", "+49 30"]
+number = ["100", "+49 3x"]
 prompt = ["welcome.wav", "tone:440"]
 keys = { a = "bob", 1 = "menu:dor", 2 = "voicemail", 3 = "030 1234" }
 tries = 0

@@ -4,7 +4,7 @@ use applications::b2bua::Domain;
 use call::trunk::CallerProfile;
 
 use super::{Trunk, is_number, user_of};
-use crate::config::admission::{check_addresses, check_destinations};
+use crate::config::admission::check_addresses;
 use crate::config::check::Findings;
 use crate::config::file::Config;
 use crate::config::next_hops::check_group;
@@ -45,7 +45,6 @@ pub(super) fn check(config: &Config, findings: &mut Findings<'_>) {
         if !trunk.from.is_empty() {
             check_addresses(&path("from"), &trunk.from, &mut Vec::new(), findings);
         }
-        check_destinations(&path("dial"), trunk.dial.as_deref().unwrap_or_default(), findings);
         if is_open {
             let what = "whoever reaches this server can call through the trunk at your cost: add \
                         [users], or `peers_only = true` to [admission]";
@@ -103,10 +102,10 @@ fn check_numbers<'a>(
 ) {
     let of_users = trunk.numbers.values().map(|number| ("numbers", number));
     for (key, number) in trunk.number.iter().map(|number| ("number", number)).chain(of_users) {
-        if !is_number(number) {
-            let remedy =
-                "write it as the carrier wants it, without spaces: alice = \"+4930123456\"";
-            wrong(key, format!("{number:?} is no number"), remedy);
+        // What is no number at all has been reported where it was read.
+        if !is_number(number) && telephone::Number::typed(number, config.plan).is_ok() {
+            let remedy = "write up to 32 digits, with or without `+`, as the carrier wants them";
+            wrong(key, format!("{number:?} cannot be shown as a caller's number"), remedy);
         }
     }
     for user in trunk.numbers.keys().filter(|user| user_of(config, user).is_none()) {

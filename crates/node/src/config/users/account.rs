@@ -11,6 +11,7 @@ use sip_message::Uri;
 
 use super::{Ringing, User};
 use crate::config::file::Secret;
+use crate::config::numbers::{tidy_target, why_no_number};
 
 const NAME_BYTES_MAX: usize = 64;
 const DIAL_MAX: usize = 256;
@@ -70,7 +71,8 @@ pub(crate) fn digits<const N: usize>(hash: [u8; N]) -> String {
 
 impl User {
     /// Checks the entry, and gives its address and what is kept of it.
-    pub(crate) fn account(self, domains: &[String]) -> Result<(String, Account), Unfit> {
+    pub(crate) fn account(mut self, domains: &[String]) -> Result<(String, Account), Unfit> {
+        self.tidy_numbers();
         let domain = self.domain.as_ref().or(domains.first()).map_or("", String::as_str);
         if !domains.iter().any(|ours| ours.eq_ignore_ascii_case(domain)) {
             let remedy = format!("use one of `registrar.domains`: {}", domains.join(", "));
@@ -105,16 +107,24 @@ impl User {
         Ok((address, account))
     }
 
+    /// Removes what people write between the digits. What cannot be read is left for the check.
+    pub(crate) fn tidy_numbers(&mut self) {
+        self.forward.iter_mut().for_each(tidy_target);
+        for text in &mut self.dial {
+            if let Ok(plain) = admission::read_destination(text) {
+                *text = plain;
+            }
+        }
+    }
+
     fn plain_password(&self) -> Result<Option<String>, Unfit> {
         let has_hash = self.md5.is_some() || self.sha256.is_some();
         let key = if self.password.is_some() { "password" } else { "password_file" };
         let password = match (&self.password, &self.password_file, has_hash) {
             (None, None, _) => return Ok(None),
             (Some(password), None, false) => password.0.clone(),
-            (None, Some(file), false) => match std::fs::read_to_string(file) {
-                Ok(text) => {
-                    text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).into()
-                }
+            (None, Some(file), false) => match crate::text_file::read(file) {
+                Ok(text) => text.trim_end_matches(['\r', '\n']).into(),
                 Err(error) => {
                     let what = format!("cannot read {}: {error}", file.display());
                     return unfit(key, what, "make the file readable for this user");
@@ -140,13 +150,20 @@ impl User {
                 return unfit(key, format!("`{key}` has more than {max} entries"), "remove some");
             }
         }
-        if let Some(prefix) = self.dial.iter().find(|prefix| !is_prefix(prefix)) {
-            let what = format!("{prefix:?} is no destination");
+        if let Some((prefix, cause)) =
+            self.dial.iter().find_map(|it| Some((it, why_no_prefix(it)?)))
+        {
+            let what = format!("{prefix:?} is no destination: {cause}");
             return unfit("dial", what, "write for example \"+44\", \"!0900\" or \"@example.org\"");
         }
         if let Some(target) = self.forward.iter().find(|target| !is_target(target)) {
-            let remedy = "write a user, a number without spaces, or \"sip:name@host\"";
-            return unfit("forward", format!("no call can be forwarded to {target:?}"), remedy);
+            let remedy = "write a user, a number, or \"sip:name@host\"";
+            let cause = why_no_number(target).map(|it| format!(": {it}")).unwrap_or_default();
+            return unfit(
+                "forward",
+                format!("no call can be forwarded to {target:?}{cause}"),
+                remedy,
+            );
         }
         if let Some(ring_s) = self.ring_s.filter(|ring_s| !(1..=RING_S_MAX).contains(ring_s)) {
             let what = format!("ring_s = {ring_s} is not from 1 to {RING_S_MAX}");
@@ -161,8 +178,11 @@ fn is_name(text: &str) -> bool {
     (1..=NAME_BYTES_MAX).contains(&text.len()) && text.chars().all(is_plain)
 }
 
-fn is_prefix(text: &str) -> bool {
-    text.len() <= PREFIX_BYTES_MAX && admission::is_destination(text)
+fn why_no_prefix(text: &str) -> Option<String> {
+    match text.len() > PREFIX_BYTES_MAX {
+        true => Some(format!("it has more than {PREFIX_BYTES_MAX} bytes")),
+        false => admission::read_destination(text).err(),
+    }
 }
 
 fn is_target(text: &str) -> bool {

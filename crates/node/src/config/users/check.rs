@@ -82,7 +82,7 @@ fn database(users: &Users, findings: &mut Findings<'_>) -> Option<Place> {
         if !matches!(place, Some(Place::Postgres(_))) {
             let remedy = "remove it; the password of a phone belongs to its [[user]]";
             mistake("password_file", "`password_file` is only for PostgreSQL", remedy);
-        } else if let Err(error) = std::fs::read_to_string(file) {
+        } else if let Err(error) = crate::text_file::read(file) {
             let what = format!("cannot read {}: {error}", file.display());
             mistake("password_file", &what, "make the file readable for this user");
         }

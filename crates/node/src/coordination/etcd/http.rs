@@ -9,16 +9,13 @@ use std::io;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use connector::http::Connection;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
-use hyper::client::conn::http1::{self, SendRequest};
 use hyper::{Request, Response, header};
-use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
-use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout_at};
 
-use crate::tls::own::{self, Io};
+use crate::tls::own;
 
 /// Bytes of an answer, or of a line of a watch; etcd takes no document beyond 1.5 MiB, and a line
 /// may hold several versions of it.
@@ -169,7 +166,7 @@ impl Endpoint {
         &self,
         ask: Ask<'_>,
         deadline: Instant,
-    ) -> Result<(Response<Incoming>, Driven), Failure> {
+    ) -> Result<(Response<Incoming>, Connection), Failure> {
         let unsent = |error: &dyn fmt::Display| Failure::Unsent(self.name(error));
         let mut request = Request::post(ask.path)
             .header(header::HOST, &self.authority)
@@ -180,36 +177,26 @@ impl Endpoint {
             request = request.header(header::AUTHORIZATION, token);
         }
         let request = request.body(Full::new(ask.body.clone())).map_err(|error| unsent(&error))?;
-        let (mut sender, connection) = match timeout_at(deadline, self.connect()).await {
+        let mut connection = match timeout_at(deadline, self.connect()).await {
             Ok(connected) => connected.map_err(|error| unsent(&error))?,
             Err(_) => return Err(unsent(&late(ask.timeout))),
         };
-        match timeout_at(deadline, sender.try_send_request(request)).await {
+        let sent = timeout_at(deadline, connection.send(request)).await;
+        match sent {
             Ok(Ok(response)) => Ok((response, connection)),
-            Ok(Err(mut error)) => {
-                // hyper gives a request back of which it wrote nothing.
-                let is_unsent = error.take_message().is_some();
-                let error = error.into_error();
-                Err(if is_unsent { unsent(&error) } else { self.unanswered(error) })
-            }
+            Ok(Err(it)) if it.is_unsent => Err(unsent(&it.error)),
+            Ok(Err(it)) => Err(self.unanswered(it.error)),
             Err(_) => Err(self.unanswered(late(ask.timeout))),
         }
     }
 
-    async fn connect(&self) -> io::Result<(SendRequest<Full<Bytes>>, Driven)> {
-        let stream = TcpStream::connect(&self.authority).await?;
-        stream.set_nodelay(true)?;
-        let stream: Box<dyn Io> = if self.is_https {
-            let host = self.authority.rsplit_once(':').map_or("", |(host, _)| host);
-            Box::new(own::secure(host.trim_matches(['[', ']']), stream).await?)
-        } else {
-            Box::new(stream)
-        };
-        let (sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-        // Its errors come out at the request, too.
-        let task = tokio::spawn(async move { drop(connection.await) });
-        Ok((sender, Driven(task.abort_handle())))
+    async fn connect(&self) -> io::Result<Connection> {
+        let stream = connector::tcp::connect(self.authority.clone()).await?;
+        if !self.is_https {
+            return Connection::over(stream).await;
+        }
+        let host = self.authority.rsplit_once(':').map_or("", |(host, _)| host);
+        Connection::over(own::secure(host.trim_matches(['[', ']']), stream).await?).await
     }
 
     fn unanswered(&self, error: impl fmt::Display) -> Failure {
@@ -225,16 +212,6 @@ fn late(timeout: Duration) -> String {
     format!("no answer within {} ms", timeout.as_millis())
 }
 
-/// A connection, closed when this is dropped.
-#[derive(Debug)]
-struct Driven(AbortHandle);
-
-impl Drop for Driven {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
 /// An answer that goes on and on.
 #[derive(Debug)]
 pub(super) struct Lines {
@@ -242,7 +219,7 @@ pub(super) struct Lines {
     body: Incoming,
     /// What came and is not handed out yet.
     buffer: BytesMut,
-    _connection: Driven,
+    _connection: Connection,
 }
 
 impl Lines {

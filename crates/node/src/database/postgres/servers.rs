@@ -1,8 +1,8 @@
 //! Finds out which of the servers in the URL is the database: the one that accepts writes.
 //!
 //! A standby accepts connections too, and answers with the rows that it has received so far. A call
-//! whose row is not among them would be taken for lost. So a standby is never used, and all
-//! connections of a process go to the same server.
+//! whose row is not among them would be taken for lost. So a standby is never used for
+//! calls, and all their connections go to the same server. Users may be read with less [`Access`].
 //!
 //! All addresses are asked at once, also the several addresses of one name. So a server that is
 //! dead, or that accepts connections and never answers, does not delay the others.
@@ -10,18 +10,50 @@
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use tokio::net::lookup_host;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};
 use tokio_postgres::config::{Host, TargetSessionAttrs};
 use tokio_postgres::error::SqlState;
-use tokio_postgres::{Client, Config, Error};
+use tokio_postgres::{Client, Config, Error, SimpleQueryMessage};
 
 use super::super::OpenError;
 use super::secure::{self, Verified};
 use crate::config::file::Secret;
 use crate::secret_file;
+
+/// What a connection may do, the best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Access {
+    Write,
+    /// The server is a primary, but it or the role is set to read only.
+    Read,
+    /// The rows may be older than those of the primary.
+    Standby,
+}
+
+impl Access {
+    async fn of(client: &Client) -> Result<Self, Error> {
+        let query = "SELECT pg_is_in_recovery(), current_setting('transaction_read_only')";
+        let said = client.simple_query(query).await?;
+        let row = said.iter().find_map(|message| match message {
+            SimpleQueryMessage::Row(row) => row.try_get(0).ok()?.zip(row.try_get(1).ok()?),
+            _ => None,
+        });
+        Ok(match row {
+            Some(("f", "off")) => Self::Write,
+            Some(("f", _)) => Self::Read,
+            _ => Self::Standby,
+        })
+    }
+
+    /// How long a better server is waited for.
+    fn handicap(self) -> Duration {
+        Duration::from_millis(500) * self as u32
+    }
+}
 
 /// Why there are no connections.
 #[derive(Debug)]
@@ -88,13 +120,24 @@ impl Servers {
         let hosts = url.get_hosts().iter().enumerate().map(host).collect();
         let mut common = without_hosts(url);
         common.application_name(name).ssl_mode(secure::mode(url));
-        common.target_session_attrs(TargetSessionAttrs::ReadWrite);
         Self { common, hosts, password_file }
     }
 
     /// Enters the first server that takes writes, by `deadline`.
     pub(crate) async fn find(&self, deadline: Instant) -> Result<(Endpoint, Entered), Trouble> {
+        self.find_with(Access::Write, deadline).await
+    }
+
+    /// Enters the best server that gives at least the access `least`.
+    pub(crate) async fn find_with(
+        &self,
+        least: Access,
+        deadline: Instant,
+    ) -> Result<(Endpoint, Entered), Trouble> {
         let mut common = self.common.clone();
+        if least == Access::Write {
+            common.target_session_attrs(TargetSessionAttrs::ReadWrite);
+        }
         if self.password_file.is_some() {
             let at_start = common.get_password().unwrap_or_default();
             let at_start = Secret(String::from_utf8_lossy(at_start).into_owned());
@@ -105,7 +148,7 @@ impl Servers {
         }
         let mut asked = JoinSet::new();
         for host in self.hosts.clone() {
-            asked.spawn(ask_host(common.clone(), host, deadline));
+            asked.spawn(ask_host(common.clone(), host, least, deadline));
         }
         first_of(asked).await.map_err(|troubles| {
             let mut words: Vec<String> = troubles.iter().map(Trouble::to_string).collect();
@@ -170,6 +213,7 @@ async fn first_of(mut asked: JoinSet<Answer>) -> Answer {
 async fn ask_host(
     common: Config,
     (host, port, tls_name): (Host, u16, Option<String>),
+    least: Access,
     deadline: Instant,
 ) -> Answer {
     let mut endpoints = Vec::new();
@@ -177,7 +221,12 @@ async fn ask_host(
         Host::Unix(path) => {
             let mut config = common;
             config.host_path(&path).port(port);
-            endpoints.push(Endpoint { config, named: path.display().to_string(), tls_name });
+            endpoints.push(Endpoint {
+                config,
+                named: path.display().to_string(),
+                tls_name,
+                access: Access::Write,
+            });
         }
         Host::Tcp(name) => {
             let away = |why: &dyn fmt::Display| vec![Trouble::Away(format!("{name}: {why}"))];
@@ -189,10 +238,16 @@ async fn ask_host(
         }
     }
     let mut asked = JoinSet::new();
-    for endpoint in endpoints {
+    for mut endpoint in endpoints {
         asked.spawn(async move {
-            match timeout_at(deadline, endpoint.enter()).await {
-                Ok(Ok(entered)) => Ok((endpoint, entered)),
+            match timeout_at(deadline, endpoint.examine(least)).await {
+                Ok(Ok(_)) if endpoint.access > least => {
+                    Err(vec![endpoint.name(Trouble::Away("it is a standby".into()))])
+                }
+                Ok(Ok(entered)) => {
+                    tokio::time::sleep(endpoint.access.handicap()).await;
+                    Ok((endpoint, entered))
+                }
                 Ok(Err(error)) => Err(vec![endpoint.name(error.into())]),
                 Err(_) => Err(vec![endpoint.name(Trouble::Away("no answer in time".into()))]),
             }
@@ -206,15 +261,16 @@ pub(crate) struct Endpoint {
     config: Config,
     named: String,
     tls_name: Option<String>,
+    pub(crate) access: Access,
 }
 
-/// A connection that stands, and takes writes.
+/// A connection that is logged in.
 pub(crate) type Entered = (Client, Driver);
 
 impl Endpoint {
     fn at(mut config: Config, address: SocketAddr, tls_name: Option<String>) -> Self {
         config.host(address.ip().to_string()).port(address.port());
-        Self { config, named: address.to_string(), tls_name }
+        Self { config, named: address.to_string(), tls_name, access: Access::Write }
     }
 
     pub(super) async fn enter(&self) -> Result<Entered, Error> {
@@ -225,6 +281,15 @@ impl Endpoint {
             }
         }));
         Ok((client, driver))
+    }
+
+    /// Enters, and notes the access. Where writes are needed, the driver checks that by itself.
+    async fn examine(&mut self, least: Access) -> Result<Entered, Error> {
+        let entered = self.enter().await?;
+        if least != Access::Write {
+            self.access = Access::of(&entered.0).await?;
+        }
+        Ok(entered)
     }
 
     fn name(&self, trouble: Trouble) -> Trouble {

@@ -98,3 +98,62 @@ fn users_in_postgresql_go_on_while_it_is_slow_or_away() {
     drop(directory);
     reads_an_operators_query(&office, &server.url(), run);
 }
+
+#[test]
+fn users_outlast_a_rewrite_of_their_table_and_come_from_a_read_only_server() {
+    let office = Office::new("rewritten", "");
+    let mut server = Postgres::start(office.0.path());
+    let query = "SELECT * FROM people";
+    office.configure(&format!("[users]\nurl = '{}'\nquery = '{query}'", server.url()));
+    let count = |manager: &mut Manager| manager.list().map(|listing| listing.users().len());
+    server.query("CREATE TABLE people AS SELECT 'ann' AS name").expect("good SQL");
+    let rewrite = "DO $$ BEGIN TRUNCATE people; INSERT INTO people VALUES ('ann'), ('bob');
+        FOR n IN 1..6000 LOOP
+            EXIT WHEN EXISTS (SELECT FROM pg_locks WHERE NOT granted); PERFORM pg_sleep(0.01);
+        END LOOP; END $$";
+    std::thread::scope(|scope| {
+        scope.spawn(|| server.query(rewrite).expect("good SQL"));
+        let sleeps = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+        wait(|| server.query(sleeps).is_some_and(|rows| rows == "1"));
+        assert_eq!(count(&mut office.manager()), Ok(2));
+    });
+
+    server.query("ALTER ROLE ALL SET default_transaction_read_only = on").expect("good SQL");
+    let mut running = office.manager();
+    assert_eq!(count(&mut running), Ok(2));
+
+    let data = server.query("SHOW data_directory").expect("good SQL");
+    server.kill();
+    std::fs::write(format!("{data}/standby.signal"), "").expect("the folder is writable");
+    server.start_again();
+    wait(|| count(&mut office.manager()) == Ok(2));
+    wait(|| count(&mut running).is_err_and(|why| why.contains("it is a standby")));
+}
+
+#[test]
+fn a_table_of_kamailio_gives_hashes_or_passwords_and_is_doubted_when_empty() {
+    let office = Office::new("kamailio", "");
+    let table = rusqlite::Connection::open(office.path("k.db")).expect("a database");
+    table.busy_timeout(rows::WAIT_MAX).expect("a setting");
+    let run = |sql: &str| table.execute_batch(sql).expect("good SQL");
+    let ha1 = config::users::account::hashes("both", "a.example", "new").0;
+    run(&format!(
+        "CREATE TABLE subscriber (name, password, md5); INSERT INTO subscriber
+         VALUES ('both', 'old', '{}'), ('plain', 'new', ''), ('neither', '', '')",
+        config::users::account::digits(ha1)
+    ));
+    office.configure("[users]\nurl = 'sqlite:FOLDER/k.db'\nquery = 'SELECT * FROM subscriber'");
+    for name in ["both", "plain"] {
+        assert_eq!(office.manager().has_password(name, "new"), Ok(true), "{name}");
+    }
+    let warnings = office.manager().list().expect("it answers").warnings(&office.config());
+    assert!(warnings.concat().contains("1, such as neither@"), "{warnings:?}");
+
+    let mut directory = office.open();
+    wait(|| last_source(&directory).users == 3);
+    run("DELETE FROM subscriber");
+    wait_for_trouble(&directory, "gives no users");
+    assert_eq!(ask(&mut directory, "plain")["known"], true);
+    run("INSERT INTO subscriber VALUES ('next', 'new', '')");
+    wait(|| last_source(&directory).users == 1 && last_source(&directory).trouble.is_none());
+}

@@ -54,7 +54,7 @@ fn who_logs_in_has_both_hashes_and_the_default_bounds() {
     let name = Name { name: "a".into(), domain: "a.example".into() };
     let told = Office::new("who", users).open().who_is(name);
     let Some(engine::Input::Is(_, Some(user))) = told else { panic!("the user is known") };
-    assert_eq!(user.hashes, Hashes::of("a", "a.example", "x"));
+    assert_eq!(user.hashes, admission::Hashes::of("a", "a.example", "x"));
     assert_eq!(user.bounds, Bounds { calls_max: Some(2), calls_per_minute: Some(3) });
 }
 
@@ -91,10 +91,10 @@ fn the_check_of_users_warns_of_what_fails_at_the_first_call_or_login() {
     };
     let good = "{ name = 'ann', password = 'x' }, { name = 'bbo', forward = ['11', 'voicemail'] }";
     assert_eq!(warnings(good), [""; 0]);
-    let ann = format!("{{ name = 'ann', md5 = '{}', forward = ['bob'] }}", "0".repeat(32));
+    let ann = format!("{{ name = 'ann', sha256 = '{}', forward = ['bob'] }}", "0".repeat(64));
     let all = warnings(&format!("{ann}, {{ name = '112' }}"));
     let wanted = [
-        "users without a hash for SHA-256: 1, such as ann@a.example",
+        "users without a hash for MD5: 1, such as ann@a.example",
         "ring.numbers: `bbo` is no user",
         "112@a.example: whoever dials this user makes an emergency call",
         "ann@a.example: no call is forwarded to `bob`",

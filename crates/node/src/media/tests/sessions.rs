@@ -91,8 +91,11 @@ async fn a_phone_that_is_alone_gets_an_answer_or_an_offer_of_the_relay() {
         sdp.replace("0 PCMU", &format!("{number} {codec}"))
     };
     let unknown = desk.meet("/s", &with(99, "unheard-of")).await.unwrap_err();
-    assert_eq!(unknown, "the relay knows none of the phone's codecs");
-    assert_eq!(desk.meet("/s", "hello").await.unwrap_err(), "the phone offers no sound");
+    assert_eq!(unknown, format!("{BAD_SDP}the relay knows none of the phone's codecs"));
+    assert_eq!(
+        desk.meet("/s", "hello").await.unwrap_err(),
+        format!("{BAD_SDP}the phone offers no sound")
+    );
     relay.wait_sessions(0);
 
     let video = format!("m=video {} RTP/AVP 31\r\n", phone.address.port());
@@ -112,4 +115,88 @@ async fn a_phone_that_is_alone_gets_an_answer_or_an_offer_of_the_relay() {
     desk.answer("r/g", A, &with(8, "PCMA")).await;
     desk.play("r/g", "tone:900/2000").await.unwrap();
     phone.wait(900, 5);
+}
+
+#[tokio::test]
+async fn a_phone_that_names_a_barred_destination_is_found_by_its_packets() {
+    let scratch = Scratch::new("media-guard");
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let (tap, third) = (Endpoint::new(0), Endpoint::at([127, 0, 0, 7].into(), 0));
+    let mut desk = Desk::new(&format!("{PATIENT}{}tap = \"{}\"", relay.section(), tap.address));
+    for (session, named, is_confined) in [("r/tap", &tap, false), ("r/third", &third, true)] {
+        let [a, b] = [400, 700].map(Endpoint::new);
+        desk.ends.is_confined = is_confined;
+        b.send_to(desk.offer(session, A, &named.sdp(), Profile::Rtp).await.sdp);
+        desk.ends.is_confined = false;
+        let answer = desk.answer(session, B, &b.sdp()).await.sdp;
+        // While B hears this tone, its own packets pass the relay.
+        let play = Task::Play { sound: "tone:1000/3000".into(), is_linked: false };
+        desk.order(session, B, play).await.unwrap();
+        b.wait(1_000, 15);
+        a.send_to(answer);
+        talk(&a, &b);
+        assert_eq!(named.heard(700).packets, 0, "{session}");
+    }
+}
+
+#[tokio::test]
+async fn the_sound_outlasts_odd_sdp_bad_sdp_and_a_refused_fax() {
+    let scratch = Scratch::new("media-undo");
+    let relay = Rtpengine::start(scratch.path(), "r");
+    let mut desk = Desk::new(&format!("{PATIENT}{}", relay.section()));
+    let [a, b] = [400, 700].map(Endpoint::new);
+    let odd = a.sdp().replace("127.0.0.1", "phone.invalid").replace("AVP 0", "AVP x 0") + " \r\n";
+    b.send_to(desk.offer("/s", A, &odd, Profile::Rtp).await.sdp);
+    a.send_to(desk.answer("r/s", B, &b.sdp()).await.sdp);
+    for sdp in [a.sdp() + "m=video\r\n", a.sdp().replace("s=-", "o=")] {
+        let said = desk.order("r/s", A, Task::Offer { sdp, from: None, to: Profile::Rtp }).await;
+        assert!(said.unwrap_err().starts_with(BAD_SDP));
+    }
+    talk(&a, &b);
+    for audio in ["", "m=audio 0 RTP/AVP 0\r\n"] {
+        let fax = format!("{}{audio}m=image 9 udptl t38\r\n", lone::head(a.address.ip()));
+        desk.offer("r/s", A, &fax, Profile::Rtp).await;
+        desk.ends.answer = Some((b.sdp(), false));
+        desk.offer("r/s", A, &a.sdp(), Profile::Rtp).await;
+        desk.ends.answer = None;
+        talk(&a, &b);
+    }
+}
+
+#[tokio::test]
+async fn each_side_gets_the_address_of_its_family_and_its_network() {
+    let scratch = Scratch::new("media-interfaces");
+    let more = ["--interface=::1", "--interface=carrier/127.0.0.9"];
+    let relay = Rtpengine::start_at(scratch.path(), "r", [127, 0, 0, 1].into(), &more);
+    let interfaces = "interfaces = { carrier = [\"127.9.0.0/16\"] }";
+    let mut desk = Desk::new(&format!("{PATIENT}{}{interfaces}", relay.section()));
+    let sdp = |host: &str| lone::head(host.parse().unwrap()) + &lone::sound(9, None);
+    let address = |done: Done| call::sdp::Sdp::of(&done.sdp).address().unwrap().to_string();
+    for (caller, callee, offered) in [
+        ("::1", "127.0.0.2", "127.0.0.1"),
+        ("127.0.0.1", "::1", "::1"),
+        ("127.0.0.1", "127.9.0.1", "127.0.0.9"),
+    ] {
+        let session = format!("r/{callee}");
+        (desk.ends.hearer, desk.ends.hears_ipv6) = (callee.parse().ok(), Some(callee == "::1"));
+        assert_eq!(address(desk.offer(&session, A, &sdp(caller), Profile::Rtp).await), offered);
+        assert_eq!(address(desk.answer(&session, B, &sdp(callee)).await), caller);
+    }
+}
+
+#[tokio::test]
+async fn the_trial_of_check_hears_a_tone_and_finds_a_relay_that_only_answers_probes() {
+    let scratch = Scratch::new("media-trial");
+    let good = Rtpengine::start(scratch.path(), "good");
+    let full =
+        Rtpengine::start_at(scratch.path(), "full", good.control.ip(), &["--max-sessions=0"]);
+    let relays = node_config(&(good.section() + &full.section())).media.unwrap().relays;
+    for (relay, expected) in relays.iter().zip(["its tone arrives here", "limit reached"]) {
+        let (began, mut said) = (Instant::now(), String::new());
+        while !said.contains(expected) {
+            assert!(began.elapsed() < SOON, "{said}");
+            said = format!("{:?}", trial::session(relay).await);
+        }
+    }
+    good.wait_sessions(0);
 }

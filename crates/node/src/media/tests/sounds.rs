@@ -6,6 +6,9 @@ use hound::SampleFormat::{Float, Int};
 use super::*;
 use crate::sound_file;
 
+/// Half a second of 1,500 Hz, in stereo at 44.1 kHz.
+const MP3: &[u8] = include_bytes!("1500-hz.mp3");
+
 #[tokio::test]
 async fn files_urls_recordings_and_tones_are_played_however_long() {
     let scratch = Scratch::new("media-sounds");
@@ -17,7 +20,7 @@ async fn files_urls_recordings_and_tones_are_played_however_long() {
     let mut desk =
         Desk::new(&format!("{PATIENT}sounds = {folder:?}{section}[storage]\nfolder = {store:?}"));
     let sounds = &desk.media.relays.sounds;
-    let tone = async |hertz| sounds.fetch(&format!("tone:{hertz}/60000")).await.unwrap();
+    let tone = async |hertz| sounds.fetch(&format!("tone:{hertz}/60000")).await.unwrap().wav;
     std::fs::write(folder.join("de/Grüß Gott.wav"), tone(500).await).unwrap();
     sounds.storage.as_ref().unwrap().put("bob/1.wav", tone(700).await).await.unwrap();
     let web = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -59,7 +62,7 @@ async fn what_cannot_be_played_is_rejected_with_the_reason() {
     let relay = Rtpengine::start(scratch.path(), "r");
     let without_http = relay.section().replace("http =", "# http =");
     let mut desk = Desk::new(&format!("{PATIENT}sounds = {folder:?}{without_http}"));
-    let wav = desk.media.relays.sounds.fetch("tone:400/100").await.unwrap();
+    let wav = desk.media.relays.sounds.fetch("tone:400/100").await.unwrap().wav;
     std::fs::write(&private, &wav).unwrap();
     std::os::unix::fs::symlink(&private, folder.join("link.wav")).unwrap();
     std::fs::write(folder.join("cut.wav"), &wav[..20]).unwrap();
@@ -102,6 +105,7 @@ async fn files_are_played_as_editors_save_them() {
         (700, 2, 48_000, 24, Int),
         (900, 1, 48_000, 32, Float),
         (1_100, 1, 11_025, 8, Int),
+        (1_300, 2, 48_000, 8, Int),
     ] {
         let form = hound::WavSpec { channels, sample_rate, bits_per_sample, sample_format };
         let mut file = hound::WavWriter::create(&path, form).unwrap();
@@ -125,6 +129,9 @@ async fn files_are_played_as_editors_save_them() {
         std::fs::write(&path, file).unwrap();
         assert!(desk.play("r/s", "a").await.unwrap().ms.abs_diff(ms) < 50);
     }
+    std::fs::write(&path, MP3).unwrap();
+    desk.play("r/s", "a").await.unwrap();
+    phone.wait(1_500, 5);
 }
 
 /// Half a second of a tone at 44.1 kHz, behind a chunk of an odd length.
@@ -170,5 +177,23 @@ async fn files_are_played_as_recorders_and_pipes_leave_them() {
         scratch.write("a", file);
         assert_eq!(desk.play("r/s", "a").await.unwrap().ms, 500, "{hertz} Hz");
         phone.wait(hertz, 5);
+    }
+    // G.711 that is too long for a datagram.
+    let file = written_by_hand(1_700, 7, 1, Some(0));
+    scratch.write("a", [&file[..], &file[file.len() - 22_050..].repeat(3)].concat());
+    assert_eq!(desk.play("r/s", "a").await.unwrap().ms, 2_000);
+    phone.wait(1_700, 5);
+}
+
+#[test]
+fn only_forms_that_are_known_to_play_are_taken() {
+    let tag = &b"ID3\x04\0\0\0\0\0\x02ab"[..];
+    let aac = &b"\xff\xf1\x50\x40\x01\x7f\xfc\x01\x18\x20\x07".repeat(60)[..];
+    let plays = |file: Vec<u8>| sound_file::playable(file.into()).is_ok();
+    assert!(plays([tag, MP3].concat()) && !plays([tag, aac].concat()) && !plays(aac.into()));
+    assert!(!plays([tag, b"#EXTM3U"].concat()) && !plays(tag[..11].into()));
+    // A-law, G.726, G.722, and an encoding that has no name.
+    for (encoding, is_played) in [(6, true), (0x45, false), (0x28f, false), (0x7777, false)] {
+        assert_eq!(plays(written_by_hand(400, encoding, 1, None)), is_played, "{encoding}");
     }
 }

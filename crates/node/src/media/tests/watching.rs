@@ -88,3 +88,36 @@ async fn calls_keep_their_sessions_through_a_short_silence_of_the_only_relay() {
     nudge(&mut desk, "r").await;
     assert!(desk.is_gone("r/s").await);
 }
+
+#[tokio::test]
+async fn a_session_that_the_relay_times_out_is_noticed() {
+    let scratch = Scratch::new("media-timeout");
+    let relay = Rtpengine::start_at(scratch.path(), "r", [127, 0, 0, 1].into(), &["--timeout=2"]);
+    let mut desk = Desk::new(&format!("{PATIENT}{}", relay.section()));
+    let phone = Endpoint::new(0);
+    // This timeout holds only for a session that is not on hold, as a lone phone must not be.
+    desk.meet("/s", &phone.sdp()).await.unwrap();
+    nudge(&mut desk, "r").await;
+    assert!(desk.is_gone("r/s").await && desk.relay(0).timeouts > 0);
+}
+
+#[tokio::test]
+async fn empty_replies_are_not_believed_and_their_relay_loses_its_share() {
+    let scratch = Scratch::new("media-empty");
+    let good = Rtpengine::start(scratch.path(), "good");
+    let empty = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let near = format!("[[media.relays]]\nname = 'e'\ncontrol = '{}'", empty.local_addr().unwrap());
+    tokio::spawn(async move {
+        let mut area = [0; 2_048];
+        while let Ok((_, from)) = empty.recv_from(&mut area).await {
+            let cookie = area.split(|byte| *byte == b' ').next().unwrap();
+            drop(empty.send_to(&[cookie, b" d6:result2:ok3:sdp0:e"].concat(), from).await);
+        }
+    });
+    let mut desk = Desk::new(&format!("{PATIENT}{near}{}site = 2", good.section()));
+    let phone = Endpoint::new(0);
+    for session in ["/1", "/2"] {
+        assert_eq!(desk.offer(session, Party::A, &phone.sdp(), Profile::Rtp).await.relay, "good");
+    }
+    assert!(desk.relay(0).failures > 0 && desk.media.relays.all[0].timeouts().await.is_err());
+}

@@ -32,7 +32,7 @@ type Response = hyper::Response<Option<Bytes>>;
 
 pub(in crate::ports) struct Client {
     connections: Connections,
-    signer: Option<Signer>,
+    pub(super) signer: Option<Signer>,
     /// Set if the service takes XML.
     pub(super) xml: Option<Arc<Xml>>,
 }
@@ -90,6 +90,9 @@ impl Client {
             Ok(response) => response,
             Err(failure) => return failure.into(),
         };
+        if !response.status().is_success() {
+            Box::pin(self.renew_credentials(response.status())).await;
+        }
         if let Some(xml) = &self.xml {
             if let Some(result) = xml.result(question, &response) {
                 return of_question(result);
@@ -118,6 +121,17 @@ impl Client {
                 is_down: false,
             }),
             Err(failure) => failure.into(),
+        }
+    }
+
+    /// The call repeats a refused question, which then has the credentials that the files hold now.
+    async fn renew_credentials(&self, status: StatusCode) {
+        if let (Some(signer), 401 | 403) = (&self.signer, status.as_u16()) {
+            signer.renew().await;
+        }
+        // SOAP refuses a password with a fault, whose status is 400 or 500.
+        if let Some(xml) = &self.xml {
+            xml.renew_password().await;
         }
     }
 
@@ -174,7 +188,8 @@ fn silence_of(response: &Response) -> Option<Answer> {
     let status = response.status();
     let text = shortened(response.body().as_deref().unwrap_or_default());
     let remedy = match status.as_u16() {
-        401 | 403 => "give both the same secret",
+        401 => "give both the same secret",
+        403 => "give both the same secret, and see whether a proxy or firewall refuses it",
         404 => "mend the path in `url`",
         300..400 => "redirections are not followed, so write the final address in `url`",
         408 | 429 => "it is overloaded",

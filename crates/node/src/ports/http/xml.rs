@@ -6,6 +6,8 @@
 //! 1.2 part 1 §5.4.6).
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Mutex;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -16,16 +18,20 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::http::request::Builder;
 use serde_json::Value;
 
+use crate::config::file::Secret;
 use crate::config::services::xml::{ID, PASSWORD, Soap, XmlRequest};
 use crate::config::services::{self, Service, Template};
 use crate::ports::failure::{Failure, shortened};
+use crate::ports::lock;
+use crate::secret_file;
 use crate::xml::{Element, escaped};
 
 pub(super) struct Xml {
     requests: BTreeMap<String, (Template, XmlRequest)>,
-    password: String,
-    /// The value of `Authorization` (RFC 7617).
-    basic: Option<String>,
+    password: Mutex<String>,
+    password_file: Option<PathBuf>,
+    /// The user of Basic authentication (RFC 7617).
+    user: Option<String>,
 }
 
 impl Xml {
@@ -40,10 +46,18 @@ impl Xml {
             requests.insert(name.clone(), (template, request.clone()));
         }
         let password = service.password_file.as_deref().map(services::password).transpose()?;
-        let password = password.unwrap_or_default();
-        let basic = |user| format!("Basic {}", STANDARD.encode(format!("{user}:{password}")));
-        let basic = service.user.as_ref().map(basic);
-        Ok(Some(Self { requests, password, basic }))
+        let password = Mutex::new(password.unwrap_or_default());
+        let (password_file, user) = (service.password_file.clone(), service.user.clone());
+        Ok(Some(Self { requests, password, password_file, user }))
+    }
+
+    /// Reads the password again. A file that is empty or away leaves the last one.
+    pub(super) async fn renew_password(&self) {
+        let Secret(read) =
+            secret_file::read(self.password_file.as_deref(), &Secret::default()).await;
+        if !read.is_empty() {
+            *lock(&self.password) = read;
+        }
     }
 
     /// Adds the headers to `head`, and makes the body.
@@ -62,7 +76,7 @@ impl Xml {
         let document = template.fill(|field| {
             let value = match field {
                 ID => question.id.to_string(),
-                PASSWORD => self.password.clone(),
+                PASSWORD => lock(&self.password).clone(),
                 _ => Template::value(&body, field)
                     .map_err(|why| unfit(format!("`{name}`: {why}")))?,
             };
@@ -81,8 +95,9 @@ impl Xml {
                 format!("application/soap+xml; charset=utf-8; action=\"{action}\"")
             }
         };
-        if let Some(basic) = &self.basic {
-            head = head.header(AUTHORIZATION, basic);
+        if let Some(user) = &self.user {
+            let pair = STANDARD.encode(format!("{user}:{}", lock(&self.password)));
+            head = head.header(AUTHORIZATION, format!("Basic {pair}"));
         }
         Ok((head.header(CONTENT_TYPE, content_type), document.into()))
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_postgres::{Client, Config, Error, Statement};
 
 use super::job::{Job, Kept, Rows};
@@ -24,6 +24,10 @@ use crate::ports::lock;
 
 /// For finding the server and logging in.
 const CONNECT_MAX: Duration = Duration::from_secs(3);
+/// A connection is not used after it was idle for this long: a firewall may have forgotten it.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+/// A kept connection that does not answer BEGIN within this is replaced, in time for the question.
+const BEGIN_WITHIN: Duration = Duration::from_millis(500);
 
 /// A user who may not create tables can work with one that exists. The lock keeps two connections
 /// from creating it at the same moment.
@@ -49,7 +53,8 @@ const PRUNE: &str = "
 pub(super) struct Postgres {
     servers: Servers,
     places: Semaphore,
-    idle: Mutex<Vec<Session>>,
+    /// Each with the end of its last transaction.
+    idle: Mutex<Vec<(Instant, Session)>>,
 }
 
 /// A connection. Dropping it closes it, and the server takes an open transaction back.
@@ -67,21 +72,43 @@ impl Postgres {
 
     pub(super) async fn run(&self, job: &Job) -> Result<Kept, Failure> {
         let _place = self.places.acquire().await.expect("the semaphore is never closed");
-        let kept =
-            std::iter::from_fn(|| lock(&self.idle).pop()).find(|kept| !kept.client.is_closed());
-        let mut session = match kept {
-            Some(session) => session,
-            None => self.connect().await?,
-        };
+        let mut session = self.begin().await?;
         let kept = match session.transact(job, None).await {
             Err(Failure::Rejected(why)) => {
-                session.client.batch_execute("ROLLBACK").await?;
+                session.client.batch_execute("ROLLBACK; BEGIN").await?;
                 session.transact(job, Some(why)).await?
             }
             result => result?,
         };
-        lock(&self.idle).push(session);
+        lock(&self.idle).push((Instant::now(), session));
         Ok(kept)
+    }
+
+    /// After one connection has failed, the others are likely to be dead too, or to lead to a
+    /// server that takes no writes any more.
+    pub(super) fn close_idle(&self) {
+        lock(&self.idle).clear();
+    }
+
+    /// A connection with an open transaction. BEGIN waits for no lock, so it tells a dead
+    /// connection from a slow statement.
+    async fn begin(&self) -> Result<Session, Failure> {
+        if let Some(session) = self.kept() {
+            let begun = timeout(BEGIN_WITHIN, session.client.batch_execute("BEGIN")).await;
+            if matches!(begun, Ok(Ok(()))) {
+                return Ok(session);
+            }
+            self.close_idle();
+        }
+        let session = self.connect().await?;
+        session.client.batch_execute("BEGIN").await?;
+        Ok(session)
+    }
+
+    fn kept(&self) -> Option<Session> {
+        let mut idle = lock(&self.idle);
+        idle.retain(|(since, session)| since.elapsed() < IDLE_MAX && !session.client.is_closed());
+        idle.pop().map(|(_, session)| session)
     }
 
     async fn connect(&self) -> Result<Session, Failure> {
@@ -113,9 +140,9 @@ impl Session {
     }
 
     /// Runs the statements, or only keeps their `rejection`; unless the question has a reply.
+    /// It ends the transaction that the caller has begun.
     async fn transact(&mut self, job: &Job, rejection: Option<String>) -> Result<Kept, Failure> {
         let (claim, keep) = (self.prepare(CLAIM).await?, self.prepare(KEEP).await?);
-        self.client.batch_execute("BEGIN").await?;
         if self.client.execute(&claim, &[&job.id]).await? == 0 {
             let row = self.client.query_one(FIND, &[&job.id]).await?;
             self.client.batch_execute("ROLLBACK").await?;

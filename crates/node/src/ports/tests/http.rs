@@ -181,6 +181,7 @@ async fn https_needs_a_trusted_certificate_for_the_host() {
 async fn the_first_get_finds_silence_and_handlers_that_never_run() {
     let web = Web::start("", None).await;
     let server = crate::config::applications::Server {
+        secret_file: None,
         name: "prepaid".into(),
         urls: vec![web.url.clone()],
         secret: None,
@@ -197,5 +198,28 @@ async fn the_first_get_finds_silence_and_handlers_that_never_run() {
         web.answer(status, &[], r#"{"events": ["begin", "request"]}"#);
         let (url, what) = http.greet(&server).await.remove(0);
         assert!(url == web.url && what.contains(words), "{url} {what}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_secret_or_password_is_read_again() {
+    let scratch = Scratch::new("http-rotation");
+    let web = Web::start("", None).await;
+    web.answer(401, &[], "");
+    let file = scratch.write("secret", "outdated");
+    let signed = format!("secret_file = {file:?}");
+    let xml = format!("user = 'me'\npassword_file = {file:?}\nrequests.reserve.body = '<a/>'");
+    let all = [
+        (service(&[&web], &signed), reserve(), "Rehome-Signature", OF_REQUEST),
+        (application(&[&web], &signed), step(""), "Rehome-Signature", OF_REQUEST),
+        (service(&[&web], &xml), reserve(), "Authorization", "Basic bWU6czNjcmV0"),
+    ];
+    scratch.write("secret", "\u{feff}s3cret\r\n");
+    for (mut desk, question, header, expected) in all {
+        let question = Question { id: call::QuestionId(key(1)), ..question };
+        for is_renewed in [false, true] {
+            assert_silent(desk.ask(&question).await, "401");
+            assert_eq!(web.state().posts.pop().unwrap().0[header] == expected, is_renewed);
+        }
     }
 }

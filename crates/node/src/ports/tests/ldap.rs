@@ -105,6 +105,18 @@ async fn a_wrong_certificate_or_password_is_silence_and_another_server_is_asked(
 }
 
 #[tokio::test]
+async fn a_refused_password_rests_until_its_file_changes() {
+    let scratch = Scratch::new("ldap-lockout");
+    let (slapd, keys) = start(&scratch);
+    scratch.write("password", "outdated");
+    let [mut one, mut other] = [(); 2].map(|()| desk(&[slapd.secure_url()], &keys));
+    assert_silent(one.ask(&of("by_dn", "ann")).await, "invalidCredentials");
+    assert_silent(other.ask(&of("by_dn", "ann")).await, "the next try is in");
+    scratch.write("password", PASSWORD);
+    assert!(one.ask(&of("by_dn", "ann")).await.unwrap()[0].is_object());
+}
+
+#[tokio::test]
 async fn a_server_that_sends_nonsense_costs_its_connection_alone() {
     let deep = (0..40).fold(Vec::new(), |inner, _| [vec![0x30, inner.len() as u8], inner].concat());
     let no_tls = b"\x30\x0c\x02\x01\x01\x78\x07\x0a\x01\x02\x04\x00\x04\x00";

@@ -145,3 +145,28 @@ async fn an_sqlite_file_that_was_replaced_is_not_used_further() {
         }
     }
 }
+
+#[tokio::test]
+async fn silence_on_one_connection_to_postgres_closes_the_kept_ones() {
+    let scratch = Scratch::new("ports-postgres-pool");
+    let server = Postgres::start(scratch.path());
+    let nap = "statements.nap = 'SELECT pg_backend_pid() AS pid FROM pg_sleep(:s::int)'";
+    let mut desk = Desk::new(&format!("[service.billing]\nurl = '{}'\n{nap}", server.url()));
+    let nap = |seconds: u8| ask("nap", &json!({ "s": seconds }));
+    (0..3).for_each(|_| desk.send(&nap(0)));
+    desk.settle().await;
+    while desk.events.try_recv().is_ok() {}
+    let before = server.query("SELECT pid FROM pg_stat_activity").unwrap();
+    let hasty = Question { within: Duration::from_millis(50), ..nap(9) };
+    assert_silent(desk.ask(&hasty).await, "no answer within");
+    let pid = insist(&mut desk, &nap(0)).await.unwrap()[0]["pid"].to_string();
+    assert!(before.lines().all(|old| old != pid), "{pid} in {before}");
+
+    // A kept connection that has fallen silent costs no question.
+    let signal =
+        |name| std::process::Command::new("kill").args([name, pid.as_str()]).status().unwrap();
+    assert!(signal("-STOP").success());
+    let reply = desk.ask(&nap(0)).await;
+    assert!(signal("-CONT").success());
+    assert_ne!(reply.unwrap()[0]["pid"].to_string(), pid);
+}

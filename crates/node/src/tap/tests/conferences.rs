@@ -3,6 +3,7 @@
 use super::*;
 use crate::servers::janus::Janus;
 use crate::tap::Mixers;
+use crate::tap::mixers::Health;
 
 const TONES: [u32; 3] = [500, 900, 1300];
 
@@ -43,7 +44,7 @@ async fn callers_of_two_relays_meet_at_one_living_mixer() {
     // The order of the mixers in a file says nothing.
     let two = Tapped::start(&scratch, "r2", &format!("silent_s = 3{}{}", sections[1], sections[0]));
     let mixers = Mixers::of(&one.config).unwrap();
-    all.swap(0, mixers.choose("700", &[Some(true); 2]).unwrap());
+    all.swap(0, mixers.choose("700", &[Some(Health::Works); 2]).unwrap());
     let [first, second] = &mut all;
 
     let phones = [one.alone("a", 500).await, one.alone("b", 900).await, two.alone("c", 1300).await];
@@ -92,4 +93,72 @@ async fn callers_of_two_relays_meet_at_one_living_mixer() {
         rooms.iter().all(|room| room.name != "700").then_some(())
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_room_outlasts_a_rotation_of_the_secret_and_its_old_pin_does_not() {
+    let scratch = Scratch::new("tap-rotation");
+    let janus = Janus::start(scratch.path(), "m1");
+    let tap = Tapped::start(&scratch, "r1", &janus.section());
+    let mixers = Mixers::of(&tap.config).unwrap();
+    let ((room, old_pin), old, new) = (mixers.id_and_pin("700"), [0x5a; 32], [9; 32]);
+    let mut phones = Vec::new();
+    for (who, current, second) in [("a", old, Some(new)), ("b", new, Some(old)), ("c", new, None)] {
+        tap.config.keyring().set(vocab::TokenSecret::rotated([0x5a; 16], current, second));
+        phones.push(tap.alone(who, 500).await);
+        tap.done(who, join("700", who)).await;
+    }
+    meet(&mixers, "m1", &["a", "b", "c"]).await;
+    let refused = mixers.open(0).await.unwrap().destroy(room, &old_pin).await.unwrap_err();
+    assert!(refused.contains("Unauthorized"), "{refused}");
+}
+
+#[tokio::test]
+async fn a_mixer_that_answers_but_seats_nobody_loses_its_rooms_at_every_tap() {
+    let scratch = Scratch::new("tap-refusing");
+    let mut all = ["m1", "m2"].map(|name| Janus::start(scratch.path(), name));
+    let sections = all.each_ref().map(Janus::section).concat();
+    let [one, two] = ["r1", "r2"].map(|name| Tapped::start(&scratch, name, &sections));
+    let mixers = Mixers::of(&one.config).unwrap();
+    let index = mixers.choose("700", &[Some(Health::Works); 2]).unwrap();
+    all.swap(0, index);
+    let [first, second] = &mut all;
+    let says = async |why: &str| {
+        let error = async || mixers.conferences(None).await.mixers.swap_remove(index).error;
+        until(why, async || error().await.filter(|it| it.contains(why))).await
+    };
+
+    first.change("janus.plugin.audiobridge", "local_ip", "admin_key = \"k\"; local_ip");
+    let mut phones = vec![one.alone("a", 0).await];
+    one.done("a", join("700", "a")).await;
+    meet(&mixers, &second.name, &["a"]).await;
+    says("admin_key").await;
+
+    // Only the second tap meets the end of the ports, and the first one follows it.
+    first.change("janus.plugin.audiobridge", "3000-3999", "2900-2907");
+    first.change("janus.plugin.audiobridge", "admin_key = \"k\";", "");
+    meet(&mixers, &first.name, &["a"]).await;
+    let callers = ["a", "b", "c", "d", "e", "f"];
+    for who in &callers[1..] {
+        phones.push(two.alone(who, 0).await);
+        two.done(who, join("700", who)).await;
+    }
+    meet(&mixers, &second.name, &callers).await;
+    says("rtp_port_range").await;
+}
+
+#[tokio::test]
+async fn the_secret_of_a_mixer_changes_without_a_restart() {
+    let scratch = Scratch::new("tap-secret");
+    let (janus, file) = (Janus::start(scratch.path(), "m"), scratch.path().join("secret"));
+    let section = janus.section();
+    let (section, secret) = section.split_once("secret = ").unwrap();
+    std::fs::write(&file, "an-earlier-one").unwrap();
+    let tap = Tapped::start(&scratch, "r", &format!("{section}secret_file = {file:?}"));
+    let mixers = Mixers::of(&tap.config).unwrap();
+    let refusal = async || mixers.try_seat(0).await.err().filter(|why| why.contains("secret"));
+    until("a refusal", refusal).await;
+    std::fs::write(&file, secret.replace('"', "")).unwrap();
+    let _phone = tap.alone("a", 0).await;
+    assert_eq!(tap.done("a", join("700", "a")).await.mixer, "m");
 }

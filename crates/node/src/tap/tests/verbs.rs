@@ -208,13 +208,15 @@ async fn refusals(tap: &Tapped, untrusted: &CertificateFiles) {
     assert!(tap.done("unknown", copy(&Endpoint::new(0))).await.is_gone);
     tap.done("unknown", Task::Delete).await;
 
-    let stranger = Client::new(tap.config.tap.as_ref().unwrap().listen, TokenSecret::new([1; 32]));
+    let stranger =
+        Client::new(tap.config.tap.as_ref().unwrap().listen, TokenSecret::new([1; 32]).into());
     let order = Order {
         relay: "r".into(),
         session: "no".into(),
         party: Party::A,
         task: Task::Delete,
         renews_dtls: false,
+        ends: Default::default(),
     };
     tokio::select! {
         Ok(_) = stranger.carry(&order) => panic!("another secret is as good"),

@@ -144,6 +144,10 @@ fn commands() -> Vec<(&'static str, TierFrame)> {
         ("get", Command::Get { view, key, turn }),
         ("confirm", Command::Confirm { view, key, turn }),
         ("count", Command::Count { view, key, turn, labels: labels() }),
+        (
+            "find",
+            Command::Find { view, key, turn, labels: labels(), named: Some(key), after: Some(key) },
+        ),
         ("announce", Command::Announce { view, key, editions: editions() }),
         ("retract", Command::Retract { view, key, editions: editions() }),
         ("nudge", Command::Nudge { view, key, labels: labels() }),
@@ -209,6 +213,7 @@ fn replies() -> Vec<(&'static str, TierFrame)> {
             "counted",
             Reply::Counted { key, turn, counts: vec![crate::Count { calls: 2, begun: 3 }] },
         ),
+        ("found", Reply::Found { key, turn, keys: vec![key], has_more: true }),
         ("granted_quarantined", grant(Cause::Quarantined)),
         ("unchanged", Reply::Unchanged { key, token: TOKEN, turn, stamp }),
         ("busy", Reply::Busy { key, turn }),

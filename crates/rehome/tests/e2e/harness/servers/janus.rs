@@ -61,6 +61,14 @@ impl Janus {
         self.process.signal(signal);
     }
 
+    /// Changes a text in one of its files, and starts it anew.
+    pub(crate) fn change(&mut self, file: &str, old: &str, new: &str) {
+        let file = self.folder.join(format!("{file}.jcfg"));
+        let text = std::fs::read_to_string(&file).expect("it was written at the start");
+        std::fs::write(file, text.replace(old, new)).expect("the test's folder is writable");
+        self.start_again();
+    }
+
     /// Starts it anew, without rooms.
     pub(crate) fn start_again(&mut self) {
         self.kill();

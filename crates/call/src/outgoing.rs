@@ -1,0 +1,140 @@
+//! The one way out of a call (decision 43). A new request passes these stages as a typed value:
+//!
+//! 1. [`policy`]: may its sender make Rehome send this there?
+//! 2. the headers that applications have set, which are the operator's word;
+//! 3. the caller's identity as its trunk wants it, and the mark for the STIR/SHAKEN signature;
+//! 4. TLS for `sips`.
+//!
+//! It is then printed for its transaction. Media and PRACK follow at the end of the step, because
+//! they may hold a message for later steps; the [`Negotiation`] goes along with it.
+
+mod party;
+pub(crate) mod plain_bye;
+pub(crate) mod policy;
+mod route;
+
+use bytes::Bytes;
+use sip_message::{Headers, Method, Response};
+
+use crate::b2bua::Launch;
+use crate::compose::{Answer, Outgoing};
+use crate::local::Purpose;
+use crate::outbox::{Negotiation, SdpRole};
+use crate::response::fail_here;
+use crate::step::Stepper;
+use crate::transaction::Packet;
+use crate::trunk::state::Login;
+use crate::{headers, reliable, session_description, sips, stir_shaken, trunk};
+
+/// Why a request does not leave.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Withheld {
+    ByPolicy,
+    ForWantOfTls,
+}
+
+/// What the stages have found of a request.
+#[derive(Default)]
+pub(crate) struct Staged {
+    pub(crate) withheld: Option<Withheld>,
+    /// What its transaction needs to answer the challenges of a trunk.
+    pub(crate) login: Option<Box<Login>>,
+    pub(crate) negotiation: Option<Box<Negotiation>>,
+}
+
+/// Takes a request that is about to begin a transaction through the stages.
+pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
+    let Launch { ref mut outgoing, leg, purpose, is_in_dialog, .. } = *launch;
+    let chosen = if is_in_dialog { None } else { route::note(step, leg) };
+    if !policy::passes_request(step, (leg, purpose), is_in_dialog, outgoing) {
+        return Staged { withheld: Some(Withheld::ByPolicy), ..Staged::default() };
+    }
+    // A first request that goes to its trunk once more has the edits, and the trunk's on top.
+    if let Some(leg) = step.call.crossing.leg(leg)
+        && (is_in_dialog || leg.trunk.is_empty())
+    {
+        headers::apply(&leg.edits, &mut outgoing.request.headers);
+    }
+    let login = trunk::prepare(step, leg, outgoing, is_in_dialog);
+    if !is_in_dialog {
+        stir_shaken::mark(step, leg, purpose, &mut outgoing.request);
+    }
+    let has_way = is_in_dialog || sips::secure(step.call, purpose, outgoing);
+    let request = &outgoing.request;
+    let negotiation = negotiation(step, leg, (&request.headers, &request.body), || {
+        if request.method == Method::Invite && !is_in_dialog {
+            let route = route::of_media(step, chosen, outgoing);
+            return Some(SdpRole::FirstInvite { target: request.uri.clone(), route });
+        }
+        let roles = [
+            (Method::Invite, SdpRole::ReInvite),
+            (Method::Update, SdpRole::Update),
+            (Method::Prack, SdpRole::Prack),
+        ];
+        roles.into_iter().find(|(method, _)| *method == request.method).map(|(_, role)| role)
+    });
+    Staged { withheld: (!has_way).then_some(Withheld::ForWantOfTls), login, negotiation }
+}
+
+/// Sends the ACK of a 2xx, which has no transaction. `invite` is that of its INVITE, if the dialog
+/// is a leg's.
+pub(crate) fn ack(step: &mut Stepper<'_>, invite: Option<usize>, mut ack: Outgoing) -> Packet {
+    let leg = invite.map_or(0, |index| step.call.local.askings[index].leg);
+    // The policy takes headers out of an ACK, and refuses none.
+    policy::passes_request(step, (leg, Purpose::Ending), true, &mut ack);
+    if let Some(leg) = step.call.crossing.leg(leg) {
+        headers::apply(&leg.edits, &mut ack.request.headers);
+    }
+    if let Some(index) = invite {
+        trunk::login::sign_ack(step, index, &mut ack);
+        reliable::hearing::finish_ack(&mut step.call.local.askings[index], &mut ack.request);
+    }
+    let Outgoing { request, to } = ack;
+    let role = || Some(SdpRole::Answer);
+    let negotiation = negotiation(step, leg, (&request.headers, &request.body), role);
+    let packet = Packet { to, bytes: request.print() };
+    step.effects.transmit(packet.to.clone(), packet.bytes.clone(), negotiation);
+    packet
+}
+
+/// The part that a response to the request `serving` has in offer and answer.
+pub(crate) fn negotiation_of(
+    step: &Stepper<'_>,
+    serving: u16,
+    response: &Response,
+) -> Option<Box<Negotiation>> {
+    if !step.has_media || response.status.code() >= 300 {
+        return None;
+    }
+    let serving = step.call.local.serving(serving)?;
+    negotiation(step, serving.leg?, (&response.headers, &response.body), || {
+        let is_answer = matches!(serving.key().method, Method::Update | Method::Prack);
+        let to_invite = serving.is_invite().then_some(SdpRole::ResponseToInvite);
+        to_invite.or(is_answer.then_some(SdpRole::Answer))
+    })
+}
+
+fn negotiation(
+    step: &Stepper<'_>,
+    leg: u16,
+    (headers, body): (&Headers, &Bytes),
+    role: impl FnOnce() -> Option<SdpRole>,
+) -> Option<Box<Negotiation>> {
+    // A request that answers a trunk's challenge has the relay's SDP already.
+    if !step.has_media || step.answers_challenge {
+        return None;
+    }
+    Some(Box::new(Negotiation { leg, role: role()?, sdp: session_description::of(headers, body) }))
+}
+
+/// Fails a request that was kept from leaving. That takes a step of its own, because whoever made
+/// the request expects no answer in the same breath.
+pub(crate) fn fail_withheld(step: &mut Stepper<'_>, index: usize) -> Option<()> {
+    let asking = step.call.local.askings.get_mut(index)?;
+    asking.withheld_at.take()?;
+    let answer: Answer = match asking.is_barred {
+        true => policy::refusal(),
+        false => sips::refusal(step.setting),
+    };
+    fail_here(step, index, answer)
+}

@@ -1,0 +1,92 @@
+//! Who is at each end of a message that is passed on.
+
+use std::net::SocketAddr;
+
+use admission::{Config, TrustedPeer};
+use servlet::Side;
+use sip_message::{NameAddr, Uri};
+
+use crate::crossing::Leg;
+use crate::local::{Purpose, Serving};
+use crate::{Call, Destination};
+
+/// A party, by what it is trusted with.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Party<'a> {
+    /// A user's or a stranger's. Whatever it dials passes admission. A proxied one has no leg.
+    Phone(Option<&'a Leg>),
+    /// It has its own destinations, and may dial at the operator's cost.
+    Peer(&'a TrustedPeer),
+    /// The operator or an application has chosen it, or nobody logs in. It may be a carrier.
+    NextHop,
+}
+
+impl<'a> Party<'a> {
+    fn at(rules: &'a Config, address: SocketAddr, leg: Option<&'a Leg>) -> Self {
+        let is_hop = leg.is_some_and(|leg| leg.is_routed || !leg.trunk.is_empty());
+        match rules.peers.at(address) {
+            Some(peer) if !(peer.is_for_phones && rules.has_users()) => Self::Peer(peer),
+            Some(_) | None if is_hop || !rules.has_users() => Self::NextHop,
+            Some(_) | None => Self::Phone(leg),
+        }
+    }
+
+    /// Who gets a request of ours, and answers it.
+    pub(super) fn asked(rules: &'a Config, call: &'a Call, leg: u16, to: &Destination) -> Self {
+        match to {
+            Destination::Peer(peer) => Self::at(rules, peer.addr, call.crossing.leg(leg)),
+            Destination::Host { .. } => Self::NextHop,
+        }
+    }
+
+    /// Who has sent a request, and gets its responses.
+    pub(super) fn asking(rules: &'a Config, call: &'a Call, serving: &Serving) -> Self {
+        let leg = serving.leg.and_then(|leg| call.crossing.leg(leg));
+        let source = serving.source.or(serving.peer().map(|peer| peer.addr));
+        source.map_or(Self::Phone(leg), |source| Self::at(rules, source, leg))
+    }
+
+    pub(super) fn is_phone(self) -> bool {
+        matches!(self, Self::Phone(_))
+    }
+
+    /// Whether no destination is barred for it. An IMS core does its own barring.
+    pub(super) fn is_free(self, rules: &Config) -> bool {
+        match self {
+            Self::Phone(_) => false,
+            Self::Peer(peer) if peer.dial.is_none() => peer.is_ims || !rules.has_users(),
+            Self::Peer(peer) => peer.is_ims || !peer.has_bars(),
+            Self::NextHop => true,
+        }
+    }
+
+    /// Whether it may have a carrier dial this. A user's destinations count only with a password.
+    pub(super) fn may_order(self, rules: &Config, uri: &Uri) -> bool {
+        self.is_free(rules)
+            || rules.leads_back(uri)
+            || matches!(self, Self::Peer(peer) if rules.lets_peer_dial(peer, uri))
+    }
+
+    /// Whether both are phones of one domain.
+    pub(super) fn is_colleague_of(self, other: Self, rules: &Config) -> bool {
+        self.domain(rules).is_some_and(|domain| other.domain(rules) == Some(domain))
+    }
+
+    fn domain(self, rules: &Config) -> Option<&str> {
+        let Self::Phone(leg) = self else { return None };
+        let Some(leg) = leg else {
+            return rules.domains.first().filter(|_| rules.domains.len() == 1).map(String::as_str);
+        };
+        let user = match leg.side {
+            Side::Uas => leg.identity()?.user?.parse().ok()?,
+            Side::Uac => NameAddr::parse(&leg.remote).ok()?.uri,
+        };
+        rules.domain_of(&user)
+    }
+}
+
+/// The request that one of ours was made of, while its sender waits for the answer.
+pub(super) fn cause(call: &Call, purpose: Purpose) -> Option<&Serving> {
+    let (Purpose::Relay { serving } | Purpose::Proxy { serving }) = purpose else { return None };
+    call.local.serving(serving)
+}

@@ -1,0 +1,129 @@
+//! The policy stage: may this party make Rehome send this there?
+//!
+//! Admission judges who begins something. This stage judges each message that is passed on, by its
+//! sender and its receiver: `orders` has what makes a carrier dial, and `phones` what a phone
+//! believes because it comes from its PBX. What applications send is the operator's word.
+
+mod orders;
+mod phones;
+
+use admission::Config;
+use sip_message::{HeaderName, Method, Request, Response, StatusCode};
+
+use super::party::{Party, cause};
+use super::plain_bye;
+use crate::compose::{Answer, Outgoing, untagged};
+use crate::local::{Purpose, Serving};
+use crate::step::{Stepper, kept_request};
+use crate::{Notice, NoticeKind};
+
+/// A message on its way from one party to another.
+struct Passage<'a> {
+    rules: &'a Config,
+    sender: Party<'a>,
+    receiver: Party<'a>,
+    /// The request that it is made of, or answers.
+    cause: Option<&'a Serving>,
+}
+
+/// Why a message does not pass, for the log.
+type Objection = &'static str;
+
+impl Passage<'_> {
+    /// The request as its sender wrote it, before any application has changed it.
+    fn as_it_came(&self) -> Option<Request> {
+        kept_request(self.cause?.request.as_ref()?)
+    }
+}
+
+/// What the sender of a request that does not pass is told.
+pub(super) fn refusal() -> Answer {
+    Answer { reason: Some("Destination Not Allowed".into()), ..Answer::new(StatusCode::FORBIDDEN) }
+}
+
+/// Takes out of a request what its sender may not say. `false`: it must not leave at all.
+pub(super) fn passes_request(
+    step: &mut Stepper<'_>,
+    (leg, purpose): (u16, Purpose),
+    is_in_dialog: bool,
+    Outgoing { request, to }: &mut Outgoing,
+) -> bool {
+    let setting = step.setting;
+    if setting.unpoliced.as_ref() == Some(&request.method) {
+        return true;
+    }
+    if request.method == Method::Bye && !plain_bye::fit(request, purpose) {
+        object(step, "a BYE was refused, because it is too large to be passed on");
+        return false;
+    }
+    let Some(rules) = setting.rules.as_deref() else { return true };
+    let cause = cause(step.call, purpose);
+    let sender = match cause {
+        Some(serving) => Party::asking(rules, step.call, serving),
+        // An ACK, BYE or CANCEL has the headers of a party that may be gone: it gets no trust.
+        None if purpose == Purpose::Ending => Party::Phone(None),
+        None => return true,
+    };
+    let receiver = Party::asked(rules, step.call, leg, to);
+    let passage = Passage { rules, sender, receiver, cause };
+    let judged = orders::in_request(&passage, request);
+    if let Err(objection) = judged.and_then(|()| phones::in_request(&passage, request)) {
+        object(step, objection);
+        return false;
+    }
+    if !is_in_dialog && let Some(to) = orders::in_first_invite(&passage, request, setting) {
+        request.headers.set(HeaderName::To, to.print());
+        if let Some(leg) = step.call.crossing.leg_mut(leg) {
+            leg.remote = untagged(&to);
+        }
+    }
+    true
+}
+
+/// What takes the place of a response to the request `index`, if its sender may not say all of it.
+/// That is decided as it comes, because a failure may wait for those of other callees.
+pub(crate) fn in_place_of(
+    step: &mut Stepper<'_>,
+    index: usize,
+    response: &Response,
+) -> Option<Box<Response>> {
+    let (rules, asking) = (step.setting.rules.as_deref()?, &step.call.local.askings[index]);
+    if matches!(asking.purpose, Purpose::Ending | Purpose::Refresh | Purpose::Subscription)
+        || step.setting.unpoliced.as_ref() == Some(asking.method())
+    {
+        return None;
+    }
+    let cause = cause(step.call, asking.purpose);
+    let sender = Party::asked(rules, step.call, asking.leg, &asking.request().to);
+    let receiver = cause.map_or(Party::NextHop, |it| Party::asking(rules, step.call, it));
+    let passage = Passage { rules, sender, receiver, cause };
+    let judged = match response.status.is_redirection() && !receiver.is_phone() {
+        true => orders::in_redirect(&passage, response),
+        false => phones::in_response(&passage, response),
+    };
+    judged.unwrap_or_else(|objection| {
+        object(step, objection);
+        Some(failure_for(response))
+    })
+}
+
+fn failure_for(response: &Response) -> Box<Response> {
+    let (status, reason) = match response.status.is_redirection() {
+        true => (StatusCode::TEMPORARILY_UNAVAILABLE, "Redirect Not Allowed"),
+        false => (StatusCode::FORBIDDEN, "Challenge Is Not From A Peer"),
+    };
+    let mut failure = Box::new(Response { status, reason: reason.into(), ..response.clone() });
+    for name in [HeaderName::Contact, HeaderName::WwwAuthenticate, HeaderName::ProxyAuthenticate] {
+        failure.headers.remove(&name);
+    }
+    failure
+}
+
+fn object(step: &mut Stepper<'_>, objection: Objection) {
+    step.effects.push(Notice::effect("", step.call.key, NoticeKind::NotAllowed, objection.into()));
+}
+
+/// Whether a name is one of these, in any case.
+fn is_one_of(name: &[u8], names: &[&str]) -> bool {
+    names.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+}

@@ -1,0 +1,35 @@
+//! Tells which session a request belongs to, and which server has that session (RFC 8506 §5.7).
+//!
+//! Nothing is kept here: the call stores the server, and names it with each later request.
+
+use bytes::Bytes;
+use siphasher::sip::SipHasher24;
+
+use crate::message::{Avp, Message, code};
+
+/// The longest host name (RFC 1035 §2.3.4).
+const HOST_BYTES_MAX: usize = 255;
+
+impl Message {
+    /// A hash of `service` and of the session of this request. `None` if no server has to be
+    /// remembered: for an event, for Sh, and where the application names the host itself.
+    #[must_use]
+    pub fn session_at(&self, service: &str) -> Option<u64> {
+        // These are CC-Request-Type and Accounting-Record-Type, without their values for events.
+        let kind = |code| self.find(code).and_then(Avp::as_number);
+        let lasts = matches!(kind(416), Some(1..=3)) || matches!(kind(480), Some(2..=4));
+        if !lasts || self.find(code::DESTINATION_HOST).is_some() {
+            return None;
+        }
+        let id = &self.find(code::SESSION_ID)?.data;
+        Some(SipHasher24::new().hash(&[service.as_bytes(), b";", id].concat()))
+    }
+
+    /// The server that has the session after this answer; `None` after a refusal.
+    #[must_use]
+    pub fn session_server(&self) -> Option<Bytes> {
+        let host = &self.find(code::ORIGIN_HOST)?.data;
+        let fits = (1..=HOST_BYTES_MAX).contains(&host.len());
+        (fits && matches!(self.result(), Some(2000..3000))).then(|| Bytes::copy_from_slice(host))
+    }
+}

@@ -1,0 +1,41 @@
+//! Refuses an order of which a part would be ignored: whoever misspells `password` or `force` must
+//! not be told that it was done.
+
+use axum::extract::rejection::JsonRejection;
+use axum::extract::{Json, Request};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::Refusal;
+
+/// The routes whose orders have a query, and check it themselves or pass it on.
+const WITH_QUERY: [&str; 3] = ["/v1/resources/", "/v1/sites/", "/v1/trunks/"];
+
+/// A body of JSON, or why it is none.
+pub(crate) type Given = Result<Json<Value>, JsonRejection>;
+
+/// Reads the body of an order.
+pub(crate) fn given<T: DeserializeOwned>(body: Given) -> Result<T, Refusal> {
+    let Json(value) = body.map_err(|error| Refusal::bad(error.body_text()))?;
+    let mut unknown = Vec::new();
+    let mut note = |path: serde_ignored::Path<'_>| unknown.push(format!("`{path}`"));
+    let read = serde_path_to_error::deserialize(serde_ignored::Deserializer::new(value, &mut note));
+    if !unknown.is_empty() {
+        return Err(ignored(&format!("field {}", unknown.join(", "))));
+    }
+    read.map_err(|error| Refusal::bad(format!("the body does not fit this order: {error}")))
+}
+
+pub(super) fn check_query(request: &Request) -> Result<(), Refusal> {
+    let uri = request.uri();
+    let is_read =
+        request.method().is_safe() || WITH_QUERY.iter().any(|it| uri.path().starts_with(it));
+    match uri.query() {
+        Some(query) if !query.is_empty() && !is_read => Err(ignored("query parameters")),
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn ignored(what: &str) -> Refusal {
+    Refusal::bad(format!("this order has no {what}, so nothing was done: see /v1/openapi.json"))
+}

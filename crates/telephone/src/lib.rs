@@ -1,0 +1,25 @@
+//! Telephone numbers and prefixes (ITU-T E.164, E.123; RFC 3966).
+//!
+//! A [`Number`] is read from what a person typed or a phone dialled, by the dialling [`Plan`] of
+//! a country. All spellings of one number are equal, and have the same prefixes.
+//!
+//! ```
+//! use telephone::{Number, Plan};
+//!
+//! let plan = Plan::of("DE").unwrap();
+//! let premium = Number::prefix("0900", plan).unwrap();
+//! assert!(Number::typed("+49 (0)900 123-456", plan).unwrap().starts_with(&premium));
+//! ```
+//!
+//! Deliberately absent: whether a number is assigned, what it costs, and local area codes.
+
+mod number;
+mod plan;
+mod spelling;
+
+pub use number::Number;
+pub use plan::Plan;
+pub use spelling::{NumberError, is_dash, trim};
+
+#[cfg(test)]
+mod tests;
