@@ -33,6 +33,8 @@ struct BalancerSeen {
     in_touch_at: Option<Instant>,
     /// Its last verdict about the sites, and when that came.
     verdict: Option<(SitesSeen, Instant)>,
+    /// The sites that it heard by its last ping, while this one did not.
+    vouched: Vec<SiteId>,
 }
 
 fn is_within(at: Option<Instant>, span: Duration, now: Instant) -> bool {
@@ -47,8 +49,13 @@ impl BalancerSeen {
 
 impl Balancers {
     pub(crate) fn new(now: Instant, EdgeConfig { secret, balancers, ours }: EdgeConfig) -> Self {
-        let seen =
-            |address| BalancerSeen { address, heard_at: None, in_touch_at: None, verdict: None };
+        let seen = |address| BalancerSeen {
+            address,
+            heard_at: None,
+            in_touch_at: None,
+            verdict: None,
+            vouched: Vec::new(),
+        };
         let all = balancers.into_iter().map(seen).collect();
         Self { secret, all, ours, bad_frames: 0, awake_at: now }
     }
@@ -72,6 +79,18 @@ impl Balancers {
             seen.verdict = Some((sites, now));
         }
         true
+    }
+
+    pub(crate) fn note_vouched(&mut self, from: SocketAddr, sites: Vec<SiteId>) {
+        if let Some(seen) = self.all.iter_mut().find(|seen| seen.address == from) {
+            seen.vouched = sites;
+        }
+    }
+
+    /// Whether a balancer has just said that it hears a site which was silent here.
+    pub(crate) fn vouch_for(&self, now: Instant, site: SiteId) -> bool {
+        let mut fresh = self.all.iter().filter(|it| is_within(it.heard_at, HEARD_WITHIN, now));
+        fresh.any(|seen| seen.vouched.contains(&site))
     }
 
     /// How long the least patient balancer waits for a silent site; `None` until one has said so.

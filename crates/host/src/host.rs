@@ -164,7 +164,7 @@ impl<E: EngineCore> Host<E> {
         };
         let homes: Vec<SiteId> = std::mem::take(&mut side.routed).into_iter().collect();
         if let Some(tier) = &self.tier {
-            tier.take_routed(homes, &mut self.pending);
+            tier.take_routed(side.id, homes, &mut self.pending);
         } else if let Some(uplinks) = &side.uplinks {
             uplinks.tell_all(&TierFrame::Routed { homes }, &mut self.pending);
         }

@@ -127,7 +127,7 @@ impl<E: EngineCore> Host<E> {
             return;
         }
         if let Some(tier) = &self.tier {
-            tier.take_verdict(now, heard, fences, holds, &mut self.pending);
+            tier.take_verdict(now, (side.id, heard), fences, holds, &mut self.pending);
         } else if let Some(uplinks) = &side.uplinks {
             uplinks.tell_all(&TierFrame::Verdict { heard, fences, holds }, &mut self.pending);
         }

@@ -7,7 +7,7 @@ use balancer::{EdgeFrame, Fence, SiteReport, SitesSeen, StreamFrame};
 use bytes::Bytes;
 use edge::Remote;
 use tier_protocol::Fenced;
-use vocab::Instant;
+use vocab::{Instant, SiteId};
 
 use crate::engine_side::EngineSide;
 use crate::input_output::Output;
@@ -46,8 +46,12 @@ impl<E> EngineSide<E> {
                 if !balancers.note_ping(now, from, verdict.as_ref()) {
                     return;
                 }
-                self.routed.extend(routed);
-                verdict.iter().flat_map(|it| &it.sites).for_each(|seen| self.note_verdict(seen));
+                self.note_verdict(
+                    now,
+                    from,
+                    routed,
+                    verdict.as_ref().and_then(|it| it.sites.as_ref()),
+                );
                 self.answer_ping(now, from, (nonce, verdict.is_some()), pending);
             }
             Ok(
@@ -62,14 +66,30 @@ impl<E> EngineSide<E> {
     }
 
     /// Notes what the state tier must hear of a ping. That is nothing while all is well.
-    fn note_verdict(&mut self, seen: &SitesSeen) {
+    ///
+    /// A balancer may miss a dead site one ping later than this site does. So a route withdraws
+    /// what was passed on before, and is passed on only if no other balancer vouches for that home.
+    fn note_verdict(
+        &mut self,
+        now: Instant,
+        from: SocketAddr,
+        mut routed: Vec<SiteId>,
+        seen: Option<&SitesSeen>,
+    ) {
+        let Some(balancers) = &mut self.balancers else { return };
         let (heard, fences) = &mut self.verdicts;
-        for site in seen.heard.iter().filter(|site| self.peers.contains(&(**site, false))) {
-            if !heard.contains(site) && self.planted != Some(Planted::HeardHomeIgnored) {
-                heard.push(*site);
-            }
-        }
-        for (site, Fence { by, id }) in seen.fences.iter().copied() {
+        let is_news = |site: &SiteId| {
+            self.peers.contains(&(*site, false)) && self.planted != Some(Planted::HeardHomeIgnored)
+        };
+        let vouched: Vec<SiteId> =
+            seen.iter().flat_map(|it| &it.heard).copied().filter(is_news).collect();
+        heard.retain(|site| !vouched.contains(site));
+        heard.extend(&vouched);
+        balancers.note_vouched(from, vouched);
+        routed.retain(|home| !balancers.vouch_for(now, *home));
+        heard.retain(|site| !routed.contains(site));
+        self.routed.extend(routed);
+        for (site, Fence { by, id }) in seen.iter().flat_map(|it| &it.fences).copied() {
             if !fences.contains(&Fenced { site, by, id }) {
                 fences.push(Fenced { site, by, id });
             }

@@ -373,16 +373,21 @@ impl Tier {
     }
 
     /// A balancer routes the calls of these homes here.
-    pub(crate) fn take_routed(&self, mut homes: Vec<SiteId>, pending: &mut Pending) {
+    pub(crate) fn take_routed(
+        &self,
+        engine: EngineId,
+        mut homes: Vec<SiteId>,
+        pending: &mut Pending,
+    ) {
         homes.retain(|home| self.gate.wakes_unordered(*home));
-        pending.for_replica(replica::Input::Routed { homes });
+        pending.for_replica(replica::Input::Routed { engine, homes });
     }
 
     /// What an engine has passed on of the pings of balancers.
     pub(crate) fn take_verdict(
         &self,
         now: Instant,
-        heard: Vec<SiteId>,
+        (engine, heard): (EngineId, Vec<SiteId>),
         fences: Vec<Fenced>,
         holds: bool,
         pending: &mut Pending,
@@ -391,7 +396,7 @@ impl Tier {
             pending.for_replica(replica::Input::Hold { until: now + GRACE });
         }
         if !heard.is_empty() {
-            pending.for_replica(replica::Input::Heard { homes: heard });
+            pending.for_replica(replica::Input::Heard { engine, homes: heard });
         }
         fences.into_iter().for_each(|fenced| pending.for_gate(GateInput::Fenced(fenced)));
     }

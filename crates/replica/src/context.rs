@@ -2,6 +2,7 @@
 //! it serves in, which other sites answer, the counters, and the outputs.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use tier_protocol::{Command, PartitionView, PeerMessage, Reply};
 use vocab::{CallKey, EngineId, Instant, LockToken, ReplicaId, SiteId, ViewNumber};
@@ -11,6 +12,9 @@ use crate::database::DatabaseAsk;
 use crate::input_output::{GateBound, Output, SiteStatus};
 use crate::planted::Planted;
 use crate::stats::Counts;
+
+/// A home counts as heard for so long after a ping that said so, unless a later one routes it here.
+pub(crate) const HEARD_FOR: Duration = Duration::from_secs(1);
 
 /// One for each replica; its parts get it with each of their steps.
 #[derive(Debug)]
@@ -23,8 +27,8 @@ pub(crate) struct Context {
     pub(crate) sites: BTreeMap<SiteId, SiteStatus>,
     /// When a balancer last said of each home that it is routed to this site.
     pub(crate) routed_at: BTreeMap<SiteId, Instant>,
-    /// When a balancer last said of each home that it hears it.
-    pub(crate) heard_at: BTreeMap<SiteId, Instant>,
+    /// When a balancer last said to each engine that it hears a home.
+    pub(crate) heard_at: BTreeMap<(SiteId, EngineId), Instant>,
     /// Until then no call is handed by time alone.
     pub(crate) held_until: Instant,
     pub(crate) counts: Counts,
@@ -48,12 +52,14 @@ impl Context {
         }
     }
 
-    pub(crate) fn note_routed(&mut self, homes: &[SiteId]) {
+    pub(crate) fn note_routed(&mut self, engine: EngineId, homes: &[SiteId]) {
+        self.heard_at.retain(|(home, by), _| *by != engine || !homes.contains(home));
         self.routed_at.extend(homes.iter().map(|home| (*home, self.now)));
     }
 
-    pub(crate) fn note_heard(&mut self, homes: &[SiteId]) {
-        self.heard_at.extend(homes.iter().map(|home| (*home, self.now)));
+    pub(crate) fn note_heard(&mut self, engine: EngineId, homes: &[SiteId]) {
+        self.heard_at.retain(|_, at| self.now < *at + HEARD_FOR);
+        self.heard_at.extend(homes.iter().map(|home| ((*home, engine), self.now)));
     }
 
     pub(crate) fn hold(&mut self, until: Instant) {

@@ -26,12 +26,17 @@ pub enum Input {
     /// A balancer's ping has said that it routes the calls of these homes to this site. It counts
     /// for two seconds: while such a home is silent, its applications' calls wake for deadlines.
     Routed {
+        /// The engine that got the ping. What it has passed on as [`Input::Heard`] of these homes
+        /// counts no more.
+        engine: EngineId,
         /// Other sites, whose calls may wake here without an order.
         homes: Vec<SiteId>,
     },
     /// A balancer's ping has said that it hears these sites. It counts for a second, in which
     /// none of their calls wakes here by a deadline.
     Heard {
+        /// The engine that got the ping.
+        engine: EngineId,
         /// Other sites.
         homes: Vec<SiteId>,
     },

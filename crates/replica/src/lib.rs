@@ -149,8 +149,8 @@ impl Replica {
                 self.view.forget_deferred(engine);
                 self.partition.engine_down(engine);
             }
-            Input::Routed { homes } => self.partition.cx_mut().note_routed(&homes),
-            Input::Heard { homes } => self.partition.cx_mut().note_heard(&homes),
+            Input::Routed { engine, homes } => self.partition.cx_mut().note_routed(engine, &homes),
+            Input::Heard { engine, homes } => self.partition.cx_mut().note_heard(engine, &homes),
             Input::Hold { until } => self.partition.cx_mut().hold(until),
             Input::Command { engine, command } => {
                 let view = command.view();

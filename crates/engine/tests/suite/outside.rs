@@ -229,7 +229,10 @@ fn an_event_wakes_a_call_of_a_dead_home_and_a_reply_does_not() {
         assert_eq!(heard(&mut backup), Heard::NotNow, "its home may be behind a cut link");
     }
     assert!(backup.puts.is_empty());
-    backup.tell_replica(replica::Input::Routed { homes: vec![SiteId(1)] });
+    backup.tell_replica(replica::Input::Routed {
+        engine: vocab::EngineId(1),
+        homes: vec![SiteId(1)],
+    });
     tell(&mut backup, "name", "1", ASK);
     assert_eq!(taken(&mut backup), (call, true));
     assert_eq!(backup.count(|stats| stats.activated), 1);

@@ -78,11 +78,11 @@ impl Tier {
             (Some(Dialler::Engine(engine)), TierFrame::Load { load }) => {
                 self.loads.hear_engine(engine, load);
             }
-            (Some(Dialler::Engine(_)), TierFrame::Routed { homes }) => {
-                self.take_routed(homes, pending);
+            (Some(Dialler::Engine(engine)), TierFrame::Routed { homes }) => {
+                self.take_routed(engine, homes, pending);
             }
-            (Some(Dialler::Engine(_)), TierFrame::Verdict { heard, fences, holds }) => {
-                self.take_verdict(now, heard, fences, holds, pending);
+            (Some(Dialler::Engine(engine)), TierFrame::Verdict { heard, fences, holds }) => {
+                self.take_verdict(now, (engine, heard), fences, holds, pending);
             }
             (Some(Dialler::Engine(engine)), TierFrame::Engine(message)) => {
                 pending.for_gate(GateInput::FromEngine { engine, message });

@@ -11,16 +11,13 @@ use vocab::{CallKey, Instant, SiteId};
 
 use crate::calls::Calls;
 use crate::calls::agenda::Kind;
-use crate::context::Context;
+use crate::context::{Context, HEARD_FOR};
 use crate::homes::Homes;
 use crate::homes::bulk::AHEAD;
 use crate::values::Line;
 
 /// A route counts for so long after a ping that named it.
 const ROUTED_FOR: Duration = Duration::from_secs(2);
-/// A home counts as heard for so long after a ping that said so. The deadlines of a dead one wait
-/// no longer than for its verdict.
-const HEARD_FOR: Duration = Duration::from_secs(1);
 /// Time until a call that has not woken for its alarm is looked at again.
 const RINGS_EVERY: Duration = Duration::from_millis(500);
 
@@ -37,7 +34,7 @@ impl Homes {
 
     /// Whether the home serves some balancer, and so keeps the deadlines of its calls itself.
     pub(crate) fn is_heard_by_balancer(cx: &Context, home: SiteId) -> bool {
-        cx.heard_at.get(&home).is_some_and(|at| cx.now < *at + HEARD_FOR)
+        cx.heard_at.iter().any(|((site, _), at)| *site == home && cx.now < *at + HEARD_FOR)
     }
 
     /// Whether the home is silent, and what it sent last is still on the queue.

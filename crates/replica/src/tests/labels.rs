@@ -149,7 +149,7 @@ fn a_dormant_call_with_a_relay_wakes_as_soon_as_its_silent_home_is_routed_here()
     sleep(&mut bench, 1, alice());
     sleep(&mut bench, 2, relay());
     assert_eq!(grants(&bench.pass(ms(1_000))), []);
-    let granted = grants(bench.input(Input::Routed { homes: vec![THERE] }));
+    let granted = grants(bench.input(Input::Routed { engine: A, homes: vec![THERE] }));
     let woken: Vec<_> = granted.iter().map(|grant| (grant.key, grant.cause)).collect();
     assert_eq!(woken, [(key(2), Cause::Activate)]);
 }

@@ -12,7 +12,7 @@ fn sleep(bench: &mut Bench, number: u8, schema: u32, due_in_ms: u64) {
 }
 
 fn route(bench: &mut Bench, home: SiteId) -> Vec<CallKey> {
-    woken(bench.input(Input::Routed { homes: vec![home] }))
+    woken(bench.input(Input::Routed { engine: A, homes: vec![home] }))
 }
 
 fn woken(said: &[Output]) -> Vec<CallKey> {
@@ -87,10 +87,20 @@ fn no_call_wakes_by_its_deadline_while_a_balancer_hears_its_home() {
     let mut bench = Bench::new();
     bench.alive(&[]);
     sleep(&mut bench, 1, 2, 100);
-    bench.input(Input::Heard { homes: vec![THERE] });
+    bench.input(Input::Heard { engine: B, homes: vec![THERE] });
     route(&mut bench, THERE);
     assert_eq!(woken(&bench.pass(ms(999))), []);
     assert_eq!(woken(&bench.pass(ms(1))), [key(1)]);
+}
+
+#[test]
+fn a_route_ends_what_its_engine_has_said_of_the_home_before() {
+    let mut bench = Bench::new();
+    bench.alive(&[]);
+    sleep(&mut bench, 1, 2, 100);
+    bench.input(Input::Heard { engine: A, homes: vec![THERE] });
+    route(&mut bench, THERE);
+    assert_eq!(woken(&bench.pass(ms(100))), [key(1)]);
 }
 
 #[test]

@@ -148,7 +148,7 @@ fn a_copy_is_told_here_and_dormant_watchers_wake_for_it_once_their_home_is_route
     assert_eq!(notified(&mut bench, 100), [(wide_key(0), V2)]);
     bench.alive(&[]);
     assert_eq!(notified(&mut bench, 100), []);
-    bench.input(Input::Routed { homes: vec![THERE] });
+    bench.input(Input::Routed { engine: A, homes: vec![THERE] });
     assert_eq!(notified(&mut bench, 100), [(key(1), V2)]);
     let counts = bench.stats().resources.subscriptions;
     assert_eq!(counts, [(None, 2), (Some(THERE), 1)].into());

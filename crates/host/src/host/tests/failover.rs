@@ -263,3 +263,23 @@ fn a_connection_at_a_balancer_out_of_touch_is_reached_through_a_site_that_can_do
         assert_eq!(matches!(said[0], Output::Tier(..)), is_detoured);
     }
 }
+
+#[test]
+fn a_route_is_passed_on_as_soon_as_no_balancer_vouches_for_the_silent_home() {
+    let mut rig = Rig::started(&[9, 10]);
+    rig.tell_of(&[], Condition::default());
+    let mut is_routed_after = |port, hears: bool| {
+        let home_if = |holds: bool| holds.then_some(SiteId(2)).into_iter().collect();
+        let dead_after = Duration::from_millis(DEAD_AFTER_MS);
+        let sites = Some(SitesSeen { dead_after, heard: home_if(hears), fences: Vec::new() });
+        let verdict = Some(Verdict { is_missed: false, sites });
+        let bytes =
+            EdgeFrame::Ping { nonce: 7, routed: home_if(!hears), verdict }.encode(&secret());
+        let mut said = rig.give(Input::Edge { from: at(port), bytes });
+        said.extend(rig.give(Input::Wake));
+        said.iter().any(|it| matches!(it, Output::Tier(_, TierFrame::Routed { .. })))
+    };
+    assert!(!is_routed_after(9, true));
+    assert!(!is_routed_after(10, false));
+    assert!(is_routed_after(9, false));
+}
