@@ -15,6 +15,7 @@ Schema = dict[str, Any]
 
 SDK = Path(__file__).resolve().parent
 TYPES: dict[str, Schema] = json.loads((SDK / "schema.json").read_text("utf-8"))["$defs"]
+NEWER = ("barred",)
 NOTICE = "Written by sdk/generate.py from sdk/schema.json; do not edit."
 # How each language spells a type.
 SPELLINGS = {
@@ -40,7 +41,8 @@ class Field:
 
 def fields(schema: Schema) -> list[Field]:
     required = schema.get("required", [])
-    names = dict.fromkeys([*required, *schema["properties"]])
+    # Newer fields come last, so that the positional arguments of a release keep their meaning.
+    names = dict.fromkeys([*required, *sorted(schema["properties"], key=NEWER.__contains__)])
     return [Field(name, schema["properties"][name], name in required) for name in names]
 
 

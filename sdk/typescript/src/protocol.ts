@@ -419,17 +419,17 @@ export interface Request {
   headers: [string, string][];
   /** The body. */
   body: string;
-  /**
-   * Whether the caller may not dial this callee outside. The routes then refuse the call, but
-   * not one that the application dials, or retargets to another number.
-   */
-  barred?: boolean;
   /** Whether it calls an emergency number. Let such a call pass, whoever makes it. */
   emergency?: boolean;
   /** What the IMS core says of it, if it comes from a peer with `ims = true`. */
   ims?: Ims | null;
   /** Whose phone it goes to, if it replaces or joins a call of Rehome and users log in. */
   replaces_at?: string | null;
+  /**
+   * Whether the caller may not dial this callee outside. The routes then refuse the call, but
+   * not one that the application dials, or retargets to another number.
+   */
+  barred?: boolean;
 }
 
 /** Why a leg ended. */

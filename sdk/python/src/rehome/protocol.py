@@ -495,15 +495,15 @@ class Request(HasHeaders):
     """Name and value of each header line, in their order."""
     body: str
     """The body."""
-    barred: bool = False
-    """Whether the caller may not dial this callee outside. The routes then refuse the call, but not
-    one that the application dials, or retargets to another number."""
     emergency: bool = False
     """Whether it calls an emergency number. Let such a call pass, whoever makes it."""
     ims: Ims | None = None
     """What the IMS core says of it, if it comes from a peer with `ims = true`."""
     replaces_at: str | None = None
     """Whose phone it goes to, if it replaces or joins a call of Rehome and users log in."""
+    barred: bool = False
+    """Whether the caller may not dial this callee outside. The routes then refuse the call, but not
+    one that the application dials, or retargets to another number."""
 
     @classmethod
     def read(cls, data: Any) -> Request:
@@ -514,10 +514,10 @@ class Request(HasHeaders):
             caller=Caller.read(data["caller"]),
             headers=[tuple(item) for item in data["headers"]],
             body=data["body"],
-            barred=data.get("barred", False),
             emergency=data.get("emergency", False),
             ims=data.get("ims") and Ims.read(data.get("ims")),
             replaces_at=data.get("replaces_at"),
+            barred=data.get("barred", False),
         )
 
 
