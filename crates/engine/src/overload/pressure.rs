@@ -85,6 +85,11 @@ impl Pressure {
             self.advise_at = now + ADVISE_EVERY;
             // A client that sends nothing would not hear that it may again.
             let percent = ((self.average * 100.0) as u8).min(99);
+            // A client keeps the advice with the highest `oc-seq` for a balancer's address (§5.4),
+            // so an idle engine must not overtake a busy one.
+            if percent == 0 && self.advice.percent == 0 && self.advice.wall_ms > 0 {
+                return;
+            }
             let wall_ms = setting.wall_ms(now).max(self.advice.wall_ms + 1);
             self.advice = Advice { percent, wall_ms };
         }

@@ -190,4 +190,6 @@ fn a_client_of_rfc_7339_is_told_what_to_hold_back_and_when_to_stop() {
     (0..6).for_each(|_| stand(&mut world, 1, Duration::ZERO));
     let (100, [0.0, 0.0, over]) = advice(&mut world, "over") else { panic!("it is not over") };
     assert!(over > busy);
+    stand(&mut world, 1, Duration::ZERO);
+    assert!(advice(&mut world, "idle").1[2] <= over, "it would end another engine's control");
 }
