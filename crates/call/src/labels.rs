@@ -21,7 +21,8 @@ impl Call {
         let relays = sound.sessions.iter().map(|session| (LabelKind::Relay, &session.relay));
         let mixers = sound.doings.iter().map(|doing| (LabelKind::Mixer, &doing.mixer));
         let named = relays.chain(mixers).filter(|(_, name)| !name.is_empty());
-        let labels: BTreeSet<_> = named.map(|(kind, name)| Label::new(kind, name)).collect();
+        let mut labels: BTreeSet<_> = named.map(|(kind, name)| Label::new(kind, name)).collect();
+        labels.extend(sound.without_until.map(|_| crate::media::label_of_unrelayed()));
         labels.into_iter().collect()
     }
 

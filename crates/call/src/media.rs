@@ -75,6 +75,12 @@ pub(crate) fn around(step: &mut Stepper<'_>, input: Input<'_>, sip: impl FnOnce(
     step.effects = out.into();
 }
 
+/// The label of the calls that no relay has taken. A nudge makes them ask again at once.
+#[must_use]
+pub fn label_of_unrelayed() -> vocab::Label {
+    vocab::Label::new(vocab::LabelKind::Relay, "")
+}
+
 impl Media<'_, '_> {
     fn take(&mut self, input: Input<'_>) {
         if let Some(leg) = self.heard_on {
@@ -84,6 +90,9 @@ impl Media<'_, '_> {
         } else if input == Input::Activate {
             self.on_taken_over();
         } else if input == Input::Nudged {
+            if self.sound.sessions.is_empty() {
+                self.sound.without_until = None;
+            }
             self.check_sessions();
         }
         self.give_up_late_orders();

@@ -136,6 +136,8 @@ struct Watched {
     /// Since when it has been alive, or dead.
     since: Instant,
     nudged_at: Instant,
+    /// It answers again, and the calls that wait for a relay have yet to be nudged.
+    is_back: bool,
     sessions: u64,
     full: u64,
     losses: u64,
@@ -171,6 +173,7 @@ impl Relays {
             found: Found::Nothing,
             since: now,
             nudged_at: now,
+            is_back: false,
             sessions: 0,
             full: 0,
             losses: 0,
@@ -192,7 +195,7 @@ impl Relays {
         }
         let (is_dead, Relay { name, control, .. }) = (watched.is_dead(), &watched.relay);
         if was_dead != is_dead || found == Found::Restarted {
-            watched.since = now;
+            (watched.since, watched.is_back) = (now, was_dead);
             if was_dead {
                 tracing::info!(target: LOG, %control, "relay `{name}` answers again");
             } else {
@@ -203,7 +206,7 @@ impl Relays {
                 );
             }
         } else if !is_dead || now.since(watched.nudged_at) <= NUDGE_EVERY {
-            return None;
+            return std::mem::take(&mut watched.is_back).then(call::media::label_of_unrelayed);
         }
         watched.nudged_at = now;
         Some(Label::new(LabelKind::Relay, name))

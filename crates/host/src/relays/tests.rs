@@ -37,10 +37,12 @@ fn calls_are_nudged_at_each_change_and_now_and_then_while_their_relay_is_dead() 
         (8, Found::Closed, false),
         (9, Found::Closed, true),
         (10, Found::Alive, true),
-        (20, Found::Alive, false),
     ] {
         let label = relays.note(NOW + Duration::from_secs(second), 0, found);
         assert_eq!(label, is_nudged.then(|| Label::new(LabelKind::Relay, "r1")), "{second}");
+    }
+    for label in [Some(call::media::label_of_unrelayed()), None] {
+        assert_eq!(relays.note(NOW + Duration::from_secs(20), 0, Found::Alive), label);
     }
     assert_eq!(relays.status(NOW)[0].losses, 2);
 }
