@@ -350,8 +350,11 @@ fn begin_serving(
     let machine = if request.method == Method::Invite {
         let mut machine = InviteServer::begin(key, to, Reliability::Unreliable);
         let respond = invite_server::Input::Respond { status: StatusCode::TRYING, bytes: trying };
-        let outcome = machine.step(step.now, respond, &step.setting.timers);
-        step.carry_out(&outcome);
+        // If this copy yields to another one, only a retransmission gets a final response.
+        if !(step.may_be_replaced && dialog.is_some()) || source.transport.is_stream() {
+            let outcome = machine.step(step.now, respond, &step.setting.timers);
+            step.carry_out(&outcome);
+        }
         ServerMachine::Invite(machine)
     } else {
         let timers = &step.setting.timers;

@@ -140,3 +140,16 @@ fn a_site_outranks_nobody_unless_it_was_in_doubt_since_it_heard_the_other_one() 
         assert_eq!(home.last_put().header.stamp.epoch > Epoch::of_start(HOME, 1), was_in_doubt);
     }
 }
+
+#[test]
+fn a_site_in_doubt_lets_a_phone_go_on_retransmitting_its_re_invite() {
+    for is_in_doubt in [false, true] {
+        let (mut home, mut call) = home_with_call(true);
+        doubt(&mut home, is_in_doubt);
+        let invite = call.alice.request("INVITE");
+        home.deliver(1, ALICE, invite.clone());
+        home.deliver(1, ALICE, invite);
+        assert_eq!(home.take(ALICE).is_empty(), is_in_doubt);
+        assert_eq!(names(&home.take(BOB)), ["INVITE"]);
+    }
+}
