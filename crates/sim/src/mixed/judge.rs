@@ -55,7 +55,8 @@ pub enum Excuse {
     /// Its site died or was given up while it was in set-up, while a request was under way, or
     /// within a quarter of a second after that.
     UnderWay,
-    /// Its site died or was given up while an earlier fault had left it with one current copy.
+    /// Its site died or was given up while an earlier fault had left it with one current copy. Or
+    /// it began behind a cut, and a foreign load balancer has forgotten which site has it.
     SoleCopy,
     /// The phones reached no site at all: for longer than a session bears, or during the set-up.
     NoSite,
@@ -172,6 +173,8 @@ pub(super) struct Cover {
     has_spoken: [bool; 3],
     /// Its messages may have gone to another site than its home, which nobody has fenced.
     has_strayed: bool,
+    /// The sites have heard each other at some time of its life.
+    may_have_crossed: bool,
     /// Why it went back to a site without the last changes of another. A request in one direction
     /// does not show that the CSeq of the other direction is high enough.
     set_back_by: Option<Excuse>,
@@ -200,6 +203,7 @@ impl Cover {
             speaker: None,
             has_spoken: [false; 3],
             has_strayed: false,
+            may_have_crossed: false,
             set_back_by: None,
             was_up: [false; 3],
             moves: 0,
@@ -302,6 +306,7 @@ impl Cover {
         {
             self.copies = Copies::Two;
         }
+        self.may_have_crossed |= truth.talk(Place::Site(0), Place::Site(1));
         let (layout, side) = (truth.layout, self.side);
         let out_for = |site| truth.out_for(now, site, side);
         let is_away = |site| truth.is_away(now, site, side);
@@ -378,6 +383,8 @@ impl Cover {
         self.note(now, Excuse::NobodyWakes, is_unsure && away().next().is_some());
         self.has_strayed |= truth.lets_calls_stray(now);
         self.note(now, Excuse::Split, self.has_strayed && truth.is_split());
+        let has_turned = layout.front == Front::Foreign && truth.is_dead(Place::Balancer(0));
+        self.note(now, Excuse::SoleCopy, has_turned && !self.may_have_crossed);
     }
 
     fn survey_dark(&mut self, now: Duration, passed: Duration, is_dark: bool, activity: Activity) {
