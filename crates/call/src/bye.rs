@@ -3,8 +3,8 @@
 //! §15.1.2 of RFC 3261 has a BYE answered with a 2xx, whatever the other leg says. But a carrier
 //! that challenges requests challenges the BYE, too, and only the peer that hangs up has the
 //! password. After a 2xx that peer would be gone, and the carrier would keep the call. So where the
-//! other leg was seen to ask for credentials, its answer is awaited for a moment, and a challenge
-//! is passed on.
+//! other leg was seen to ask for credentials, in this call or for an earlier BYE, its answer is
+//! awaited for a moment, and a challenge is passed on.
 
 use std::time::Duration;
 
@@ -12,8 +12,10 @@ use servlet::EndReason;
 use sip_message::{HeaderName, Headers, Method, Request, Response, StatusCode};
 
 use crate::compose::Answer;
-use crate::crossing::LegState;
+use crate::crossing::{Dialog, Leg, LegState};
+use crate::local::Purpose;
 use crate::step::{Known, Stepper};
+use crate::{Destination, Notice, NoticeKind};
 
 /// In units of T1: after this the peer that hung up is answered all the same.
 const PATIENCE: u32 = 4;
@@ -36,8 +38,35 @@ impl Known<'_> {
         peer.is_some_and(|peer| {
             peer.state == LegState::Confirmed
                 && self.call.local.open_invite_from(peer.id).is_none()
-                && (peer.is_challenging || has_credentials(&bye.headers))
+                && (peer.is_challenging
+                    || has_credentials(&bye.headers)
+                    || self.challenges_byes(peer))
         })
+    }
+
+    fn challenges_byes(&self, leg: &Leg) -> bool {
+        let hosts = &self.setting.bye_challengers;
+        let to =
+            |dialog: &Dialog| dialog.reach(&self.along_dialog(leg, dialog, Method::Bye, 0, 0)?.1);
+        !hosts.is_empty()
+            && leg.dialogs.first().and_then(to).is_some_and(|to| hosts.contains(&host_of(&to)))
+    }
+}
+
+/// Reports the challenge of a BYE that nobody can answer, so that the next BYEs wait for theirs.
+pub(crate) fn on_refusal(step: &mut Stepper<'_>, index: usize, status: StatusCode) {
+    let Some(asking) = step.call.local.askings.get(index) else { return };
+    if is_challenge(status) && *asking.method() == Method::Bye && asking.purpose == Purpose::Ending
+    {
+        let host = host_of(&asking.request().to);
+        step.effects.push(Notice::effect("", step.call.key, NoticeKind::ByeChallenged, host));
+    }
+}
+
+fn host_of(to: &Destination) -> String {
+    match to {
+        Destination::Peer(peer) => peer.addr.to_string(),
+        Destination::Host { name, .. } => String::from_utf8_lossy(name).into_owned(),
     }
 }
 

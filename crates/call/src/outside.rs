@@ -169,6 +169,9 @@ pub enum NoticeKind {
     OlderEngines,
     /// The policy stage has kept a message from passing.
     NotAllowed,
+    /// A BYE was challenged when the party with the password was gone. The text names the host,
+    /// for [`crate::Setting::bye_challengers`].
+    ByeChallenged,
 }
 
 /// Sees each callback of an application, to time it and to name the call in its log lines.

@@ -495,6 +495,7 @@ fn take(step: &mut Stepper<'_>, index: usize, response: &Response) {
                 let policed = policy::in_place_of(step, index, response);
                 step.on_answer(index, policed.as_deref().unwrap_or(response));
                 if response.status.code() >= 300 {
+                    crate::bye::on_refusal(step, index, response.status);
                     plain_bye::on_refusal(step, index, response);
                 }
             }

@@ -67,6 +67,8 @@ pub struct Setting {
     /// Another site may have woken its copy of the call that is stepped. A timeout then ends no
     /// answered call (`doubt`). The engine sets this for each step.
     pub may_be_replaced: bool,
+    /// The hosts that have challenged a BYE but not its INVITE. The engine learns them.
+    pub bye_challengers: Vec<String>,
     /// The applications, by [`number_of`] their names, whose calls cross while they ring.
     pub early: BTreeSet<u16>,
     /// Calls that end are written down.
@@ -97,7 +99,17 @@ pub struct Setting {
 /// from who its caller was found to be (RFC 8588 §4). It reads nothing but its arguments.
 pub type Attests = dyn Fn(Option<&Identity>, &Headers) -> &'static str + Send + Sync;
 
+/// How many [`Setting::bye_challengers`] are remembered.
+const BYE_CHALLENGERS_MAX: usize = 64;
+
 impl Setting {
+    /// Remembers a host that has challenged a BYE, and forgets the oldest one if there is no room.
+    pub fn note_bye_challenger(&mut self, host: &str) {
+        self.bye_challengers.retain(|known| known != host);
+        self.bye_challengers.truncate(BYE_CHALLENGERS_MAX - 1);
+        self.bye_challengers.insert(0, host.to_owned());
+    }
+
     /// A setting with default timers and bounds.
     #[must_use]
     pub fn new(
@@ -122,6 +134,7 @@ impl Setting {
             wall: (Instant(0), WallTime(0)),
             schema_max: crate::SCHEMA,
             may_be_replaced: false,
+            bye_challengers: Vec::new(),
             early: BTreeSet::new(),
             accounts: false,
             nat: Nat::default(),

@@ -273,7 +273,12 @@ impl Engine {
                 Effect::Heard { ticket, heard } => {
                     self.tier.out.extend(self.tellers.answer(ticket, heard));
                 }
-                Effect::Notice(notice) => self.tier.push(Output::Notice(notice)),
+                Effect::Notice(notice) => {
+                    if notice.kind == call::NoticeKind::ByeChallenged {
+                        self.config.setting.note_bye_challenger(&notice.text);
+                    }
+                    self.tier.push(Output::Notice(notice));
+                }
                 Effect::Account(account) => {
                     self.stats.accounts += 1;
                     self.tier.push(Output::Account { account, epoch });

@@ -16,7 +16,8 @@ use crate::log_budget::LogBudget;
 const LINES_PER_S: u32 = 5;
 /// Characters of a text, which may quote what a peer or a server sent.
 const TEXT_MAX: usize = 512;
-const OF_PHONES: [NoticeKind; 7] = [
+const OF_PHONES: [NoticeKind; 8] = [
+    NoticeKind::ByeChallenged,
     NoticeKind::NotAllowed,
     NoticeKind::PhoneEvicted,
     NoticeKind::PhoneSilent,
@@ -61,9 +62,14 @@ impl Notices {
             // The text names the phone.
             tracing::debug!(%call, kind = %word(kind), "{}", printable(&text));
             if let Some(left_out) = seen.log.admit(now) {
-                // The policy stage names no party.
-                let is_policy = kind == NoticeKind::NotAllowed;
-                let said = if is_policy { &text } else { "a phone is lost or has moved" };
+                let said = if kind == NoticeKind::NotAllowed {
+                    // The policy stage names no party.
+                    &text
+                } else if kind == NoticeKind::ByeChallenged {
+                    "a BYE was challenged too late: the other side may keep the call"
+                } else {
+                    "a phone is lost or has moved"
+                };
                 tracing::info!(%call, kind = %word(kind), left_out, "{said}");
             }
             return;
@@ -124,6 +130,7 @@ fn word(kind: NoticeKind) -> &'static str {
         NoticeKind::PublicationEvicted => "publication_evicted",
         NoticeKind::OlderEngines => "older_engines",
         NoticeKind::NotAllowed => "not_allowed",
+        NoticeKind::ByeChallenged => "bye_challenged",
     }
 }
 

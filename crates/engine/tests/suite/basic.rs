@@ -154,3 +154,16 @@ fn an_engine_that_dies_between_turns_costs_nothing() {
     assert_eq!(names(&world.take(BOB)), ["BYE"]);
     assert!(world.holds(key));
 }
+
+#[test]
+fn a_next_hop_that_challenges_only_byes_is_waited_for_from_its_second_one() {
+    let mut world = World::new();
+    let calls =
+        [("first", 200), ("second", 401)].map(|(id, told)| (answered(&mut world, id), told));
+    for (mut call, told) in calls {
+        world.deliver(1, ALICE, call.alice.request("BYE"));
+        let bye = requests(world.take(BOB)).remove(0);
+        world.deliver(1, BOB, call.bob.answer(&bye, 401));
+        assert_eq!(responses(world.take(ALICE)).remove(0).status.code(), told);
+    }
+}
