@@ -13,6 +13,8 @@ const BALANCER: usize = 0;
 const ENGINE: usize = 1;
 const PRIVATE: &str = "a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:key";
 
+type Loss = dyn Fn(usize, &Bytes) -> bool;
+
 struct Pair {
     now: Instant,
     /// Each end's address for the other one.
@@ -22,7 +24,7 @@ struct Pair {
     /// Every datagram so far, with its sender.
     wire: Vec<(usize, Bytes)>,
     /// Whether the datagram with this index is lost.
-    loses: Box<dyn Fn(usize, &Bytes) -> bool>,
+    loses: Box<Loss>,
     pongs: usize,
     messages: usize,
 }
