@@ -4,13 +4,11 @@
 //! Deliberately absent: writing, SASL, and following referrals, which would take the password to a
 //! server that the configuration does not name. Whoever calls sets the time limit.
 
-mod lockout;
 mod wire;
 
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::panic::AssertUnwindSafe;
-use std::time::Instant;
+use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use ldap3::controls::{Control, ControlType, PagedResults};
@@ -21,6 +19,7 @@ use tokio_rustls::TlsConnector;
 use crate::config::services::ldap::{LdapUrl, Login, Query, Scope};
 use crate::connections::{self, Connections};
 use crate::failure::shortened;
+use crate::lockout::{self, Account, Stamp};
 use wire::Wire;
 
 /// Result codes (RFC 4511 §4.1.9).
@@ -35,7 +34,7 @@ pub(crate) struct Server {
     tls: Option<(TlsConnector, ServerName<'static>)>,
     pub(crate) url: LdapUrl,
     login: Login,
-    lockout: lockout::Shared,
+    account: Arc<Account>,
 }
 
 /// A connection that is logged in. Dropping it closes it.
@@ -63,8 +62,8 @@ impl Server {
         let has_tls = url.is_ldaps || login.starttls;
         let tls = has_tls.then(|| connections::tls(&url.server, login.ca_file.as_deref()));
         let dialler = Connections::new(url.server.clone(), None)?;
-        let lockout = lockout::of(url.to_string(), login.bind_dn.clone().unwrap_or_default());
-        Ok(Self { dialler, tls: tls.transpose()?, url, login: login.clone(), lockout })
+        let account = Account::at(url.to_string(), login.bind_dn.clone().unwrap_or_default());
+        Ok(Self { dialler, tls: tls.transpose()?, url, login: login.clone(), account })
     }
 
     /// Connects and logs in. No password is sent if TLS is wanted and fails.
@@ -91,27 +90,22 @@ impl Server {
     }
 
     async fn bind(&self, mut wire: Wire) -> Result<Session, String> {
-        let mut lockout = self.lockout.lock().await;
         let (name, password) = match &self.login.bind_dn {
             Some(name) => (name.as_str(), self.login.password()?),
             None => ("", String::new()),
         };
-        let written =
-            self.login.password_file.as_ref().and_then(|it| it.metadata().ok()?.modified().ok());
-        let mut hasher = DefaultHasher::new();
-        (&password, written).hash(&mut hasher);
-        let stamp = hasher.finish();
-        lockout.check(Instant::now(), stamp)?;
+        let stamp = Stamp::of(password.as_bytes(), self.login.password_file.as_deref());
+        let attempt = self.account.attempt_alone(stamp).await?;
         let result = guarded(wire.ldap.simple_bind(name, &password)).await;
         let result = result.map_err(|why| wire.why_broken(why))?;
         if result.rc == 0 {
-            lockout.note_success(stamp);
+            attempt.note_success();
             return Ok(Session(wire));
         }
         let said = words(&result);
         let why = format!("the login is refused ({said}): mend `bind_dn` or `password_file`");
         if result.rc == INVALID_CREDENTIALS {
-            lockout.note_refusal(Instant::now(), stamp, why.clone());
+            attempt.note_refusal(lockout::LONG, why.clone());
         }
         Err(why)
     }

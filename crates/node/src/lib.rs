@@ -42,6 +42,7 @@ mod keep_file;
 mod keyring;
 mod ldap;
 mod link;
+mod lockout;
 mod log_budget;
 mod media;
 mod names;

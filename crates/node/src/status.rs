@@ -84,6 +84,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.answers = Some(numbers::answers(&core.stats().answers));
         shell.capture.iter().for_each(|capture| capture.count(&mut status.counters));
     }
+    status.counters.insert("logins_withheld".into(), crate::lockout::withheld());
     let keep_file = site.host.engine().and_then(|engine| engine.keep_file.as_ref());
     status.counters.extend(keep_file.iter().flat_map(|file| file.counters()));
     let mut links = &site.links.of_tier;

@@ -4,6 +4,7 @@
 //! waited for while the next one is asked, and the first answer counts. Load is not spread.
 
 pub(super) mod client;
+mod login;
 mod signature;
 mod xml;
 
@@ -76,6 +77,10 @@ impl Http {
         let xml = xml::Xml::of(service)?.map(Arc::new);
         for address in &mut http.addresses {
             address.client.xml.clone_from(&xml);
+            if xml.is_some() && service.password_file.is_some() {
+                let (url, user) = (address.trouble.url.clone(), service.user.clone());
+                address.client.login = Some(login::Login::at(url, user.unwrap_or_default()));
+            }
         }
         Ok(http)
     }

@@ -22,6 +22,7 @@ use tokio_postgres::{Client, Config, Error, SimpleQueryMessage};
 use super::super::OpenError;
 use super::secure::{self, Verified};
 use crate::config::file::Secret;
+use crate::lockout::{self, Account, Pauses, Priority, Stamp};
 use crate::secret_file;
 
 /// What a connection may do, the best first.
@@ -98,6 +99,18 @@ pub(super) fn told(error: &Error) -> String {
     told
 }
 
+/// The pauses after an error that refuses the password. A mistake in `pg_hba.conf`, or a role that
+/// may not log in, counts against no account.
+fn pauses_after(code: &SqlState, message: &str) -> Option<Pauses> {
+    // The names of these methods stay the same in translated messages.
+    let is_delegated = ["LDAP", "PAM", "RADIUS"].iter().any(|method| message.contains(method));
+    match code.code() {
+        "28000" if is_delegated && !message.contains("pg_hba") => Some(lockout::GROWING),
+        "28P01" => Some(lockout::SHORT),
+        _ => None,
+    }
+}
+
 /// All that the URL names.
 pub(crate) struct Servers {
     /// What it says beside its hosts.
@@ -146,9 +159,11 @@ impl Servers {
                 common.password(password.0);
             }
         }
+        let password = common.get_password().unwrap_or_default();
+        let stamp = Stamp::of(password, self.password_file.as_deref());
         let mut asked = JoinSet::new();
         for host in self.hosts.clone() {
-            asked.spawn(ask_host(common.clone(), host, least, deadline));
+            asked.spawn(ask_host(common.clone(), stamp, host, least, deadline));
         }
         first_of(asked).await.map_err(|troubles| {
             let mut words: Vec<String> = troubles.iter().map(Trouble::to_string).collect();
@@ -212,6 +227,7 @@ async fn first_of(mut asked: JoinSet<Answer>) -> Answer {
 /// Asks all addresses of a name, or the one that it is.
 async fn ask_host(
     common: Config,
+    stamp: Stamp,
     (host, port, tls_name): (Host, u16, Option<String>),
     least: Access,
     deadline: Instant,
@@ -240,7 +256,7 @@ async fn ask_host(
     let mut asked = JoinSet::new();
     for mut endpoint in endpoints {
         asked.spawn(async move {
-            match timeout_at(deadline, endpoint.examine(least)).await {
+            match timeout_at(deadline, endpoint.examine(least, stamp)).await {
                 Ok(Ok(_)) if endpoint.access > least => {
                     Err(vec![endpoint.name(Trouble::Away("it is a standby".into()))])
                 }
@@ -248,7 +264,7 @@ async fn ask_host(
                     tokio::time::sleep(endpoint.access.handicap()).await;
                     Ok((endpoint, entered))
                 }
-                Ok(Err(error)) => Err(vec![endpoint.name(error.into())]),
+                Ok(Err(trouble)) => Err(vec![endpoint.name(trouble)]),
                 Err(_) => Err(vec![endpoint.name(Trouble::Away("no answer in time".into()))]),
             }
         });
@@ -283,9 +299,28 @@ impl Endpoint {
         Ok((client, driver))
     }
 
+    /// Each server has its own pause: a standby may not have the new password yet.
+    async fn enter_unless_paused(&self, stamp: Stamp) -> Result<Entered, Trouble> {
+        let server = format!("postgres://{} {:?}", self.named, self.config.get_ports());
+        let account = Account::at(server, self.config.get_user().unwrap_or_default().into());
+        let attempt = account.attempt(stamp, || Priority::Usual).await;
+        let attempt = attempt.map_err(|why| Trouble::Refused(OpenError::Refused(why)))?;
+        let entered = self.enter().await;
+        match &entered {
+            Ok(_) => attempt.note_success(),
+            Err(error) => {
+                let said = error.as_db_error();
+                if let Some(pauses) = said.and_then(|it| pauses_after(it.code(), it.message())) {
+                    attempt.note_refusal(pauses, told(error));
+                }
+            }
+        }
+        Ok(entered?)
+    }
+
     /// Enters, and notes the access. Where writes are needed, the driver checks that by itself.
-    async fn examine(&mut self, least: Access) -> Result<Entered, Error> {
-        let entered = self.enter().await?;
+    async fn examine(&mut self, least: Access, stamp: Stamp) -> Result<Entered, Trouble> {
+        let entered = self.enter_unless_paused(stamp).await?;
         if least != Access::Write {
             self.access = Access::of(&entered.0).await?;
         }
@@ -314,5 +349,23 @@ impl Driver {
 impl Drop for Driver {
     fn drop(&mut self) {
         self.0.abort();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_refused_password_rests_and_long_only_if_a_directory_has_counted_it() {
+        for (code, message, pauses) in [
+            ("28P01", "password authentication failed for user", Some(lockout::SHORT)),
+            ("28000", "LDAP authentication failed for user", Some(lockout::GROWING)),
+            ("28000", "no pg_hba.conf entry for user \"PAM\"", None),
+            ("28000", "role is not permitted to log in", None),
+            ("57P03", "the database system is starting up", None),
+        ] {
+            assert_eq!(pauses_after(&SqlState::from_code(code), message), pauses, "{message}");
+        }
     }
 }

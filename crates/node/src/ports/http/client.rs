@@ -14,8 +14,9 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use tokio::time::timeout;
 
+use super::login::Login;
 use super::signature::Signer;
-use super::xml::Xml;
+use super::xml::{self, Xml};
 use crate::config::services::HttpUrl;
 use crate::connections::Connections;
 use crate::ports::failure::{Failure, shortened};
@@ -35,6 +36,8 @@ pub(in crate::ports) struct Client {
     pub(super) signer: Option<Signer>,
     /// Set if the service takes XML.
     pub(super) xml: Option<Arc<Xml>>,
+    /// Set if the service takes a password.
+    pub(super) login: Option<Login>,
 }
 
 /// What came of one request.
@@ -59,10 +62,16 @@ impl Client {
         ca_file: Option<&Path>,
     ) -> Result<Self, String> {
         let connections = Connections::new(url, ca_file)?;
-        Ok(Self { connections, signer: secret.map(Signer::new), xml: None })
+        Ok(Self { connections, signer: secret.map(Signer::new), xml: None, login: None })
     }
 
     pub(in crate::ports) async fn post(&self, question: &Question, within: Duration) -> Answer {
+        let login = self.login.as_ref().zip(self.xml.as_ref());
+        if let Some((login, xml)) = login
+            && login.account.has_refused(xml.stamp())
+        {
+            Box::pin(xml.renew_password()).await;
+        }
         let id = question.id.to_string();
         let mut request = self
             .request(Method::POST)
@@ -86,7 +95,13 @@ impl Client {
         if let Some(signer) = &self.signer {
             request = request.header(&SIGNATURE, signer.of_request(&id, &body));
         }
-        let response = match self.send(request, body, within).await {
+        let sent = match login {
+            Some((login, xml)) => {
+                Box::pin(login.send(question, xml.stamp(), self.send(request, body, within))).await
+            }
+            None => self.send(request, body, within).await,
+        };
+        let response = match sent {
             Ok(response) => response,
             Err(failure) => return failure.into(),
         };
@@ -97,8 +112,7 @@ impl Client {
             if let Some(result) = xml.result(question, &response) {
                 return of_question(result);
             }
-            if response.status() == StatusCode::UNAUTHORIZED {
-                let why = "it answers 401 Unauthorized: mend `user` or `password_file`";
+            if let Some(why) = xml::refusal(&response) {
                 return Failure::Silent(why.into()).into();
             }
         }

@@ -21,6 +21,7 @@ use serde_json::Value;
 use crate::config::file::Secret;
 use crate::config::services::xml::{ID, PASSWORD, Soap, XmlRequest};
 use crate::config::services::{self, Service, Template};
+use crate::lockout::Stamp;
 use crate::ports::failure::{Failure, shortened};
 use crate::ports::lock;
 use crate::secret_file;
@@ -28,7 +29,7 @@ use crate::xml::{Element, escaped};
 
 pub(super) struct Xml {
     requests: BTreeMap<String, (Template, XmlRequest)>,
-    password: Mutex<String>,
+    password: Mutex<(String, Stamp)>,
     password_file: Option<PathBuf>,
     /// The user of Basic authentication (RFC 7617).
     user: Option<String>,
@@ -46,7 +47,9 @@ impl Xml {
             requests.insert(name.clone(), (template, request.clone()));
         }
         let password = service.password_file.as_deref().map(services::password).transpose()?;
-        let password = Mutex::new(password.unwrap_or_default());
+        let password = password.unwrap_or_default();
+        let stamp = Stamp::of(password.as_bytes(), service.password_file.as_deref());
+        let password = Mutex::new((password, stamp));
         let (password_file, user) = (service.password_file.clone(), service.user.clone());
         Ok(Some(Self { requests, password, password_file, user }))
     }
@@ -56,8 +59,13 @@ impl Xml {
         let Secret(read) =
             secret_file::read(self.password_file.as_deref(), &Secret::default()).await;
         if !read.is_empty() {
-            *lock(&self.password) = read;
+            let stamp = Stamp::of(read.as_bytes(), self.password_file.as_deref());
+            *lock(&self.password) = (read, stamp);
         }
+    }
+
+    pub(super) fn stamp(&self) -> Stamp {
+        lock(&self.password).1
     }
 
     /// Adds the headers to `head`, and makes the body.
@@ -76,7 +84,7 @@ impl Xml {
         let document = template.fill(|field| {
             let value = match field {
                 ID => question.id.to_string(),
-                PASSWORD => lock(&self.password).clone(),
+                PASSWORD => lock(&self.password).0.clone(),
                 _ => Template::value(&body, field)
                     .map_err(|why| unfit(format!("`{name}`: {why}")))?,
             };
@@ -96,7 +104,7 @@ impl Xml {
             }
         };
         if let Some(user) = &self.user {
-            let pair = STANDARD.encode(format!("{user}:{}", lock(&self.password)));
+            let pair = STANDARD.encode(format!("{user}:{}", lock(&self.password).0));
             head = head.header(AUTHORIZATION, format!("Basic {pair}"));
         }
         Ok((head.header(CONTENT_TYPE, content_type), document.into()))
@@ -140,7 +148,26 @@ impl Xml {
     }
 }
 
-fn named(question: &Question) -> (&str, bool) {
+/// Why the server has refused the password, if it has. A 403 is about the request.
+pub(super) fn refusal(response: &Response<Option<Bytes>>) -> Option<&'static str> {
+    match response.status().as_u16() {
+        401 => Some("it answers 401 Unauthorized: mend `user` or `password_file`"),
+        400 | 500 => {
+            let root = Element::read(response.body().as_ref()?).ok()?;
+            is_of_password(root.at(&["Body", "Fault"])?)
+                .then_some("SOAP fault FailedAuthentication: mend `password_file`")
+        }
+        _ => None,
+    }
+}
+
+/// Whether this is the fault with which WS-Security refuses a `UsernameToken`.
+fn is_of_password(fault: &Element) -> bool {
+    let code = fault.at(&["faultcode"]).or(fault.at(&["Code", "Subcode", "Value"]));
+    code.is_some_and(|code| code.text.trim().ends_with("FailedAuthentication"))
+}
+
+pub(super) fn named(question: &Question) -> (&str, bool) {
     match &question.whom {
         Whom::Service { name, is_tell, .. } => (name, *is_tell),
         Whom::Server { .. } => ("", false),
@@ -154,6 +181,7 @@ fn failure_of(fault: &Element, is_tell: bool) -> Failure {
     let sub = code(&["Code", "Subcode", "Value"]).map(|sub| format!(".{sub}")).unwrap_or_default();
     let reason = text(&["faultstring"]).or(text(&["Reason", "Text"])).unwrap_or_default();
     let why = shortened(format!("SOAP fault {main}{sub}: {reason}").as_bytes());
-    let blames_request = matches!(main.split('.').next(), Some("Client" | "Sender"));
+    let blames_request =
+        matches!(main.split('.').next(), Some("Client" | "Sender")) && !is_of_password(fault);
     if is_tell && !blames_request { Failure::Silent(why) } else { Failure::Rejected(why) }
 }

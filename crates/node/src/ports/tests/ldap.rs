@@ -111,7 +111,7 @@ async fn a_refused_password_rests_until_its_file_changes() {
     scratch.write("password", "outdated");
     let [mut one, mut other] = [(); 2].map(|()| desk(&[slapd.secure_url()], &keys));
     assert_silent(one.ask(&of("by_dn", "ann")).await, "invalidCredentials");
-    assert_silent(other.ask(&of("by_dn", "ann")).await, "the next try is in");
+    assert_silent(other.ask(&of("by_dn", "ann")).await, "the password rests");
     scratch.write("password", PASSWORD);
     assert!(one.ask(&of("by_dn", "ann")).await.unwrap()[0].is_object());
 }

@@ -170,3 +170,35 @@ async fn silence_on_one_connection_to_postgres_closes_the_kept_ones() {
     assert!(signal("-CONT").success());
     assert_ne!(reply.unwrap()[0]["pid"].to_string(), pid);
 }
+
+#[tokio::test]
+async fn a_password_that_postgres_refuses_rests_and_either_side_can_mend_it() {
+    let scratch = Scratch::new("ports-postgres-password");
+    let server = Postgres::start(scratch.path());
+    let say = |statement: &str| server.query(statement).unwrap();
+    say("CREATE ROLE billing LOGIN SUPERUSER PASSWORD 'two'");
+    scratch.write("postgres/data/pg_hba.conf", "local all all trust\nhost all all all password\n");
+    let loaded = say("SELECT pg_conf_load_time()");
+    say("SELECT pg_reload_conf()");
+    until(|| say("SELECT pg_conf_load_time()") != loaded).await;
+    let (url, file) = (server.url().replace("postgres@", "billing@"), scratch.write("pw", "one"));
+    let keys = format!("url = '{url}'\npassword_file = {file:?}\nstatements.one = 'SELECT 1'");
+    let [mut desk, mut other] = [(); 2].map(|()| Desk::new(&format!("[service.billing]\n{keys}")));
+    let one = || ask("one", &json!({}));
+    assert_silent(insist(&mut desk, &one()).await, "password authentication failed");
+    let log = std::fs::read_to_string(scratch.path().join("postgres/postgres.log")).unwrap();
+    assert!((1..=5).contains(&log.matches("authentication failed").count()), "{log}");
+
+    say("ALTER ROLE billing PASSWORD 'one'");
+    let began = std::time::Instant::now();
+    while desk.ask(&one()).await.is_err() {
+        assert!(began.elapsed() < 3 * SOON, "the password rests for good");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+
+    say("ALTER ROLE billing PASSWORD 'three'");
+    say("SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE usename = 'billing'");
+    assert_silent(insist(&mut other, &one()).await, "password authentication failed");
+    scratch.write("pw", "three");
+    insist(&mut other, &one()).await.unwrap();
+}

@@ -88,3 +88,41 @@ async fn a_fault_is_told_and_a_tell_outlasts_a_fault_of_the_server() {
     web.answer(200, &[], &envelope(SOAP_11, &format!("<a>{}</a>", "x".repeat(40_000))));
     assert_rejected(desk.ask(&ask("old", &json!({}))).await, "more than 32768 bytes");
 }
+
+#[tokio::test]
+async fn a_refused_password_rests_until_its_file_changes() {
+    let code = "<e:Value>e:Sender</e:Value><e:Subcode><e:Value>w:FailedAuthentication</e:Value>";
+    let fault =
+        envelope(SOAP_12, &format!("<e:Fault><e:Code>{code}</e:Subcode></e:Code></e:Fault>"));
+    for (status, body, words) in [(401, "", "401"), (400, &fault, "FailedAuthentication")] {
+        let (scratch, web) = (Scratch::new("xml-lockout"), Web::start("", None).await);
+        let mut desk = desk(&web, &scratch);
+        web.answer(status, &[], body);
+        for _ in 0..30 {
+            assert_silent(desk.ask(&tell("old", &json!({}))).await, words);
+        }
+        // A busy machine may see the first pauses end.
+        assert!((2..=5).contains(&web.posts()), "{}", web.posts());
+        web.answer(204, &[], "");
+        scratch.write("password", "mended");
+        assert_eq!(desk.ask(&tell("old", &json!({}))).await, Ok(Value::Null));
+    }
+}
+
+#[tokio::test]
+async fn a_refused_question_or_kind_of_request_keeps_no_other_from_the_service() {
+    let (scratch, web) = (Scratch::new("xml-forbidden"), Web::start("", None).await);
+    let mut desk = desk(&web, &scratch);
+    let different = |name| [(); 9].map(|()| tell(name, &json!({}))).to_vec();
+    let repeated = vec![tell("old", &json!({})); 9];
+    for (status, refused) in [(401, repeated), (401, different("new")), (403, different("old"))] {
+        web.answer(status, &[], "");
+        for question in &refused {
+            assert_silent(desk.ask(question).await, &status.to_string());
+        }
+        web.answer(204, &[], "");
+        for question in [&tell("old", &json!({})), &refused[0]] {
+            assert_eq!(desk.ask(question).await, Ok(Value::Null));
+        }
+    }
+}
