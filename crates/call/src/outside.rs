@@ -52,6 +52,13 @@ pub struct Affinity {
     pub session: u64,
     /// The name of the server.
     pub server: Bytes,
+    /// No other server may take the session over.
+    pub is_pinned: bool,
+}
+
+impl Affinity {
+    /// Sessions of one application in one record whose servers are remembered.
+    pub const KEPT: usize = 16;
 }
 
 /// Who is asked.

@@ -9,6 +9,16 @@ use crate::message::{Avp, Message, code};
 
 /// The longest host name (RFC 1035 §2.3.4).
 const HOST_BYTES_MAX: usize = 255;
+const CC_SESSION_FAILOVER: u32 = 418;
+
+/// The server that has a session.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SessionServer {
+    /// Its Origin-Host.
+    pub host: Bytes,
+    /// It has forbidden to move the session to another server (RFC 8506 §8.4).
+    pub is_pinned: bool,
+}
 
 impl Message {
     /// A hash of `service` and of the session of this request. `None` if no server has to be
@@ -26,10 +36,16 @@ impl Message {
     }
 
     /// The server that has the session after this answer; `None` after a refusal.
+    ///
+    /// Without CC-Session-Failover it stays as it `was_pinned`. The RFC would pin it, but servers
+    /// with common sessions may leave the AVP out, and any other one calls the session unknown.
     #[must_use]
-    pub fn session_server(&self) -> Option<Bytes> {
+    pub fn session_server(&self, was_pinned: bool) -> Option<SessionServer> {
         let host = &self.find(code::ORIGIN_HOST)?.data;
         let fits = (1..=HOST_BYTES_MAX).contains(&host.len());
-        (fits && matches!(self.result(), Some(2000..3000))).then(|| Bytes::copy_from_slice(host))
+        let failover = self.find(CC_SESSION_FAILOVER).and_then(Avp::as_number);
+        let is_pinned = failover.map_or(was_pinned, |value| value == 0);
+        (fits && matches!(self.result(), Some(2000..3000)))
+            .then(|| SessionServer { host: Bytes::copy_from_slice(host), is_pinned })
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! A request of a session prefers the server that has the session, and names it to agents in
 //! Destination-Host. If no agent delivers it, it goes round once more without the name, because
-//! another server may share the session.
+//! another server may share the session. A session that its server has pinned goes to no other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -14,6 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use vocab::Instant;
 
+use crate::affinity::SessionServer;
 use crate::input_output::{Counters, Input, Link, Output, Settings};
 use crate::message::{Avp, Message, code};
 use crate::peer::{Peer, Shared};
@@ -58,7 +59,7 @@ struct Pending {
     ticket: u64,
     request: Message,
     /// The server that has its session.
-    server: Option<Bytes>,
+    server: Option<SessionServer>,
     deadline: Instant,
     head_start: Duration,
     wake_at: Instant,
@@ -72,7 +73,7 @@ impl Pending {
     fn is_misrouted(&self, answer: &Message) -> bool {
         let both = self.server.as_ref().zip(answer.find(code::ORIGIN_HOST));
         answer.result() == Some(UNKNOWN_SESSION_ID)
-            && both.is_some_and(|(server, origin)| !server.eq_ignore_ascii_case(&origin.data))
+            && both.is_some_and(|(server, origin)| !server.host.eq_ignore_ascii_case(&origin.data))
     }
 }
 
@@ -171,11 +172,11 @@ impl Client {
 
     /// Sends a request anew without the Destination-Host that was added to it, if it has one.
     fn send_by_realm(&mut self, now: Instant, id: u32) -> bool {
-        let Some(Pending { request, server: Some(_), tried, .. }) = self.pending.get_mut(&id)
+        let Some(Pending { request, server: Some(server), tried, .. }) = self.pending.get_mut(&id)
         else {
             return false;
         };
-        if request.avps.pop_if(|avp| avp.is(code::DESTINATION_HOST)).is_none() {
+        if server.is_pinned || request.avps.pop_if(|avp| avp.is(code::DESTINATION_HOST)).is_none() {
             return false;
         }
         request.flags |= Message::RETRANSMITTED;
@@ -189,13 +190,13 @@ impl Client {
         now: Instant,
         ticket: u64,
         mut request: Message,
-        server: Option<Bytes>,
+        server: Option<SessionServer>,
         within: Duration,
     ) {
         let id = self.shared.next_id();
         request.hop_by_hop = id;
         let is_peer = |host: &Bytes| self.peers.iter().any(|peer| peer.is_called(host));
-        let behind_agent = server.clone().filter(|host| !is_peer(host));
+        let behind_agent = server.as_ref().map(|it| it.host.clone()).filter(|host| !is_peer(host));
         request.avps.extend(behind_agent.map(|host| Avp::new(code::DESTINATION_HOST, host)));
         let takers = self.peers.iter().filter(|peer| peer.takes(&request)).count().max(1);
         let head_start = (within.min(WITHIN_MAX) / (2 * takers) as u32).max(HEAD_START_MIN);
@@ -224,7 +225,10 @@ impl Client {
         let untried = self.peers.iter().filter(|peer| !pending.tried.contains(&peer.link.peer));
         let takers = untried.filter(|peer| peer.takes(&pending.request));
         let named = pending.request.find(code::DESTINATION_HOST).map(|avp| &avp.data);
-        let named = named.or(pending.server.as_ref());
+        // A request without a Destination-Host would be served by any peer that gets it.
+        let only = pending.server.as_ref().filter(|it| it.is_pinned && named.is_none());
+        let takers = takers.filter(|peer| only.is_none_or(|it| peer.is_called(&it.host)));
+        let named = named.or(pending.server.as_ref().map(|it| &it.host));
         let link = takers.min_by_key(|peer| peer.rank(now, named)).map(|it| it.link);
         let next_at = link.map_or(pending.deadline, |_| now + pending.head_start);
         self.timers.remove(&(pending.wake_at, id));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::affinity::SessionServer;
 use crate::message::{Interface, Message};
 
 /// How a client behaves.
@@ -53,7 +54,7 @@ pub enum Input {
         /// The client sets its Hop-by-Hop Identifier, and the T flag when it sends it again.
         request: Message,
         /// The server that has the session of the request, if that is known.
-        server: Option<Bytes>,
+        server: Option<SessionServer>,
         /// For how long an answer is of use.
         within: Duration,
     },

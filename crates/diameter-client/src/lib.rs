@@ -21,6 +21,7 @@ mod template;
 mod translator;
 mod value;
 
+pub use affinity::SessionServer;
 pub use client::Client;
 pub use dictionary::{Definition, Dictionary};
 pub use input_output::{Counters, Input, Link, Output, Settings};

@@ -2,7 +2,7 @@
 
 The account is the name that the caller claims, so let only a proxy that has checked it call here.
 The SQL service of docs/operating/services.md can take the place of billing.py, and so can the
-charging system of docs/operating/diameter.md.
+charging system of docs/operating/diameter.md. A reply with `valid_s` is renewed after that time.
 
 [application.prepaid]
 url = "http://127.0.0.1:8000/"
@@ -46,7 +46,34 @@ def reserved(call: Call[Credit], event: Replied) -> None:
         call.answer(CALLER, 402)
     else:
         call.state.seconds = rows[0]["seconds"]
+        renew_in_time(call, rows[0].get("valid_s"))
         call.next()
+
+
+def renew_in_time(call: Call[Credit], valid_s: int | None) -> None:
+    if valid_s:
+        call.timer("renew", min(valid_s, 86_400))
+
+
+@app.on(Timer, "renew")
+def renew(call: Call[Credit], event: Timer) -> None:
+    call.ask("renew", "billing", {"call": call.id, "account": call.state.account}, within=10)
+
+
+@app.on(Replied, "renew")
+def renewed(call: Call[Credit], event: Replied) -> None:
+    if CALLER not in call.legs:
+        return
+    rows = event.body if isinstance(event.body, list) else [event.body]
+    # Nothing is charged before the end, so each grant is for the whole call.
+    talked = call.now - (call.state.answered_at or call.now)
+    if event.error or not rows or (rows[0]["seconds"] or 0) <= talked:
+        call.end()
+        return
+    call.state.seconds = rows[0]["seconds"]
+    if call.state.answered_at:
+        call.timer("credit", call.state.seconds - talked)
+    renew_in_time(call, rows[0].get("valid_s"))
 
 
 @app.on(Answered, NEXT)

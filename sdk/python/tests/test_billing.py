@@ -26,8 +26,8 @@ class Charges(unittest.TestCase):
             self.assertEqual(json.loads(billing.handle("GET", {}, b"").body), {"alice": left})
 
 
-def actions(event: object) -> Any:
-    step = {"application": "a", "version": "", "call": "c", "now_ms": 0, "state": None}
+def actions(event: object, state: object = None) -> Any:
+    step = {"application": "a", "version": "", "call": "c", "now_ms": 11_000, "state": state}
     body = json.dumps({**step, "legs": {"caller": "calling"}, "event": event}).encode()
     return json.loads(prepaid.app.handle("POST", {}, body).body)["actions"]
 
@@ -39,3 +39,15 @@ class Prepaid(unittest.TestCase):
             self.assertEqual(actions({**replied, "body": body}), [{"type": "next"}])
         for body in ({"seconds": 0}, [{"seconds": 0}], []):
             self.assertEqual(actions({**replied, "body": body})[0]["reply"]["status"], 402)
+
+    def test_a_grant_is_renewed_when_its_validity_ends(self) -> None:
+        grant = {"type": "replied", "name": "renew", "body": {"seconds": 25, "valid_s": 10}}
+        renew = {"type": "timer", "name": "renew", "after_ms": 10_000}
+        self.assertEqual(actions({**grant, "name": "reserve"}), [renew, {"type": "next"}])
+        self.assertEqual(actions({"type": "timer", "name": "renew"})[0]["type"], "ask")
+        talking = {"account": "alice", "seconds": 60, "answered_at": 1.0}
+        credit = {"type": "timer", "name": "credit", "after_ms": 15_000}
+        self.assertEqual(actions(grant, talking), [credit, renew])
+        for seconds in (None, 10):
+            refusal = {**grant, "body": {"seconds": seconds}}
+            self.assertEqual(actions(refusal, talking), [{"type": "end"}])

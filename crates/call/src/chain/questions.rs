@@ -24,8 +24,6 @@ pub(super) const TELL_FOR: Duration = Duration::from_secs(86_400);
 const OPEN_MAX: usize = 16;
 /// The last names that an application has told are remembered, to refuse a second use.
 const NAMES_KEPT: usize = 32;
-/// Sessions of one application in one record whose servers are remembered.
-const AFFINITIES_KEPT: usize = 16;
 
 /// The pause before a question of this age is sent again: short while a server may be restarting,
 /// and longer than a call takes to settle, so that an open question keeps no call from crossing.
@@ -196,7 +194,7 @@ impl Chain<'_, '_> {
         {
             kept.retain(|it| it.session != affinity.session);
             kept.insert(0, affinity.clone());
-            kept.truncate(AFFINITIES_KEPT);
+            kept.truncate(Affinity::KEPT);
         }
     }
 

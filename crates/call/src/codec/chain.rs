@@ -164,7 +164,7 @@ message! {
     }
 }
 
-message! { impl struct Affinity { session: u64 = 1, server: Bytes = 2 } }
+message! { impl struct Affinity { session: u64 = 1, server: Bytes = 2, is_pinned: bool = 3 } }
 message! { impl struct Edit { name: Bytes = 1, value: Option<Bytes> = 2 } }
 choice! { impl OpenKind { Step = 0, Ask = 1, Tell = 2 } }
 

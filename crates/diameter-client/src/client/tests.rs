@@ -117,7 +117,7 @@ impl World {
         self.send_to(None, avps);
     }
 
-    fn send_to(&mut self, server: Option<Bytes>, avps: Vec<Avp>) {
+    fn send_to(&mut self, server: Option<SessionServer>, avps: Vec<Avp>) {
         self.tickets += 1;
         let (ticket, flags, end_to_end) = (self.tickets, Message::REQUEST, self.tickets as u32);
         let request =
@@ -220,7 +220,7 @@ fn a_request_prefers_the_host_that_it_names() {
 #[test]
 fn only_the_server_of_a_session_is_believed_that_it_is_unknown() {
     let mut world = World::open();
-    world.send_to(Some("OCS1".into()), Vec::new());
+    world.send_to(Some(SessionServer { host: "OCS1".into(), is_pinned: false }), Vec::new());
     assert_eq!([world.commands(0), world.commands(1)], [vec![], vec![272]]);
     world.pass(SECOND / 2);
     assert_eq!(world.answer(0, 5002).avps, []);
@@ -234,13 +234,29 @@ fn agents_are_told_the_server_of_a_session_until_none_can_deliver() {
     for (result, answered) in [(2001, Some(2001)), (5002, None), (3002, None)] {
         let mut world = World::open();
         world.at(1, |link| Input::Closed(link, "reset".into()));
-        world.send_to(Some("behind".into()), Vec::new());
+        world.send_to(Some(SessionServer { host: "behind".into(), is_pinned: false }), Vec::new());
         assert_eq!(world.answer(0, 3002).avps, [Avp::new(code::DESTINATION_HOST, "behind")]);
         assert_eq!(world.answer(0, 2001).command, 280);
         let again = world.answer(0, result);
         assert!(again.avps.is_empty() && again.flags & Message::RETRANSMITTED != 0);
         assert_eq!(world.answered, [(1, answered)]);
     }
+}
+
+#[test]
+fn a_pinned_session_goes_to_no_other_server_but_through_any_agent() {
+    let mut world = World::open();
+    world.send_to(Some(SessionServer { host: "ocs1".into(), is_pinned: true }), Vec::new());
+    world.pass(SECOND);
+    world.answer(1, 3004);
+    assert!(world.got[0].is_empty() && world.answered == [(1, None)]);
+
+    let mut world = World::open();
+    world.send_to(Some(SessionServer { host: "behind".into(), is_pinned: true }), Vec::new());
+    for agent in 0..2 {
+        assert_eq!(world.answer(agent, 3002).avps, [Avp::new(code::DESTINATION_HOST, "behind")]);
+    }
+    assert_eq!(world.answered, [(1, None)]);
 }
 
 #[test]

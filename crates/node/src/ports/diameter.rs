@@ -8,6 +8,7 @@ mod connection;
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -15,7 +16,8 @@ use admin_api::PortAddress;
 use bytes::Bytes;
 use call::{Affinity, Question, REPLY_BYTES_MAX, Whom};
 use diameter_client::{
-    Asked, Client, Counters, Dictionary, Input, Link, Message, Names, Output, Settings, Translator,
+    Asked, Client, Counters, Dictionary, Input, Link, Message, Names, Output, SessionServer,
+    Settings, Translator,
 };
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
@@ -37,10 +39,12 @@ pub(crate) struct Diameter {
     common: Arc<Common>,
     /// Silence that is due to one question, and not to a peer.
     trouble: Trouble,
+    /// Requests of a session beyond those whose servers their call remembers.
+    sessions_full: AtomicU64,
 }
 
 /// A request, the server of its session, the time for it, and who waits for its answer.
-type Order = (Message, Option<Bytes>, Duration, oneshot::Sender<Message>);
+type Order = (Message, Option<SessionServer>, Duration, oneshot::Sender<Message>);
 
 /// What the port and its tasks share.
 struct Common {
@@ -105,7 +109,7 @@ impl Diameter {
         let (orders, taken) = mpsc::channel(QUEUE);
         tokio::spawn(run(client, common.clone(), taken));
         let translator = Translator { dictionary, names, interfaces, templates };
-        Ok(Self { translator, orders, common, trouble })
+        Ok(Self { translator, orders, common, trouble, sessions_full: AtomicU64::new(0) })
     }
 
     /// `None` is silence. An answer within a session leaves its server in `affinity`.
@@ -125,12 +129,18 @@ impl Diameter {
         };
         let session = request.session_at(&self.common.name);
         let known = question.affinities.iter().find(|it| Some(it.session) == session);
-        let server = known.map(|it| it.server.clone());
+        if session.is_some() && known.is_none() && question.affinities.len() >= Affinity::KEPT {
+            self.sessions_full.fetch_add(1, Ordering::Relaxed);
+        }
+        let is_pinned = known.is_some_and(|it| it.is_pinned);
+        let server = known.map(|it| SessionServer { host: it.server.clone(), is_pinned });
         let (sender, answer) = oneshot::channel();
         self.orders.send((request, server, question.within, sender)).await.ok()?;
         let answer = answer.await.ok()?;
-        let both = session.zip(answer.session_server());
-        *affinity = both.map(|(session, server)| Box::new(Affinity { session, server }));
+        let both = session.zip(answer.session_server(is_pinned));
+        *affinity = both.map(|(session, SessionServer { host, is_pinned })| {
+            Box::new(Affinity { session, server: host, is_pinned })
+        });
         match self.translator.verdict(&template, *is_tell, &answer) {
             diameter_client::Verdict::Reply(reply) => {
                 let reply = Some(Bytes::from(reply.to_string()));
@@ -155,6 +165,8 @@ impl Diameter {
 
     /// Adds its counters to those of the other services.
     pub(crate) fn count(&self, counters: &mut BTreeMap<String, u64>) {
+        *counters.entry("diameter_sessions_full".into()).or_default() +=
+            self.sessions_full.load(Ordering::Relaxed);
         for (name, count) in lock(&self.common.counters).iter() {
             *counters.entry(format!("diameter_{name}")).or_default() += count;
         }

@@ -1,5 +1,6 @@
 //! Ports as an engine uses them, made from the text of a configuration, with real servers.
 
+mod diameter;
 mod http;
 mod ldap;
 mod sql;

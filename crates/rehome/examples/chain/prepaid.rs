@@ -5,6 +5,9 @@
 //! is later told either `charge` or `release`. A `release` may overtake a slow `reserve`. A call
 //! that dies with its site before it has crossed tells nothing, so reservations have to expire.
 //!
+//! If a reply has `valid_s`, the service is asked `renew` after that time, and replies in the same
+//! form. Nothing is charged before the end, so each grant is for the whole call.
+//!
 //! The service may be an HTTP server, a database, or a charging system that speaks Diameter
 //! (`docs/operating/diameter.md`). Only the configuration differs.
 
@@ -12,6 +15,9 @@ use std::time::{Duration, SystemTime};
 
 use rehome::{Application, Begin, CALLER, Call, Event, NEXT, Refused, Reply, Request, Value, json};
 use serde::{Deserialize, Serialize};
+
+/// Nobody waits for a renewal, so it outlasts a failover between servers.
+const RENEW_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -61,6 +67,7 @@ impl Application for Prepaid {
             Event::Replied("reserve", reply) if call.leg(CALLER).is_some() => {
                 let seconds = reply.ok().map(seconds_of);
                 call.state().seconds = seconds;
+                reply.map_or(Ok(()), |reply| renew_in_time(call, reply))?;
                 call.decide(match seconds {
                     None => Begin::Answer(Reply::new(503)),
                     Some(0) => Begin::Answer(Reply::new(402)),
@@ -72,6 +79,14 @@ impl Application for Prepaid {
                 let seconds = call.state().seconds.unwrap_or(0);
                 call.timer("credit", Duration::from_secs(seconds))
             }
+            Event::Timer("renew") => {
+                let question = json!({ "call": call.id(), "account": call.state().account });
+                call.ask("renew", "billing", question, RENEW_WITHIN)
+            }
+            Event::Replied("renew", reply) if call.leg(CALLER).is_some() => match reply {
+                Ok(reply) => renewed(call, reply),
+                Err(_) => call.end(),
+            },
             Event::Timer("credit") => call.end(),
             Event::Ended(CALLER, _) => settle(call),
             _ => Ok(()),
@@ -82,6 +97,27 @@ impl Application for Prepaid {
 /// A service over HTTP replies with an object, a database with a list of rows.
 fn seconds_of(reply: &Value) -> u64 {
     reply.get(0).unwrap_or(reply)["seconds"].as_u64().unwrap_or(0)
+}
+
+fn renew_in_time(call: &mut Call<Credit>, reply: &Value) -> Result<(), Refused> {
+    match reply.get(0).unwrap_or(reply)["valid_s"].as_u64() {
+        Some(valid @ 1..) => call.timer("renew", Duration::from_secs(valid.min(86_400))),
+        _ => Ok(()),
+    }
+}
+
+fn renewed(call: &mut Call<Credit>, reply: &Value) -> Result<(), Refused> {
+    let (now, seconds) = (call.now(), seconds_of(reply));
+    let talked = call.state().answered_at.map(|at| now.duration_since(at).unwrap_or_default());
+    let left = Duration::from_secs(seconds).saturating_sub(talked.unwrap_or_default());
+    if left.is_zero() {
+        return call.end();
+    }
+    call.state().seconds = Some(seconds);
+    if talked.is_some() {
+        call.timer("credit", left)?;
+    }
+    renew_in_time(call, reply)
 }
 
 fn settle(call: &mut Call<Credit>) -> Result<(), Refused> {

@@ -82,6 +82,32 @@ fn billing_that_is_slow_or_answers_twice_charges_once() {
 }
 
 #[test]
+fn a_grant_is_renewed_when_its_validity_ends_and_the_call_ends_without_one() {
+    // The first second of the validity passes while the phone rings.
+    for (behaviour, granted, talked, renewals) in
+        [(Service::Well, 25, 25, 2), (Service::Well, 0, 9, 1), (Service::Away, 60, 19, 0)]
+    {
+        let kit = Kit::new().with::<Prepaid>(json!({})).service("billing", move |asked| {
+            json!({ "seconds": if asked.name == "renew" { granted } else { 60 }, "valid_s": 10 })
+        });
+        kit.kills_max(SOME_KILLS).check(|scene| {
+            scene.call("alice", "bob");
+            scene.answer("bob");
+            scene.set_service("billing", behaviour);
+            scene.advance(seconds(30));
+            scene.expect_ended("alice");
+            scene.set_service("billing", Service::Well);
+            scene.advance(seconds(30));
+            assert_eq!(
+                billed(scene).join(" "),
+                format!("reserve {}charge", "renew ".repeat(renewals))
+            );
+            assert_eq!(scene.heard("billing")[renewals + 1].body["seconds"], talked);
+        });
+    }
+}
+
+#[test]
 fn credit_is_given_back_after_silence() {
     let kit = Kit::new().with::<Prepaid>(json!({}));
     kit.service("billing", |_| json!({ "seconds": 60 })).check(|scene| {

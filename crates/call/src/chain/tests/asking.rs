@@ -121,7 +121,7 @@ fn an_idempotency_key_is_remembered_for_an_hour() {
 #[test]
 fn the_server_of_a_session_crosses_with_its_call_and_outlives_its_application() {
     let start = json!({ "type": "tell", "name": "start", "service": "billing", "body": 1 });
-    let affinity = crate::Affinity { session: 7, server: "ocs2".into() };
+    let affinity = crate::Affinity { session: 7, server: "ocs2".into(), is_pinned: true };
     for is_answered_late in [false, true] {
         let mut stage = Stage::talking(&["a"]);
         stage.take_over();
