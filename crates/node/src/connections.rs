@@ -180,13 +180,17 @@ pub(crate) fn tls(
     ca_file: Option<&Path>,
 ) -> Result<(TlsConnector, ServerName<'static>), String> {
     let name = ServerName::try_from(url.host.clone()).map_err(|error| format!("{url}: {error}"))?;
-    let config =
-        ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
-            .with_safe_default_protocol_versions()
-            .map_err(|error| error.to_string())?
-            .with_root_certificates(ca_file.map_or_else(system_roots, services::roots)?)
-            .with_no_client_auth();
+    let config = trusting(ca_file.map_or_else(system_roots, services::roots)?)?;
     Ok((Arc::new(config).into(), name))
+}
+
+/// TLS for a client without a certificate of its own.
+pub(crate) fn trusting(roots: RootCertStore) -> Result<ClientConfig, String> {
+    Ok(ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?
+        .with_root_certificates(roots)
+        .with_no_client_auth())
 }
 
 fn system_roots() -> Result<RootCertStore, String> {

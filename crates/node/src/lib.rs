@@ -94,5 +94,5 @@ mod udp;
 mod witness_shell;
 mod xml;
 
-use connector::text_file;
+pub use connector::text_file;
 pub use serve::serve;

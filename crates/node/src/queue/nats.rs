@@ -23,6 +23,7 @@
 mod message;
 mod others;
 mod session;
+mod trust;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::IntoFuture;

@@ -32,7 +32,7 @@ impl Server {
     /// Starts the server, or makes sure that it runs.
     pub(super) fn reach(arguments: &Arguments) -> Result<Self, String> {
         let secret = arguments.secret_file.as_ref().map(|file| {
-            std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))
+            node::text_file::read(file).map_err(|error| format!("{}: {error}", file.display()))
         });
         let (secret, ca_file) = (secret.transpose()?, arguments.ca_file.as_deref());
         let client = StepClient::new(&arguments.url, secret.as_deref().map(str::trim), ca_file)?;

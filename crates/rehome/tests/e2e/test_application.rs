@@ -54,7 +54,7 @@ fn good_applications_keep_all_guarantees() {
     let mut prepaid = command(&stage, at, &options);
     prepaid.args(sized(Some("--only=long"), None)).env("REHOME_APPLICATION_SECRET", "sesame");
     has(&ends_with(2, &mut prepaid), &["no valid answer", "--secret-file"]);
-    prepaid.arg("--secret-file").arg(stage.write("secret", "sesame\n"));
+    prepaid.arg("--secret-file").arg(stage.write("secret", "\u{feff}sesame\r\n"));
     let report: Value = serde_json::from_str(&ends_with(0, &mut prepaid)).expect("it is JSON");
     let scenarios = report["scenarios"].as_array().expect("a list");
     assert_eq!(scenarios[0]["story"], "alice talks with bob");

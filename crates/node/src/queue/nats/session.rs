@@ -189,7 +189,7 @@ async fn connect(server: &Server) -> Result<(Client, watch::Receiver<Signs>), St
             std::future::ready(())
         });
     let options = match &server.ca_file {
-        Some(file) => options.add_root_certificates(file.clone()),
+        Some(file) => super::trust::only(options, file.clone()).await,
         None => options,
     };
     let file = server.secret_file.as_deref();

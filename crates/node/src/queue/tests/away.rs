@@ -290,6 +290,13 @@ fn tls_and_a_password_let_in_and_nothing_less_does() {
     desk.append(1..=1);
     assert_eq!(desk.close(), []);
 
+    let marked = format!("\u{feff}{}", std::fs::read_to_string(tls_file("ca.pem")).unwrap());
+    for bytes in [marked.encode_utf16().flat_map(u16::to_le_bytes).collect(), marked.into_bytes()] {
+        let ca_file = Some(scratch.write("windows.pem", bytes));
+        let (desk, _) = Desk::load(&of(&Server { ca_file, ..right.clone() }));
+        assert_eq!(desk.close(), []);
+    }
+
     let why = |server: Server| {
         let mut desk = Desk::open(&of(&server));
         let why = desk.is_away();
