@@ -92,6 +92,8 @@ pub struct Counts {
     pub unreachable: u64,
     /// Messages whose host name was not found, or that had no room to wait for it.
     pub names_dropped: u64,
+    /// Names outside the groups that were found with more addresses than are used.
+    pub names_truncated: u64,
 }
 
 /// The next hops of all groups, as an engine sees them.
@@ -342,7 +344,8 @@ impl Hops {
     ) -> Vec<Waiting> {
         let is_member =
             self.groups.values().flat_map(|known| &known.group.hops).any(|hop| hop.at == *name);
-        if !is_member {
+        if !is_member && found.len() > UNGROUPED_ADDRESSES_MAX {
+            self.counts.names_truncated += 1;
             found.truncate(UNGROUPED_ADDRESSES_MAX);
         }
         let waited = self.names.note(now, name, found, is_partial);

@@ -199,6 +199,7 @@ impl Media {
     /// Adds the relays, and what became of orders.
     pub(crate) fn report(&self, status: &mut StatusReply) {
         status.relays = self.relays.health().status(self.relays.clock.now());
+        status.counters.extend(self.relays.guard.counters());
         for ((name, _), lane) in LANES.into_iter().zip(&self.lanes) {
             status.ports.push(PortStatus {
                 kind: "media".into(),

@@ -36,7 +36,6 @@ impl Family {
             }
             Self::Both => {}
         }
-        found.truncate(ADDRESSES_MAX);
         found
     }
 }
@@ -58,12 +57,18 @@ impl Names {
         self
     }
 
+    /// How often a name had more records or addresses than are used.
+    pub(crate) fn truncated(&self) -> u64 {
+        self.dns.truncated()
+    }
+
     /// Begins to look `name` up. An [`Event::Resolved`] follows.
     pub(crate) fn look_up(&self, name: Query, had_srv: bool) {
         let (events, dns, family) = (self.events.clone(), self.dns.clone(), self.family);
         tokio::spawn(async move {
             let Found { all, is_partial } = dns.locate(&name, had_srv).await;
-            let (was_found, found) = (!all.is_empty(), family.of(all));
+            let (was_found, mut found) = (!all.is_empty(), family.of(all));
+            dns.truncate(&mut found, ADDRESSES_MAX);
             if was_found && found.is_empty() {
                 tracing::debug!(%name, "only addresses of another IP version are found");
                 let host = String::from_utf8_lossy(&name.name);

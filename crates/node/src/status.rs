@@ -79,7 +79,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
             edge.report(&mut status);
         }
         engine_counters(shell, core, &mut status.counters);
-        next_hops::counters(core, &mut status.counters);
+        next_hops::counters(core, &shell.names, &mut status.counters);
         status.refusals = by_method(&core.refusals());
         status.answers = Some(numbers::answers(&core.stats().answers));
         shell.capture.iter().for_each(|capture| capture.count(&mut status.counters));

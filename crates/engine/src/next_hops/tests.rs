@@ -378,3 +378,13 @@ fn a_group_that_is_gone_is_kept_for_a_while_but_not_watched() {
     world.pass(RETIRED_FOR);
     assert!(!world.hops.groups.contains_key(GROUP.as_bytes()));
 }
+
+#[test]
+fn a_name_with_more_addresses_than_are_used_is_counted() {
+    let mut world = World::new(Vec::new());
+    for (name, addresses, counted) in [("a.example", 8, 0), ("b.example", 9, 1)] {
+        world.call_host(name, (1..=addresses).map(|last| server([192, 0, 2, last])).collect());
+        assert_eq!(world.hops.names.find(world.now, &world.to).unwrap().len(), 8);
+        assert_eq!(world.hops.counts().names_truncated, counted);
+    }
+}

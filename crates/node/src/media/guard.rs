@@ -7,6 +7,7 @@
 //! in good faith, and the relay finds it by its first packet. No host name is looked up.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use call::sdp::{Line, MediaLine, Sdp};
 
@@ -20,6 +21,10 @@ pub(super) const DISCARD: u16 = 9;
 pub(super) struct Guard {
     controls: Vec<u16>,
     taps: Vec<SocketAddr>,
+    /// Destinations that were one of these ports.
+    barred: AtomicU64,
+    /// Destinations at a host that their sender may not name, as each phone behind NAT does.
+    diverted: AtomicU64,
 }
 
 /// Whose SDP it is.
@@ -39,7 +44,13 @@ impl Guard {
         Self {
             controls: all.clone().map(|(control, _)| control.port()).collect(),
             taps: all.filter_map(|(_, tap)| tap).collect(),
+            ..Self::default()
         }
+    }
+
+    pub(super) fn counters(&self) -> [(String, u64); 2] {
+        [("media_barred", &self.barred), ("media_diverted", &self.diverted)]
+            .map(|(name, count)| (name.into(), count.load(Ordering::Relaxed)))
     }
 
     /// The SDP as the relay may have it, or what is wrong with it.
@@ -100,6 +111,8 @@ impl Guard {
             // Linux delivers what is sent to this address to the sender's host.
             SocketAddr::new(ip, discard)
         } else if is_barred || !sender.may_name(ip) {
+            let counter = if is_barred { &self.barred } else { &self.diverted };
+            counter.fetch_add((port != 0).into(), Ordering::Relaxed);
             SocketAddr::new(nowhere(ip.is_ipv6()), discard)
         } else {
             wanted

@@ -7,6 +7,7 @@
 //! same, and the result is marked as partial.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -64,11 +65,22 @@ pub(crate) struct Dns {
     pub(super) may_choose_sctp: bool,
     /// Made at its first use, since most deployments name addresses only.
     resolvers: Arc<OnceLock<Result<Vec<TokioResolver>, String>>>,
+    /// Lists of records or addresses that were longer than their bound.
+    truncated: Arc<AtomicU64>,
 }
 
 impl Dns {
     pub(crate) fn new(servers: Vec<SocketAddr>) -> Self {
-        Self { servers, may_choose_sctp: false, resolvers: Arc::default() }
+        Self { servers, may_choose_sctp: false, ..Self::default() }
+    }
+
+    pub(super) fn truncate<T>(&self, list: &mut Vec<T>, most: usize) {
+        self.truncated.fetch_add((list.len() > most).into(), Ordering::Relaxed);
+        list.truncate(most);
+    }
+
+    pub(super) fn truncated(&self) -> u64 {
+        self.truncated.load(Ordering::Relaxed)
     }
 
     /// The servers of a name. The address of a bare domain is usually that of a web server, so it
@@ -113,7 +125,7 @@ impl Dns {
             records.retain(|srv| !srv.target.is_root() && srv.port != 0);
             // DNS shuffles its answers, and all engines have to agree on one order.
             records.sort_by_key(|srv| (srv.priority, srv.target.clone(), srv.port));
-            records.truncate(TARGETS_MAX);
+            self.truncate(&mut records, TARGETS_MAX);
             for records in records.chunks(TARGETS_AT_ONCE) {
                 let hosts: Vec<String> = records.iter().map(|srv| srv.target.to_ascii()).collect();
                 let addresses = join_all(hosts.iter().map(|host| self.addresses(host))).await;
@@ -168,7 +180,7 @@ impl Dns {
             return Found { all: all.collect(), is_partial };
         }
         named.sort();
-        named.truncate(SERVICES_MAX);
+        self.truncate(&mut named, SERVICES_MAX);
         let all = named.into_iter().map(|(.., transport, name)| (transport, name.to_ascii()));
         Found { all: all.collect(), is_partial }
     }

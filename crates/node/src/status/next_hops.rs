@@ -8,6 +8,7 @@ use vocab::Instant;
 
 use super::ms;
 use crate::engine_core::EngineCore;
+use crate::names::Names;
 
 /// Every next hop that stands in a group or in a list.
 pub(super) fn of(hops: &[Seen], now: Instant) -> Vec<NextHop> {
@@ -31,12 +32,13 @@ fn one(seen: Seen, now: Instant) -> NextHop {
     NextHop { group: seen.group, hop: seen.hop, address, state, for_ms }
 }
 
-pub(super) fn counters(core: &EngineCore, map: &mut BTreeMap<String, u64>) {
+pub(super) fn counters(core: &EngineCore, names: &Names, map: &mut BTreeMap<String, u64>) {
     let counts = core.stats().next_hops;
     map.insert("hops_went_on".into(), counts.went_on);
     map.insert("hops_refused".into(), counts.refused);
     // A released metric. No address is forgotten, because its transaction stores it.
     map.insert("hops_forgotten".into(), 0);
     map.insert("names_dropped".into(), counts.names_dropped);
+    map.insert("names_truncated".into(), counts.names_truncated + names.truncated());
     map.insert("hops_unreachable".into(), counts.unreachable);
 }

@@ -54,19 +54,24 @@ impl Verification {
             headers.push(HeaderName::parse(name.as_bytes()), Bytes::from(value.clone()));
         }
         let shaken = headers.values(&HeaderName::Identity).filter(|it| passport::is_shaken(it));
+        let shaken: Vec<Bytes> = shaken.collect();
+        let count = shaken.len();
         // What cannot be a PASSporT is asked about as an empty one, and so fits a question.
         let fits = |it: &String| {
             it.len() <= IDENTITY_BYTES_MAX && !it.contains(|c: char| c.is_control() && c != '\t')
         };
         let text = |it: Bytes| String::from_utf8(it.to_vec()).ok().filter(fits).unwrap_or_default();
         let mut bytes = 0;
-        let mut identities = shaken.take(IDENTITIES_MAX).map(text).take_while(|identity| {
-            bytes += identity.len();
-            bytes <= IDENTITIES_BYTES_MAX
-        });
+        let mut identities =
+            shaken.into_iter().take(IDENTITIES_MAX).map(text).take_while(|identity| {
+                bytes += identity.len();
+                bytes <= IDENTITIES_BYTES_MAX
+            });
+        let (identity, further) = (identities.next(), identities.collect::<Vec<_>>());
         Asked {
-            identity: identities.next(),
-            further: identities.collect(),
+            has_more: count > 1 + further.len(),
+            identity,
+            further,
             caller: self.numbers.caller(&headers, &[HeaderName::PAssertedIdentity]),
             callee: self.numbers.callee(&headers),
             target: request.uri.parse().ok().and_then(|uri| self.numbers.public(&uri)),
@@ -128,5 +133,28 @@ impl Application for Verification {
         let found = reply.ok().and_then(|reply| Found::deserialize(reply).ok());
         let begin = self.decide(call, found.unwrap_or(Err(Fault::Unavailable)))?;
         call.decide(begin)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_question_says_that_identities_were_too_many_or_too_long() {
+        let verification = Verification {
+            from: Vec::new(),
+            on_failure: Policy::Pass,
+            on_missing: Policy::Pass,
+            within: MARGIN,
+            numbers: Numbers::default(),
+        };
+        for (count, bytes, has_more) in
+            [(0, 9, false), (3, 9, false), (4, 9, true), (2, 2_000, true)]
+        {
+            let mut request = Request::default();
+            request.headers.resize(count, ("Identity".into(), "a".repeat(bytes) + ";ppt=shaken"));
+            assert_eq!(verification.question(&request).has_more, has_more, "{count}");
+        }
     }
 }

@@ -29,7 +29,7 @@ const FAILED_FOR: Duration = Duration::from_secs(30);
 /// A chain is checked again after this time, since its certificates end.
 const CHECKED_FOR: Duration = Duration::from_secs(60);
 
-const COUNTERS: [&str; 12] = [
+const COUNTERS: [&str; 13] = [
     "passed",
     "missing",
     "retargeted",
@@ -42,6 +42,7 @@ const COUNTERS: [&str; 12] = [
     "fetch_forbidden",
     "fetch_full",
     "cache_evicted",
+    "identities_skipped",
 ];
 
 /// The question about a call. Its numbers are canonical.
@@ -52,6 +53,9 @@ pub(super) struct Asked {
     /// The values of further ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) further: Vec<String>,
+    /// It has yet more of them, which are not verified.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_more: bool,
     pub(super) caller: Option<String>,
     /// The number in To.
     pub(super) callee: Option<String>,
@@ -138,6 +142,9 @@ impl Verifier {
 
     /// One valid header suffices (RFC 8224 §6.2.1). Without one, the fault is that of the first.
     pub(super) async fn verify(&self, asked: &Asked) -> Found {
+        if asked.has_more {
+            self.counts.add("identities_skipped");
+        }
         let identities = asked.identity.iter().chain(&asked.further);
         let all = join_all(identities.map(|identity| self.verify_one(identity, asked))).await;
         all.into_iter().min_by_key(Result::is_err).unwrap_or(Err(Fault::Missing))

@@ -4,7 +4,11 @@ use super::*;
 
 /// The lines are parted by `|`, and the SIP came from 192.0.2.1.
 fn vetted(lines: &str, is_confined: bool) -> String {
-    let guard = Guard { controls: vec![2223], taps: vec![([10, 0, 0, 5], 2226).into()] };
+    let guard = Guard {
+        controls: vec![2223],
+        taps: vec![([10, 0, 0, 5], 2226).into()],
+        ..Guard::default()
+    };
     let sender = Sender { from: Some([192, 0, 2, 1].into()), is_confined };
     let sdp = guard.vetted(&lines.replace('|', "\r\n"), sender).unwrap();
     sdp.lines().skip(1).collect::<Vec<_>>().join("|")
@@ -74,4 +78,20 @@ fn what_rtpengine_cannot_read_is_mended() {
         vetted("v=0|s= |c=IN IP4 localhost||x=y|m=audio 4000 RTP/AVP 0 word 8|a=rtcp-mux| ", true),
         "s= |c=IN IP4 192.0.2.1|m=audio 4000 RTP/AVP 0 8|a=rtcp-mux"
     );
+}
+
+#[test]
+fn each_replaced_destination_is_counted_by_its_cause() {
+    let sender = Sender { from: Some([192, 0, 2, 1].into()), is_confined: true };
+    for (host, port, counts) in [
+        ("192.0.2.1", 4000, [0, 0]),
+        ("0.0.0.0", 4000, [0, 0]),
+        ("192.0.2.7", 0, [0, 0]),
+        ("192.0.2.7", 4000, [0, 1]),
+        ("192.0.2.1", 2223, [1, 0]),
+    ] {
+        let guard = Guard { controls: vec![2223], ..Guard::default() };
+        guard.vetted(&format!("c=IN IP4 {host}\r\nm=audio {port} RTP/AVP 0"), sender).unwrap();
+        assert_eq!(guard.counters().map(|(_, count)| count), counts, "{host}:{port}");
+    }
 }

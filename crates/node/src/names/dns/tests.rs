@@ -74,3 +74,12 @@ async fn twelve_servers_are_found_behind_name_servers_that_refuse_or_are_mute() 
     let all = vec![refusing, mute.local_addr().unwrap(), sound];
     assert_eq!(located(all, false).await, ((1..=12).collect(), false));
 }
+
+#[tokio::test]
+async fn more_records_than_are_followed_are_counted() {
+    for (servers, counted) in [(32, 0), (33, 1)] {
+        let dns = Dns::new(vec![name_server(servers, "none", ResponseCode::NoError).await]);
+        let found = dns.locate(&Query::read("carrier.example").unwrap(), false).await;
+        assert_eq!((found.all.len(), dns.truncated()), (TARGETS_MAX, counted));
+    }
+}

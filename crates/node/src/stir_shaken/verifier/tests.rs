@@ -122,9 +122,11 @@ async fn a_second_identity_counts_and_a_good_chain_outlasts_half_of_one() {
         caller: Some("1".into()),
         callee: Some("2".into()),
         target: None,
+        has_more: true,
     };
     for fetches in 1..=2 {
         assert_eq!(verifier.verify(&asked).await, Ok("A".into()));
         assert_eq!(lock(&counts.0)["fetched"], fetches);
+        assert_eq!(lock(&counts.0)["identities_skipped"], fetches);
     }
 }
