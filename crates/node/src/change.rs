@@ -133,7 +133,7 @@ fn note(Mistake { file: _, line, what, remedy }: Mistake) -> ConfigNote {
 fn about(differences: &[ConfigDifference], warnings: Vec<Warning>) -> Vec<ConfigNote> {
     let lines: BTreeSet<_> = differences.iter().map(|it| it.line).filter(|it| *it > 0).collect();
     let note =
-        |Warning { line, what }| ConfigNote { line: line as u64, what, remedy: String::new() };
+        |Warning { line, what, .. }| ConfigNote { line: line as u64, what, remedy: String::new() };
     warnings.into_iter().map(note).filter(|note| lines.contains(&note.line)).collect()
 }
 

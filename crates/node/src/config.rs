@@ -93,7 +93,7 @@ pub fn load_source(own: Source) -> Checked {
 fn replaced_by(applied: &Source) -> Warning {
     let (own, copy) = (applied.own.display(), applied.path.display());
     let what = format!("`rehome apply` has left {copy}, which counts until {own} is changed");
-    Warning { line: 0, what }
+    Warning { line: 0, what, remedy: None }
 }
 
 /// The `[[user]]` entries of a site file are not watched: they change at all processes or at none.
@@ -119,6 +119,16 @@ pub fn examine(path: &Path, role: Option<Role>, compiled: &Compiled) -> Checked 
 
 /// The same for a file that has been read.
 pub fn examine_source(source: Source) -> Checked {
+    let file = source.name();
+    let (config, warnings) = examine_leniently(source)?;
+    let mistake = |Warning { line, what, remedy }| {
+        Some(Mistake { file: file.clone(), line, what, remedy: remedy?.into() })
+    };
+    let mistakes: Vec<_> = warnings.iter().cloned().filter_map(mistake).collect();
+    if mistakes.is_empty() { Ok((config, warnings)) } else { Err(mistakes) }
+}
+
+fn examine_leniently(source: Source) -> Checked {
     let (name, own) = (source.name(), source.clone());
     let (config, mut warnings) = examined(parse_source(source)?, &own.lines(&name), &look_up())?;
     let in_force = Some(own).filter(|own| !own.is_applied()).map(applied::Applied::or_own);
@@ -130,7 +140,7 @@ pub fn examine_source(source: Source) -> Checked {
 
 /// The same for a file that a running process is about to take.
 pub(crate) fn examine_running(source: Source) -> Checked {
-    let (mut config, warnings) = examine_source(source)?;
+    let (mut config, warnings) = examine_leniently(source)?;
     watch_users(&mut config, true);
     Ok((config, warnings))
 }

@@ -62,7 +62,7 @@ impl Notes<'_> {
 
     fn warning(&mut self, key: &str, what: String) {
         let line = self.line(key);
-        self.probed.warnings.push(Warning { line, what });
+        self.probed.warnings.push(Warning { line, what, remedy: None });
     }
 }
 

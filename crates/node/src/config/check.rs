@@ -25,6 +25,8 @@ pub struct Warning {
     pub line: usize,
     /// What to know.
     pub what: String,
+    /// Set if `rehome check` takes it for a mistake, although a process runs with it.
+    pub remedy: Option<&'static str>,
 }
 
 impl fmt::Display for Warning {
@@ -78,7 +80,12 @@ impl<'a> Findings<'a> {
     }
 
     pub(super) fn warning(&mut self, path: &[&str], what: &str) {
-        self.warnings.push(Warning { line: self.lines.of(path), what: what.into() });
+        self.warnings.push(Warning { line: self.lines.of(path), what: what.into(), remedy: None });
+    }
+
+    /// A mistake for `rehome check`, and a warning for a process, whose other calls must go on.
+    pub(super) fn flaw(&mut self, path: &[&str], what: String, remedy: &'static str) {
+        self.warnings.push(Warning { line: self.lines.of(path), what, remedy: Some(remedy) });
     }
 
     pub(super) fn into_result(mut self) -> Result<Vec<Warning>, Vec<Mistake>> {

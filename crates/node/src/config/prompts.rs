@@ -1,6 +1,8 @@
 //! Checks that the sounds that a configuration names can be played, so that a missing sound is
 //! found before a call needs it.
 
+use bytes::Bytes;
+
 use super::check::Findings;
 use super::file::Config;
 use super::services::HttpUrl;
@@ -8,6 +10,7 @@ use crate::sound_file;
 
 /// Bytes of the name of a sound, as a call takes it.
 const NAME_BYTES_MAX: usize = 1024;
+const CONVERT: &str = "convert it, as with `ffmpeg -i FILE -ar 8000 -ac 1 prompt.wav`";
 
 /// Checks one sound. URLs are not fetched.
 pub(super) fn check(config: &Config, path: &[&str], sound: &str, findings: &mut Findings<'_>) {
@@ -19,8 +22,16 @@ pub(super) fn check(config: &Config, path: &[&str], sound: &str, findings: &mut 
 
 /// The same for a sound that keeps no process from starting.
 pub(super) fn warn(config: &Config, path: &[&str], sound: &str, findings: &mut Findings<'_>) {
-    if let Some(why) = lack(config, sound).map(str::to_owned).or_else(|| flaw(config, sound)) {
-        findings.warning(path, &format!("{}: {why}", unplayed(sound)));
+    let told = |why: String| format!("{}: {why}", unplayed(sound));
+    match lack(config, sound).map(|why| Err(why.into())).or_else(|| file(config, sound)) {
+        // The check may run on another machine, or as another user, than the server.
+        Some(Err(why)) => findings.warning(path, &told(why)),
+        Some(Ok(bytes)) => {
+            if let Err(why) = sound_file::playable(bytes) {
+                findings.flaw(path, told(why), CONVERT);
+            }
+        }
+        None => {}
     }
 }
 
@@ -28,11 +39,11 @@ fn unplayed(sound: &str) -> String {
     format!("the sound `{sound}` cannot be played")
 }
 
-/// What is wrong with a file that is there.
-fn flaw(config: &Config, sound: &str) -> Option<String> {
+/// The content of a sound that is a file.
+fn file(config: &Config, sound: &str) -> Option<Result<Bytes, String>> {
     let is_file = !matches!(sound.split_once(':'), Some(("tone" | "http" | "https" | "stored", _)));
     let folder = config.media.as_ref()?.sounds.as_ref().filter(|_| is_file)?;
-    sound_file::file(folder, sound.as_ref()).and_then(sound_file::playable).err()
+    Some(sound_file::file(folder, sound.as_ref()))
 }
 
 /// The remedy for a name that leads to no sound.

@@ -52,7 +52,7 @@ fn check_warns_of_a_relay_that_does_not_answer() {
 }
 
 #[test]
-fn check_warns_of_a_closed_mixer_and_of_sounds_that_no_caller_would_hear() {
+fn check_warns_of_a_closed_mixer_and_refuses_a_sound_with_which_a_server_still_starts() {
     let scratch = Scratch::new("config-sounds");
     let folder = scratch.path();
     std::fs::write(folder.join("good.wav"), crate::sound_file::tone("440/100").unwrap()).unwrap();
@@ -77,6 +77,16 @@ fn check_warns_of_a_closed_mixer_and_of_sounds_that_no_caller_would_hear() {
     assert!(said.contains("`memo.wav` cannot be played: it is neither WAV nor MP3"), "{said}");
     assert!(said.contains("`absent.wav` cannot be played: put the file"), "{said}");
     assert!(!said.contains("good.wav") && !said.contains("mixer"), "{said}");
+
+    let file = scratch.write("site.toml", &text);
+    let source =
+        || crate::config::source::Source::open(&file, None, None, &Compiled::default()).unwrap();
+    let mistakes = crate::config::examine_source(source()).unwrap_err();
+    assert!(matches!(&mistakes[..], [only] if only.what.contains("memo.wav")), "{mistakes:?}");
+    assert!(text.lines().nth(mistakes[0].line - 1).unwrap().starts_with("prompt"));
+    crate::config::load_source(source()).unwrap();
+    crate::config::examine_running(source()).unwrap();
+
     drop(mixer);
     crate::servers::wait_for("the warning", Duration::from_secs(30), || {
         warnings().contains("mixer `m` does not answer")
