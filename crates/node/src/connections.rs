@@ -146,6 +146,13 @@ impl Connections {
             .unwrap_or(known))
     }
 
+    /// Gives the host these addresses, so that no name server is asked.
+    #[cfg(test)]
+    pub(crate) fn resolve_to(&self, addresses: Vec<SocketAddr>) {
+        *self.found.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some((Instant::now() + STALE_FOR, addresses));
+    }
+
     fn found_within(&self, age: Duration) -> Option<Vec<SocketAddr>> {
         let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         found.as_ref().filter(|(at, _)| at.elapsed() < age).map(|(_, all)| all.clone())

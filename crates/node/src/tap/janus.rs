@@ -161,7 +161,10 @@ impl Janus {
     pub(super) async fn members(&mut self, room: u64) -> Result<Vec<String>, String> {
         let list = json!({"request": "listparticipants", "room": room});
         let said = self.bridge(list, Some(NO_SUCH_ROOM)).await?;
-        let all = said["participants"].as_array().into_iter().flatten();
+        if said["error_code"] == NO_SUCH_ROOM {
+            return Ok(Vec::new());
+        }
+        let all = said["participants"].as_array().ok_or("Janus lists no participants")?.iter();
         Ok(all.map(|member| member["display"].as_str().unwrap_or_default().into()).collect())
     }
 
@@ -183,3 +186,6 @@ impl Janus {
         self.bridge(destroy, Some(NO_SUCH_ROOM)).await.map(drop)
     }
 }
+
+#[cfg(test)]
+mod tests;

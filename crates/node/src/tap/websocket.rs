@@ -26,7 +26,7 @@ pub(super) type WebSocket = WebSocketStream<Box<dyn Transport>>;
 /// A `ws` or `wss` URL, and the certificates that are trusted there.
 pub(super) struct Dialler {
     url: String,
-    way: Connections,
+    pub(super) way: Connections,
 }
 
 impl Dialler {
