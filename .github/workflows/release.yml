@@ -1,5 +1,5 @@
-# At each tag like v0.2.0: builds the Debian package and the container image, and publishes them
-# with their checksums as a release.
+# At each tag like v0.2.0: runs the tests, builds the Debian package and the container image, and
+# publishes them with their checksums as a release. A tag like v0.2.0-rc1 gives a pre-release.
 #
 # The image is also pushed if the repository has the variable IMAGE_REGISTRY (a registry's host) and
 # the secrets REGISTRY_USER and REGISTRY_PASSWORD. Its name there is that of the repository.
@@ -13,6 +13,9 @@ permissions:
   contents: read
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
   package:
     runs-on: ubuntu-latest
     # The program needs a C library that is as new as the one that it was built with.
@@ -30,7 +33,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: package
+    needs: [test, package]
     runs-on: ubuntu-latest
     permissions:
       contents: write
@@ -65,4 +68,7 @@ jobs:
       - name: Publish the release
         env:
           GH_TOKEN: ${{ github.token }}
-        run: gh release create "$GITHUB_REF_NAME" package/* --verify-tag --notes "See CHANGELOG.md."
+          PRERELEASE: ${{ contains(github.ref_name, '-') }}
+        run: |
+          gh release create "$GITHUB_REF_NAME" package/* --verify-tag \
+            --prerelease="$PRERELEASE" --notes "See CHANGELOG.md."
