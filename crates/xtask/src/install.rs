@@ -30,6 +30,8 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "spyne/__init__.py", package: "python3-spyne", what_for: "a SOAP service" },
     Program { name: "linphonec", package: "linphone-cli", what_for: "one of the real phones" },
     Program { name: "baresip", package: "baresip-core", what_for: "a phone with lamps" },
+    Program { name: "sofia-sip/nua.h", package: "libsofia-sip-ua-dev", what_for: "a SIP stack" },
+    Program { name: "sipsak", package: "sipsak", what_for: "a client that knows MD5 alone" },
     Program { name: "kamailio", package: "kamailio", what_for: "the carrier of the phones" },
     Program { name: "tls.so", package: "kamailio-tls-modules", what_for: "a carrier over TLS" },
     Program { name: "ims_isc.so", package: "kamailio-ims-modules", what_for: "an IMS core" },
@@ -349,6 +351,7 @@ fn is_here(program: &str) -> bool {
         .chain(["/usr/sbin", "/usr/lib/python3/dist-packages"].map(PathBuf::from))
         .chain([format!("/usr/lib/{}-linux-gnu/kamailio/modules", std::env::consts::ARCH).into()])
         .chain(["/usr/lib/freeDiameter", "/usr/include/freeDiameter"].map(PathBuf::from))
+        .chain([PathBuf::from("/usr/include/sofia-sip-1.12")])
         .chain(versions.map(|version| version.path().join("bin")))
         .any(|folder| folder.join(program).is_file())
 }

@@ -10,7 +10,8 @@ use crate::{install, run};
 const TOOLS: &str = "target/tools/sdk";
 const NODE_MIN: u32 = 20;
 
-/// Installs the pinned tools of both packages, and JsSIP, unless just these are there.
+/// Installs the pinned tools of both packages, and the SIP stacks from npm, unless just these are
+/// there.
 pub(crate) fn ensure_tools(root: &Path) -> Result<(), String> {
     install::ensure_python(root, "sdk/requirements.txt", TOOLS)?;
     let version = run::capture(command(root, "node --print parseInt(process.versions.node)"))?;
@@ -18,6 +19,7 @@ pub(crate) fn ensure_tools(root: &Path) -> Result<(), String> {
         return Err(format!("Node.js {} is too old: install {NODE_MIN} or later", version.trim()));
     }
     ensure_modules(&root.join("sdk/typescript"))?;
+    ensure_modules(&root.join("crates/rehome/tests/phones/drivers"))?;
     let phone = root.join("sdk/browser-phone");
     ensure_modules(&phone)?;
     run::finish(command(&phone, "npm run --silent build -- --log-level=warning"))

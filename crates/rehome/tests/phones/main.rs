@@ -34,6 +34,7 @@ mod conference;
 mod connected;
 mod ear;
 mod faults;
+mod first_office;
 mod lamps;
 mod network;
 mod office;

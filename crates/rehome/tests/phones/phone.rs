@@ -39,6 +39,10 @@ pub(crate) enum Kind {
     BaresipProgram,
     Linphone,
     Pjsip,
+    /// SIP.js in Node.js, without sound.
+    SipJs,
+    /// Sofia-SIP, without sound.
+    Sofia,
     /// The page in `sdk/browser-phone`, in Chromium.
     Browser,
 }
@@ -50,6 +54,8 @@ impl Display for Kind {
             Self::BaresipProgram => "baresip_program",
             Self::Linphone => "linphone",
             Self::Pjsip => "pjsip",
+            Self::SipJs => "SIP.js",
+            Self::Sofia => "sofia",
             Self::Browser => "JsSIP",
         })
     }
@@ -169,10 +175,10 @@ impl Phone {
     }
 
     fn driver(&self) -> Command {
-        let drivers = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/phones/drivers");
         let driver = match self.kind {
             Kind::Browser => script::node("test/phone.mjs"),
-            kind => script::python(&drivers.join(format!("{kind}_driver.py"))),
+            Kind::SipJs => node("sipjs_driver.mjs"),
+            kind => script::python(&drivers().join(format!("{kind}_driver.py"))),
         };
         let Some(resolver) = self.settings["resolver"].as_str() else { return driver };
         // Only this phone sees the other file.
@@ -368,6 +374,19 @@ fn watch(screen: BufReader<impl std::io::Read>, tell: &Sender<Shown>) {
             return;
         }
     }
+}
+
+fn drivers() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/phones/drivers")
+}
+
+/// Runs a driver that is written in JavaScript.
+pub(crate) fn node(file: &str) -> Command {
+    let has_stacks = drivers().join("node_modules").is_dir();
+    assert!(has_stacks, "no phones: run `cargo xtask test --only install`");
+    let mut command = Command::new("node");
+    command.arg(drivers().join(file));
+    command
 }
 
 /// The folder to which `cargo xtask test` installs the libraries of the phones.

@@ -113,9 +113,10 @@ fn no_answer(People { a, b, .. }: &mut People<'_>) -> Outcome {
 
 /// Whether `a` hears that `b` has reached `c`. Linphone 5.1 tells it with a header
 /// `Subscription-State: terminated;reason=reason=noresource`, a message that PJSIP throws away
-/// whole, as it is not in the grammar of RFC 6665 §8.4.
+/// whole, as it is not in the grammar of RFC 6665 §8.4. SIP.js 0.21 ends the subscription with
+/// its first NOTIFY, which says `100 Trying`, so Sofia-SIP refuses the later ones.
 fn is_told(a: &Phone, b: &Phone) -> bool {
-    (a.kind, b.kind) != (Kind::Pjsip, Kind::Linphone)
+    !matches!((a.kind, b.kind), (Kind::Pjsip, Kind::Linphone) | (Kind::Sofia, Kind::SipJs))
 }
 
 /// `b` has reached `c`, so that the call between `a` and `b` ends.
