@@ -101,3 +101,16 @@ fn golden_bytes_of_connections_and_reliable_responses_are_read() {
     add_reliable_responses(&mut call, now);
     assert_eq!(read(4, "connected", now), call);
 }
+
+#[test]
+fn golden_bytes_of_what_the_policy_stage_keeps_are_read() {
+    let now = World::new().now;
+    let mut call = read(1, "ringing", now);
+    call.crossing.signing_key = 7;
+    let leg = &mut call.crossing.legs[0];
+    (leg.is_routed, leg.duration_max_s) = (true, 3_600);
+    (leg.dialogs[0].ignores_routes, leg.dialogs[0].accepted_refer) = (true, Some(9));
+    call.local.servings[0].source = Some(([192, 0, 2, 1], 40_000).into());
+    call.local.askings[0].is_barred = true;
+    assert_eq!(read(4, "policed", now), call);
+}
