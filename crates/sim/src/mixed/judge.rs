@@ -306,7 +306,8 @@ impl Cover {
         {
             self.copies = Copies::Two;
         }
-        self.may_have_crossed |= truth.talk(Place::Site(0), Place::Site(1));
+        self.may_have_crossed |=
+            self.copies != Copies::Unborn && truth.talk(Place::Site(0), Place::Site(1));
         let (layout, side) = (truth.layout, self.side);
         let out_for = |site| truth.out_for(now, site, side);
         let is_away = |site| truth.is_away(now, site, side);
