@@ -88,9 +88,13 @@ fn in_both(name: &HeaderName) -> Fate {
 
 /// Copies what passes from a request of one leg to the one that it becomes on the other.
 pub(crate) fn pass_request(from: &Headers, to: &mut Headers) {
-    pass(from, to, |name| in_request(name) == Fate::Passed || is_exchanged(name));
-    pass_extensions(from, to, &HeaderName::Supported);
-    pass_extensions(from, to, &HeaderName::Require);
+    let has = pass(from, to, |name| in_request(name) == Fate::Passed || is_exchanged(name));
+    if has.supported {
+        pass_extensions(from, to, &HeaderName::Supported);
+    }
+    if has.require {
+        pass_extensions(from, to, &HeaderName::Require);
+    }
 }
 
 /// Copies what passes from the CANCEL of one leg, or the BYE that takes its place, to the CANCEL of
@@ -102,7 +106,7 @@ pub(crate) fn pass_cancel(from: &Headers, to: &mut Headers) {
 
 /// Copies what passes from a response of one leg to the one that it becomes on the other.
 pub(crate) fn pass_response(from: &Headers, to: &mut Headers, status: StatusCode) {
-    pass(from, to, |name| in_response(name) == Fate::Passed);
+    let has = pass(from, to, |name| in_response(name) == Fate::Passed);
     if status == StatusCode::EXTENSION_REQUIRED {
         // §21.4.16: "The UAS needs a particular extension to process the request, but this
         // extension is not listed in a Supported header field in the request." Without the list the
@@ -110,10 +114,12 @@ pub(crate) fn pass_response(from: &Headers, to: &mut Headers, status: StatusCode
         for tags in from.get_all(&HeaderName::Require) {
             to.push(HeaderName::Require, tags.clone());
         }
-    } else {
+    } else if has.require {
         pass_extensions(from, to, &HeaderName::Require);
     }
-    pass_extensions(from, to, &HeaderName::Supported);
+    if has.supported {
+        pass_extensions(from, to, &HeaderName::Supported);
+    }
 }
 
 /// What these headers name has another name on the other leg. Dialogs are exchanged before the
@@ -126,12 +132,24 @@ fn is_exchanged(name: &HeaderName) -> bool {
     )
 }
 
-fn pass(from: &Headers, to: &mut Headers, may: impl Fn(&HeaderName) -> bool) {
+/// The headers with option tags that a message has. Noting them on the way saves two searches.
+#[derive(Default)]
+struct TagHeaders {
+    supported: bool,
+    require: bool,
+}
+
+fn pass(from: &Headers, to: &mut Headers, may: impl Fn(&HeaderName) -> bool) -> TagHeaders {
+    let mut has = TagHeaders::default();
     for (name, value) in from.iter() {
         if may(name) {
             to.push(name.clone(), value.clone());
+        } else {
+            has.supported |= matches!(name, HeaderName::Supported);
+            has.require |= matches!(name, HeaderName::Require);
         }
     }
+    has
 }
 
 /// Whether an extension works between the peers of both legs without our help.
@@ -140,9 +158,6 @@ pub(crate) fn goes_through(tag: &[u8]) -> bool {
 }
 
 fn pass_extensions(from: &Headers, to: &mut Headers, name: &HeaderName) {
-    if !from.contains(name) {
-        return;
-    }
     // Who hears that the other side supports `tdialog` sends it a REFER outside their dialog (RFC
     // 4538 §3), which no application takes. Within the dialog it may be required.
     let is_offered =
