@@ -7,7 +7,6 @@
 //! on elsewhere, give the same id. Deliberately absent: prices, and requests other than INVITE.
 
 use bytes::Bytes;
-use interface::identity::Identity;
 use servlet::{EndReason, Side};
 use sip_message::{HeaderName, NameAddr, Request};
 use vocab::{CallKey, Instant};
@@ -52,7 +51,7 @@ pub struct Account {
     pub ended_by: Bytes,
     /// Who transferred the caller here, as its Referred-By claims.
     pub referred_by: Bytes,
-    /// Who the caller was found to be, for [`Identity::read`].
+    /// Who the caller was found to be, for [`interface::identity::Identity::read`].
     pub identity: Bytes,
     /// The transport on which the caller was last heard.
     pub transport: vocab::Transport,
@@ -69,7 +68,7 @@ pub(crate) struct Bill {
     pub(crate) reached: Bytes,
     pub(crate) referred_by: Bytes,
     /// Kept also where nothing is written down.
-    pub(crate) identity: Bytes,
+    pub(crate) identity: crate::admitted::Admitted,
 }
 
 impl Bill {
@@ -95,7 +94,7 @@ impl Account {
         let bill = leg.bill.as_deref().cloned().unwrap_or_default();
         let or = |named: Bytes, address| if named.is_empty() { uri_of(address) } else { named };
         let callee = leg.peer.and_then(|peer| crossing.leg(peer)).and_then(contact_of_callee);
-        let known = Identity::read(&bill.identity).uri().map(|uri| uri.to_owned().into());
+        let known = bill.identity.get().uri().map(|uri| uri.to_owned().into());
         let payer = known.filter(|_| bill.payer.is_empty()).unwrap_or(bill.payer);
         let (to, dialled) = match leg.side {
             Side::Uas => (leg.local.clone(), or(bill.dialled, &leg.local)),
@@ -128,7 +127,7 @@ impl Account {
                 }
             },
             referred_by: bill.referred_by,
-            identity: bill.identity,
+            identity: bill.identity.stored().clone(),
             transport: line.map(|line| line.peer.transport).unwrap_or_default(),
         }
     }

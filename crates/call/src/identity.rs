@@ -21,8 +21,8 @@ const PREFIX_MAX: usize = 5;
 
 impl Leg {
     /// Who its caller was admitted as.
-    pub(crate) fn identity(&self) -> Option<Identity> {
-        Some(Identity::read(&self.bill.as_ref()?.identity))
+    pub(crate) fn identity(&self) -> Option<&Identity> {
+        Some(self.bill.as_ref()?.identity.get())
     }
 }
 

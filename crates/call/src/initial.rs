@@ -315,7 +315,8 @@ impl Stepper<'_> {
         let mut bill =
             self.setting.accounts.then(|| Bill::of(request, served.asked != 0)).flatten();
         if let Some(identity) = headers.get(&interface::identity::HEADER) {
-            bill.get_or_insert_default().identity = identity.clone();
+            bill.get_or_insert_default().identity =
+                crate::admitted::Admitted::from_stored(identity.clone());
         }
         let mut dialog = Dialog {
             remote_tag: Some(from_tag(headers)?),

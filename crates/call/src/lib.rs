@@ -12,6 +12,7 @@
 
 mod account;
 mod activate;
+mod admitted;
 mod another;
 mod application;
 mod b2bua;

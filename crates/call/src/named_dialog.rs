@@ -42,7 +42,11 @@ enum Ours {
 /// The call whose dialog `request` names, if a token of ours says which.
 #[must_use]
 pub fn named_call(request: &Request, secret: &TokenSecret) -> Option<CallKey> {
-    if matches!(request.method, Method::Ack | Method::Cancel) {
+    use HeaderName::{Join, Replaces, TargetDialog};
+    // Nearly no request names a dialog, which one pass over its headers shows.
+    if matches!(request.method, Method::Ack | Method::Cancel)
+        || !request.headers.iter().any(|(name, _)| matches!(name, Replaces | Join | TargetDialog))
+    {
         return None;
     }
     let names = NAMING.iter().filter_map(|header| Name::of(&request.headers, header));
@@ -169,9 +173,10 @@ impl Call {
     /// Who is at a leg: the user who has called, or whoever was called.
     fn party_at(&self, leg: &Leg) -> Option<String> {
         if leg.side == servlet::Side::Uas {
-            return leg.identity()?.user;
+            return leg.identity()?.user.clone();
         }
-        let aimed_at = leg.peer.and_then(|peer| self.crossing.leg(peer)?.identity()?.replaces_at);
+        let aimed_at =
+            leg.peer.and_then(|peer| self.crossing.leg(peer)?.identity()?.replaces_at.clone());
         aimed_at.or_else(|| Some(NameAddr::parse(&leg.remote).ok()?.uri.to_string()))
     }
 

@@ -22,21 +22,21 @@ use crate::step::Stepper;
 pub(crate) fn mark(step: &Stepper<'_>, leg: u16, purpose: Purpose, request: &mut Request) {
     let attests = step.setting.attests.as_ref();
     let Some(attests) = attests.filter(|_| request.method == Method::Invite) else { return };
-    let caller = caller(&step.call.crossing, leg, purpose).map(|words| Identity::read(words));
+    let caller = caller(&step.call.crossing, leg, purpose);
     let word = attests(caller.as_ref(), &request.headers);
     request.headers.set(identity::HEADER.clone(), format!("attest={word} call={}", step.call.key));
 }
 
 /// The identity of the caller for whom a leg is begun, if there is no doubt who that is.
-fn caller(crossing: &Crossing, leg: u16, purpose: Purpose) -> Option<&Bytes> {
+fn caller(crossing: &Crossing, leg: u16, purpose: Purpose) -> Option<Identity> {
     if let Purpose::Proxy { serving } = purpose {
         let proxied = crossing.proxied.iter().find(|it| it.serving == Some(serving))?;
-        return Some(&proxied.account.as_ref()?.identity);
+        return Some(Identity::read(&proxied.account.as_ref()?.identity));
     }
     let linked = crossing.leg(leg).and_then(|leg| crossing.leg(leg.peer?));
     let mut callers = crossing.legs.iter().filter(|leg| leg.side == Side::Uas);
     let only = callers.next().filter(|_| callers.next().is_none());
-    Some(&linked.or(only)?.bill.as_ref()?.identity)
+    linked.or(only)?.identity().cloned()
 }
 
 /// Writes the verdict among `edits` into a first request, in place of any `verstat` that came with
@@ -76,7 +76,8 @@ pub(crate) fn write_verdict(edits: &[Edit], headers: &mut Headers) {
 pub(crate) fn keep_verdict(crossing: &mut Crossing, leg: u16, request: &Request) -> Option<()> {
     let words = request.headers.get(&identity::HEADER)?;
     identity::word(words, VERSTAT)?;
-    crossing.leg_mut(leg)?.bill.as_mut()?.identity = words.clone();
+    crossing.leg_mut(leg)?.bill.as_mut()?.identity =
+        crate::admitted::Admitted::from_stored(words.clone());
     Some(())
 }
 

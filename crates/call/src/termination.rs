@@ -160,7 +160,7 @@ pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
 fn end_calls(step: &mut Stepper<'_>, order: &Order) -> u64 {
     let (written, why) = (step.accounts.len(), EndReason::Ended);
     let is_spared = |leg: &Leg| match (leg.side, &leg.bill) {
-        (Side::Uas, Some(bill)) => order.spares_caller(&bill.identity, bill.origin),
+        (Side::Uas, Some(bill)) => order.spares_caller(bill.identity.stored(), bill.origin),
         (Side::Uas, None) => order.spares_caller(b"", None),
         (Side::Uac, _) => false,
     };
@@ -240,7 +240,7 @@ fn deadline(answered_at: Option<Instant>, limit_s: u32) -> Option<Instant> {
 impl Leg {
     /// Notes when the call that is billed on this leg was answered. Its duration counts from then.
     pub(crate) fn note_answered(&mut self, at: Option<Instant>, setting: &Setting) {
-        let identity = self.bill.as_ref().map_or(&[][..], |bill| &bill.identity);
+        let identity = self.bill.as_ref().map_or(&[][..], |bill| bill.identity.stored());
         self.duration_max_s = at.map_or(0, |_| duration_max_s(setting, identity));
         self.answered_at = at;
     }

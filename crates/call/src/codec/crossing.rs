@@ -17,6 +17,7 @@ use wire::{
 use super::outbox::{Address, ByEdge};
 use crate::Flow;
 use crate::account::Bill;
+use crate::admitted::Admitted;
 use crate::chain::state::Applications;
 use crate::crossing::{ApplicationState, Crossing, Dialog, Leg, LegState};
 use crate::headers::Edit;
@@ -152,7 +153,7 @@ message! {
         dialled: Bytes = 4,
         reached: Bytes = 5,
         referred_by: Bytes = 6,
-        identity: Bytes = 7,
+        identity: Admitted = 7 as Words,
     }
 }
 
@@ -298,4 +299,25 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         is_routed,
         newer,
     })
+}
+
+/// An identity as the value of `Rehome-Identity`.
+struct Words;
+
+impl Form<Admitted> for Words {
+    fn write(value: &Admitted, number: u32, out: &mut Writer<'_>) {
+        wire::Plain::write(value.stored(), number, out);
+    }
+
+    fn write_unless_absent(value: &Admitted, number: u32, out: &mut Writer<'_>) {
+        wire::Plain::write_unless_absent(value.stored(), number, out);
+    }
+
+    fn read(value: Value<'_>, from: &Reader<'_>) -> Result<Admitted, DecodeError> {
+        wire::Plain::read(value, from).map(Admitted::from_stored)
+    }
+
+    fn absent() -> Result<Admitted, DecodeError> {
+        Ok(Admitted::default())
+    }
 }

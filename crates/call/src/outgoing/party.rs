@@ -78,7 +78,7 @@ impl<'a> Party<'a> {
             return rules.domains.first().filter(|_| rules.domains.len() == 1).map(String::as_str);
         };
         let user = match leg.side {
-            Side::Uas => leg.identity()?.user?.parse().ok()?,
+            Side::Uas => leg.identity()?.user.as_ref()?.parse().ok()?,
             Side::Uac => NameAddr::parse(&leg.remote).ok()?.uri,
         };
         rules.domain_of(&user)
