@@ -19,6 +19,7 @@ mod manage;
 mod postgres;
 mod revoked;
 mod rows;
+mod snapshot;
 mod sqlite;
 mod watch;
 
@@ -78,7 +79,11 @@ impl Directory {
             sources.push(watch::file(file, domains.clone())?);
         }
         if let Some(database) = Database::of(section)? {
-            sources.push(watch::database(database, domains.clone())?);
+            let is_remote = section.url.as_ref().is_none_or(|url| !url.starts_with("sqlite:"));
+            let folder = config.site.data_dir.as_ref().filter(|_| is_remote);
+            let snapshot =
+                folder.map(|it| snapshot::Snapshot::new(it, &database.name, section, &domains));
+            sources.push(watch::database(database, domains.clone(), snapshot)?);
         }
         Ok(Self { section: section.clone(), domains, sources, ..Self::default() })
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use admin_api::DirectoryStatus;
 
@@ -46,6 +46,22 @@ impl Kept {
     /// Looks at the users, if they have ever been read.
     pub(super) fn with<T>(&self, look: impl FnOnce(&Accounts) -> T) -> Option<T> {
         self.state().accounts.as_deref().map(look)
+    }
+
+    pub(super) fn accounts(&self) -> Option<Arc<Accounts>> {
+        self.state().accounts.clone()
+    }
+
+    /// Takes the users of an earlier run, unless the source has answered. Its trouble stays, so no
+    /// registration is ended on their word.
+    pub(super) fn restore(&self, accounts: Accounts, age: Duration) {
+        let (mut state, users) = (self.state(), accounts.len());
+        if state.accounts.is_none() {
+            state.accounts = Some(Arc::new(accounts));
+            state.confirmed = Instant::now().checked_sub(age).unwrap_or(state.confirmed);
+            drop(state);
+            tracing::warn!(source = %self.source, users, "the users of the last run count for now");
+        }
     }
 
     /// The source that takes this one's place. Its first reading is compared with the last of this.

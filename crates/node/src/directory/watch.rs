@@ -12,6 +12,7 @@ use super::change::told;
 use super::database::Database;
 use super::emptied::Emptied;
 use super::kept::Kept;
+use super::snapshot::Snapshot;
 use crate::config::Mistake;
 use crate::config::users::account::Accounts;
 use crate::config::users::entries::UsersFile;
@@ -117,8 +118,13 @@ pub(super) fn moved(
 }
 
 /// Watches a database.
-pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<Arc<Kept>, String> {
+pub(super) fn database(
+    mut database: Database,
+    domains: Vec<String>,
+    snapshot: Option<Snapshot>,
+) -> Result<Arc<Kept>, String> {
     let kept = Kept::new(database.name.clone());
+    let (at_start, its_domains) = (snapshot.clone(), domains.clone());
     let (tried, first_try) = mpsc::channel::<()>();
     let (mut tried, mut last) = (Some(tried), None);
     let mut emptied = Emptied::default();
@@ -143,6 +149,8 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
             Ok((checksum, None)) => {
                 last = Some(checksum);
                 kept.confirm();
+                // If this fails, the snapshot only expires sooner.
+                drop(snapshot.as_ref().map(Snapshot::confirm));
             }
             Ok((checksum, Some(rows))) => {
                 last = Some(checksum);
@@ -152,6 +160,9 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
                     tracing::warn!(rows, "users are left out: see `rehome users check`");
                 }
                 kept.replace_by_rows(rows.accounts, rows.left_out, rows.unusable);
+                if let Some((snapshot, accounts)) = snapshot.as_ref().zip(kept.accounts()) {
+                    snapshot.store(&accounts);
+                }
             }
             Err(why) => kept.fail(why),
         }
@@ -159,5 +170,9 @@ pub(super) fn database(mut database: Database, domains: Vec<String>) -> Result<A
     })?;
     // Nothing is ever sent: the wait ends when the sender is dropped.
     let _ended = first_try.recv_timeout(START_WAIT_MAX);
+    let unread = at_start.filter(|_| kept.accounts().is_none());
+    if let Some((accounts, age)) = unread.and_then(|it| it.load(&its_domains)) {
+        kept.restore(accounts, age);
+    }
     Ok(kept)
 }

@@ -48,6 +48,18 @@ fn users_in_sqlite() {
     reads_an_operators_query(&office, "sqlite:FOLDER/users.db", run);
 }
 
+/// The database is away. Leaves the snapshot too old.
+fn knows_the_last_run_for_a_day(office: &Office, running: &Directory) {
+    let (restarted, file) = (office.open(), office.path("users.snapshot"));
+    let accounts = |it: &Directory| it.sources.last().and_then(|source| source.accounts());
+    assert!(accounts(&restarted) == accounts(running));
+    let newer = Name { name: "newer".into(), domain: "a.example".into() };
+    assert!(restarted.certain_hashes(&newer).is_none(), "it would end a registration");
+    assert_eq!(file.metadata().expect("a file").mode() & 0o777, 0o600);
+    let then = std::time::SystemTime::now() - Duration::from_hours(25);
+    std::fs::File::open(file).and_then(|it| it.set_modified(then)).expect("a file");
+}
+
 #[test]
 fn users_in_postgresql_go_on_while_it_is_slow_or_away() {
     let office = Office::new("postgres", "");
@@ -76,6 +88,7 @@ fn users_in_postgresql_go_on_while_it_is_slow_or_away() {
     wait_for_trouble(&directory, "");
     assert_eq!(ask(&mut directory, "u6")["known"], true);
     assert_eq!(ask(&mut directory, "5551234")["known"], false);
+    knows_the_last_run_for_a_day(&office, &directory);
     let mut restarted = office.open();
     assert_eq!(ask(&mut restarted, "u6"), Value::Null, "it cannot know");
     assert_eq!(ask(&mut restarted, "0301234")["known"], false);
