@@ -39,7 +39,7 @@ fn one(word: &str) -> Result<([u8; 16], [u8; 32]), Wrong> {
     let bytes: Vec<u8> = digits.as_chunks().0.iter().map(|[high, low]| high << 4 | low).collect();
     bytes.first_chunk().copied().zip(bytes.last_chunk().copied()).ok_or_else(|| {
         let (wanted, remedy) = match word.len() {
-            ..80 => (64, "make one with `openssl rand -hex 32` and give it to every site"),
+            ..=65 => (64, "make one with `openssl rand -hex 32` and give it to every site"),
             _ => (96, NEXT),
         };
         (format!("the secret is not {wanted} hexadecimal digits (it has {})", word.len()), remedy)

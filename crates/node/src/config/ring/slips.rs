@@ -45,6 +45,11 @@ pub(super) fn warn(
             findings.warning(&["b2bua"], &what);
         }
     }
+    let has_others = rules.plan.has_country() && Some(rules.plan) != telephone::Plan::of("US");
+    if has_others && rules.emergency == admission::Config::default().emergency {
+        let what = "only 112 and 911 are emergency numbers: list yours in `admission.emergency`";
+        findings.warning(&["country"], what);
+    }
     let users = config.user.iter().map(|user| Address {
         name: user.name.clone(),
         domain: user.domain.as_ref().unwrap_or(first).to_ascii_lowercase(),
