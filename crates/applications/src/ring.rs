@@ -119,7 +119,8 @@ impl Application for Ring {
         let Some(hunt) = call.state().take().filter(|_| call.leg(CALLER).is_some()) else {
             return Ok(());
         };
-        let mut turn = Turn { ring: self, call, hunt };
+        let mut turn =
+            Turn { ring: self, call, hunt, is_420: matches!(event, Event::Failed(_, 420)) };
         if let Event::Answered(leg) = event {
             let result = turn.on_answered(leg);
             let Hunt { at, rung, lamp, .. } = turn.hunt;
@@ -141,6 +142,8 @@ struct Turn<'t, 'a> {
     ring: &'t Ring,
     call: &'t mut Call<'a>,
     hunt: Hunt,
+    /// The event is a 420 Bad Extension.
+    is_420: bool,
 }
 
 impl Turn<'_, '_> {
@@ -204,6 +207,10 @@ impl Turn<'_, '_> {
     }
 
     fn refuse(&mut self, miss: Miss) -> Result<(), Refused> {
+        if self.is_420 && miss == Miss::Unreachable {
+            // The caller gets the best of the failures, and can try again without what it names.
+            return Ok(());
+        }
         self.call.answer(CALLER, miss.reply())
     }
 }

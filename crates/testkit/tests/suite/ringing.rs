@@ -158,7 +158,9 @@ fn a_refusal_comes_at_once_and_says_why() {
             expect_refusal(scene, "alice", status, reason);
         }
         // A phone can neither ask the caller for a password, nor send a trunk elsewhere.
-        for (said, status) in [(486, 486), (603, 603), (488, 488), (407, 480), (302, 480)] {
+        for (said, status) in
+            [(486, 486), (603, 603), (488, 488), (420, 420), (407, 480), (302, 480)]
+        {
             scene.call("alice", "bob");
             scene.refuse("desk", said);
             scene.expect_status("alice", status);
