@@ -257,7 +257,7 @@ impl Stepper<'_> {
         let (now, timers) = (self.now, &self.setting.timers);
         let method = outgoing.request.method.clone();
         let begins_leg = method == Method::Invite && !is_in_dialog;
-        let try_next_at = now + timers.t1 * 2;
+        let try_next_at = now + timers.t1 * crate::next_hop::FALLBACK_T1;
         let fallback = Some(()).filter(|()| begins_leg);
         let fallback = fallback.and_then(|()| Fallback::behind(&outgoing.to, try_next_at));
         let packet = Packet { bytes: outgoing.request.print(), to: outgoing.to };

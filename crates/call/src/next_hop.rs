@@ -21,6 +21,10 @@ use crate::{Destination, Place};
 
 /// Addresses of one next hop that are tried for a call.
 const ATTEMPTS_MAX: u8 = 4;
+/// The next address gets an INVITE after this many T1 without an answer.
+pub(crate) const FALLBACK_T1: u32 = 2;
+/// The same for the REGISTER of a trunk.
+pub(crate) const REGISTER_FALLBACK_T1: u32 = 8;
 
 /// Whom an INVITE of ours is sent to when nobody is heard.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -179,7 +179,7 @@ impl Engine {
                 sending::on_found(self, now, &query, servers, is_partial);
             }
             Input::Refused(address) => sending::on_refused(self, now, address),
-            Input::Registered { trunk, at } => self.hops.note_registrar(trunk, at),
+            Input::Registered { trunk, at, by } => self.hops.note_registrar(trunk, at, by),
             Input::MayBeReplaced(may) => {
                 // A cached header may not say yet that its call has crossed.
                 if may {

@@ -95,6 +95,8 @@ pub enum Input {
         trunk: Bytes,
         /// The server that has the registration, if any has.
         at: Option<SocketAddr>,
+        /// Its transport, if that is known.
+        by: Option<vocab::Transport>,
     },
     /// From now on, or no longer: see [`call::Setting::may_be_replaced`].
     MayBeReplaced(bool),

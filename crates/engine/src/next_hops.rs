@@ -15,6 +15,7 @@ mod choosing;
 mod names;
 mod order;
 mod query;
+mod registrar;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -28,6 +29,7 @@ use vocab::{EngineId, Instant, Peer, SiteId, TokenSecret, Transport};
 use names::Names;
 pub(crate) use names::Waiting;
 pub use query::{Query, Server};
+use registrar::Registrar;
 pub use watch::Standing;
 use watch::Watch;
 
@@ -150,7 +152,7 @@ pub(crate) struct Hops {
     /// The groups that are no longer configured, each with the moment at which it is forgotten.
     retired: BTreeMap<Bytes, Instant>,
     /// The groups of trunks that are registered, each with the server that has the registration.
-    registrars: BTreeMap<Bytes, SocketAddr>,
+    registrars: BTreeMap<Bytes, Registrar>,
     names: Names,
     watches: BTreeMap<Place, Watch>,
     /// OPTIONS sent, repetitions aside.
@@ -171,6 +173,9 @@ struct Known {
     addresses: Vec<Vec<Server>>,
     /// A name of it is being looked up for the first time.
     is_looked_up: bool,
+    /// The address that it has only because its trunk is registered there, while the DNS gives
+    /// others. The next REGISTER goes to those.
+    withdrawn: Option<Place>,
 }
 
 impl Hops {
@@ -217,7 +222,7 @@ impl Hops {
             self.retired.remove(&group.name);
             if self.groups.get(&group.name).is_none_or(|known| known.group != group) {
                 let addresses = vec![Vec::new(); group.hops.len()];
-                let known = Known { group, addresses, is_looked_up: true };
+                let known = Known { group, addresses, is_looked_up: true, withdrawn: None };
                 self.groups.insert(known.group.name.clone(), known);
             }
         }
@@ -230,9 +235,14 @@ impl Hops {
     }
 
     /// Notes which server has the registration of the trunk whose group is `name`.
-    pub(crate) fn note_registrar(&mut self, name: Bytes, at: Option<SocketAddr>) {
+    pub(crate) fn note_registrar(
+        &mut self,
+        name: Bytes,
+        at: Option<SocketAddr>,
+        by: Option<Transport>,
+    ) {
         match at.filter(|_| self.groups.contains_key(&name)) {
-            Some(at) => self.registrars.insert(name, at),
+            Some(at) => self.registrars.insert(name, Registrar { at, by }),
             None => self.registrars.remove(&name),
         };
     }
@@ -372,13 +382,24 @@ impl Hops {
         self.registrars.retain(|name, _| self.groups.contains_key(name));
         let mut has_names = false;
         let mut watched: BTreeMap<Place, (String, Duration)> = BTreeMap::new();
-        for Known { group, addresses, is_looked_up } in self.groups.values_mut() {
-            *is_looked_up = false;
+        for Known { group, addresses, is_looked_up, withdrawn } in self.groups.values_mut() {
+            (*is_looked_up, *withdrawn) = (false, None);
+            let registrar = self.registrars.get(&group.name);
+            let owner = registrar.and_then(|it| it.member(&group.hops, addresses));
             for (hop, addresses) in group.hops.iter().zip(addresses) {
                 has_names |= hop.at.ip().is_none();
                 let found = self.names.find(now, &hop.at);
                 *is_looked_up |= found.is_none();
+                // A trunk whose host has just been changed must not go on with the old one.
+                let is_in_vain = found.as_ref().is_some_and(Vec::is_empty);
+                let owner = owner.filter(|_| is_in_vain || !addresses.is_empty());
                 *addresses = found.unwrap_or_default();
+                if let Some((_, server)) = owner.filter(|(owner, _)| *owner == hop)
+                    && addresses.iter().all(|it| it.place != server.place)
+                {
+                    *withdrawn = (!addresses.is_empty()).then_some(server.place);
+                    addresses.push(server);
+                }
                 for address in addresses.iter().filter(|_| group.watch_every.is_some()) {
                     let every = group.watch_every.unwrap_or_default();
                     let asked =
@@ -410,7 +431,7 @@ impl Hops {
         let mut all = Vec::new();
         let configured =
             self.groups.values().filter(|it| !self.retired.contains_key(&it.group.name));
-        for Known { group, addresses, is_looked_up: _ } in configured {
+        for Known { group, addresses, .. } in configured {
             for (hop, addresses) in group.hops.iter().zip(addresses) {
                 let seen = |address: Option<Place>| {
                     let watch = address.and_then(|address| self.watches.get(&address));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use admin_api::{TrunkState, TrunkStatus};
 use call::Heard;
 use call::trunk::{Standing, inquiry};
-use vocab::Instant;
+use vocab::{Instant, Transport};
 
 use crate::pending::Pending;
 
@@ -65,7 +65,7 @@ impl Trunks {
                 old => {
                     if !trunk.registers {
                         let trunk = trunk.name.clone().into();
-                        pending.for_engine(engine::Input::Registered { trunk, at: None });
+                        pending.for_engine(engine::Input::Registered { trunk, at: None, by: None });
                     }
                     let standing = old.filter(|_| trunk.registers).and_then(|old| old.standing);
                     Watched { trunk, anew_left: ANEW_MAX, standing }
@@ -123,7 +123,8 @@ impl Trunks {
         if !self.withholds_registrar {
             let at = standing.registrar.as_ref().and_then(|at| at.parse().ok());
             let trunk = watched.trunk.name.clone().into();
-            pending.for_engine(engine::Input::Registered { trunk, at });
+            let by = standing.transport.as_ref().and_then(|it| Transport::parse(it.as_bytes()));
+            pending.for_engine(engine::Input::Registered { trunk, at, by });
         }
         watched.note(now, standing);
     }
@@ -153,7 +154,7 @@ impl Watched {
     fn status(&self, now: Instant) -> TrunkStatus {
         let fresh = self.standing.as_ref().filter(|(_, at)| now.since(*at) <= BELIEVED_FOR);
         let standing = fresh.map(|(standing, _)| standing.clone()).unwrap_or_default();
-        let Standing { site, expires_in_s, registrar, next_in_s, failures, problem } = standing;
+        let Standing { site, expires_in_s, registrar, next_in_s, failures, problem, .. } = standing;
         TrunkStatus {
             name: self.trunk.name.clone(),
             state: match (self.trunk.registers, fresh, expires_in_s) {

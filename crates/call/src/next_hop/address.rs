@@ -132,6 +132,9 @@ impl Call {
                 changed = Changed::Crossing;
             }
             let chosen = self.address(now, index, resolver);
+            if let Some(chosen) = chosen {
+                changed = changed.max(self.time_fallback(now, index, chosen, setting));
+            }
             Packet { to: *to, bytes: *bytes } = self.local.askings[index].request().clone();
             match chosen {
                 None => {}
@@ -144,6 +147,33 @@ impl Call {
             }
             true
         });
+        changed
+    }
+
+    /// The wait for an answer begins when a request leaves, not while its name is looked up.
+    fn time_fallback(
+        &mut self,
+        now: Instant,
+        index: usize,
+        chosen: Chosen,
+        setting: &Setting,
+    ) -> Changed {
+        let (asking, timers) = (&mut self.local.askings[index], &setting.timers);
+        let registration = self.crossing.registration.as_mut();
+        let (at, wait, changed) = match (&mut asking.fallback, registration) {
+            (Some(fallback), _) => {
+                (&mut fallback.at, timers.t1 * super::FALLBACK_T1, Changed::Local)
+            }
+            (None, Some(it)) if it.attempt.is_some() && it.failures == 0 => {
+                (&mut it.due_at, timers.t1 * super::REGISTER_FALLBACK_T1, Changed::Crossing)
+            }
+            (None, _) => return Changed::Nothing,
+        };
+        *at = match chosen {
+            Chosen::Later if *at <= now + wait => now + timers.patience(),
+            Chosen::At { .. } if *at > now + wait => now + wait,
+            Chosen::At { .. } | Chosen::Later | Chosen::Nowhere => return Changed::Nothing,
+        };
         changed
     }
 

@@ -19,7 +19,7 @@ use super::{APPLICATION, Register, Trunk, named};
 use crate::b2bua::Launch;
 use crate::compose::Outgoing;
 use crate::local::Purpose;
-use crate::next_hop::Tried;
+use crate::next_hop::{REGISTER_FALLBACK_T1, Tried};
 use crate::setting::SCHEMA_FLOWS;
 use crate::step::Stepper;
 use crate::{Destination, Effect, Heard, Told};
@@ -51,6 +51,8 @@ pub struct Standing {
     pub expires_in_s: Option<u64>,
     /// The address that has taken it.
     pub registrar: Option<String>,
+    /// The transport by which it was taken. Older releases do not say.
+    pub transport: Option<String>,
     /// Time until the next REGISTER.
     pub next_in_s: u64,
     /// Failures since the last success.
@@ -169,7 +171,11 @@ impl Registrant<'_, '_> {
     fn register(&mut self, attempt: u8) {
         let timers = &self.step.setting.timers;
         // The next address is tried early, unless the carrier may just be slow.
-        let patience = if self.state.failures == 0 { timers.t1 * 8 } else { timers.patience() };
+        let patience = if self.state.failures == 0 {
+            timers.t1 * REGISTER_FALLBACK_T1
+        } else {
+            timers.patience()
+        };
         self.state.cseq += u32::from(attempt == 0);
         (self.state.attempt, self.state.due_at) = (Some(attempt), self.step.now + patience);
         self.state.pings = Pings::default();
@@ -290,13 +296,15 @@ impl Registrant<'_, '_> {
     fn standing(&self) -> Standing {
         let (now, state) = (self.step.now, &self.state);
         let until = state.until.filter(|until| *until > now);
+        let registrar = match until.and(state.way.as_ref()) {
+            Some(Destination::Peer(peer)) => Some(peer),
+            Some(Destination::Host { .. }) | None => None,
+        };
         Standing {
             site: self.step.setting.here.0,
             expires_in_s: until.map(|until| until.since(now).as_secs()),
-            registrar: match until.and(state.way.as_ref()) {
-                Some(Destination::Peer(peer)) => Some(peer.addr.to_string()),
-                Some(Destination::Host { .. }) | None => None,
-            },
+            registrar: registrar.map(|peer| peer.addr.to_string()),
+            transport: registrar.map(|peer| peer.transport.name().into()),
             next_in_s: state.attempt.map_or(state.due_at.since(now).as_secs(), |_| 0),
             failures: state.failures,
             problem: Some(state.problem.clone()).filter(|problem| !problem.is_empty()),

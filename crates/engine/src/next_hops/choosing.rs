@@ -22,7 +22,9 @@ impl Hops {
             for place in
                 members.flat_map(|at| order::of_servers(&known.addresses[at], secret, &of_call))
             {
-                if !all.contains(&place) {
+                if !all.contains(&place)
+                    && known.withdrawn.filter(|_| wanted.registers_trunk) != Some(place)
+                {
                     all.push(place);
                 }
             }
@@ -46,7 +48,7 @@ impl Hops {
         all.sort_by_key(|address| self.doubts(now, *address));
         // A carrier may take calls only where the trunk is registered, however that server seems.
         let registrar = self.registrars.get(wanted.name).filter(|_| !wanted.registers_trunk);
-        let first = wanted.wish.map(|wish| wish.addr).or(registrar.copied());
+        let first = wanted.wish.map(|wish| wish.addr).or(registrar.map(|it| it.at));
         if let Some(at) = first.and_then(|first| position(&all, first)) {
             all[..=at].rotate_right(1);
         }

@@ -152,12 +152,12 @@ fn calls_go_first_where_their_trunk_is_registered_whatever_its_weight_and_health
     world.pass(SECOND * 10);
     assert_eq!(world.standing(2), Standing::Silent);
     // The server answers from another port.
-    world.hops.note_registrar(GROUP.into(), Some((at(2).addr.ip(), 40_000).into()));
+    world.hops.note_registrar(GROUP.into(), Some((at(2).addr.ip(), 40_000).into()), None);
     for call in 0..20 {
         assert_eq!(world.invite(call, 0), Some(at(2)));
         assert!(world.invite(call, 1).is_some_and(|next| next != at(2)));
     }
-    world.hops.note_registrar(GROUP.into(), None);
+    world.hops.note_registrar(GROUP.into(), None, None);
     assert_ne!(world.invite(20, 0), Some(at(2)));
 }
 
@@ -386,5 +386,30 @@ fn a_name_with_more_addresses_than_are_used_is_counted() {
         world.call_host(name, (1..=addresses).map(|last| server([192, 0, 2, last])).collect());
         assert_eq!(world.hops.names.find(world.now, &world.to).unwrap().len(), 8);
         assert_eq!(world.hops.counts().names_truncated, counted);
+    }
+}
+
+#[test]
+fn the_registrar_keeps_its_calls_when_the_dns_drops_it_or_is_away_from_the_start() {
+    let [one, two] = [1, 2].map(|last| server([192, 0, 2, last]));
+    for (first, then, calls_to, registers_at) in [
+        (vec![one, two], vec![two], one, two),
+        (vec![], vec![], one, one),
+        (vec![two], vec![two], two, two),
+    ] {
+        let name = query("carrier.example");
+        let hops = vec![Hop { at: name.clone(), weight: None }];
+        let mut world = World::new(vec![Group { hops, ..group(&[], 0) }]);
+        world.hops.note_registrar(GROUP.into(), Some(at(1).addr), Some(Transport::Udp));
+        for found in [first, then] {
+            world.pass(SECOND);
+            world.hops.note_found(world.now, &name, found.clone(), found.is_empty());
+        }
+        world.pass(SECOND * 5);
+        assert_eq!(world.invite(1, 0), Some(calls_to.place));
+        let (to, bytes) = (Destination::host(GROUP.into(), 5060), message("REGISTER", 2, ""));
+        let wanted = Wanted::of(&to, &bytes).unwrap();
+        let refresh = Wanted { wish: Some(at(1)), registers_trunk: true, ..wanted };
+        assert_eq!(world.hops.order(world.now, &refresh), Some(vec![registers_at.place]));
     }
 }

@@ -229,3 +229,16 @@ fn another_request_moves_on_under_a_new_branch_after_503_a_refusal_or_silence() 
         assert_eq!(world.sent.len(), 0, "{trouble}");
     }
 }
+
+#[test]
+fn a_slow_look_up_does_not_count_as_the_silence_of_the_first_server() {
+    let mut world = world("slow.example", &[], |_| {});
+    world.kill(2);
+    world.deliver(1, ALICE, new_invite("slow"));
+    world.advance(T1 * 5);
+    find(&mut world, &[A, B]);
+    only(&mut world, A);
+    assert!(world.take(B).is_empty());
+    world.advance(T1 * 2);
+    only(&mut world, B);
+}

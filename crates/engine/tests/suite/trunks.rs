@@ -95,7 +95,7 @@ fn refreshes_and_calls_stay_with_the_server_that_has_the_registration() {
     world.advance(EXPIRES * 3 / 4);
     let refresh = only(&mut world, B);
     answer(&mut world, 1, B, &refresh, 200);
-    world.input(2, Input::Registered { trunk: "carrier".into(), at: Some(B) });
+    world.input(2, Input::Registered { trunk: "carrier".into(), at: Some(B), by: None });
     world.deliver(2, ALICE, new_invite("call"));
     assert_eq!(names(&world.take(B)), ["INVITE"]);
     assert_eq!(names(&world.take(A)), [""; 0]);
