@@ -56,7 +56,7 @@ impl Snapshot {
         if let Err(error) = super::edit::replace(&self.path, &lines.join("\n")) {
             let (file, is_removed) =
                 (self.path.display(), std::fs::remove_file(&self.path).is_ok());
-            tracing::warn!(%file, %error, is_removed, "the users cannot be kept for the next start");
+            tracing::warn!(%file, %error, is_removed, "the users are not kept for a restart");
         }
     }
 
