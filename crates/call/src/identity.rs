@@ -9,7 +9,8 @@ use telephone::Number;
 
 use crate::crossing::{Crossing, Leg};
 use crate::headers::Edit;
-use crate::{Setting, number_of};
+use crate::step::kept_request;
+use crate::{Call, Setting, number_of};
 
 /// RFC 3323 §4.1.1.3.
 pub(crate) const ANONYMOUS: &[u8] = b"\"Anonymous\" <sip:anonymous@anonymous.invalid>";
@@ -23,6 +24,16 @@ impl Leg {
     /// Who its caller was admitted as.
     pub(crate) fn identity(&self) -> Option<&Identity> {
         Some(self.bill.as_ref()?.identity.get())
+    }
+}
+
+/// Whether the first request `serving` is an emergency call, or else a caller of this record is.
+pub(crate) fn is_emergency(call: &Call, serving: Option<u16>) -> bool {
+    let request = serving.and_then(|id| kept_request(call.local.serving(id)?.request.as_ref()?));
+    let mut callers = call.crossing.legs.iter().filter_map(Leg::identity);
+    match request.and_then(|request| Identity::of(&request.headers)) {
+        Some(identity) => identity.is_emergency,
+        None => callers.any(|it| it.is_emergency),
     }
 }
 

@@ -235,7 +235,9 @@ impl Chain<'_, '_> {
         // Nobody waits for the last events of a call. But a call must not begin an hour late.
         let kind = member.waiting[0].event.kind();
         let begins = kind == EventKind::Begin || kind == EventKind::Told && !member.had_legs;
-        if remote.when_away == WhenAway::Refuse
+        let is_emergency = crate::identity::is_emergency(self.step.call, member.waiting[0].serving);
+        let when_away = if is_emergency { WhenAway::GoOn } else { remote.when_away };
+        if when_away == WhenAway::Refuse
             && !member.ends.is_empty()
             && !begins
             && kind != EventKind::Request
@@ -250,7 +252,7 @@ impl Chain<'_, '_> {
             open.within = KEPT_FOR;
             return self.all.questions.push(open);
         }
-        self.on_away(at, remote.when_away, open.within);
+        self.on_away(at, when_away, open.within);
     }
 }
 
