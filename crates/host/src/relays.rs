@@ -25,6 +25,8 @@ const LOG: &str = "node::media::relay";
 pub const PAUSE: Duration = Duration::from_millis(100);
 /// The calls of a dead relay are nudged this often, for those that the first nudge missed.
 const NUDGE_EVERY: Duration = Duration::from_secs(5);
+/// A call ignores a nudge within a second of the one before, which may have come before the loss.
+const AGAIN_AFTER: Duration = Duration::from_millis(1_100);
 
 /// Between two readings of how many sessions a relay has ended by itself.
 pub const COUNT_EVERY: Duration = Duration::from_secs(2);
@@ -138,6 +140,8 @@ struct Watched {
     nudged_at: Instant,
     /// It answers again, and the calls that wait for a relay have yet to be nudged.
     is_back: bool,
+    /// When the nudge of a loss is repeated.
+    again_at: Option<Instant>,
     sessions: u64,
     full: u64,
     losses: u64,
@@ -174,6 +178,7 @@ impl Relays {
             since: now,
             nudged_at: now,
             is_back: false,
+            again_at: None,
             sessions: 0,
             full: 0,
             losses: 0,
@@ -200,12 +205,15 @@ impl Relays {
                 tracing::info!(target: LOG, %control, "relay `{name}` answers again");
             } else {
                 watched.losses += 1;
+                watched.again_at = Some(now + AGAIN_AFTER);
                 let what = if is_dead { "does not answer" } else { "has started again" };
                 tracing::warn!(
                     target: LOG, %control, "relay `{name}` {what}: its calls need new sessions"
                 );
             }
-        } else if !is_dead || now.since(watched.nudged_at) <= NUDGE_EVERY {
+        } else if watched.again_at.take_if(|at| *at <= now).is_none()
+            && (!is_dead || now.since(watched.nudged_at) <= NUDGE_EVERY)
+        {
             return std::mem::take(&mut watched.is_back).then(call::media::label_of_unrelayed);
         }
         watched.nudged_at = now;

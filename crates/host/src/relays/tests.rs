@@ -32,11 +32,13 @@ fn calls_are_nudged_at_each_change_and_now_and_then_while_their_relay_is_dead() 
         (0, Found::Alive, false),
         (1, Found::Restarted, true),
         (2, Found::Alive, false),
-        (3, Found::Silent, true),
-        (4, Found::Nothing, false),
-        (8, Found::Closed, false),
-        (9, Found::Closed, true),
-        (10, Found::Alive, true),
+        (3, Found::Alive, true),
+        (4, Found::Silent, true),
+        (5, Found::Nothing, false),
+        (6, Found::Closed, true),
+        (11, Found::Closed, false),
+        (12, Found::Closed, true),
+        (13, Found::Alive, true),
     ] {
         let label = relays.note(NOW + Duration::from_secs(second), 0, found);
         assert_eq!(label, is_nudged.then(|| Label::new(LabelKind::Relay, "r1")), "{second}");
