@@ -117,8 +117,8 @@ impl Directory {
                     self.known += 1;
                     return Found::User(account);
                 }
-                Some(None) => {}
-                None => {
+                Some(None) if !source.is_restored() => {}
+                Some(None) | None => {
                     self.unanswered += 1;
                     return Found::NotYet;
                 }

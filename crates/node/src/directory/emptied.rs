@@ -17,12 +17,17 @@ pub(super) struct Emptied {
 }
 
 impl Emptied {
+    /// The last run of the process has read so many users.
+    pub(super) fn after(believed: usize) -> Self {
+        Self { believed, since: None }
+    }
+
     /// Fails while a reading of so many users is not believed.
     pub(super) fn check(&mut self, now: Instant, users: usize) -> Result<(), String> {
         if users == 0 && self.believed > 1 && now < *self.since.get_or_insert(now) + DOUBTED_FOR {
             let minutes = DOUBTED_FOR.as_secs() / 60;
             return Err(format!(
-                "it suddenly gives no users, which counts after {minutes} minutes or a restart"
+                "it suddenly gives no users, which counts after {minutes} minutes"
             ));
         }
         *self = Self { believed: users, since: None };

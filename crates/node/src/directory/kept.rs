@@ -22,6 +22,8 @@ pub(super) struct Kept {
 struct State {
     accounts: Option<Arc<Accounts>>,
     left_out: u64,
+    /// They are those of an earlier run.
+    is_restored: bool,
     /// When the source was last seen to hold these users.
     confirmed: Instant,
     trouble: Option<String>,
@@ -30,7 +32,13 @@ struct State {
 impl Kept {
     pub(super) fn new(source: String) -> Arc<Self> {
         let trouble = Some("it has not answered yet".into());
-        let state = State { accounts: None, left_out: 0, confirmed: Instant::now(), trouble };
+        let state = State {
+            accounts: None,
+            left_out: 0,
+            is_restored: false,
+            confirmed: Instant::now(),
+            trouble,
+        };
         Arc::new(Self {
             source,
             state: Mutex::new(state),
@@ -52,12 +60,17 @@ impl Kept {
         self.state().accounts.clone()
     }
 
+    /// Whether a user who is missing may have been added while this process did not run.
+    pub(super) fn is_restored(&self) -> bool {
+        self.state().is_restored
+    }
+
     /// Takes the users of an earlier run, unless the source has answered. Its trouble stays, so no
     /// registration is ended on their word.
     pub(super) fn restore(&self, accounts: Accounts, age: Duration) {
         let (mut state, users) = (self.state(), accounts.len());
         if state.accounts.is_none() {
-            state.accounts = Some(Arc::new(accounts));
+            (state.accounts, state.is_restored) = (Some(Arc::new(accounts)), true);
             state.confirmed = Instant::now().checked_sub(age).unwrap_or(state.confirmed);
             drop(state);
             tracing::warn!(source = %self.source, users, "the users of the last run count for now");
@@ -101,8 +114,13 @@ impl Kept {
         let before = self.state().accounts.clone();
         changes.note(before.as_deref(), &accounts, unusable);
         let (users, accounts) = (accounts.len(), Arc::new(accounts));
-        let new =
-            State { accounts: Some(accounts), left_out, confirmed: Instant::now(), trouble: None };
+        let new = State {
+            accounts: Some(accounts),
+            left_out,
+            is_restored: false,
+            confirmed: Instant::now(),
+            trouble: None,
+        };
         let old = std::mem::replace(&mut *self.state(), new);
         drop(changes);
         if users > 0 || old.accounts.is_some() {

@@ -38,7 +38,10 @@ impl Snapshot {
         let (mut lines, mut rows) = (text.lines(), Rows::default());
         lines.next().filter(|source| *source == self.source)?;
         for line in lines {
-            rows.push(serde_json::from_str(line).ok()?, domains);
+            rows.push(serde_json::from_str(line).unwrap_or_default(), domains);
+        }
+        if rows.left_out > 0 {
+            tracing::warn!(file = %self.path.display(), "the users of the last run are damaged");
         }
         (rows.left_out == 0).then_some((rows.accounts, age))
     }

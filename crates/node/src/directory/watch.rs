@@ -124,10 +124,10 @@ pub(super) fn database(
     snapshot: Option<Snapshot>,
 ) -> Result<Arc<Kept>, String> {
     let kept = Kept::new(database.name.clone());
-    let (at_start, its_domains) = (snapshot.clone(), domains.clone());
+    let last_run = snapshot.as_ref().and_then(|it| it.load(&domains));
     let (tried, first_try) = mpsc::channel::<()>();
     let (mut tried, mut last) = (Some(tried), None);
-    let mut emptied = Emptied::default();
+    let mut emptied = Emptied::after(last_run.as_ref().map_or(0, |(users, _)| users.len()));
     let mut due = Instant::now();
     repeat(&kept, DATABASE_EVERY, move |kept| {
         let began = Instant::now();
@@ -170,8 +170,7 @@ pub(super) fn database(
     })?;
     // Nothing is ever sent: the wait ends when the sender is dropped.
     let _ended = first_try.recv_timeout(START_WAIT_MAX);
-    let unread = at_start.filter(|_| kept.accounts().is_none());
-    if let Some((accounts, age)) = unread.and_then(|it| it.load(&its_domains)) {
+    if let Some((accounts, age)) = last_run {
         kept.restore(accounts, age);
     }
     Ok(kept)

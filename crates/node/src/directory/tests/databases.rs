@@ -50,9 +50,10 @@ fn users_in_sqlite() {
 
 /// The database is away. Leaves the snapshot too old.
 fn knows_the_last_run_for_a_day(office: &Office, running: &Directory) {
-    let (restarted, file) = (office.open(), office.path("users.snapshot"));
+    let (mut restarted, file) = (office.open(), office.path("users.snapshot"));
     let accounts = |it: &Directory| it.sources.last().and_then(|source| source.accounts());
     assert!(accounts(&restarted) == accounts(running));
+    assert_eq!(ask(&mut restarted, "newer"), Value::Null, "it cannot know");
     let newer = Name { name: "newer".into(), domain: "a.example".into() };
     assert!(restarted.certain_hashes(&newer).is_none(), "it would end a registration");
     assert_eq!(file.metadata().expect("a file").mode() & 0o777, 0o600);
