@@ -221,6 +221,8 @@ impl Hops {
         for group in groups {
             self.retired.remove(&group.name);
             if self.groups.get(&group.name).is_none_or(|known| known.group != group) {
+                // The trunk may have another carrier now; the next inquiry tells.
+                self.registrars.entry(group.name.clone()).and_modify(|it| it.by = None);
                 let addresses = vec![Vec::new(); group.hops.len()];
                 let known = Known { group, addresses, is_looked_up: true, withdrawn: None };
                 self.groups.insert(known.group.name.clone(), known);

@@ -35,7 +35,8 @@ message! {
         failures: u32 = 10,
         problem: String = 11,
         pings: Pings = 12,
-        newer: Bytes = 13 as Rest,
+        account: Bytes = 13,
+        newer: Bytes = 14 as Rest,
     }
 }
 

@@ -51,7 +51,7 @@ pub struct Standing {
     pub expires_in_s: Option<u64>,
     /// The address that has taken it.
     pub registrar: Option<String>,
-    /// The transport by which it was taken. Older releases do not say.
+    /// The transport by which it was taken. It is absent if an older release has registered.
     pub transport: Option<String>,
     /// Time until the next REGISTER.
     pub next_in_s: u64,
@@ -248,6 +248,7 @@ impl Registrant<'_, '_> {
         (state.until, state.due_at) = (Some(now + granted), now + granted * 3 / 4);
         (state.attempt, state.failures, state.retry_after_s) = (None, 0, 0);
         state.problem.clear();
+        state.account = self.trunk.account.as_bytes().clone();
         state.way = self.step.heard.map(Destination::Peer);
         state.pings.next_at = self.rules.ping_every.map(|every| now + every);
     }
@@ -295,7 +296,9 @@ impl Registrant<'_, '_> {
 
     fn standing(&self) -> Standing {
         let (now, state) = (self.step.now, &self.state);
-        let until = state.until.filter(|until| *until > now);
+        // The registration of an earlier account must not lead calls to an earlier carrier.
+        let is_same = state.account == self.trunk.account.as_bytes();
+        let until = state.until.filter(|it| *it > now && (is_same || state.account.is_empty()));
         let registrar = match until.and(state.way.as_ref()) {
             Some(Destination::Peer(peer)) => Some(peer),
             Some(Destination::Host { .. }) | None => None,
@@ -304,7 +307,7 @@ impl Registrant<'_, '_> {
             site: self.step.setting.here.0,
             expires_in_s: until.map(|until| until.since(now).as_secs()),
             registrar: registrar.map(|peer| peer.addr.to_string()),
-            transport: registrar.map(|peer| peer.transport.name().into()),
+            transport: registrar.filter(|_| is_same).map(|peer| peer.transport.name().into()),
             next_in_s: state.attempt.map_or(state.due_at.since(now).as_secs(), |_| 0),
             failures: state.failures,
             problem: Some(state.problem.clone()).filter(|problem| !problem.is_empty()),

@@ -37,6 +37,8 @@ pub(crate) struct Answered {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Registration {
     pub(crate) trunk: String,
+    /// The address of record that the carrier has accepted. Older releases leave it empty.
+    pub(crate) account: Bytes,
     /// What its Call-ID and From tag are made of.
     pub(crate) id: u64,
     pub(crate) cseq: u32,

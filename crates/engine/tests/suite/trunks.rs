@@ -100,3 +100,14 @@ fn refreshes_and_calls_stay_with_the_server_that_has_the_registration() {
     assert_eq!(names(&world.take(B)), ["INVITE"]);
     assert_eq!(names(&world.take(A)), [""; 0]);
 }
+
+#[test]
+fn the_registration_of_an_earlier_account_counts_for_nothing() {
+    let (mut world, register) = registering();
+    answer(&mut world, 1, A, &register, 200);
+    assert!(standing(&mut world, 1).transport.is_some());
+    world.config.setting.trunks[0].account = "sip:acme@other.example".parse().expect("a URI");
+    world.input(1, Input::Changed(Box::new(world.config.clone())));
+    let Standing { registrar, expires_in_s, .. } = standing(&mut world, 1);
+    assert_eq!((registrar, expires_in_s), (None, None));
+}
