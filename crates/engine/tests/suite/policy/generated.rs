@@ -165,12 +165,26 @@ impl Scene {
             // The CANCEL crosses the answer.
             self.office.answer(at, request, 180, "");
             self.ask(0, "CANCEL", "");
+        } else if is_first && self.ends[0].at == self.cheat && self.sometimes() {
+            self.office.answer(at, request, 183, "Require: 100rel\nRSeq: 1");
+            self.prack();
         }
         if is_first && status == 200 {
             self.bill(at, call_id);
             self.ends.push(End::called(at, request));
         }
         self.office.answer(at, request, status, &more);
+    }
+
+    /// The caller acknowledges the reliable response that is on its way.
+    fn prack(&mut self) {
+        let mut sent = self.office.world.sent.iter().map(|(_, message)| message.headers());
+        let Some(headers) = sent.rfind(|it| !text(it, "RSeq").is_empty()) else { return };
+        let mut early = End { to: text(headers, "To"), ..self.ends[0].clone() };
+        early.learn(headers);
+        let rack = format!("RAck: {} {}\n", text(headers, "RSeq"), text(headers, "CSeq"));
+        let more = rack + &self.tricks("PRACK");
+        self.office.ask(&mut early, "PRACK", &more);
     }
 
     fn judge(&mut self, message: &Message) {
@@ -221,8 +235,10 @@ impl Scene {
         }
         self.ends.push(caller);
         let way = self.pick(&["pass", "pass", "proxy", "digits", "plus"]);
-        self.ask(0, "INVITE", &format!("Way: {way}\n"));
+        self.ask(0, "INVITE", &format!("Way: {way}\nSupported: 100rel\n"));
         self.settle();
+        // A PRACK may have used the next number.
+        self.ends[0].cseq += 1;
     }
 
     fn run(seed: u64, unpoliced: Option<&str>) -> Self {
@@ -281,7 +297,7 @@ fn the_carrier_hears_nothing_that_its_sender_may_not_say_and_each_closed_call_en
 
 #[test]
 fn that_fails_when_the_policy_stage_skips_any_one_method() {
-    for method in WITHIN.into_iter().chain(["ACK", "BYE", "CANCEL"]) {
+    for method in WITHIN.into_iter().chain(["ACK", "BYE", "CANCEL", "PRACK"]) {
         let is_found = (0..SEEDS).any(|seed| !Scene::run(seed, Some(method)).wrongs.is_empty());
         assert!(is_found, "{method}");
     }
