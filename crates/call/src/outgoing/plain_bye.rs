@@ -54,7 +54,15 @@ pub(crate) fn on_silence(step: &mut Stepper<'_>, index: usize) -> Option<()> {
     let branch = make_plain(&mut bye, true).then(|| step.fresh_branch())?;
     bye.headers.pop_via();
     bye.headers.push_front(HeaderName::Via, step.known().via(branch));
-    if let ClientMachine::Other(machine) = &mut step.call.local.askings[index].machine {
+    let asking = &mut step.call.local.askings[index];
+    // The first BYE may have arrived, and a new transaction needs a higher number (RFC 3261
+    // §12.2.1.1). The numbers of a proxied dialog are the phone's.
+    if !matches!(asking.purpose, Purpose::Proxy { .. }) {
+        asking.cseq = asking.cseq.saturating_add(1).min(CSEQ_MAX);
+        let cseq = CSeq { number: asking.cseq, method: Method::Bye };
+        bye.headers.set(HeaderName::CSeq, cseq.print());
+    }
+    if let ClientMachine::Other(machine) = &mut asking.machine {
         machine.begin_anew(branch, bye.print(), now, timers);
     }
     step.send(step.call.local.askings[index].request().clone());
