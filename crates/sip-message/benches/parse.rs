@@ -7,7 +7,7 @@
 //! valgrind --tool=callgrind --toggle-collect='parse::read' BENCH keys
 //! ```
 //!
-//! where `BENCH` is the binary that `cargo bench -p sip-message --no-run` names. Divide by
+//! where `BENCH` is the binary that `cargo bench -p rehome-sip-message --no-run` names. Divide by
 //! [`ROUNDS`].
 
 use std::hint::black_box;

@@ -82,7 +82,7 @@ fn main() -> ExitCode {
         Chore::Test { full, only } => return test::run(&root, full, only.as_deref()),
         Chore::Tidy => tidy::run(&root),
         Chore::Sim { arguments } => {
-            run::cargo(&root, &["run", "--release", "--quiet", "-p", "sim", "--"], &arguments)
+            run::cargo(&root, &["run", "--release", "--quiet", "-p", "rehome-sim", "--"], &arguments)
         }
         Chore::Bench { arguments } => bench(&root, &arguments),
         Chore::Load(options) => load::run(&options),

@@ -26,7 +26,7 @@ fn the_schema_of_the_packages_is_that_of_the_types() {
     assert!(
         std::fs::read_to_string(&file).is_ok_and(|written| written == schema),
         "sdk/schema.json is out of date; write it and what is made from it with\n  \
-         REHOME_BLESS=1 cargo test -p interface && python3 sdk/generate.py"
+         REHOME_BLESS=1 cargo test -p rehome-interface && python3 sdk/generate.py"
     );
 }
 

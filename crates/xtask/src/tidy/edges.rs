@@ -180,7 +180,7 @@ const NEVER_IN_CORES: &[&str] =
     &["tokio", "mio", "socket2", "rand", "getrandom", "async-io", "smol", "chrono", "time"];
 
 struct Graph {
-    /// Package name by id.
+    /// Package name by id. Ours lack their prefix, as their folders do.
     names: BTreeMap<String, String>,
     /// Ids of the workspace's packages.
     members: BTreeSet<String>,
@@ -239,7 +239,7 @@ fn graph(root: &Path) -> Result<Graph, String> {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let names = list(&metadata["packages"])
         .iter()
-        .map(|package| (text(&package["id"]), text(&package["name"])))
+        .map(|package| (text(&package["id"]), text(&package["name"]).replace("rehome-", "")))
         .collect();
     let members = list(&metadata["workspace_members"]).iter().map(text).collect();
     let edges = list(&metadata["resolve"]["nodes"])
