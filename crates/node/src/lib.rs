@@ -19,9 +19,6 @@ mod built_in;
 mod callbacks;
 mod capture;
 mod carrier;
-#[cfg(test)]
-#[path = "../../rehome/tests/e2e/harness/certificates.rs"]
-mod certificates;
 mod change;
 mod clock;
 pub mod config;
@@ -30,9 +27,6 @@ mod coordination;
 mod database;
 pub mod directory;
 mod discreet;
-#[cfg(test)]
-#[path = "../../rehome/tests/e2e/harness/disk.rs"]
-mod disk;
 mod disk_room;
 mod engine_core;
 mod event;
@@ -60,19 +54,11 @@ mod queue;
 mod refusals;
 mod reread;
 mod route_file;
-#[cfg(test)]
-#[path = "../../rehome/tests/e2e/harness/rtp.rs"]
-mod rtp;
 mod runbook;
 mod schema_file;
-#[cfg(test)]
-mod scratch;
 mod secret_file;
 mod seldom;
 pub mod serve;
-#[cfg(test)]
-#[path = "../../rehome/tests/e2e/harness/servers.rs"]
-mod servers;
 mod setting;
 mod sip_transport;
 mod site;

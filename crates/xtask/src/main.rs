@@ -81,9 +81,11 @@ fn main() -> ExitCode {
     let outcome = match Cli::parse().chore {
         Chore::Test { full, only } => return test::run(&root, full, only.as_deref()),
         Chore::Tidy => tidy::run(&root),
-        Chore::Sim { arguments } => {
-            run::cargo(&root, &["run", "--release", "--quiet", "-p", "rehome-sim", "--"], &arguments)
-        }
+        Chore::Sim { arguments } => run::cargo(
+            &root,
+            &["run", "--release", "--quiet", "-p", "rehome-sim", "--"],
+            &arguments,
+        ),
         Chore::Bench { arguments } => bench(&root, &arguments),
         Chore::Load(options) => load::run(&options),
         Chore::Dictionary(options) => dictionary(&root, &options),

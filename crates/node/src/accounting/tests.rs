@@ -8,8 +8,8 @@ use servlet::EndReason;
 use vocab::{CallKey, Epoch, Instant, SiteId};
 
 use super::{Ledger, line};
-use crate::disk::Disk;
-use crate::scratch::{Scratch, killed_on, of_parent};
+use test_support::disk::Disk;
+use test_support::scratch::{Scratch, killed_on, of_parent};
 
 /// The folder of a child, in its environment.
 const ON_DISK: &str = "REHOME_TEST_ACCOUNTING_ON_DISK";

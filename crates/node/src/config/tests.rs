@@ -17,9 +17,9 @@ use std::time::Duration;
 use replica::SpillAfter;
 
 use super::*;
-use crate::certificates::{Authority, CertificateFiles};
-use crate::scratch::Scratch;
 use crate::tls::tests::{Valid, issue};
+use test_support::certificates::{Authority, CertificateFiles};
+use test_support::scratch::Scratch;
 
 const SECRET: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
@@ -263,7 +263,7 @@ fn sharing_a_site_is_for_state_processes() {
 
 #[test]
 fn a_password_is_read_and_never_printed() {
-    let scratch = crate::scratch::Scratch::new("password");
+    let scratch = test_support::scratch::Scratch::new("password");
     let path = scratch.write("password", "open sesame\n");
     let section = format!(
         "[coordination]\nendpoints = [\"http://127.0.0.1:2379\"]\nuser = \"rehome\"\n\

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use super::*;
 use crate::config::tests::state_config;
-use crate::scratch::Scratch;
-use crate::servers::etcd::Etcd;
+use test_support::scratch::Scratch;
+use test_support::servers::etcd::Etcd;
 
 /// What does not come within this does not come.
 const PATIENCE: Duration = Duration::from_secs(15);

@@ -18,7 +18,7 @@ use self::desk::{SOON, timeout};
 use self::server::PostgresServer;
 use super::*;
 use crate::config::tests::state_config;
-use crate::scratch::Scratch;
+use test_support::scratch::Scratch;
 
 struct SqliteGround(Scratch);
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::*;
 use crate::config::{self, applications::Compiled};
-use crate::scratch::Scratch;
+use test_support::scratch::Scratch;
 
 /// A folder with a configuration, in which `FOLDER` stands for the folder.
 struct Office(Scratch);

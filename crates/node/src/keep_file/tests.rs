@@ -11,7 +11,7 @@ use vocab::{CallKey, Epoch, SiteId, Stamp};
 
 use super::*;
 use crate::clock::Clock;
-use crate::scratch::Scratch;
+use test_support::scratch::Scratch;
 
 fn secret() -> TokenSecret {
     TokenSecret::new([7; 32])

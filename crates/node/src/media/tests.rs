@@ -15,9 +15,9 @@ use vocab::{Label, LabelKind};
 
 use super::*;
 use crate::config::tests::node_config;
-use crate::rtp::Endpoint;
-use crate::scratch::Scratch;
-use crate::servers::rtpengine::Rtpengine;
+use test_support::rtp::Endpoint;
+use test_support::scratch::Scratch;
+use test_support::servers::rtpengine::Rtpengine;
 
 /// Patience with what takes a moment.
 const SOON: Duration = Duration::from_secs(30);

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::config::tests::node_config;
-use crate::scratch::Scratch;
+use test_support::scratch::Scratch;
 
 /// Patience with what takes a moment.
 const SOON: Duration = Duration::from_secs(30);

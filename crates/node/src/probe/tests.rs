@@ -6,9 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use super::{Probed, probe};
 use crate::config::{self, applications::Compiled};
-use crate::scratch::Scratch;
-use crate::servers::nats::Nats;
-use crate::servers::postgres::Postgres;
+use test_support::scratch::Scratch;
+use test_support::servers::nats::Nats;
+use test_support::servers::postgres::Postgres;
 
 const SIP: &str = "sip = { listen = '127.0.0.1:0', advertise = 'a.example:5060' }";
 

@@ -18,8 +18,8 @@ use self::conformance::Ground;
 use super::nats::{Login, Server};
 use super::*;
 use crate::config::tests::state_config;
-use crate::scratch::{Scratch, of_parent};
-use crate::servers::nats::Nats;
+use test_support::scratch::{Scratch, of_parent};
+use test_support::servers::nats::Nats;
 
 /// Of the settings, in the environment of a child.
 const CHILD: &str = "REHOME_TEST_QUEUE_CHILD";

@@ -1,7 +1,7 @@
 //! A policy outlives a restart, but neither a new configuration nor damage.
 
 use super::*;
-use crate::scratch::Scratch;
+use test_support::scratch::Scratch;
 
 #[test]
 fn the_kept_policy_counts_until_the_configured_one_changes() {

@@ -1,7 +1,7 @@
 //! The file of schemas over a restart.
 
 use super::*;
-use crate::scratch::Scratch;
+use test_support::scratch::Scratch;
 
 #[test]
 fn the_last_schema_outlives_a_restart_and_a_damaged_file_stops_no_start() {

@@ -10,8 +10,8 @@ use super::*;
 use crate::admin::{Ask, Refusal};
 use crate::config::tests::state_config;
 use crate::queue;
-use crate::scratch::Scratch;
 use crate::setting;
+use test_support::scratch::Scratch;
 
 const PEER: SiteId = SiteId(2);
 

@@ -1,8 +1,8 @@
 //! The start count rises with each start, whatever happens to the disk, or else the start fails.
 
 use super::*;
-use crate::disk::Disk;
-use crate::scratch::{Scratch, killed_on, of_parent, runs_on};
+use test_support::disk::Disk;
+use test_support::scratch::{Scratch, killed_on, of_parent, runs_on};
 
 /// The folder of a child, in its environment.
 const ON_DISK: &str = "REHOME_TEST_START_ON_DISK";

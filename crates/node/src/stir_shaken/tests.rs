@@ -13,9 +13,9 @@ use super::numbers::Numbers;
 use super::passport::{self, Claims, Number, Passport};
 use super::verifier::{Asked, CACHED_MAX, Fault};
 use super::*;
-use crate::certificates::Authority;
 use crate::config::tests::{node_config, node_text};
 use crate::stir_certificate::{self as certificate, TnAuthList, now_s};
+use test_support::certificates::Authority;
 
 fn numbers(rules: &[(&str, &str)]) -> Numbers {
     let rules = rules.iter().map(|(dialled, whole)| ((*dialled).into(), (*whole).into()));
@@ -134,7 +134,7 @@ fn a_header_whose_parameters_contradict_its_token_is_not_read() {
 /// The URLs are without TLS, so none is looked up or connected to.
 #[tokio::test]
 async fn the_cache_is_bounded_and_remembers_what_has_failed() {
-    let folder = crate::scratch::Scratch::new("stir_cache");
+    let folder = test_support::scratch::Scratch::new("stir_cache");
     let ca = Authority::new("sti").issue(folder.path(), "any").ca_file;
     let text =
         format!("from = []\nfresh_s = 3600\nauthorities_file = {ca:?}\nhttps_ca_file = {ca:?}");
@@ -156,7 +156,7 @@ fn signatures_follow_a_peer_whose_address_is_changed() {
     const INVITE: &str = "INVITE sip:+12025550100@a.test SIP/2.0\r\n\
         From: <tel:+12025550101>;tag=1\r\nTo: <tel:+12025550100>\r\n\
         Rehome-Identity: attest=A\r\n\r\n";
-    let folder = crate::scratch::Scratch::new("stir_change");
+    let folder = test_support::scratch::Scratch::new("stir_change");
     let own = Authority::new("sti").issue(folder.path(), "own");
     let config = |address: &str| {
         node_config(&format!(
@@ -180,7 +180,7 @@ fn signatures_follow_a_peer_whose_address_is_changed() {
 
 #[test]
 fn check_names_each_mistake_of_the_section() {
-    let folder = crate::scratch::Scratch::new("stir_check");
+    let folder = test_support::scratch::Scratch::new("stir_check");
     let authority = Authority::new("sti");
     let [one, other] = ["one", "other"].map(|name| authority.issue(folder.path(), name));
     let file = |key: &std::path::Path, more: &str| {

@@ -12,9 +12,9 @@ use tokio::net::{TcpListener, TcpStream};
 use super::channel::{self, Answer, Channel, Request};
 use super::legacy::Legacy;
 use super::*;
-use crate::scratch::Scratch;
-use crate::servers::free_port;
-use crate::servers::s3::{ACCESS_KEY, BUCKET, S3Server, SECRET_KEY};
+use test_support::scratch::Scratch;
+use test_support::servers::free_port;
+use test_support::servers::s3::{ACCESS_KEY, BUCKET, S3Server, SECRET_KEY};
 
 const SECRET: [u8; 32] = [7; 32];
 

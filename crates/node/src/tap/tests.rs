@@ -14,11 +14,11 @@ use tokio::time::{sleep, timeout};
 use crate::config::{self, Config};
 use crate::failure::Failure;
 use crate::ng::Ng;
-use crate::rtp::Endpoint;
-use crate::scratch::Scratch;
-use crate::servers::free_port;
-use crate::servers::rtpengine::Rtpengine;
 use crate::tap_link::Client;
+use test_support::rtp::Endpoint;
+use test_support::scratch::Scratch;
+use test_support::servers::free_port;
+use test_support::servers::rtpengine::Rtpengine;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Half a second of sound.

@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime};
 use rcgen::ExtendedKeyUsagePurpose;
 
 use super::*;
-use crate::certificates::{Authority, CertificateFiles};
-use crate::scratch::Scratch;
+use test_support::certificates::{Authority, CertificateFiles};
+use test_support::scratch::Scratch;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 

@@ -6,12 +6,10 @@ pub(crate) mod admin;
 pub(crate) mod agent;
 pub(crate) mod answering;
 pub(crate) mod bulk;
-pub(crate) mod certificates;
 pub(crate) mod charging;
 pub(crate) mod child;
 pub(crate) mod config;
 pub(crate) mod direct_site;
-pub(crate) mod disk;
 pub(crate) mod example;
 pub(crate) mod figures;
 pub(crate) mod ground;
@@ -30,8 +28,6 @@ pub(crate) mod process;
 pub(crate) mod program;
 pub(crate) mod relay;
 pub(crate) mod round_robin;
-pub(crate) mod rtp;
-pub(crate) mod servers;
 pub(crate) mod sipp;
 pub(crate) mod stage;
 pub(crate) mod stream;
@@ -42,6 +38,7 @@ pub(crate) mod two_sites;
 pub(crate) mod waiting;
 pub(crate) mod wall_clock;
 
+pub(crate) use test_support::{certificates, disk, servers};
 pub(crate) use waiting::{let_pass, try_wait_for, wait_for, wait_until};
 
 /// A time limit in milliseconds that the product keeps on a machine of its own. At the short size

@@ -10,16 +10,13 @@
 mod harness {
     pub(crate) mod admin;
     pub(crate) mod agent;
-    pub(crate) mod certificates;
     pub(crate) mod child;
     pub(crate) mod config;
-    pub(crate) mod disk;
     pub(crate) mod kamailio;
     pub(crate) mod messages;
     pub(crate) mod netns;
     pub(crate) mod process;
     pub(crate) mod program;
-    pub(crate) mod servers;
     pub(crate) mod sipp;
     pub(crate) mod stage;
     pub(crate) mod stream;
@@ -27,6 +24,7 @@ mod harness {
     pub(crate) mod waiting;
     pub(crate) mod wall_clock;
 
+    pub(crate) use test_support::{certificates, disk, servers};
     pub(crate) use waiting::{let_pass, try_wait_for, wait_for, wait_until};
 }
 mod carrier;

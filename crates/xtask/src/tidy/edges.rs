@@ -46,6 +46,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ),
     ("user-agent", &["sip-message"]),
     ("connector", &[]),
+    ("test-support", &[]),
     ("cli", &["admin-api", "connector", "sip-message", "user-agent"]),
     // For tests, benches, `sim` and `testkit`: no process that serves calls runs it.
     (

@@ -4,7 +4,7 @@ use call::media::order::Profile;
 use interface::Relay;
 
 use super::*;
-use crate::servers::rtpengine::Rtpengine;
+use test_support::servers::rtpengine::Rtpengine;
 
 const RELAY: &str = "[[media.relays]]\nname = \"edge\"\ncontrol = \"127.0.0.1:2223\"\n";
 
@@ -46,7 +46,7 @@ fn check_warns_of_a_relay_that_does_not_answer() {
         let found = examine_text("site.toml", &text, None, &Compiled::default(), &|_, _| vec![]);
         found.unwrap().1.iter().any(|warning| warning.what.contains("`r` does not answer"))
     };
-    crate::servers::wait_for("no warning", Duration::from_secs(30), || !warns());
+    test_support::servers::wait_for("no warning", Duration::from_secs(30), || !warns());
     relay.kill();
     assert!(warns());
 }
@@ -88,7 +88,7 @@ fn check_warns_of_a_closed_mixer_and_refuses_a_sound_with_which_a_server_still_s
     crate::config::examine_running(source()).unwrap();
 
     drop(mixer);
-    crate::servers::wait_for("the warning", Duration::from_secs(30), || {
+    test_support::servers::wait_for("the warning", Duration::from_secs(30), || {
         warnings().contains("mixer `m` does not answer")
     });
 }

@@ -8,9 +8,9 @@ use super::super::tests::{Owner, store, stored};
 use super::super::{Current, ReadOutcome};
 use super::*;
 use crate::config::file::Secret;
-use crate::scratch::Scratch;
-use crate::servers::etcd::Etcd;
-use crate::servers::free_port;
+use test_support::scratch::Scratch;
+use test_support::servers::etcd::Etcd;
+use test_support::servers::free_port;
 
 #[tokio::test(flavor = "current_thread")]
 async fn a_change_by_another_is_told_by_the_watch_long_before_the_poll() {

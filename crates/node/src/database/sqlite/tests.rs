@@ -7,8 +7,8 @@ use vocab::{Epoch, LockToken, SiteId, Stamp, Version, ViewNumber, WallTime};
 use super::super::Row;
 use super::super::work::{Room, Write};
 use super::*;
-use crate::disk::Disk;
-use crate::scratch::{Scratch, killed_at, of_parent, runs_on};
+use test_support::disk::Disk;
+use test_support::scratch::{Scratch, killed_at, of_parent, runs_on};
 
 const CHILD: &str = "REHOME_TEST_DATABASE_CHILD";
 /// The folder of a child whose disk is the test's.

@@ -5,7 +5,7 @@ use std::fs;
 
 use super::desk::{Desk, key, put, row};
 use super::*;
-use crate::servers::wait_for;
+use test_support::servers::wait_for;
 
 #[test]
 fn what_others_do_to_a_server_harms_no_order() {

@@ -4,7 +4,7 @@ use std::thread;
 
 use super::desk::{Desk, key, put, row};
 use super::*;
-use crate::servers::wait_for;
+use test_support::servers::wait_for;
 
 const ROWS: u64 = 50;
 

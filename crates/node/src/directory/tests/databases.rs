@@ -3,7 +3,7 @@
 use std::os::unix::fs::MetadataExt;
 
 use super::*;
-use crate::servers::postgres::Postgres;
+use test_support::servers::postgres::Postgres;
 
 /// The operator's own table, with what such tables hold.
 fn reads_an_operators_query(office: &Office, url: &str, run: impl Fn(&str)) {

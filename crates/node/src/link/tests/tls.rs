@@ -6,12 +6,12 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::certificates::{Authority, CertificateFiles};
 use crate::config::tests::state_config;
 use crate::config::tls::TlsFiles;
-use crate::scratch::Scratch;
 use crate::tls::tests::{Valid, issue};
 use crate::tls::{Tls, Way, Why};
+use test_support::certificates::{Authority, CertificateFiles};
+use test_support::scratch::Scratch;
 
 /// What an end is given: its files, and the peers that it knows, by their default names.
 fn tls(files: &CertificateFiles, peers: &[u16]) -> Option<Arc<Tls>> {

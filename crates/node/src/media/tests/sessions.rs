@@ -1,8 +1,8 @@
 //! Sessions of two phones, and of one.
 
 use super::*;
-use crate::rtp::address_in;
 use Party::{A, B};
+use test_support::rtp::address_in;
 
 fn talk(a: &Endpoint, b: &Endpoint) {
     a.forget();

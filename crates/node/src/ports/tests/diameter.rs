@@ -7,8 +7,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::certificates::Authority;
 use crate::tls;
+use test_support::certificates::Authority;
 
 const NAMES: &str = "[service.billing.diameter]\norigin_host = 'as.test'\norigin_realm = 'test'\n\
                      reconnect_ms = 100\nanswer_ms = 30000";

@@ -5,7 +5,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::web::Web;
 use super::*;
-use crate::certificates::Authority;
+use test_support::certificates::Authority;
 
 /// Signatures of the body `{}` under the id 1, made by `openssl dgst -sha256 -hmac s3cret`.
 const OF_REQUEST: &str = "sha256=b2471467e6eb27f4863f10647e597cfcde9ad8d7a94ad7165ca55f8d39bfa170";

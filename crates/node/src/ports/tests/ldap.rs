@@ -4,8 +4,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::certificates::Authority;
-use crate::servers::slapd::{PASSWORD, READER, Slapd};
+use test_support::certificates::Authority;
+use test_support::servers::slapd::{PASSWORD, READER, Slapd};
 
 const SEARCHES: &str = "
 [service.billing.searches]

@@ -1,7 +1,7 @@
 //! The SQL port: the same statements and the same promises with both databases.
 
 use super::*;
-use crate::servers::postgres::Postgres;
+use test_support::servers::postgres::Postgres;
 
 const TABLES: &str = "
     CREATE TABLE account (name text PRIMARY KEY, seconds bigint CHECK (seconds >= 0));

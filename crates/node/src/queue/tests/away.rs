@@ -109,7 +109,7 @@ fn what_a_killed_server_acknowledged_is_there_when_it_is_back() {
 fn is_left(settings: &Settings, rows: &[u64]) {
     let Place::Nats(server) = &settings.place else { unreachable!("it is a server") };
     let mut left = 0;
-    crate::servers::wait_for("what is in doubt to leave the stream", desk::SOON, || {
+    test_support::servers::wait_for("what is in doubt to leave the stream", desk::SOON, || {
         left = on(server, async |context| {
             let stream = context.get_stream("REHOME_INBOX_1").await.unwrap();
             stream.cached_info().state.messages
@@ -362,7 +362,7 @@ fn a_cluster_of_three_goes_on_without_one_and_not_without_two() {
 fn append_in_the_end(desk: &mut Desk, first: u64) -> Vec<u64> {
     let (mut held, mut in_a_row, mut row) = (Vec::new(), 0, first);
     let began = std::time::Instant::now();
-    crate::servers::wait_for("batches to be taken", desk::SOON, || {
+    test_support::servers::wait_for("batches to be taken", desk::SOON, || {
         desk.order(Order::Append(batch(row)));
         let is_taken = loop {
             match desk.next() {

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use super::desk::{Desk, are, assert_holds, batch};
 use super::*;
-use crate::scratch::killed_at;
+use test_support::scratch::killed_at;
 
 /// A queue that a test can also reach behind the program's back.
 pub(super) trait Ground {

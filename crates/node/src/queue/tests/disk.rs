@@ -6,8 +6,8 @@ use std::io::Write as _;
 
 use super::desk::{Desk, are, assert_holds, batch};
 use super::*;
-use crate::disk::Disk;
-use crate::scratch::{killed_on, runs_on};
+use test_support::disk::Disk;
+use test_support::scratch::{killed_on, runs_on};
 
 /// The folder of a child, in its environment.
 const ON_DISK: &str = "REHOME_TEST_QUEUE_ON_DISK";

@@ -102,7 +102,7 @@ async fn repository(bodies: [String; 2]) -> (String, String) {
 
 #[tokio::test]
 async fn a_second_identity_counts_and_a_good_chain_outlasts_half_of_one() {
-    let scratch = crate::scratch::Scratch::new("stir-repository");
+    let scratch = test_support::scratch::Scratch::new("stir-repository");
     let [root, between, leaf] = issue(POLICIES);
     let (url, https) = repository([leaf.pem() + &between.pem(), leaf.pem()]).await;
     let section = serde_json::json!({

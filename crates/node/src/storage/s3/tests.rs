@@ -6,8 +6,8 @@ use hyper::http::request::Parts;
 use serde_json::json;
 
 use super::*;
-use crate::scratch::Scratch;
 use crate::storage::{Place, Storage};
+use test_support::scratch::Scratch;
 
 /// A bucket that answers by the query of each request, and the requests that it has got.
 async fn bucket(scratch: &Scratch, answer: fn(&str) -> String) -> (Storage, mpsc::Receiver<Parts>) {

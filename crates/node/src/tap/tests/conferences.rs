@@ -1,9 +1,9 @@
 //! Rooms whose callers are at two relays, while mixers die and return.
 
 use super::*;
-use crate::servers::janus::Janus;
 use crate::tap::Mixers;
 use crate::tap::mixers::Health;
+use test_support::servers::janus::Janus;
 
 const TONES: [u32; 3] = [500, 900, 1300];
 

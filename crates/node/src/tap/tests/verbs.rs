@@ -11,10 +11,10 @@ use tokio_tungstenite::tungstenite::Message;
 use vocab::TokenSecret;
 
 use super::*;
-use crate::certificates::{Authority, CertificateFiles};
-use crate::rtp::{address_in, has_tone};
 use crate::tap::counters;
 use crate::tap::websocket::{Transport, WebSocket};
+use test_support::certificates::{Authority, CertificateFiles};
+use test_support::rtp::{address_in, has_tone};
 
 #[tokio::test]
 async fn a_tap_hears_keys_records_and_copies() {

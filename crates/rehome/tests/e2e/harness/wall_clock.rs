@@ -32,7 +32,7 @@ impl WallClock {
     pub(crate) fn new(beside: &Path) -> Self {
         fs::create_dir_all(beside).expect("the test's folder is writable");
         let clock = Self { control: beside.join("control"), shim: beside.join("shim.so") };
-        compile_shim("wall_clock/shim.c", &clock.shim);
+        compile_shim(include_str!("wall_clock/shim.c"), &clock.shim);
         fs::write(&clock.control, [0; 8 * PLACES]).expect("the test's folder is writable");
         clock
     }

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use serde_json::json;
 
 use super::*;
-use crate::scratch::Scratch;
+use test_support::scratch::Scratch;
 
 const HEAD: &str = r#"# The office.
 site.id = 1

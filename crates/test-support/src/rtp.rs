@@ -1,9 +1,5 @@
 //! The sound of a phone without its SIP: it sends a tone as G.711 µ-law (RFC 3551) and keys
 //! (RFC 4733), and counts the packets in which it hears a tone.
-//!
-//! Nothing here depends on the end-to-end tests, so that unit tests can include it by its path.
-
-#![allow(dead_code, reason = "each crate that includes this uses its own part of it")]
 
 use std::collections::VecDeque;
 use std::f32::consts::TAU;
@@ -24,8 +20,8 @@ const HELD: u32 = 5;
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// It ends when this is dropped. Tones are told apart if they differ by 100 Hz or more.
-pub(crate) struct Endpoint {
-    pub(crate) address: SocketAddr,
+pub struct Endpoint {
+    pub address: SocketAddr,
     state: Arc<Mutex<State>>,
 }
 
@@ -40,19 +36,19 @@ struct State {
 
 /// What came of one tone.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Heard {
-    pub(crate) packets: usize,
+pub struct Heard {
+    pub packets: usize,
     /// The longest time between two of them.
-    pub(crate) longest_gap: Duration,
+    pub longest_gap: Duration,
 }
 
 impl Endpoint {
     /// One on loopback, whose tone has so many hertz; 0 is silence.
-    pub(crate) fn new(hertz: u32) -> Self {
+    pub fn new(hertz: u32) -> Self {
         Self::at(Ipv4Addr::LOCALHOST.into(), hertz)
     }
 
-    pub(crate) fn at(ip: IpAddr, hertz: u32) -> Self {
+    pub fn at(ip: IpAddr, hertz: u32) -> Self {
         let socket = UdpSocket::bind((ip, 0)).expect("the address is one of this host");
         let address = socket.local_addr().expect("it is bound");
         let state = Arc::new(Mutex::new(State { hertz, ..State::default() }));
@@ -62,7 +58,7 @@ impl Endpoint {
     }
 
     /// Its offer or its answer.
-    pub(crate) fn sdp(&self) -> String {
+    pub fn sdp(&self) -> String {
         let (ip, port) = (self.address.ip(), self.address.port());
         format!(
             "v=0\r\no=- {port} 1 IN IP4 {ip}\r\ns=-\r\nc=IN IP4 {ip}\r\nt=0 0\r\n\
@@ -72,16 +68,16 @@ impl Endpoint {
     }
 
     /// From here on it sends to where this description of the other side says.
-    pub(crate) fn send_to(&self, sdp: impl AsRef<[u8]>) {
+    pub fn send_to(&self, sdp: impl AsRef<[u8]>) {
         lock(&self.state).to = address_in(&String::from_utf8_lossy(sdp.as_ref()));
     }
 
-    pub(crate) fn set_tone(&self, hertz: u32) {
+    pub fn set_tone(&self, hertz: u32) {
         lock(&self.state).hertz = hertz;
     }
 
     /// Presses keys, five in a second. It does not wait for that.
-    pub(crate) fn press(&self, keys: &str) {
+    pub fn press(&self, keys: &str) {
         for key in keys.chars() {
             let event = "0123456789*#ABCD".find(key).expect("a key of a phone") as u8;
             let packets = (0..HELD + 3).map(|index| Some((event, index)));
@@ -90,12 +86,12 @@ impl Endpoint {
     }
 
     /// Forgets all that it has heard.
-    pub(crate) fn forget(&self) {
+    pub fn forget(&self) {
         lock(&self.state).heard.clear();
     }
 
     /// The packets with this tone, also in a mix of several.
-    pub(crate) fn heard(&self, hertz: u32) -> Heard {
+    pub fn heard(&self, hertz: u32) -> Heard {
         let all = lock(&self.state).heard.clone();
         let with_tone = all.iter().filter(|(_, samples)| has_tone(samples, hertz));
         let times: Vec<Instant> = with_tone.map(|(at, _)| *at).collect();
@@ -105,7 +101,7 @@ impl Endpoint {
 
     /// Waits until it has heard so many packets with this tone.
     #[track_caller]
-    pub(crate) fn wait(&self, hertz: u32, packets: usize) -> Heard {
+    pub fn wait(&self, hertz: u32, packets: usize) -> Heard {
         let began = Instant::now();
         loop {
             let heard = self.heard(hertz);
@@ -121,14 +117,14 @@ impl Endpoint {
 }
 
 /// Where a session description wants its sound.
-pub(crate) fn address_in(sdp: &str) -> Option<SocketAddr> {
+pub fn address_in(sdp: &str) -> Option<SocketAddr> {
     let after = |text| sdp.split_once(text)?.1.split_whitespace().next();
     let ip = after("c=IN IP4 ")?.parse().ok().filter(|ip: &IpAddr| !ip.is_unspecified())?;
     Some(SocketAddr::new(ip, after("m=audio ")?.parse().ok()?))
 }
 
 /// Whether a fifth of the power of these samples is at this frequency (Goertzel's algorithm).
-pub(crate) fn has_tone(samples: &[i16], hertz: u32) -> bool {
+pub fn has_tone(samples: &[i16], hertz: u32) -> bool {
     let factor = 2.0 * (TAU * hertz as f32 / RATE as f32).cos();
     let (mut last, mut before, mut all) = (0.0, 0.0, 0.0);
     for sample in samples.iter().copied().map(f32::from) {

@@ -9,8 +9,8 @@ const SECRET: &str = "the-secret-of-the-mixer";
 
 /// It is killed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Janus {
-    pub(crate) name: String,
+pub struct Janus {
+    pub name: String,
     port: u16,
     folder: PathBuf,
     process: Process,
@@ -18,7 +18,7 @@ pub(crate) struct Janus {
 
 impl Janus {
     /// Starts one on loopback, with its files below `folder`, and waits until it listens.
-    pub(crate) fn start(folder: &Path, name: &str) -> Self {
+    pub fn start(folder: &Path, name: &str) -> Self {
         let (folder, port) = (folder.join(format!("janus-{name}")), free_port());
         let installed = format!("/usr/lib/{}-linux-gnu/janus", std::env::consts::ARCH);
         for (kind, module) in [("plugins", "audiobridge"), ("transports", "websockets")] {
@@ -46,23 +46,23 @@ impl Janus {
     }
 
     /// Its `[[media.mixers]]`, to which `site` may be added.
-    pub(crate) fn section(&self) -> String {
+    pub fn section(&self) -> String {
         let Self { name, port, .. } = self;
         let url = format!("ws://127.0.0.1:{port}");
         format!("\n[[media.mixers]]\nname = {name:?}\nurl = {url:?}\nsecret = {SECRET:?}\n")
     }
 
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process.kill();
     }
 
     /// With `-STOP` it is as silent as a host without power; `-CONT` ends that.
-    pub(crate) fn signal(&self, signal: &str) {
+    pub fn signal(&self, signal: &str) {
         self.process.signal(signal);
     }
 
     /// Changes a text in one of its files, and starts it anew.
-    pub(crate) fn change(&mut self, file: &str, old: &str, new: &str) {
+    pub fn change(&mut self, file: &str, old: &str, new: &str) {
         let file = self.folder.join(format!("{file}.jcfg"));
         let text = std::fs::read_to_string(&file).expect("it was written at the start");
         std::fs::write(file, text.replace(old, new)).expect("the test's folder is writable");
@@ -70,7 +70,7 @@ impl Janus {
     }
 
     /// Starts it anew, without rooms.
-    pub(crate) fn start_again(&mut self) {
+    pub fn start_again(&mut self) {
         self.kill();
         self.process = run(&self.folder, self.port);
     }

@@ -10,15 +10,15 @@ use std::process::Command;
 use super::{Process, TRIES, User, free_port};
 
 /// The entry that the manual lets Rehome log in as.
-pub(crate) const READER: &str = "cn=rehome,dc=example,dc=com";
+pub const READER: &str = "cn=rehome,dc=example,dc=com";
 /// An entry that the size limit holds for.
-pub(crate) const LIMITED: &str = "cn=limited,dc=example,dc=com";
+pub const LIMITED: &str = "cn=limited,dc=example,dc=com";
 /// The password of both.
-pub(crate) const PASSWORD: &str = "reader's word";
+pub const PASSWORD: &str = "reader's word";
 
 /// A server with its data, ended when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Slapd {
+pub struct Slapd {
     folder: PathBuf,
     /// For `ldap://` and for `ldaps://`.
     ports: [u16; 2],
@@ -29,7 +29,7 @@ pub(crate) struct Slapd {
 impl Slapd {
     /// Starts it in `folder` with these entries, which are LDIF, below `ou=people`, and with a
     /// certificate and its key. Returns once it listens.
-    pub(crate) fn start(folder: &Path, entries: &str, [certificate, key]: [&Path; 2]) -> Self {
+    pub fn start(folder: &Path, entries: &str, [certificate, key]: [&Path; 2]) -> Self {
         std::fs::create_dir_all(folder.join("data")).expect("the test's folder is writable");
         let schemas = ["core", "cosine", "inetorgperson"];
         let schemas = schemas.map(|name| format!("include /etc/ldap/schema/{name}.schema\n"));
@@ -60,32 +60,32 @@ impl Slapd {
     }
 
     /// Its address without TLS, or for StartTLS.
-    pub(crate) fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!("ldap://127.0.0.1:{}", self.ports[0])
     }
 
     /// Its address with TLS from the start.
-    pub(crate) fn secure_url(&self) -> String {
+    pub fn secure_url(&self) -> String {
         format!("ldaps://127.0.0.1:{}", self.ports[1])
     }
 
     /// Applies changes, which are LDIF, to its database. That works while it is dead, too.
-    pub(crate) fn change(&self, changes: &str) {
+    pub fn change(&self, changes: &str) {
         self.tool("slapmodify", changes);
     }
 
     /// SIGKILL.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process.take().expect("it is killed while it runs").kill();
     }
 
     /// Such as `-STOP`, after which it takes connections and answers nothing.
-    pub(crate) fn signal(&self, signal: &str) {
+    pub fn signal(&self, signal: &str) {
         self.process.as_ref().expect("it runs").signal(signal);
     }
 
     /// Starts it after a kill, with the same ports and data.
-    pub(crate) fn start_again(&mut self) {
+    pub fn start_again(&mut self) {
         assert!(self.launch(), "slapd ended by itself; see {}", self.folder.display());
     }
 

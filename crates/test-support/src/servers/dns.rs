@@ -5,14 +5,14 @@ use std::path::Path;
 
 use super::{Process, User, free_port};
 
-pub(crate) struct DnsServer {
-    pub(crate) address: SocketAddr,
+pub struct DnsServer {
+    pub address: SocketAddr,
     _process: Process,
 }
 
 impl DnsServer {
     /// Each record is an option of dnsmasq, like `host-record=a.test,127.0.0.1`.
-    pub(crate) fn start(folder: &Path, records: &[String]) -> Self {
+    pub fn start(folder: &Path, records: &[String]) -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
         let alone = format!(
             "no-daemon conf-file=/dev/null no-resolv no-hosts local=/#/ bind-interfaces \

@@ -8,27 +8,27 @@ use std::process::Command;
 use super::{Process, TRIES, User, free_port};
 
 /// The folder that the daemons of a test share.
-pub(crate) struct Books(PathBuf);
+pub struct Books(PathBuf);
 
 /// A request, as a daemon has written it down.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub struct Entry {
     /// The daemon, and the peer from which it got the request.
-    pub(crate) server: String,
-    pub(crate) peer: String,
-    pub(crate) command: u32,
-    pub(crate) has_t_flag: bool,
+    pub server: String,
+    pub peer: String,
+    pub command: u32,
+    pub has_t_flag: bool,
     /// Origin-Host and End-to-End Identifier.
-    pub(crate) origin: String,
-    pub(crate) session: String,
+    pub origin: String,
+    pub session: String,
     /// The type and the number of the request or record.
-    pub(crate) kind: u32,
-    pub(crate) number: u32,
-    pub(crate) user: String,
+    pub kind: u32,
+    pub number: u32,
+    pub user: String,
     /// CC-Time.
-    pub(crate) seconds: u64,
+    pub seconds: u64,
     /// An AVP that is not built into Rehome.
-    pub(crate) tariff: String,
+    pub tariff: String,
 }
 
 impl Entry {
@@ -52,7 +52,7 @@ impl Entry {
 
 impl Books {
     /// Builds the extension in a new folder.
-    pub(crate) fn new(folder: &Path) -> Self {
+    pub fn new(folder: &Path) -> Self {
         fs::create_dir_all(folder.join("booked")).expect("the test's folder is writable");
         fs::write(folder.join("books.c"), include_str!("freediameter/books.c")).expect("writable");
         let built = Command::new(std::env::var_os("CC").unwrap_or_else(|| "cc".into()))
@@ -64,21 +64,21 @@ impl Books {
     }
 
     /// Sets or clears one of the switches that `books.c` explains.
-    pub(crate) fn switch(&self, name: &str, is_on: bool) {
+    pub fn switch(&self, name: &str, is_on: bool) {
         let file = self.0.join(name);
         let done = if is_on { fs::write(file, "") } else { fs::remove_file(file) };
         done.expect("the test's folder is writable");
     }
 
     /// The requests that count: the first of each Session-Id and number.
-    pub(crate) fn booked(&self) -> Vec<Entry> {
+    pub fn booked(&self) -> Vec<Entry> {
         let links = fs::read_dir(self.0.join("booked")).expect("it was made").flatten();
         let read = |link: fs::DirEntry| Entry::read(fs::read_link(link.path()).ok()?.to_str()?);
         links.map(|link| read(link).expect("a link holds an entry")).collect()
     }
 
     /// All requests that have arrived, in their order.
-    pub(crate) fn journal(&self) -> Vec<Entry> {
+    pub fn journal(&self) -> Vec<Entry> {
         let text = fs::read_to_string(self.0.join("journal")).unwrap_or_default();
         let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
         lines.map(|line| Entry::read(line).expect("a line holds an entry")).collect()
@@ -86,16 +86,16 @@ impl Books {
 }
 
 /// One daemon on loopback.
-pub(crate) struct FreeDiameter {
+pub struct FreeDiameter {
     process: Process,
     config: PathBuf,
-    pub(crate) port: u16,
-    pub(crate) tls_port: u16,
+    pub port: u16,
+    pub tls_port: u16,
 }
 
 impl FreeDiameter {
     /// Starts the host `name`, with its certificate, its key and the authority that it trusts.
-    pub(crate) fn start(books: &Books, name: &str, [cert, key, ca]: [&Path; 3]) -> Self {
+    pub fn start(books: &Books, name: &str, [cert, key, ca]: [&Path; 3]) -> Self {
         let (folder, config) = (&books.0, books.0.join(format!("{name}.conf")));
         let extension = folder.join("books.fdx");
         let mut said = String::new();
@@ -131,19 +131,19 @@ impl FreeDiameter {
         )
     }
 
-    pub(crate) fn signal(&self, signal: &str) {
+    pub fn signal(&self, signal: &str) {
         self.process.signal(signal);
     }
 
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process.kill();
     }
 
-    pub(crate) fn start_again(&mut self) {
+    pub fn start_again(&mut self) {
         self.process = Self::run(&self.config);
     }
 
-    pub(crate) fn log(&self) -> String {
+    pub fn log(&self) -> String {
         String::from_utf8_lossy(&fs::read(&self.process.log).unwrap_or_default()).into_owned()
     }
 }

@@ -9,23 +9,23 @@ use rcgen::{
 };
 
 /// Who signs.
-pub(crate) struct Authority {
+pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
 /// Files of one end, as `[sites.tls]` names them.
 #[derive(Clone, Debug)]
-pub(crate) struct CertificateFiles {
-    pub(crate) cert_file: PathBuf,
-    pub(crate) key_file: PathBuf,
-    pub(crate) ca_file: PathBuf,
+pub struct CertificateFiles {
+    pub cert_file: PathBuf,
+    pub key_file: PathBuf,
+    pub ca_file: PathBuf,
 }
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 impl Authority {
-    pub(crate) fn new(name: &str) -> Self {
+    pub fn new(name: &str) -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
@@ -37,11 +37,11 @@ impl Authority {
 
     /// Writes what one end needs into `folder`: a certificate for `name` at both ends of a link,
     /// valid since yesterday and for a year.
-    pub(crate) fn issue(&self, folder: &Path, name: &str) -> CertificateFiles {
+    pub fn issue(&self, folder: &Path, name: &str) -> CertificateFiles {
         self.issue_with(folder, name, |_| {})
     }
 
-    pub(crate) fn issue_with(
+    pub fn issue_with(
         &self,
         folder: &Path,
         name: &str,

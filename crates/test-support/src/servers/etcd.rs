@@ -9,7 +9,7 @@ use super::{Process, START, TRIES, User, free_port, wait_for};
 
 /// One member with its data, killed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Etcd {
+pub struct Etcd {
     arguments: Vec<String>,
     log: PathBuf,
     client: SocketAddr,
@@ -19,20 +19,20 @@ pub(crate) struct Etcd {
 
 impl Etcd {
     /// A store of its own, in a folder below `folder`. Returns once it answers.
-    pub(crate) fn start(folder: &Path) -> Self {
+    pub fn start(folder: &Path) -> Self {
         let mut members = Self::cluster(folder, 1);
         members.pop().expect("a cluster of one has one")
     }
 
     /// The same with further words of its command line.
-    pub(crate) fn start_with(folder: &Path, more: &[&str]) -> Self {
+    pub fn start_with(folder: &Path, more: &[&str]) -> Self {
         let mut member = Self::start(folder);
         member.restart_with(more);
         member
     }
 
     /// Kills it, and starts it with further words of its command line.
-    pub(crate) fn restart_with(&mut self, more: &[&str]) {
+    pub fn restart_with(&mut self, more: &[&str]) {
         self.kill();
         self.arguments.extend(more.iter().map(|word| (*word).to_owned()));
         self.start_again();
@@ -40,7 +40,7 @@ impl Etcd {
 
     /// Adds a member to this one's cluster that has no vote: a learner, which serves no client.
     /// Returns once it says so.
-    pub(crate) fn learner(&self, folder: &Path) -> Self {
+    pub fn learner(&self, folder: &Path) -> Self {
         let peer = format!("http://127.0.0.1:{}", free_port());
         let added = format!("{{\"peerURLs\":[\"{peer}\"],\"isLearner\":true}}");
         let added = self.ask("/v3/cluster/member/add", &added);
@@ -59,12 +59,12 @@ impl Etcd {
     }
 
     /// Members of one cluster. Returns once all answer.
-    pub(crate) fn cluster(folder: &Path, size: usize) -> Vec<Self> {
+    pub fn cluster(folder: &Path, size: usize) -> Vec<Self> {
         Self::cluster_at(folder, size, Ipv4Addr::LOCALHOST.into())
     }
 
     /// The same, reached by others at this address of the machine.
-    pub(crate) fn cluster_at(folder: &Path, size: usize, ip: IpAddr) -> Vec<Self> {
+    pub fn cluster_at(folder: &Path, size: usize, ip: IpAddr) -> Vec<Self> {
         for attempt in 0..TRIES {
             let mut members = Self::spawn(folder, size, attempt, ip);
             if members.iter_mut().all(Self::comes_up) {
@@ -136,40 +136,40 @@ impl Etcd {
     }
 
     /// Where clients connect.
-    pub(crate) fn endpoint(&self) -> String {
+    pub fn endpoint(&self) -> String {
         format!("http://{}", self.client)
     }
 
     /// SIGKILL.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process.take().expect("it is killed while it runs").kill();
     }
 
     /// Starts it after a kill, with the same ports and data. Returns once it answers.
-    pub(crate) fn start_again(&mut self) {
+    pub fn start_again(&mut self) {
         self.launch();
         assert!(self.comes_up(), "etcd does not come back:\n{}", self.last_output());
     }
 
     /// The same with nothing that it knew, as if its disk were new.
-    pub(crate) fn start_empty(&mut self) {
+    pub fn start_empty(&mut self) {
         std::fs::remove_dir_all(self.argument("--data-dir")).expect("it is our folder");
         self.start_again();
     }
 
     /// SIGSTOP: connections are taken by the kernel, and nothing is ever answered.
-    pub(crate) fn pause(&self) {
+    pub fn pause(&self) {
         self.process.as_ref().expect("it runs").signal("-STOP");
     }
 
     /// SIGCONT.
-    pub(crate) fn resume(&self) {
+    pub fn resume(&self) {
         self.process.as_ref().expect("it runs").signal("-CONT");
         wait_for("etcd", START, || is_healthy(self.client));
     }
 
     /// Asks the JSON gateway, without the client under test.
-    pub(crate) fn ask(&self, path: &str, body: &str) -> String {
+    pub fn ask(&self, path: &str, body: &str) -> String {
         exchange(self.client, path, body).expect("etcd answers")
     }
 

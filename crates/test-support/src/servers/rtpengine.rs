@@ -8,22 +8,22 @@ use super::{Process, START, User, free_port, wait_for};
 
 /// It is killed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Rtpengine {
-    pub(crate) name: String,
+pub struct Rtpengine {
+    pub name: String,
     /// Takes commands by UDP, and by HTTP.
-    pub(crate) control: SocketAddr,
+    pub control: SocketAddr,
     arguments: Vec<String>,
     process: Process,
 }
 
 impl Rtpengine {
     /// Starts one on loopback, with its log in `folder`, and waits until it answers.
-    pub(crate) fn start(folder: &Path, name: &str) -> Self {
+    pub fn start(folder: &Path, name: &str) -> Self {
         Self::start_at(folder, name, Ipv4Addr::LOCALHOST.into(), &[])
     }
 
     /// The same at an address of this host, with more arguments.
-    pub(crate) fn start_at(folder: &Path, name: &str, ip: IpAddr, more: &[&str]) -> Self {
+    pub fn start_at(folder: &Path, name: &str, ip: IpAddr, more: &[&str]) -> Self {
         let control = SocketAddr::new(ip, free_port());
         // Above the ports that Linux gives away. Each relay has its own, or it would take the
         // sound that was meant for a dead one.
@@ -41,28 +41,28 @@ impl Rtpengine {
     }
 
     /// Its `[[media.relays]]`, to which `site` and `tap` may be added.
-    pub(crate) fn section(&self) -> String {
+    pub fn section(&self) -> String {
         let Self { name, control: at, .. } = self;
         format!("\n[[media.relays]]\nname = \"{name}\"\ncontrol = \"{at}\"\nhttp = \"{at}\"\n")
     }
 
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process.kill();
     }
 
     /// With `-STOP` it is as silent as a host without power; `-CONT` ends that.
-    pub(crate) fn signal(&self, signal: &str) {
+    pub fn signal(&self, signal: &str) {
         self.process.signal(signal);
     }
 
     /// Starts it anew, without sessions.
-    pub(crate) fn start_again(&mut self) {
+    pub fn start_again(&mut self) {
         self.kill();
         self.process = run(&self.arguments, self.control, &self.process.log);
     }
 
     /// The names of its sessions.
-    pub(crate) fn sessions(&self) -> Vec<String> {
+    pub fn sessions(&self) -> Vec<String> {
         let mut reply = None;
         wait_for("the sessions of rtpengine", START, || {
             reply = ask(self.control, "d7:command4:list5:limiti500ee");
@@ -80,7 +80,7 @@ impl Rtpengine {
     }
 
     /// Waits until it has just so many sessions.
-    pub(crate) fn wait_sessions(&self, count: usize) {
+    pub fn wait_sessions(&self, count: usize) {
         let what = format!("{count} sessions at relay {}", self.name);
         wait_for(&what, START, || self.sessions().len() == count);
     }

@@ -13,7 +13,7 @@ const VERSIONS: &str = "/usr/lib/postgresql";
 
 /// A server with its data, ended when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Postgres {
+pub struct Postgres {
     folder: PathBuf,
     port: u16,
     user: User,
@@ -23,7 +23,7 @@ pub(crate) struct Postgres {
 
 impl Postgres {
     /// Makes a database in a folder below `folder` and starts its server. Returns once it answers.
-    pub(crate) fn start(folder: &Path) -> Self {
+    pub fn start(folder: &Path) -> Self {
         let folder = folder.join("postgres");
         std::fs::create_dir_all(&folder).expect("the test's folder is writable");
         let user = if is_root() { User::Postgres } else { User::Ours };
@@ -45,23 +45,23 @@ impl Postgres {
     }
 
     /// What a client connects with, over the Unix socket.
-    pub(crate) fn parameters(&self) -> String {
+    pub fn parameters(&self) -> String {
         let folder = self.folder.display();
         format!("host={folder} port={} user=postgres dbname=postgres", self.port)
     }
 
     /// The same over TCP.
-    pub(crate) fn parameters_tcp(&self) -> String {
+    pub fn parameters_tcp(&self) -> String {
         format!("host=127.0.0.1 port={} user=postgres dbname=postgres", self.port)
     }
 
     /// The same as a URL.
-    pub(crate) fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!("postgres://postgres@127.0.0.1:{}/postgres", self.port)
     }
 
     /// Runs one statement with PostgreSQL's own client; `None` when the server is away.
-    pub(crate) fn query(&self, statement: &str) -> Option<String> {
+    pub fn query(&self, statement: &str) -> Option<String> {
         let mut psql = Command::new(program("psql"));
         psql.arg(self.parameters()).args(["-XAtqc", statement]).stderr(Stdio::null());
         let output = psql.output().expect("PostgreSQL's client is installed with it");
@@ -69,12 +69,12 @@ impl Postgres {
     }
 
     /// SIGKILL to the postmaster, as in a crash; its children end by themselves.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process.take().expect("it is killed while it runs").kill();
     }
 
     /// Starts it after a kill, with the same port and data. Returns once it answers.
-    pub(crate) fn start_again(&mut self) {
+    pub fn start_again(&mut self) {
         // Children of the postmaster that was killed may hold its memory for a moment yet, and it
         // ends by itself then.
         super::wait_for("PostgreSQL to come back", super::START, || {

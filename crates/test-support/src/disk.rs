@@ -1,9 +1,6 @@
 //! A disk that is slow, full, fails, or loses its power, for one process of a test.
 //!
-//! `disk/shim.c` stands between the process and the C library. Nothing here depends on the
-//! end-to-end tests, so that unit tests can include it by its path.
-
-#![allow(dead_code, reason = "each crate that includes this uses its own part of it")]
+//! `disk/shim.c` stands between the process and the C library.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -30,17 +27,17 @@ const BLOCK: usize = 4_096;
 
 /// What the process did, and what befell it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Counts {
-    pub(crate) syncs: u64,
-    pub(crate) writes: u64,
-    pub(crate) syncs_failed: u64,
-    pub(crate) writes_refused: u64,
-    pub(crate) reads_failed: u64,
+pub struct Counts {
+    pub syncs: u64,
+    pub writes: u64,
+    pub syncs_failed: u64,
+    pub writes_refused: u64,
+    pub reads_failed: u64,
 }
 
 /// The disk that a folder of a process is on.
 #[derive(Debug)]
-pub(crate) struct Disk {
+pub struct Disk {
     folder: PathBuf,
     control: PathBuf,
     shim: PathBuf,
@@ -50,13 +47,13 @@ pub(crate) struct Disk {
 
 impl Disk {
     /// A sound disk for `folder`. What belongs to it is kept in `beside`, another folder.
-    pub(crate) fn new(folder: &Path, beside: &Path) -> Self {
+    pub fn new(folder: &Path, beside: &Path) -> Self {
         fs::create_dir_all(folder).expect("the test's folder is writable");
         fs::create_dir_all(beside).expect("the test's folder is writable");
         let folder = folder.canonicalize().expect("it was just made");
         let beside = beside.canonicalize().expect("it was just made");
         let shim = beside.join("shim.so");
-        compile_shim("disk/shim.c", &shim);
+        compile_shim(include_str!("disk/shim.c"), &shim);
         let disk = Self { folder, control: beside.join("control"), shim, synced: None };
         fs::write(&disk.control, vec![0; 8 * PLACES as usize]).expect("the folder is writable");
         disk.leave_room(None);
@@ -64,7 +61,7 @@ impl Disk {
     }
 
     /// The same, and [`Self::lose_power`] can be used.
-    pub(crate) fn with_power(folder: &Path, beside: &Path) -> Self {
+    pub fn with_power(folder: &Path, beside: &Path) -> Self {
         let mut disk = Self::new(folder, beside);
         let synced = disk.control.with_file_name("synced");
         disk.synced = Some(synced);
@@ -73,7 +70,7 @@ impl Disk {
     }
 
     /// The disk that this process was given by the one that started it.
-    pub(crate) fn of_parent() -> Self {
+    pub fn of_parent() -> Self {
         let path = |name| std::env::var_os(name).map(PathBuf::from);
         let given = "a child is given a disk";
         Self {
@@ -85,7 +82,7 @@ impl Disk {
     }
 
     /// The process of this command has the disk.
-    pub(crate) fn give(&self, command: &mut Command) {
+    pub fn give(&self, command: &mut Command) {
         command.env("LD_PRELOAD", &self.shim).env(FOLDER, &self.folder).env(CONTROL, &self.control);
         if let Some(synced) = &self.synced {
             command.env(SYNCED, synced);
@@ -93,7 +90,7 @@ impl Disk {
     }
 
     /// What is on it.
-    pub(crate) fn folder(&self) -> &Path {
+    pub fn folder(&self) -> &Path {
         &self.folder
     }
 
@@ -103,36 +100,36 @@ impl Disk {
     }
 
     /// Each sync takes so long from now on.
-    pub(crate) fn slow_down(&self, delay: Duration) {
+    pub fn slow_down(&self, delay: Duration) {
         self.put(SYNC_DELAY_MS, u64::try_from(delay.as_millis()).expect("short"));
     }
 
     /// The `number`th sync from now on fails, and none after it. 0: none does.
-    pub(crate) fn fail_sync_in(&self, number: u64) {
+    pub fn fail_sync_in(&self, number: u64) {
         self.put(SYNC_FAIL_IN, number);
     }
 
     /// Files may grow by so many bytes; without a bound for `None`.
-    pub(crate) fn leave_room(&self, bytes: Option<u64>) {
+    pub fn leave_room(&self, bytes: Option<u64>) {
         self.put(ROOM, bytes.unwrap_or(u64::MAX));
     }
 
     /// What has no room is told of a quota that is used up, and not of a full disk.
-    pub(crate) fn have_quota(&self) {
+    pub fn have_quota(&self) {
         self.put(HAS_QUOTA, 1);
     }
 
     /// Whether every read fails.
-    pub(crate) fn fail_reads(&self, fail: bool) {
+    pub fn fail_reads(&self, fail: bool) {
         self.put(READ_FAIL, fail.into());
     }
 
     /// Every read of this file fails.
-    pub(crate) fn fail_reads_of(&self, file: &Path) {
+    pub fn fail_reads_of(&self, file: &Path) {
         self.put(READ_FAIL, fs::metadata(file).expect("it is there").ino());
     }
 
-    pub(crate) fn counts(&self) -> Counts {
+    pub fn counts(&self) -> Counts {
         let bytes = fs::read(&self.control).expect("it is there");
         let at = |place: u64| {
             let from = 8 * (SYNCS + place) as usize;
@@ -149,7 +146,7 @@ impl Disk {
 
     /// Every process of the disk is dead. What was not synced is gone, but for what `keeps` says
     /// of each piece of it: a disk may have written that already.
-    pub(crate) fn lose_power(&self, mut keeps: impl FnMut() -> bool) {
+    pub fn lose_power(&self, mut keeps: impl FnMut() -> bool) {
         let synced = self.synced.as_ref().expect("a disk that can lose its power");
         let mut now: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
         for (path, inode) in files(&self.folder) {
@@ -184,10 +181,10 @@ impl Disk {
     }
 }
 
-/// Compiles a file of the harness to what `LD_PRELOAD` loads.
-pub(crate) fn compile_shim(source: &str, shim: &Path) {
-    let source =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../rehome/tests/e2e/harness").join(source);
+/// Compiles C code to what `LD_PRELOAD` loads.
+pub fn compile_shim(code: &str, shim: &Path) {
+    let source = shim.with_extension("c");
+    fs::write(&source, code).expect("the folder is writable");
     let compiler = std::env::var_os("CC").unwrap_or_else(|| "cc".into());
     let built = Command::new(compiler)
         .args(["-O2", "-Wall", "-Werror", "-shared", "-fPIC", "-o"])

@@ -6,17 +6,17 @@ use std::process::{Command, Stdio};
 
 use crate::disk::Disk;
 
-pub(crate) struct Scratch(PathBuf);
+pub struct Scratch(PathBuf);
 
 impl Scratch {
-    pub(crate) fn new(name: &str) -> Self {
+    pub fn new(name: &str) -> Self {
         let path = std::env::temp_dir().join(format!("rehome-{name}-{}", std::process::id()));
         std::fs::create_dir_all(&path).expect("the temporary directory can be written");
         Self(path)
     }
 
     /// One in memory where there is such a file system: nothing is ever synced there.
-    pub(crate) fn in_memory(name: &str) -> Self {
+    pub fn in_memory(name: &str) -> Self {
         let memory = Path::new("/dev/shm");
         if !memory.is_dir() {
             return Self::new(name);
@@ -26,12 +26,12 @@ impl Scratch {
         Self(path)
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.0
     }
 
     /// Writes the file `name` into the directory, and returns its path.
-    pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
+    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
         let path = self.0.join(name);
         std::fs::write(&path, content).expect("the scratch directory can be written");
         path
@@ -46,19 +46,19 @@ impl Drop for Scratch {
 }
 
 /// The directory of a child of [`killed_at`]; `None` for a test that runs by itself.
-pub(crate) fn of_parent(variable: &str) -> Option<PathBuf> {
+pub fn of_parent(variable: &str) -> Option<PathBuf> {
     std::env::var_os(variable).map(PathBuf::from)
 }
 
 /// Runs the test `child` in a process of its own, which writes into `scratch` and prints
 /// `on disk N` as N rows are acknowledged; kills it with SIGKILL once `enough` are. Says how many
 /// were.
-pub(crate) fn killed_at(child: &str, variable: &str, scratch: &Scratch, enough: u64) -> u64 {
+pub fn killed_at(child: &str, variable: &str, scratch: &Scratch, enough: u64) -> u64 {
     killed_on(None, child, variable, scratch.path(), enough)
 }
 
 /// The same with a folder that is on a disk of the test's making.
-pub(crate) fn killed_on(
+pub fn killed_on(
     disk: Option<&Disk>,
     child: &str,
     variable: &str,
@@ -87,7 +87,7 @@ pub(crate) fn killed_on(
 }
 
 /// Runs the test `child` in a process of its own whose folder is on `disk`; it fails as that does.
-pub(crate) fn runs_on(disk: &Disk, child: &str, variable: &str) {
+pub fn runs_on(disk: &Disk, child: &str, variable: &str) {
     let status = command(Some(disk), child, variable, disk.folder()).status();
     assert!(status.expect("a test can run again").success(), "{child} failed");
 }

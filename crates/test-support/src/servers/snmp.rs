@@ -8,18 +8,18 @@ use std::process::Command;
 
 use super::{Process, User};
 
-const SHIPPED: &str = include_str!("../../../../../../deploy/snmp/snmpd.conf");
+const SHIPPED: &str = include_str!("../../../../deploy/snmp/snmpd.conf");
 const RECEIVER: &str = "createUser notifier SHA-256 CHANGE-ME-AUTH AES CHANGE-ME-PRIV\n\
     authUser log notifier priv\nauthCommunity log CHANGE-ME-COMMUNITY\nformat2 %P: %v\\n\n";
 
 /// How a manager logs in.
-pub(crate) const V2C: &str = "-v 2c -c CHANGE-ME-COMMUNITY";
-pub(crate) const V3: &str =
+pub const V2C: &str = "-v 2c -c CHANGE-ME-COMMUNITY";
+pub const V3: &str =
     "-v 3 -u watcher -l authPriv -a SHA-256 -A CHANGE-ME-AUTH -x AES -X CHANGE-ME-PRIV";
 /// The daemon lets this one write, so that Rehome's own refusal can be seen.
-pub(crate) const WRITER: &str = "-v 2c -c writer";
+pub const WRITER: &str = "-v 2c -c writer";
 
-pub(crate) struct NetSnmp {
+pub struct NetSnmp {
     folder: PathBuf,
     agent: SocketAddr,
     daemon: Option<Process>,
@@ -52,7 +52,7 @@ fn start(folder: &Path, program: &str, more: &[&str]) -> Process {
 
 impl NetSnmp {
     /// Starts the receiver at `sink`, but not yet the daemon, which will answer at `agent`.
-    pub(crate) fn new(folder: &Path, agent: SocketAddr, sink: SocketAddr) -> Self {
+    pub fn new(folder: &Path, agent: SocketAddr, sink: SocketAddr) -> Self {
         let socket = folder.join("agentx");
         let text = SHIPPED
             .replace("127.0.0.1:162", &sink.to_string())
@@ -71,23 +71,23 @@ impl NetSnmp {
     }
 
     /// Where subagents connect.
-    pub(crate) fn socket(&self) -> PathBuf {
+    pub fn socket(&self) -> PathBuf {
         self.folder.join("agentx")
     }
 
-    pub(crate) fn start_daemon(&mut self) {
+    pub fn start_daemon(&mut self) {
         let mut daemon = start(&self.folder, "snmpd", &["-I", "-smux,mteTrigger,mteTriggerConf"]);
         let is_up = daemon.wait_until_up("snmpd", || UnixStream::connect(self.socket()).is_ok());
         assert!(is_up, "snmpd has ended: {}", daemon.last_output());
         self.daemon = Some(daemon);
     }
 
-    pub(crate) fn kill_daemon(&mut self) {
+    pub fn kill_daemon(&mut self) {
         self.daemon = None;
     }
 
     /// What `snmpwalk` or another tool prints, errors included. `options` has the login.
-    pub(crate) fn ask(&self, tool: &str, options: &str, objects: &[&str]) -> String {
+    pub fn ask(&self, tool: &str, options: &str, objects: &[&str]) -> String {
         let mut command = Command::new("env");
         command.args(environment(&self.folder, tool)).args(["-OQs", "-t", "20"]);
         command.args(options.split(' ')).arg(self.agent.to_string()).args(objects);
@@ -96,7 +96,7 @@ impl NetSnmp {
     }
 
     /// The names and numbers that Net-SNMP reads from the MIB, and what it objects to.
-    pub(crate) fn translate(&self) -> (String, String) {
+    pub fn translate(&self) -> (String, String) {
         let mut command = Command::new("env");
         command.args(environment(&self.folder, "snmptranslate")).args(["-Pw", "-Tz"]);
         let output = command.output().expect("a system has env");
@@ -105,12 +105,12 @@ impl NetSnmp {
     }
 
     /// A line for each notification that has come and is not forgotten.
-    pub(crate) fn notifications(&self) -> String {
+    pub fn notifications(&self) -> String {
         let mut all = fs::read_to_string(&self.receiver.log).expect("it writes its log");
         all.split_off(self.forgotten)
     }
 
-    pub(crate) fn forget_notifications(&mut self) {
+    pub fn forget_notifications(&mut self) {
         self.forgotten += self.notifications().len();
     }
 }

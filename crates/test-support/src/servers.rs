@@ -1,32 +1,19 @@
 //! Real servers for tests: etcd, PostgreSQL, NATS and rtpengine, each with its own folder and ports
 //! on loopback.
 //!
-//! Nothing here depends on the end-to-end tests, so that unit tests can include it by its path. A
-//! server is ended by its process id when it is dropped, and by the kernel when the thread that
+//! A server is ended by its process id when it is dropped, and by the kernel when the thread that
 //! started it ends without that: **start it on the test's own thread**.
 
-#![allow(dead_code, reason = "each crate that includes this uses its own part of it")]
-
-#[path = "servers/dns.rs"]
-pub(crate) mod dns;
-#[path = "servers/etcd.rs"]
-pub(crate) mod etcd;
-#[path = "servers/freediameter.rs"]
-pub(crate) mod freediameter;
-#[path = "servers/janus.rs"]
-pub(crate) mod janus;
-#[path = "servers/nats.rs"]
-pub(crate) mod nats;
-#[path = "servers/postgres.rs"]
-pub(crate) mod postgres;
-#[path = "servers/rtpengine.rs"]
-pub(crate) mod rtpengine;
-#[path = "servers/s3.rs"]
-pub(crate) mod s3;
-#[path = "servers/slapd.rs"]
-pub(crate) mod slapd;
-#[path = "servers/snmp.rs"]
-pub(crate) mod snmp;
+pub mod dns;
+pub mod etcd;
+pub mod freediameter;
+pub mod janus;
+pub mod nats;
+pub mod postgres;
+pub mod rtpengine;
+pub mod s3;
+pub mod slapd;
+pub mod snmp;
 
 use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
@@ -49,7 +36,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 const TRIES: usize = 3;
 
 /// A port of loopback that nobody uses.
-pub(crate) fn free_port() -> u16 {
+pub fn free_port() -> u16 {
     let span = PORTS.end - PORTS.start;
     let start = (std::process::id() % u32::from(span)) as u16;
     for _ in 0..span {
@@ -63,7 +50,7 @@ pub(crate) fn free_port() -> u16 {
 }
 
 /// Asks `look` until it says yes; fails with what was waited for after `patience`.
-pub(crate) fn wait_for(what: &str, patience: Duration, mut look: impl FnMut() -> bool) {
+pub fn wait_for(what: &str, patience: Duration, mut look: impl FnMut() -> bool) {
     let began = Instant::now();
     while !look() {
         assert!(began.elapsed() < patience, "waited {patience:?} in vain for {what}");

@@ -14,7 +14,7 @@ const INSTALL: &str = "nats-server is not here; install it: cargo xtask test --o
 
 /// One server with its data, killed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Nats {
+pub struct Nats {
     config: PathBuf,
     data: PathBuf,
     log: PathBuf,
@@ -25,18 +25,18 @@ pub(crate) struct Nats {
 
 impl Nats {
     /// A server of its own, in a folder below `folder`. Returns once it answers.
-    pub(crate) fn start(folder: &Path) -> Self {
+    pub fn start(folder: &Path) -> Self {
         Self::start_with(folder, "")
     }
 
     /// The same with further words of its configuration.
-    pub(crate) fn start_with(folder: &Path, more: &str) -> Self {
+    pub fn start_with(folder: &Path, more: &str) -> Self {
         let mut servers = Self::cluster_with(folder, 1, more);
         servers.pop().expect("a cluster of one has one")
     }
 
     /// Servers of one cluster. Returns once all answer.
-    pub(crate) fn cluster(folder: &Path, size: usize) -> Vec<Self> {
+    pub fn cluster(folder: &Path, size: usize) -> Vec<Self> {
         Self::cluster_with(folder, size, "")
     }
 
@@ -97,42 +97,42 @@ impl Nats {
     }
 
     /// `host:port` where clients connect.
-    pub(crate) fn address(&self) -> String {
+    pub fn address(&self) -> String {
         self.client.to_string()
     }
 
     /// SIGKILL.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.process.take().expect("it is killed while it runs").kill();
     }
 
     /// Starts it after a kill, with the same ports and data. Returns once it answers.
-    pub(crate) fn start_again(&mut self) {
+    pub fn start_again(&mut self) {
         self.launch();
         assert!(self.comes_up(), "nats-server does not come back:\n{}", self.last_output());
     }
 
     /// Its configuration has `to` in the place of `from` when it starts the next time.
-    pub(crate) fn change_config(&self, from: &str, to: &str) {
+    pub fn change_config(&self, from: &str, to: &str) {
         let text = std::fs::read_to_string(&self.config).expect("it was written by us");
         assert!(text.contains(from), "{from:?} is not in {text:?}");
         std::fs::write(&self.config, text.replace(from, to)).expect("the folder is writable");
     }
 
     /// While it is dead: a copy of what its disk has, for [`Self::put_disk_back`].
-    pub(crate) fn copy_disk(&self, to: &Path) {
+    pub fn copy_disk(&self, to: &Path) {
         copy(&self.data, to);
     }
 
     /// While it is dead: its disk has what it had when it was copied.
-    pub(crate) fn put_disk_back(&self, from: &Path) {
+    pub fn put_disk_back(&self, from: &Path) {
         std::fs::remove_dir_all(&self.data).expect("it is our folder");
         copy(from, &self.data);
     }
 
     /// While it is dead: one bit of the first file of messages in a folder of this name is another
     /// one. Which byte it is in.
-    pub(crate) fn flip_a_bit(&self, folder: &str, offset: usize) -> usize {
+    pub fn flip_a_bit(&self, folder: &str, offset: usize) -> usize {
         let mut waiting = vec![self.data.clone()];
         while let Some(next) = waiting.pop() {
             let entries = std::fs::read_dir(&next).expect("it is our folder");
@@ -156,12 +156,12 @@ impl Nats {
     }
 
     /// SIGSTOP: connections are taken by the kernel, and nothing is ever answered.
-    pub(crate) fn pause(&self) {
+    pub fn pause(&self) {
         self.process.as_ref().expect("it runs").signal("-STOP");
     }
 
     /// SIGCONT.
-    pub(crate) fn resume(&self) {
+    pub fn resume(&self) {
         self.process.as_ref().expect("it runs").signal("-CONT");
         wait_for("nats-server", START, || is_up(self.client));
     }

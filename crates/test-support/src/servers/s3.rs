@@ -5,19 +5,19 @@ use std::path::{Path, PathBuf};
 
 use super::{Process, User, free_port};
 
-pub(crate) const BUCKET: &str = "recordings";
-pub(crate) const ACCESS_KEY: &str = "rehome";
-pub(crate) const SECRET_KEY: &str = "a/secret+of+the/test";
+pub const BUCKET: &str = "recordings";
+pub const ACCESS_KEY: &str = "rehome";
+pub const SECRET_KEY: &str = "a/secret+of+the/test";
 
 /// It has one empty bucket.
-pub(crate) struct S3Server {
-    pub(crate) url: String,
+pub struct S3Server {
+    pub url: String,
     _process: Process,
 }
 
 impl S3Server {
     /// `None` unless `cargo xtask test --full` has installed rclone, or `REHOME_RCLONE` names it.
-    pub(crate) fn start(folder: &Path) -> Option<Self> {
+    pub fn start(folder: &Path) -> Option<Self> {
         let tools = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/tools");
         let installed = Some(tools.join("rclone/bin/rclone")).filter(|path| path.is_file());
         let program = std::env::var_os("REHOME_RCLONE").map(PathBuf::from).or(installed)?;
