@@ -4,6 +4,7 @@
 //! state is kept here. `stream` begins TLS, and `roles` says which token a route needs.
 
 mod bounded;
+pub(crate) mod conferences;
 pub(crate) mod end;
 pub(crate) mod metrics;
 mod origin;
@@ -13,6 +14,7 @@ mod remote;
 pub(crate) mod resources;
 mod roles;
 mod search;
+pub(crate) mod snmp;
 mod stream;
 mod strict;
 mod tell;
@@ -29,21 +31,20 @@ use admin_api::{
     MoveOrder, ReplicationOrder, RetargetOrder, ReturnOrder, RouteOrder, RouteReply, StopOrder,
     SweepOrder,
 };
-use axum::Router;
 use axum::body::Body as HttpBody;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{DefaultBodyLimit, Json, Path, Query, Request, State};
 use axum::http::{StatusCode, header};
-use axum::middleware;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use axum::{Router, middleware};
+use node_config::{Config, Role};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use vocab::{CallKey, SiteId};
 
-use crate::config::{Config, Role};
 use crate::event::Event;
 pub(crate) use overview::inside::Inside;
 pub(crate) use strict::{Given, given};
@@ -185,7 +186,7 @@ pub(crate) fn report(status: &mut admin_api::StatusReply) {
     ] {
         status.counters.insert(name.into(), count.load(std::sync::atomic::Ordering::Relaxed));
     }
-    let own = crate::tls::own::get().and_then(crate::tls::own::Own::ends_in_s);
+    let own = node_tls::own::get().and_then(node_tls::own::Own::ends_in_s);
     status.certificate_ends_in_s = status.certificate_ends_in_s.into_iter().chain(own).min();
 }
 

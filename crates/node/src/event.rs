@@ -1,15 +1,14 @@
 //! The events that reach the owner of the cores, except datagrams: one channel of limited length.
 
 use engine::next_hops::{Query, Server};
+use node_clients::reports::Report;
+use node_stores::coordination::Told;
 use tier_protocol::frame::{SiteFrame, TierFrame};
 use tokio::sync::{mpsc, oneshot};
 use vocab::SiteId;
 
 use crate::admin::Ask;
-use crate::coordination::Told;
-use crate::database;
-use crate::link::{Carried, LinkId, LinkMessage};
-use crate::queue;
+use crate::net::link::{Carried, LinkId, LinkMessage};
 
 /// Events that may wait for the owner. Links stop reading, and so their peers stop sending, when
 /// it is full.
@@ -23,19 +22,19 @@ pub(crate) enum Event {
     /// From the coordination store.
     Coordination(Told),
     /// From the database of calls.
-    Database(database::Answer),
+    Database(node_stores::database::Answer),
     /// From the queue of other sites' batches.
-    Queue(queue::Told),
+    Queue(node_stores::queue::Told),
     /// A service or the server of an application has answered a question of this call.
     Replied { key: vocab::CallKey, replied: call::Replied },
     /// Something has happened to what the calls with this label depend on.
-    Nudge(vocab::Label),
+    Recheck(vocab::Label),
     /// A host name was looked up; nothing was found when the list is empty.
     Resolved { name: Query, found: Vec<Server>, is_partial: bool },
     /// What a site said to a balancer's order to wake the calls of `home`.
     Ordered { home: SiteId, answer: Result<u64, String> },
     /// The configuration that a process runs with from now on, and who waits for that.
-    Changed(Box<crate::config::Config>, oneshot::Sender<()>),
+    Changed(Box<node_config::Config>, oneshot::Sender<()>),
     /// The admin API asks.
     Admin(Ask, oneshot::Sender<crate::admin::Answer>),
 }
@@ -44,20 +43,29 @@ pub(crate) fn channel() -> (mpsc::Sender<Event>, mpsc::Receiver<Event>) {
     mpsc::channel(EVENTS_MAX)
 }
 
+impl From<Report> for Event {
+    fn from(report: Report) -> Self {
+        match report {
+            Report::Replied { key, replied } => Self::Replied { key, replied },
+            Report::Recheck(label) => Self::Recheck(label),
+        }
+    }
+}
+
 impl From<Told> for Event {
     fn from(told: Told) -> Self {
         Self::Coordination(told)
     }
 }
 
-impl From<database::Answer> for Event {
-    fn from(answer: database::Answer) -> Self {
+impl From<node_stores::database::Answer> for Event {
+    fn from(answer: node_stores::database::Answer) -> Self {
         Self::Database(answer)
     }
 }
 
-impl From<queue::Told> for Event {
-    fn from(told: queue::Told) -> Self {
+impl From<node_stores::queue::Told> for Event {
+    fn from(told: node_stores::queue::Told) -> Self {
         Self::Queue(told)
     }
 }

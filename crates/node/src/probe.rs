@@ -10,8 +10,8 @@ mod reach;
 mod sctp;
 mod secrets;
 
-use crate::config::mistake::Lines;
-use crate::config::{Config, Mistake, Warning};
+use node_config::mistake::Lines;
+use node_config::{Config, Mistake, Warning};
 
 /// What was found.
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ pub fn probe(config: &Config, reach: bool) -> Probed {
     secrets::look_at(config, &mut notes);
     if reach {
         // The check of the file has read these certificates already.
-        drop(crate::tls::own::adopt(config));
+        drop(node_tls::own::adopt(config.tls.as_ref()));
         reach::try_all(config, &mut notes);
     }
     notes.probed.obstacles.sort_by_key(|obstacle| obstacle.line);

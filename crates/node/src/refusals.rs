@@ -1,16 +1,15 @@
 //! Logs each refusal that leaves, at level `debug`: who was refused, what, and why.
 //!
-//! `RUST_LOG=info,node::refusals=debug` shows these lines beside the usual ones. Their number in
+//! `RUST_LOG=info,crate::refusals=debug` shows these lines beside the usual ones. Their number in
 //! each second is limited, so that a flood of refusals cannot fill a disk. The next line tells how
 //! many were left out. Text from a peer is escaped and shortened.
 
 use std::net::SocketAddr;
 
 use engine::Refusal;
+use node_base::log::budget::LogBudget;
 use tracing::Level;
 use vocab::Instant;
-
-use crate::log_budget::LogBudget;
 
 /// Lines in one second.
 const LINES_PER_S: u32 = 50;

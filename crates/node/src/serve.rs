@@ -5,55 +5,51 @@ mod life;
 mod manager;
 mod signals;
 
-use std::fmt;
 use std::fs::File;
 use std::future::Future;
-use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use host::{EdgeConfig, EngineConfig, Host, TierConfig};
+use node_base::clock::Clock;
+use node_clients::reports::Reports;
+use node_config::{Config, Role};
+use node_stores::cdr::CdrWriter;
+use node_stores::coordination::{Coordination, EtcdSetting};
+use node_stores::database::Database;
+use node_stores::registration_file::RegistrationFile;
+use node_stores::route_file::RouteFile;
+use node_stores::schema_file::SchemaFile;
 use tier_protocol::frame::{SiteFrame, TierFrame};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use vocab::{EngineId, Instant};
 
-use crate::accounting::Ledger;
-use crate::balancer_shell::BalancerShell;
-use crate::callbacks::Callbacks;
-use crate::clock::{self, Clock};
-use crate::config::{Config, Role};
-use crate::coordination::{Coordination, EtcdSetting};
-use crate::database::{self, Database};
-use crate::engine_core::EngineCore;
+use crate::admin;
 use crate::event::{self, Event};
-use crate::keep_file::KeepFile;
-use crate::link::{LINK_BYTES_MAX, LinkId, Links};
-use crate::names::Names;
-use crate::order::Orders;
-use crate::own_edge::OwnEdge;
-use crate::ports::Ports;
-use crate::queue;
-use crate::route_file::RouteFile;
-use crate::runbook::Runbook;
-use crate::schema_file::SchemaFile;
-use crate::sip_transport::SipTransport;
-use crate::site::{
+use crate::net::link::{LINK_BYTES_MAX, LinkId, Links};
+use crate::net::local_edge::LocalEdge;
+use crate::net::resolver::Names;
+use crate::net::sip_transport::SipTransport;
+use crate::net::streams::Sockets;
+use crate::net::tunnel::{End, Tunnels};
+use crate::net::udp::Udp;
+use crate::roles::balancer::BalancerShell;
+use crate::roles::balancer::runbook::Runbook;
+use crate::roles::balancer::site_client::Orders;
+use crate::roles::site::callbacks::Callbacks;
+use crate::roles::site::engine_runner::EngineCore;
+use crate::roles::site::responders::Responders;
+use crate::roles::site::{
     Census, EngineShell, KeptEngine, OpenLinks, Site, Store, Stores, new_replica_id,
 };
-use crate::streams::Sockets;
-use crate::tap;
-use crate::tap_shell::TapShell;
-use crate::tls::Tls;
-use crate::tunnel::{End, Tunnels};
-use crate::udp::Udp;
-use crate::witness_shell::WitnessShell;
-use crate::{admin, setting, start_count};
+use crate::roles::tap::TapShell;
+use crate::roles::witness::WitnessShell;
 use gathering::Gathering;
 use life::Life;
-
 pub use signals::survive_signals;
 
 /// Events taken in one turn, before datagrams get theirs.
@@ -104,10 +100,11 @@ impl<T> Named<T> for io::Result<T> {
 pub fn serve(mut config: Config) -> Result<(), StartError> {
     if let (None, Some(file)) = (&config.site.secret, &config.site.secret_file) {
         let named = || format!("the secret {} cannot be made", file.display());
-        config.site.secret = Some(crate::own_secret::make(file).named(named)?);
+        let secret = node_stores::generated_secret::make(file).named(named)?;
+        config = config.with_generated_secret(secret);
     }
-    crate::discreet::learn(&config.source.text.0);
-    crate::tls::own::adopt(&config).named(|| "[tls] cannot be used".into())?;
+    node_base::log::redaction::learn(&config.source.text.0);
+    node_tls::own::adopt(config.tls.as_ref()).named(|| "[tls] cannot be used".into())?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS_MAX)
@@ -115,7 +112,7 @@ pub fn serve(mut config: Config) -> Result<(), StartError> {
         .named(|| "the runtime cannot be made".into())?;
     runtime.block_on(async {
         let life = Life::begin(&config).named(|| "signals cannot be watched".into())?;
-        tap::start(&config).named(|| "[tap] cannot be used".into())?;
+        node_media::tap::start(&config).named(|| "[tap] cannot be used".into())?;
         match config.role {
             Role::Tap => serve_tap(config, life).await,
             Role::Balancer => serve_balancer(config, life).await,
@@ -187,7 +184,7 @@ impl Owner for Site {
         self.engine
             .as_ref()
             .and_then(|shell| shell.transport.own_edge())
-            .is_none_or(OwnEdge::has_left)
+            .is_none_or(LocalEdge::has_left)
     }
     fn is_serving(&self) -> bool {
         self.host.is_serving()
@@ -339,7 +336,7 @@ fn receive(owner: &mut impl Owner, now: Instant) -> usize {
     for _ in 0..RECEIVES_PER_TURN {
         let received = owner.receive(now);
         datagrams += received;
-        if received < crate::udp::BATCH {
+        if received < crate::net::udp::BATCH {
             break;
         }
     }
@@ -357,16 +354,20 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     start_admin(&config, &sender).await?;
     let (sockets, edge) =
         Sockets::open(&config, balancer.listen.ip()).named(|| "[[listener]]".into())?;
-    let setting = balancer::Config { edge, ..setting::balancer(&config, balancer) };
+    let setting = balancer::Config { edge, ..node_config::cores::balancer(&config, balancer) };
     let engines = balancer.site.iter().flat_map(|site| site.engines.iter().copied());
     let tunnels = tunnels(&config, End::Balancer, engines);
     let core = balancer::Balancer::new(clock.now(), setting);
     let orders = (Orders::new(balancer, sender.clone()), Runbook::new(&config, balancer));
     let mut shell = BalancerShell::new(core, clock, (outer, inner, sockets), tunnels, orders);
     if let Some(folder) = &config.site.data_dir {
-        shell.keep_policy_in(RouteFile::new(folder, balancer.listen, &setting::policy(balancer)));
+        shell.keep_policy_in(RouteFile::new(
+            folder,
+            balancer.listen,
+            &node_config::cores::policy(balancer),
+        ));
     }
-    shell.follow(crate::other_balancers::follow(balancer));
+    shell.follow(crate::roles::balancer::policy_sync::follow(balancer));
     tracing::info!(role = "balancer", listen = %balancer.listen, "ready");
     run(&mut shell, clock, events, life, Gathering::of(&config)).await;
     Ok(())
@@ -378,7 +379,7 @@ async fn serve_witness(config: Config, life: Life) -> Result<(), StartError> {
     let witness = config.witness.as_ref().expect("a checked witness has its section");
     let udp = bind_udp("witness.listen", witness.listen, WITNESS_BUFFER_BYTES)?;
     start_admin(&config, &sender).await?;
-    let setting = setting::witness(&config, witness, clock::wall_time().0);
+    let setting = node_config::cores::witness(&config, witness, node_base::clock::wall_time().0);
     let core = balancer::Witness::new(clock.now(), setting);
     tracing::info!(role = "witness", listen = %witness.listen, "ready");
     let mut shell = WitnessShell::new(core, witness.name.clone(), clock, udp, config.keyring());
@@ -399,14 +400,14 @@ async fn serve_tap(config: Config, life: Life) -> Result<(), StartError> {
 async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     let clock = Clock::start();
     let (sender, events) = event::channel();
-    let tls = Tls::of_tier(&config).named(|| "[tls] cannot be used".into())?;
+    let tls = config.tls_of_tier().named(|| "[tls] cannot be used".into())?;
     let links = Links { tls, ..links(&config, &sender) };
     let site_links = site_links(&config, &links)?;
     let data_dir = config.site.data_dir.as_ref().filter(|_| config.role.has_tier());
     let disk = data_dir.map(|dir| Disk::open(dir)).transpose()?;
     let start = disk.as_ref().map_or(0, |disk| disk.start);
     let id = engine_id(config.role, start);
-    let storage = config.opened_storage().map_err(io::Error::other);
+    let storage = node_stores::objects::Storage::of(&config).map_err(io::Error::other);
     let _served = storage.named(|| "[storage] cannot be used".into())?;
     let engine = config.role.has_engine().then(|| engine_shell(&config, &sender, clock, id, start));
     let (shell, engine) = engine.transpose()?.unzip();
@@ -415,12 +416,12 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     listen(&config, &links, &site_links).await?;
     let tier = disk.as_ref().map(|_| tier(&config, start, &sender));
     let (stores, tier) = tier.transpose()?.unzip();
-    let host = host::Config { site: setting::site(&config), start, engine, tier };
+    let host = host::Config { site: node_config::cores::site(&config), start, engine, tier };
     let (host, links) = (Host::new(clock.now(), host), OpenLinks::new(links, site_links));
     let mut site = Site::new(config, clock, start, host, (shell, stores, links));
     site.begin().named(|| "the queue cannot be opened".into())?;
     if let Some(path) = site.config.keep_file() {
-        let opened = KeepFile::open(&path, setting::secret(&site.config));
+        let opened = RegistrationFile::open(&path, node_config::cores::secret(&site.config));
         site.restore(opened.named(|| format!("`registrar.keep_file` {}", path.display()))?);
     }
     let gathering = Gathering::of(&site.config);
@@ -430,7 +431,7 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
 }
 
 fn tunnels(config: &Config, end: End, peers: impl IntoIterator<Item = SocketAddr>) -> Tunnels {
-    Tunnels::new(end, setting::secret(config), config.site.require_encryption, peers)
+    Tunnels::new(end, node_config::cores::secret(config), config.site.require_encryption, peers)
 }
 
 /// What all links of the process share.
@@ -448,14 +449,15 @@ fn links(config: &Config, sender: &mpsc::Sender<Event>) -> Links {
 /// The same of links to other sites.
 fn site_links(config: &Config, links: &Links) -> Result<Links, StartError> {
     let config = Some(config).filter(|config| config.role.has_tier());
-    let tls =
-        config.map_or(Ok(None), Tls::of_sites).named(|| "[sites.tls] cannot be used".into())?;
+    let tls = config
+        .map_or(Ok(None), |it| it.tls_of_sites())
+        .named(|| "[sites.tls] cannot be used".into())?;
     Ok(Links { tls, ..links.clone() })
 }
 
 /// The database of the configuration, if it has one.
 fn database(config: &Config, sender: &mpsc::Sender<Event>) -> Result<Option<Database>, StartError> {
-    let Some(settings) = database::Settings::of(config) else { return Ok(None) };
+    let Some(settings) = node_stores::database::Settings::of(config) else { return Ok(None) };
     let opened = Database::open(&settings, sender.clone()).map_err(io::Error::other);
     opened.named(|| "`database.url`: the database cannot be used".into()).map(Some)
 }
@@ -468,7 +470,7 @@ fn engine_id(role: Role, start: u64) -> EngineId {
         Role::State | Role::Engine | Role::Balancer | Role::Witness | Role::Tap => {
             let process = u64::from(std::process::id()) & 0xffff;
             // The highest bit keeps these apart from numbers that come from a start count.
-            EngineId(1 << 63 | (clock::wall_time().0 << 16 | process))
+            EngineId(1 << 63 | (node_base::clock::wall_time().0 << 16 | process))
         }
     }
 }
@@ -489,39 +491,50 @@ fn engine_shell(
         (None, listen) => {
             let listen = listen.expect("a checked engine listens or has an edge");
             let udp = bind_udp("sip.listen", listen, sip.receive_buffer_bytes)?;
-            let edge = OwnEdge::open(config, listen).named(|| "[[listener]]".into())?;
+            let edge = LocalEdge::open(config, listen).named(|| "[[listener]]".into())?;
             SipTransport::direct(udp, edge)
         }
     };
-    if setting::may_choose(config) {
+    if node_config::cores::may_choose(config) {
         transport.hear_refusals().named(|| "`sip.listen`: refusals cannot be heard".into())?;
     }
-    let view = setting::view(config, start);
-    let (engine, callbacks) = (setting::engine(config, id, start, view), Callbacks::default());
+    let view = node_config::cores::view(config, start);
+    let (engine, callbacks) = (
+        node_config::cores::engine(
+            config,
+            id,
+            start,
+            view,
+            node_services::stir_shaken::of_engine(config),
+        ),
+        Callbacks::default(),
+    );
     let callback_max = config.limits.callback_ms.map(|ms| Duration::from_millis(ms.get()));
     let core = EngineCore::start(clock, engine, &callbacks, callback_max)
         .named(|| "the thread of the engine cannot be started".into())?;
-    let ledger = config.accounting.as_ref().map(|accounting| {
-        let opened = Ledger::open(&accounting.file, accounting.rotate_bytes);
+    let cdrs = config.accounting.as_ref().map(|accounting| {
+        let opened = CdrWriter::open(&accounting.file, accounting.rotate_bytes);
         opened.named(|| format!("accounting.file {}", accounting.file.display()))
     });
-    let names =
-        Names::new(sender.clone(), setting::family(sip), &sip.dns_servers).with_sctp(sip.dns_sctp);
-    let ports = Ports::open(config, sender.clone()).map_err(io::Error::other);
-    let ports = ports.named(|| "the configuration cannot be used".into())?;
-    let mut shell = EngineShell::new(callbacks, id, transport, (names, ports), ledger.transpose()?);
-    shell.capture =
-        crate::capture::Capture::start(config).named(|| "[capture] cannot be started".into())?;
-    shell.trunks = crate::trunks::Trunks::start(config);
-    shell.has_admission = crate::config::admission::resolved(config).is_some();
+    let names = Names::new(sender.clone(), node_config::cores::family(sip), &sip.dns_servers)
+        .with_sctp(sip.dns_sctp);
+    let responders =
+        Responders::open(config, &Reports::to(sender.clone())).map_err(io::Error::other);
+    let responders = responders.named(|| "the configuration cannot be used".into())?;
+    let mut shell =
+        EngineShell::new(callbacks, id, transport, (names, responders), cdrs.transpose()?);
+    shell.capture = crate::net::capture::Capture::start(config)
+        .named(|| "[capture] cannot be started".into())?;
+    shell.trunks = crate::roles::site::trunks::Trunks::start(config);
+    shell.has_admission = node_config::sections::admission::resolved(config).is_some();
     Ok((shell, engine_of_host(config, id, core)))
 }
 
 fn engine_of_host(config: &Config, id: EngineId, core: EngineCore) -> EngineConfig<KeptEngine> {
     let edge = config.sip.as_ref().and_then(|sip| sip.edge.as_ref()).map(|edge| EdgeConfig {
-        secret: setting::secret(config),
+        secret: node_config::cores::secret(config),
         balancers: edge.balancers.to_vec(),
-        ours: setting::ours(config),
+        ours: node_config::cores::ours(config),
     });
     let tier = config.tier.as_ref();
     let (name, connect) =
@@ -539,8 +552,9 @@ struct Disk {
 impl Disk {
     fn open(data_dir: &Path) -> Result<Self, StartError> {
         let named = |what: &str| format!("`data_dir` {}: {what}", data_dir.display());
-        let lock = start_count::lock(data_dir).named(|| named("it cannot be used"))?;
-        let start = start_count::count(data_dir).named(|| named("the start is not counted"))?;
+        let lock = node_stores::start_count::lock(data_dir).named(|| named("it cannot be used"))?;
+        let start = node_stores::start_count::count(data_dir)
+            .named(|| named("the start is not counted"))?;
         Ok(Self { lock, start })
     }
 }
@@ -550,16 +564,17 @@ fn tier(
     start: u64,
     sender: &mpsc::Sender<Event>,
 ) -> Result<(Stores, TierConfig), StartError> {
-    let settings = queue::Settings::of(config).expect("a process with a disk keeps calls");
+    let settings =
+        node_stores::queue::Settings::of(config).expect("a process with a disk keeps calls");
     let mut stores = Stores::new(settings, sender.clone());
     let etcd = EtcdSetting::of(config);
     stores.coordination = etcd.map(|etcd| Store::new(Coordination::start(etcd, sender.clone())));
     stores.database = database(config, sender)?;
     stores.schema_file = config.site.data_dir.as_deref().map(SchemaFile::open);
-    let mut gate = setting::gate(config, start);
+    let mut gate = node_config::cores::gate(config, start);
     gate.schemas = stores.schema_file.iter().flat_map(SchemaFile::known).collect();
     let among = stores.coordination.is_some().then(new_replica_id);
-    Ok((stores, TierConfig { replica: setting::replica(config, start, among), gate }))
+    Ok((stores, TierConfig { replica: node_config::cores::replica(config, start, among), gate }))
 }
 
 /// Listens to engines, replicas and sites.
@@ -579,16 +594,18 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 }
 
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
-    let changes = crate::change::start(config, sender);
-    crate::snmp::start(config, sender);
+    let changes = crate::reload::start(config, sender);
+    crate::admin::snmp::start(config, sender);
     let Some(admin) = &config.admin else { return Ok(()) };
     let listener = bind_tcp("admin.listen", admin.listen).await?;
-    let rooms = tap::Mixers::of(config).map(tap::conferences::routes).map_err(io::Error::other);
+    let rooms = node_media::tap::Mixers::of(config)
+        .map(crate::admin::conferences::routes)
+        .map_err(io::Error::other);
     let rooms = rooms.named(|| "[[media.mixers]] cannot be used".into())?;
     let boxes = admin::Boxes::of(config).map_err(io::Error::other);
     let boxes = boxes.named(|| "[storage] cannot be used".into())?;
     let inner = config.balancer.as_ref().map_or(admin.listen, |balancer| balancer.inner);
-    let address = crate::runbook::reachable(admin.listen, inner);
+    let address = crate::roles::balancer::runbook::reachable(admin.listen, inner);
     let more = rooms.merge(admin::console(config, address, sender)).merge(changes);
     admin::start(listener, sender.clone(), more, boxes, admin::Tokens::of(config));
     Ok(())

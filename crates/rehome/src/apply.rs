@@ -3,9 +3,10 @@
 use std::process::ExitCode;
 
 use cli::apply::{Arguments, ConfigNote, Named};
-use node::config::applications::Compiled;
-use node::config::site_file::{Outline, Process};
-use node::config::{Mistake, source::Source};
+use node_config::Mistake;
+use node_config::sections::applications::Compiled;
+use node_config::site_file::{Outline, Process};
+use node_config::source::Source;
 
 pub(crate) const EXAMPLES: &str = "Examples:\n  rehome apply site.toml --dry-run\n  \
     rehome apply site.toml\n  rehome apply site.toml --without e2 --json\n  \

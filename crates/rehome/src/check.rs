@@ -5,10 +5,10 @@ mod site;
 use std::path::Path;
 use std::process::ExitCode;
 
-use node::config::applications::Compiled;
-use node::config::source::Source;
-use node::config::{self, Checked, Mistake, Role, Warning};
 use node::probe::{self, Probed};
+use node_config::sections::applications::Compiled;
+use node_config::source::Source;
+use node_config::{Checked, Mistake, Role, Warning};
 use serde_json::json;
 
 /// What to do beyond reading the file.
@@ -42,7 +42,7 @@ pub(crate) fn run(
         Ok(source) if !source.names().is_empty() && role.is_none() => {
             return site::run(&file.display().to_string(), &source, options);
         }
-        Ok(source) => config::examine_source(source),
+        Ok(source) => node_config::examine_source(source),
         Err(mistake) => Err(vec![mistake]),
     };
     let mut probed = Probed::default();
@@ -60,7 +60,7 @@ pub(crate) fn run(
     if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn print(file: &Path, config: &config::Config, warnings: &[Warning], probed: &Probed) {
+fn print(file: &Path, config: &node_config::Config, warnings: &[Warning], probed: &Probed) {
     warnings.iter().for_each(|warning| println!("warning: {warning}"));
     probed.obstacles.iter().for_each(|obstacle| println!("warning: {obstacle}"));
     probed.reached.iter().for_each(|server| println!("reached: {server}"));

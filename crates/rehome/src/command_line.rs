@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
-use node::config::applications::Compiled;
-use node::config::source::Source;
-use node::config::{self, Role};
+use node_config::Role;
+use node_config::sections::applications::Compiled;
+use node_config::source::Source;
 use tracing_subscriber::EnvFilter;
 
 use crate::{apply, check, test_application, users};
@@ -192,7 +192,7 @@ fn serve(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
     let PartArguments { name, role } = &arguments.part;
     let source = Source::open(&arguments.config, name.as_deref(), role.map(Role::from), compiled);
     let (config, warnings) =
-        match source.map_err(|mistake| vec![mistake]).and_then(config::load_source) {
+        match source.map_err(|mistake| vec![mistake]).and_then(node_config::load_source) {
             Ok(loaded) => loaded,
             Err(mistakes) => return check::complain(&mistakes),
         };

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use interface::Application;
-use node::config::applications::Compiled;
+use node_config::sections::applications::Compiled;
 
 use crate::command_line;
 

@@ -6,8 +6,9 @@ use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::process::ExitCode;
 
 use console::Term;
-use node::config::{self, Config, applications::Compiled};
-use node::directory::{Manager, Password, Written, random_password};
+use node_config::Config;
+use node_config::sections::applications::Compiled;
+use node_stores::users::{Manager, Password, Written, random_password};
 use serde_json::{Value, json};
 
 use arguments::Add;
@@ -29,7 +30,7 @@ pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
             common
         }
     };
-    let report = config::load(&common.config, None, compiled)
+    let report = node_config::load(&common.config, None, compiled)
         .map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
         .and_then(|(config, _)| carry_out(command, &config))
         .unwrap_or_else(|text| Report { json: json!({ "error": text }), text, is_good: false });

@@ -68,3 +68,26 @@ impl Authority {
         }
     }
 }
+
+/// When a certificate is valid.
+#[derive(Clone, Copy, Debug)]
+pub enum Valid {
+    /// Since yesterday, and for so long from now.
+    For(Duration),
+    /// Until yesterday.
+    Ended,
+    /// From tomorrow on.
+    Later,
+}
+
+pub fn issue(ca: &Authority, folder: &Path, name: &str, valid: Valid) -> CertificateFiles {
+    let now = SystemTime::now();
+    let (from, to) = match valid {
+        Valid::For(time) => (now - DAY, now + time),
+        Valid::Ended => (now - 10 * DAY, now - DAY),
+        Valid::Later => (now + DAY, now + 10 * DAY),
+    };
+    ca.issue_with(folder, name, |params| {
+        (params.not_before, params.not_after) = (from.into(), to.into());
+    })
+}

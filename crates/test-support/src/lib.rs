@@ -6,6 +6,7 @@
 #![allow(missing_docs, reason = "it is not published, and most names say all")]
 
 pub mod certificates;
+pub mod child;
 pub mod disk;
 pub mod rtp;
 pub mod scratch;

@@ -19,6 +19,7 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use node_base::log::limiter::LogLimiter;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
@@ -26,7 +27,6 @@ use tokio::time::{Instant, Sleep, sleep, timeout};
 
 use super::Refusal;
 use super::stream::AdminStream;
-use crate::seldom::Seldom;
 
 pub(super) const BOUNDS: Bounds = Bounds {
     connections_max: 128,
@@ -68,7 +68,7 @@ struct Connections {
     tasks: JoinSet<()>,
     /// The oldest first, each with the end of its grace.
     strangers: Vec<(Instant, IsKnown, AbortHandle)>,
-    full_log: Seldom,
+    full_log: LogLimiter,
 }
 
 impl Connections {

@@ -16,9 +16,10 @@ mod trunks;
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
+use admin_api::route::Health;
 use admin_api::{
     BalancerStatus, CrossingLag, HealthState, HopState, NextHop, Outbound, StatisticsReply,
-    StatusReply, ViewStatus, WitnessStatus, route::Health,
+    StatusReply, ViewStatus, WitnessStatus,
 };
 
 pub(crate) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -63,7 +64,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
         tier(&mut page, status);
     }
     if let Some(statistics) = crossing {
-        self::crossing(&mut page, statistics);
+        crate::admin::metrics::crossing(&mut page, statistics);
     }
     if let Some(left) = status.certificate_ends_in_s {
         let what = "Time until the certificate of this process ends.";
@@ -89,7 +90,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
         regions::print(&mut page, &balancer.regions);
     }
     if let Some(witness) = &status.witness {
-        self::witness(&mut page, witness);
+        crate::admin::metrics::witness(&mut page, witness);
     }
     let what = "Requests answered with 300 or above, by method and status.";
     page.family("refusals", "counter", what);
@@ -368,7 +369,7 @@ fn tier(page: &mut Page, status: &StatusReply) {
         page.sample("peer_alive", &format!(r#"{{site="{site}"}}"#), u64::from(peer.alive));
     }
     if let Some(view) = &status.view {
-        self::view(page, view);
+        crate::admin::metrics::view(page, view);
     }
     if let Some(queue) = &status.queue {
         let help = "Whether the server or the file of other sites' batches cannot be used.";
@@ -379,7 +380,7 @@ fn tier(page: &mut Page, status: &StatusReply) {
         page.counter("queue_lost_batches", help, queue.lost_batches);
     }
     if let Some(database) = &status.database {
-        self::database(page, database);
+        crate::admin::metrics::database(page, database);
     }
     page.gauge("held_bytes", "Bytes of all records.", status.held_bytes);
     page.gauge("inbox_batches", "Batches of other sites that wait here.", status.inbox_batches);

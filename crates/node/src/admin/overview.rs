@@ -3,7 +3,7 @@
 //! A balancer asks its sites only when a client requests the overview, and at most twice a second
 //! however many clients do. It keeps no history.
 
-mod findings;
+mod alarms;
 pub(super) mod inside;
 mod numbers;
 mod work;
@@ -95,13 +95,13 @@ async fn overview(
         address: gatherer.address.to_string(),
         token_role: Some(role.as_str().into()),
         ca_file: gatherer.ca_file.clone(),
-        now_ms: crate::clock::wall_time().0,
+        now_ms: node_base::clock::wall_time().0,
         auto_failover: status.balancer.map(|balancer| balancer.auto_failover),
         route,
         sites,
         ..Overview::default()
     };
-    findings::add(&mut overview, &last);
+    alarms::add(&mut overview, &last);
     let judged = overview.route.iter().flat_map(|route| route.health.values());
     overview.steps = judged.flat_map(|health| health.steps.clone()).collect();
     overview.work = overview.sites.iter().flat_map(work::of).collect();

@@ -18,10 +18,10 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use bytes::Bytes;
 use connector::http;
+use node_config::file::File;
 use tokio::time::timeout;
 
 use super::{ANSWER_WITHIN, BODY_BYTES_MAX, Refusal};
-use crate::config::Config;
 
 /// Bytes of an answer of a site.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
@@ -59,7 +59,7 @@ pub(super) struct Remote {
 }
 
 /// A balancer that asks nobody for a token does not use those of its sites on anybody's behalf.
-pub(super) fn of(config: &Config) -> Remotes {
+pub(super) fn of(config: &File) -> Remotes {
     let is_guarded = config.admin.as_ref().is_some_and(|admin| admin.token.is_some());
     let sites = config.balancer.iter().flat_map(|balancer| &balancer.site).map(|site| {
         let token = site.admin_token.as_ref().filter(|_| is_guarded).map(|token| &token.0);
@@ -86,7 +86,7 @@ impl Remote {
             error.to_string()
         }
         let head = http::admin_request(&self.address.to_string(), self.token.as_deref());
-        let stream = crate::tls::own::connect_admin(self.address).await;
+        let stream = node_tls::own::connect_admin(self.address).await;
         let stream = stream.map_err(|it| it.get_ref().map_or_else(|| said(it.kind()), said))?;
         let answer =
             http::once(stream, head.method(method).uri(path), body, ANSWER_BYTES_MAX).await;

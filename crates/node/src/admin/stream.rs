@@ -11,11 +11,10 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use node_base::log::limiter::LogLimiter;
+use node_tls::own::{self, Io, Own};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-
-use crate::seldom::Seldom;
-use crate::tls::own::{self, Io, Own};
 
 /// Time for the first byte and the handshake.
 const OPEN_WITHIN: Duration = Duration::from_secs(10);
@@ -25,7 +24,7 @@ const ONLY_HTTPS: &str = r#"{"error":"this address speaks only TLS: begin it wit
 
 /// Connections that were refused for their TLS, or for having none.
 pub(super) static REFUSED: AtomicU64 = AtomicU64::new(0);
-static REFUSED_LOG: LazyLock<Seldom> = LazyLock::new(Seldom::default);
+static REFUSED_LOG: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
 
 /// A connection that may still have to be opened.
 pub(super) enum AdminStream {

@@ -2,9 +2,10 @@
 
 mod guards;
 
-use super::*;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+
+use super::*;
 
 const DIALOG: &str =
     "<dialog-info><dialog id='shown'><rehome-caller>to-tag</rehome-caller></dialog></dialog-info>";
@@ -14,13 +15,13 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (owner, mut events) = crate::event::channel();
-    let site = format!("[site]\nsecret = {:?}", "5a".repeat(32));
-    let mixers = crate::tap::Mixers::of(&toml::from_str(&site).unwrap()).unwrap();
-    let console = console(&toml::from_str(&site).unwrap(), address, &owner);
+    let config = node_config::fixtures::node_config("");
+    let mixers = node_media::tap::Mixers::of(&config).unwrap();
+    let console = console(&config, address, &owner);
     start(
         listener,
         owner,
-        crate::tap::conferences::routes(mixers).merge(console),
+        crate::admin::conferences::routes(mixers).merge(console),
         None,
         Tokens { operator: token.map(str::to_owned), ..Tokens::default() },
     );

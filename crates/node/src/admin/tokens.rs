@@ -11,10 +11,10 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderMap, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use node_config::Config;
 
 use super::roles::{self, Access};
 use super::{Refusal, bounded, origin, strict};
-use crate::config::Config;
 
 /// Requests without a valid token.
 pub(super) static REFUSED_TOKEN: AtomicU64 = AtomicU64::new(0);

@@ -11,14 +11,14 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Json, Path, Query, State};
 use axum::http::StatusCode;
 use axum::routing::get;
+use node_config::Config;
+use node_stores::users::{Manager, Password};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use super::{ANSWER_WITHIN, Given, PAGE, PAGE_MAX, Refusal, given};
-use crate::config::Config;
-use crate::directory::{Manager, Password};
 
 const PASSWORD_BYTES_MAX: usize = 256;
 const READ_ONLY: &str = "users are changed here only when this process has `admin.token`; \

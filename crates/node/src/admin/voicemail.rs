@@ -16,11 +16,11 @@ use axum::http::{Method, StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::{get, put};
 use bytes::Bytes;
+use node_clients::failure::Failure;
+use node_config::Config;
+use node_stores::objects::{Object, Storage};
 
 use super::{Owner, Refusal, resources};
-use crate::config::{self, Config};
-use crate::failure::Failure;
-use crate::storage::{Object, Storage};
 
 /// The boxes of all users.
 pub(crate) struct Boxes {
@@ -31,8 +31,10 @@ pub(crate) struct Boxes {
 impl Boxes {
     /// `None` without `[voicemail]`.
     pub(crate) fn of(config: &Config) -> Result<Option<Self>, String> {
-        let Some(voicemail) = config::voicemail::application(config) else { return Ok(None) };
-        Ok(config.opened_storage()?.map(|storage| Self { storage, voicemail }))
+        let Some(voicemail) = node_config::sections::voicemail::application(config) else {
+            return Ok(None);
+        };
+        Ok(Storage::of(config)?.map(|storage| Self { storage, voicemail }))
     }
 }
 
@@ -92,7 +94,10 @@ impl Opened {
             && let Err(Refusal { error, .. }) = self.show().await
         {
             tracing::debug!(user = self.user.resource(), error, "the lamp of this box is stale");
-            tracing::warn!(error = crate::discreet::text(&error), "a voicemail lamp was not set");
+            tracing::warn!(
+                error = node_base::log::redaction::text(&error),
+                "a voicemail lamp was not set"
+            );
         }
         Ok(StatusCode::NO_CONTENT)
     }

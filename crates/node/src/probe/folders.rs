@@ -1,12 +1,11 @@
 //! Tries whether this user can write where a configuration keeps files.
 
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
+
+use node_config::{Config, Role};
 
 use super::Notes;
-use crate::config::{Config, Role};
-use crate::private;
 
 pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
     let mut note = |key: &str, path: &Path, tried: io::Result<()>| {
@@ -27,7 +26,11 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
         // A start makes `data_dir`, but no folder for this file.
         let folder = file.parent().unwrap_or(file);
         if file.is_file() {
-            note("accounting.file", file, private::options().append(true).open(file).map(drop));
+            note(
+                "accounting.file",
+                file,
+                node_base::files::private::options().append(true).open(file).map(drop),
+            );
         } else if data_dir.is_none_or(|data_dir| !data_dir.starts_with(folder) || folder.exists()) {
             note("accounting.file", file, try_to_write(folder));
         }
@@ -42,6 +45,6 @@ fn try_to_make(folder: &Path) -> io::Result<()> {
 
 fn try_to_write(folder: &Path) -> io::Result<()> {
     let probe = folder.join(format!(".check-{}", std::process::id()));
-    private::options().write(true).create_new(true).open(&probe)?;
+    node_base::files::private::options().write(true).create_new(true).open(&probe)?;
     fs::remove_file(probe)
 }

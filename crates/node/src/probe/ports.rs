@@ -8,10 +8,11 @@ use std::net::{TcpListener, UdpSocket};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use node_config::Config;
+use node_config::check::bound_addresses;
+
 use super::Notes;
-use crate::config::Config;
-use crate::config::check::bound_addresses;
-use crate::streams::sctp;
+use crate::net::streams::sctp;
 
 pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
     let [udp, tcp, mut of_sctp] = bound_addresses(config);

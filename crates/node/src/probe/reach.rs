@@ -12,20 +12,19 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{LocalBoxFuture, join_all};
+use node_config::sections::applications::Kind;
+use node_config::sections::database::DatabaseUrl;
+use node_config::sections::services::ldap::{LdapUrl, Login};
+use node_config::sections::services::{self, HttpUrl, Location};
+use node_config::{Config, Role};
+use node_stores::database::postgres::secure::{self, Verified};
+use node_tls::{Tls, own};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use vocab::SiteId;
 
 use super::Notes;
-use crate::config::applications::Kind;
-use crate::config::database::DatabaseUrl;
-use crate::config::services::ldap::{LdapUrl, Login};
-use crate::config::services::{self, HttpUrl, Place};
-use crate::config::{Config, Role};
-use crate::database::postgres::secure::{self, Verified};
-use crate::tls::{Tls, own};
-use crate::{connections, ldap, queue};
 
 /// A server that has not answered within this is not reached.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -59,7 +58,7 @@ impl<'a> Tries<'a> {
     fn ldap(&mut self, key: &str, name: &str, urls: &[String], login: &Login) {
         for url in LdapUrl::list(urls).unwrap_or_default() {
             let name = format!("{name} at {url}");
-            let server = ldap::Server::new(url, login);
+            let server = node_clients::ldap::Server::new(url, login);
             self.add(key, name, async move { server?.open().await.map(|_| "lets us log in") });
         }
     }
@@ -90,7 +89,7 @@ pub(super) fn try_all(config: &Config, notes: &mut Notes<'_>) {
     }
     of_media(config, &mut tries);
     if let Some(snmp) = &config.snmp {
-        let attempt = crate::snmp::connect(&snmp.agentx);
+        let attempt = crate::admin::snmp::connect(&snmp.agentx);
         let attempt = attempt.map(|it| it.map(|_| "accepts connections").map_err(told));
         tries.add("snmp.agentx", format!("snmpd at {}", snmp.agentx), attempt);
     }
@@ -131,13 +130,13 @@ fn of_media<'a>(config: &'a Config, tries: &mut Tries<'a>) {
         tries.add(
             &format!("media.relays.{index}.control"),
             name,
-            crate::media::trial::session(relay),
+            node_media::relays::trial::session(relay),
         );
     }
     let has_mixers = config.role.has_engine() || config.tap.is_some();
     for (index, mixer) in config.mixers().iter().enumerate().filter(|_| has_mixers) {
         let seat = async move {
-            crate::tap::Mixers::of(config)?.try_seat(index).await.map(|()| "seats a caller")
+            node_media::tap::Mixers::of(config)?.try_seat(index).await.map(|()| "seats a caller")
         };
         tries.add(
             &format!("media.mixers.{index}.url"),
@@ -149,7 +148,7 @@ fn of_media<'a>(config: &'a Config, tries: &mut Tries<'a>) {
 
 fn of_tier<'a>(config: &'a Config, tries: &mut Tries<'a>) {
     // The check of the file has read these certificates already.
-    let tls = Tls::of_sites(config).ok().flatten();
+    let tls = config.tls_of_sites().ok().flatten();
     for (index, peer) in config.sites.iter().flat_map(|sites| &sites.peer).enumerate() {
         let key = format!("sites.peer.{index}.address");
         for address in &peer.address.0 {
@@ -170,7 +169,8 @@ fn of_tier<'a>(config: &'a Config, tries: &mut Tries<'a>) {
     }
     if let Some(section) = &config.queue {
         for url in &section.url.0 {
-            let login = queue::log_in(section, url).map(|done| done.map(|()| "lets us log in"));
+            let login = node_stores::queue::log_in(section, url)
+                .map(|done| done.map(|()| "lets us log in"));
             tries.add("queue.url", format!("the queue at {url}"), login);
         }
     }
@@ -178,14 +178,14 @@ fn of_tier<'a>(config: &'a Config, tries: &mut Tries<'a>) {
 
 fn of_engine<'a>(config: &'a Config, tries: &mut Tries<'a>) {
     for tier in config.tier.iter().filter(|_| config.role == Role::Engine) {
-        let tls = Tls::of_tier(config).ok().flatten().map(|tls| (tls, SiteId(config.site.id)));
+        let tls = config.tls_of_tier().ok().flatten().map(|tls| (tls, SiteId(config.site.id)));
         for address in &tier.connect.0 {
             let name = format!("the state process at {address}");
             tries.add("tier.connect", name, site(*address, tls.clone()));
         }
     }
     if let Some(users) = &config.users
-        && let Some(Ok(Place::Postgres(server))) = users.url.as_deref().map(services::database)
+        && let Some(Ok(Location::Postgres(server))) = users.url.as_deref().map(services::database)
     {
         let login = postgres(server, users.password_file.as_deref());
         tries.add("users.url", "the database of the users".into(), login);
@@ -196,7 +196,7 @@ fn of_engine<'a>(config: &'a Config, tries: &mut Tries<'a>) {
     for (name, service) in &config.service {
         let (key, name) = (format!("service.{name}.url"), format!("the service `{name}`"));
         tries.ldap(&key, &name, &service.url.0, &service.login());
-        if let Ok(Place::Postgres(server)) = service.place() {
+        if let Ok(Location::Postgres(server)) = service.place() {
             tries.add(&key, name, postgres(server, service.password_file.as_deref()));
         } else {
             for url in &service.url.0 {
@@ -260,7 +260,7 @@ async fn http(url: HttpUrl, ca_file: Option<&Path>) -> Outcome {
     if !url.is_https {
         return Ok("accepts connections");
     }
-    let (connector, name) = connections::tls(&url, ca_file)?;
+    let (connector, name) = node_clients::http::tls(&url, ca_file)?;
     connector.connect(name, stream).await.map_err(|error| format!("TLS fails: {error}"))?;
     Ok("has a good certificate")
 }
@@ -275,7 +275,7 @@ async fn diameter(url: services::diameter::Url, service: &services::Service) -> 
 
 async fn postgres(mut server: Box<tokio_postgres::Config>, password: Option<&Path>) -> Outcome {
     if let Some(file) = password {
-        let text = crate::text_file::read(file).map_err(told)?;
+        let text = connector::text_file::read(file).map_err(told)?;
         server.password(text.trim_end_matches(['\r', '\n']));
     }
     let mode = secure::mode(&server);

@@ -4,11 +4,12 @@ use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 
 use engine::next_hops::Query;
+use node_config::Config;
+use node_config::sections::{next_hops, trunk};
 use vocab::Transport;
 
 use super::Notes;
-use crate::config::{Config, next_hops, trunk};
-use crate::streams::sctp;
+use crate::net::streams::sctp;
 
 /// `false` if a key needs SCTP and the kernel lacks it; the first such key is then noted.
 pub(super) fn is_there(config: &Config, notes: &mut Notes<'_>) -> bool {

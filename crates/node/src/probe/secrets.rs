@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use node_config::Config;
+use node_config::sections::services::{self, Location};
 use toml::Value;
 
 use super::Notes;
-use crate::config::Config;
-use crate::config::services::{self, Place};
 
 /// Keys whose value is a secret. With `_file` behind them, they name a file that holds one.
 const SECRETS: [&str; 11] = [
@@ -43,7 +43,7 @@ pub(super) fn look_at(config: &Config, notes: &mut Notes<'_>) {
     };
     let users = config.users.as_ref();
     add(users.and_then(|users| users.file.clone()), "users.file", "passwords");
-    if let Some(Ok(Place::Sqlite(file))) =
+    if let Some(Ok(Location::Sqlite(file))) =
         users.and_then(|users| users.url.as_deref()).map(services::database)
     {
         add(Some(file), "users.url", "passwords");

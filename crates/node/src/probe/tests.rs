@@ -1,14 +1,15 @@
-//! Ports, folders, secrets and servers as `rehome check` finds them.
+//! Connectors, folders, secrets and servers as `rehome check` finds them.
 
 use std::fs::{self, Permissions};
 use std::net::{TcpListener, UdpSocket};
 use std::os::unix::fs::PermissionsExt as _;
 
-use super::{Probed, probe};
-use crate::config::{self, applications::Compiled};
+use node_config::sections::applications::Compiled;
 use test_support::scratch::Scratch;
 use test_support::servers::nats::Nats;
 use test_support::servers::postgres::Postgres;
+
+use super::{Probed, probe};
 
 const SIP: &str = "sip = { listen = '127.0.0.1:0', advertise = 'a.example:5060' }";
 
@@ -22,7 +23,7 @@ fn probed(scratch: &Scratch, data_dir: &str, lines: &[&str], reach: bool) -> Pro
     fs::write(folder.join("secret"), "0".repeat(64)).unwrap();
     let file = folder.join("site.toml");
     fs::write(&file, text.replace("DIR", folder.to_str().unwrap())).unwrap();
-    probe(&config::load(&file, None, &Compiled::default()).unwrap().0, reach)
+    probe(&node_config::load(&file, None, &Compiled::default()).unwrap().0, reach)
 }
 
 fn assert_obstacles(probed: &Probed, expected: &[(usize, &str)]) {

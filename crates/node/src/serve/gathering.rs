@@ -7,9 +7,8 @@
 
 use std::time::Duration;
 
+use node_config::Config;
 use vocab::Instant;
-
-use crate::config::Config;
 
 /// The longest interval of an engine, unless configured.
 const ENGINE_MS: u8 = 16;

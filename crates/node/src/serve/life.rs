@@ -10,15 +10,15 @@
 use std::io;
 use std::time::Duration;
 
+use node_base::clock::Clock;
+use node_config::Config;
 use tokio::sync::mpsc;
 use vocab::Instant;
 
 use super::manager::Manager;
 use super::signals::{self, Ending};
 use super::{DRAIN_FOR, Owner};
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::site::Census;
+use crate::roles::site::Census;
 
 /// How long a lone node waits for its calls, unless configured. It is below the 90 s after which
 /// systemd kills a process by default.

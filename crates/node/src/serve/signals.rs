@@ -5,8 +5,6 @@ use std::io;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::reread;
-
 /// A signal that ends the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ending {
@@ -66,7 +64,7 @@ pub(super) fn listen() -> io::Result<mpsc::Receiver<Ending>> {
                     "the configuration and users are read again now, and certificates and \
                      passwords before their next use"
                 );
-                reread::order();
+                node_base::files::reread::order();
             }
         });
     }

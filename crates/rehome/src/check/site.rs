@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use node::config::site_file::{Process, told_once};
-use node::config::source::Source;
 use node::probe::{self, Probed};
+use node_config::site_file::{Process, told_once};
+use node_config::source::Source;
 use serde_json::json;
 
 use super::{Options, complain, list};
@@ -35,7 +35,7 @@ pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
     let warnings: Vec<_> = warnings.collect();
     let processes = parts.iter().map(|(process, _)| process);
     if options.json {
-        let one = |Process { name, host, config }: &Process| {
+        let one = |Process { name, host, config }: &Process<node_config::Config>| {
             let (role, applications) = (config.role.as_str(), config.installed.taking_calls());
             json!({ "name": name, "role": role, "host": host, "applications": applications })
         };

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use call::{Question, QuestionId, Whom};
 use interface::EventKind;
-use node::config::services::HttpUrl;
-use node::ports::{Failure, StepClient};
+use node_config::sections::services::HttpUrl;
+use node_services::{Failure, StepClient};
 use serde::Deserialize;
 use serde_json::Value;
 use vocab::CallKey;
@@ -32,7 +32,7 @@ impl Server {
     /// Starts the server, or makes sure that it runs.
     pub(super) fn reach(arguments: &Arguments) -> Result<Self, String> {
         let secret = arguments.secret_file.as_ref().map(|file| {
-            node::text_file::read(file).map_err(|error| format!("{}: {error}", file.display()))
+            connector::text_file::read(file).map_err(|error| format!("{}: {error}", file.display()))
         });
         let (secret, ca_file) = (secret.transpose()?, arguments.ca_file.as_deref());
         let client = StepClient::new(&arguments.url, secret.as_deref().map(str::trim), ca_file)?;

@@ -67,9 +67,12 @@ fn the_package_has_its_parts_and_a_closed_configuration() {
 
     // The files of a server that is installed on this machine are none of the test's business.
     let text = shell("sed s,/var/lib/rehome,$PWD, x/etc/rehome/rehome.toml");
-    let (config, _) = node::config::parse("rehome.toml", &text, None).expect("it is sound");
-    let sip = config.sip.and_then(|sip| sip.listen).expect("it listens");
-    assert!(sip.ip().is_loopback() && config.admin.is_some_and(|it| it.listen.ip().is_loopback()));
+    let (config, _) = node_config::parse("rehome.toml", &text, None).expect("it is sound");
+    let sip = config.sip.as_ref().and_then(|sip| sip.listen).expect("it listens");
+    assert!(
+        sip.ip().is_loopback()
+            && config.admin.as_ref().is_some_and(|it| it.listen.ip().is_loopback())
+    );
     assert!(config.users.is_some() && config.user.is_empty() && config.b2bua.is_none());
 }
 
@@ -94,7 +97,7 @@ fn the_pods_have_sound_configurations_and_time_to_drain() {
         let folder = stage.folder().display().to_string();
         let text = between("rehome.toml: |", "---").replace("/etc/rehome", &folder);
         let text = text.replace("/var/lib/rehome", &folder);
-        let (config, _) = node::config::parse(name, &text, None).expect("it is sound");
+        let (config, _) = node_config::parse(name, &text, None).expect("it is sound");
         assert!(config.users.is_some() || config.admission.is_some(), "{name} is an open relay");
         let grace: u32 =
             between("terminationGracePeriodSeconds: ", "\n").parse().expect("a number");

@@ -226,6 +226,6 @@ fn the_check_names_each_wrong_key_and_a_daemon_that_is_away() {
     // This one is only read: nothing connects to the address.
     let text = config::lone(stage.folder(), admin, listen, next_hop)
         + "[snmp]\nagentx = '192.0.2.1:705'\n";
-    let mistakes = node::config::parse("site.toml", &text, None).expect_err("it is refused");
+    let mistakes = node_config::parse("site.toml", &text, None).expect_err("it is refused");
     assert!(mistakes[0].what.contains("AgentX has no authentication"), "{mistakes:?}");
 }

@@ -16,11 +16,12 @@ pub struct S3Server {
 }
 
 impl S3Server {
-    /// `None` unless `cargo xtask test --full` has installed rclone, or `REHOME_RCLONE` names it.
-    pub fn start(folder: &Path) -> Option<Self> {
+    /// It fails unless `cargo xtask test --full` has installed rclone, or `REHOME_RCLONE` names it.
+    pub fn start(folder: &Path) -> Self {
         let tools = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/tools");
         let installed = Some(tools.join("rclone/bin/rclone")).filter(|path| path.is_file());
-        let program = std::env::var_os("REHOME_RCLONE").map(PathBuf::from).or(installed)?;
+        let program = std::env::var_os("REHOME_RCLONE").map(PathBuf::from).or(installed);
+        let program = program.expect("rclone is missing: name it in REHOME_RCLONE");
         let (buckets, address) = (folder.join("s3"), format!("127.0.0.1:{}", free_port()));
         std::fs::create_dir_all(buckets.join(BUCKET)).expect("the test's folder is writable");
         let (keys, buckets) = (format!("{ACCESS_KEY},{SECRET_KEY}"), buckets.to_string_lossy());
@@ -30,6 +31,6 @@ impl S3Server {
         let mut process = Process::start(&program, &arguments.map(String::from), User::Ours, &log);
         let is_up = process.wait_until_up("rclone", || TcpStream::connect(&address).is_ok());
         assert!(is_up, "rclone has ended: {}", process.last_output());
-        Some(Self { url: format!("http://{address}"), _process: process })
+        Self { url: format!("http://{address}"), _process: process }
     }
 }

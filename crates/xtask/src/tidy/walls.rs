@@ -97,11 +97,24 @@ const CIRCLES: &[(&str, &[&str], &str)] = &[
     ),
     (
         "node",
-        &["admin", "event", "link", "names", "queue", "setting"],
+        &["admin", "event", "net"],
         "`Event` names what each task sends to the main loop, and the tasks send events",
     ),
-    ("node", &["config", "tls"], "the check of a configuration examines its certificates"),
-    ("node", &["site", "status"], "a site answers with its status, which is read off the site"),
+    (
+        "node-config",
+        &[
+            "check",
+            "checked",
+            "file",
+            "reading",
+            "resolved",
+            "secrets",
+            "sections",
+            "site_file",
+            "source",
+        ],
+        "a file holds its sections, and the check of a section reads the whole file",
+    ),
     (
         "sim",
         &[

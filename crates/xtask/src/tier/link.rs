@@ -2,7 +2,7 @@
 //! frames. Once established, the link never blocks.
 //!
 //! The dialling side of `node`'s links, whose bytes are those of `tier_protocol::frame`; the proof
-//! before them is the one that `node/src/link.rs` describes.
+//! before them is the one that `node/src/net/link.rs` describes.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Read, Write};

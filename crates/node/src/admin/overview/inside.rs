@@ -6,13 +6,13 @@ use std::sync::Arc;
 use admin_api::{Overview, StatisticsReply, StatusReply};
 use axum::Extension;
 use axum::extract::State;
+use node_config::{Config, Role};
 use tokio::sync::Mutex;
 
-use super::findings::NOT_SEEN_IN_FULL;
+use super::alarms::NOT_SEEN_IN_FULL;
 use super::{Gatherer, overview};
 use crate::admin::roles::Access;
 use crate::admin::{Ask, Owner, answer_to, remote};
-use crate::config::{Config, Role};
 
 /// Each answer is `None` where the role has none, or the owner is too busy to give it.
 #[derive(Clone)]

@@ -66,7 +66,8 @@ fn a_balancer_without_a_token_does_not_use_those_of_its_sites() {
 async fn a_process_without_a_token_changes_no_user() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (address, (owner, _events)) = (listener.local_addr().unwrap(), crate::event::channel());
-    let config = toml::from_str("[site]\n[registrar]\ndomains = ['a.example']\n[users]").unwrap();
+    let config =
+        node_config::fixtures::node_config("[registrar]\ndomains = ['a.example']\n[users]");
     let routes = console(&config, address, &owner);
     start(listener, owner, routes, None, Tokens::default());
     assert_eq!(ask_http(address, "GET", "/v1/users", None, "").await, 200);

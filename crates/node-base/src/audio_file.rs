@@ -1,0 +1,201 @@
+//! Reads sound files, makes them fit for a relay, and makes the file of a tone.
+
+use std::f64::consts::TAU;
+use std::io::{Cursor, Read};
+use std::path::{Component, Path};
+
+use bytes::Bytes;
+use hound::{SampleFormat, WavSpec, WavWriter};
+
+/// Bytes of one sound: 17 minutes of a recording.
+pub const BYTES_MAX: usize = 16 << 20;
+/// Samples of a decoded MP3: 18 minutes of one with 44.1 kHz.
+const SAMPLES_MAX: usize = 24_000_000;
+const TONE_MS_MAX: u32 = 60_000;
+/// Samples in a second of a tone.
+const RATE: u32 = 8_000;
+/// Encodings of WAV (RFC 2361, appendix A).
+const PCM: u16 = 1;
+const FLOAT: u16 = 3;
+const A_LAW: u16 = 6;
+const MU_LAW: u16 = 7;
+/// The encoding stands further on in the chunk `fmt `.
+const EXTENSIBLE: u16 = 0xfffe;
+const UNKNOWN: &str = "it is neither WAV nor MP3: save it as one of these";
+
+/// An application may have made `name` of what a caller sent. No link leads out of `folder`.
+pub fn file(folder: &Path, name: &Path) -> Result<Bytes, String> {
+    let outside = || Err("it is no file below `media.sounds`".into());
+    if !name.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
+        return outside();
+    }
+    let unread = |error: std::io::Error| format!("it cannot be read in `media.sounds`: {error}");
+    let path = folder.join(name).canonicalize().map_err(unread)?;
+    if !path.starts_with(folder.canonicalize().map_err(unread)?) || !path.is_file() {
+        return outside();
+    }
+    let mut bytes = Vec::new();
+    let file = std::fs::File::open(path).map_err(unread)?;
+    file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes).map_err(unread)?;
+    Ok(bytes.into())
+}
+
+/// A WAV file of `HERTZ/MILLISECONDS`. At 0 Hz it is a pause.
+pub fn tone(which: &str) -> Result<Bytes, String> {
+    let numbers = which.split_once('/').map(|(hertz, ms)| (hertz.parse::<u32>(), ms.parse()));
+    let Some((Ok(hertz @ ..4_000), Ok(ms @ 20..=TONE_MS_MAX))) = numbers else {
+        return Err("write a tone like `tone:440/500`: below 4000 Hz, for 20 to 60000 ms".into());
+    };
+    let step = TAU * f64::from(hertz) / f64::from(RATE);
+    let sample = |index| ((step * f64::from(index)).sin() * 8_000.0) as i16;
+    wav(1, RATE, (0..ms * (RATE / 1_000)).map(sample))
+}
+
+/// A sound that every relay can play.
+pub struct Playable {
+    /// It holds PCM or G.711.
+    pub wav: Bytes,
+    /// The file that it was decoded from.
+    pub mp3: Option<Bytes>,
+}
+
+/// The relay would open all that FFmpeg knows, also a playlist that names other files.
+pub fn playable(file: Bytes) -> Result<Playable, String> {
+    match file[..] {
+        _ if file.len() > BYTES_MAX => Err(too_long()),
+        [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'A', b'V', b'E', ..] => {
+            let wav = fitted(&file).ok_or("its WAV header is cut off or damaged")??;
+            Ok(Playable { wav, mp3: None })
+        }
+        [b'I', b'D', b'3', ..] | [0xff, 0xe0..=0xff, ..] => {
+            Ok(Playable { wav: decoded(&file)?, mp3: Some(file) })
+        }
+        _ => Err(UNKNOWN.into()),
+    }
+}
+
+/// An MP3 as WAV of one channel. rtpengine 12.5 plays no MP3, and 26 does not know its length.
+fn decoded(mp3: &[u8]) -> Result<Bytes, String> {
+    let mut reader = nanomp3::SliceReader::<i16>::new(mp3);
+    // AAC has the same tags and the same sync word.
+    let is_mono = matches!(reader.channels().ok_or(UNKNOWN)?, nanomp3::Channels::Mono);
+    // Half of a high rate still has all that a phone plays.
+    let step: u8 = if reader.sample_rate() >= 32_000 { 2 } else { 1 };
+    let (group, mut samples) = (if is_mono { step } else { 2 * step }, Vec::new());
+    let mean = |all: &[i16]| all.iter().map(|it| it / i16::from(group)).sum::<i16>();
+    while let Some(frame) = reader.read_frame().map_err(|why| format!("{why}: save it anew"))? {
+        samples.extend(frame.chunks_exact(group.into()).map(mean));
+        if samples.len() > SAMPLES_MAX {
+            return Err("this MP3 is too long: cut it to 16 minutes".into());
+        }
+    }
+    if samples.is_empty() {
+        return Err(UNKNOWN.into());
+    }
+    wav(1, reader.sample_rate() / u32::from(step), samples.into_iter())
+}
+
+/// The samples of a WAV file, and their form.
+struct Wav<'a> {
+    encoding: u16,
+    channels: u16,
+    rate: u32,
+    /// Bytes of a sample.
+    width: usize,
+    data: &'a [u8],
+}
+
+impl<'a> Wav<'a> {
+    fn read(file: &'a [u8]) -> Option<Self> {
+        let (form, data) = (chunk(file, b"fmt ")?, chunk(file, b"data")?);
+        let word = |at: usize| Some(u16::from_le_bytes(*form.get(at..)?.first_chunk()?));
+        let encoding = if word(0)? == EXTENSIBLE { word(24)? } else { word(0)? };
+        let (channels, rate) = (word(2)?, u32::from(word(4)?) | u32::from(word(6)?) << 16);
+        if !(1..=32).contains(&channels) || !(1..=768_000).contains(&rate) {
+            return None;
+        }
+        Some(Self { encoding, channels, rate, width: usize::from(word(12)? / channels), data })
+    }
+}
+
+/// A playable WAV file as a Creative Voice file, and its length in milliseconds, which newer
+/// relays do not find out for every file.
+///
+/// rtpengine 12.5 before 12.5.1.32, which Debian 13 has, crashes if the thread of an HTTP request
+/// makes an RTP packet (its issue 1936). That thread decodes only the first block of a file. In
+/// this format the writer chooses the blocks, and a first one of one sample fills no packet.
+pub fn as_voc(file: &[u8]) -> Option<(Vec<u8>, u64)> {
+    let Wav { encoding, channels, rate, width, data } = Wav::read(file)?;
+    let codec = match (encoding, width) {
+        (PCM, 1) => 0,
+        (PCM, 2) => 4,
+        (A_LAW | MU_LAW, 1) => encoding as u8,
+        _ => return None,
+    };
+    let frame = width * usize::from(channels);
+    let (first, rest) = data.split_at_checked(frame)?;
+    let form = [8 * width as u8, channels as u8, codec, 0, 0, 0, 0, 0];
+    let first = [&rate.to_le_bytes()[..], &form, first].concat();
+    // FFmpeg would cut a longer block, perhaps in the middle of a frame.
+    let further = rest.chunks(2_048 / frame * frame).map(|block| (2, block));
+    let mut voc = b"Creative Voice File\x1a\x1a\0\x14\x01\x1f\x11".to_vec();
+    for (kind, block) in std::iter::once((9, &first[..])).chain(further) {
+        voc.push(kind);
+        voc.extend_from_slice(&block.len().to_le_bytes()[..3]);
+        voc.extend_from_slice(block);
+    }
+    voc.push(0);
+    Some((voc, (data.len() / frame) as u64 * 1_000 / u64::from(rate)))
+}
+
+/// The error for a file above the limit.
+pub fn too_long() -> String {
+    format!("it has more than {} MiB", BYTES_MAX >> 20)
+}
+
+/// rtpengine accepts samples of more than 16 bits, and then plays nothing. For a file without
+/// samples it names the length of the sound before. `None` if the header cannot be read.
+fn fitted(file: &Bytes) -> Option<Result<Bytes, String>> {
+    let Wav { encoding, channels, rate, width, data } = Wav::read(file)?;
+    let sample: fn(&[u8]) -> Option<i16> = match (encoding, width) {
+        _ if data.len() < (width * usize::from(channels)).max(1) => return Some(tone("0/20")),
+        (PCM, 3..=8) => |bytes| Some(i16::from_le_bytes(*bytes.last_chunk()?)),
+        (FLOAT, 4) => |bytes| Some((f32::from_le_bytes(*bytes.last_chunk()?) * 32_767.0) as i16),
+        (FLOAT, 8) => |bytes| Some((f64::from_le_bytes(*bytes.last_chunk()?) * 32_767.0) as i16),
+        (PCM, 1 | 2) | (A_LAW | MU_LAW, 1) => return Some(Ok(file.clone())),
+        // rtpengine accepts ADPCM, GSM, G.726 and G.722, and plays silence or at a wrong speed.
+        _ => return Some(Err("it holds neither PCM nor G.711: save it as 16-bit PCM".into())),
+    };
+    let frames = data.chunks_exact(width * usize::from(channels));
+    Some(wav(channels, rate, frames.flat_map(|it| it.chunks_exact(width)).filter_map(sample)))
+}
+
+/// The content of the first chunk of this name. `hound` is not asked: it gives up at a chunk of an
+/// odd length, and at the lengths that a program leaves when it writes to a pipe.
+fn chunk<'a>(file: &'a [u8], name: &[u8; 4]) -> Option<&'a [u8]> {
+    let mut rest = file.get(12..)?;
+    loop {
+        let (found, after) = rest.split_first_chunk::<4>()?;
+        let (length, content) = after.split_first_chunk()?;
+        let length = u32::from_le_bytes(*length) as usize;
+        if found == name {
+            return content.get(..length).filter(|_| length > 0).or(Some(content));
+        }
+        rest = content.get(length..)?.get(length % 2..)?;
+    }
+}
+
+fn wav(
+    channels: u16,
+    sample_rate: u32,
+    mut samples: impl Iterator<Item = i16>,
+) -> Result<Bytes, String> {
+    let form =
+        WavSpec { channels, sample_rate, bits_per_sample: 16, sample_format: SampleFormat::Int };
+    let mut file = Cursor::new(Vec::new());
+    let written = WavWriter::new(&mut file, form).and_then(|mut writer| {
+        samples.try_for_each(|sample| writer.write_sample(sample))?;
+        writer.finalize()
+    });
+    written.map(|()| file.into_inner().into()).map_err(|error| error.to_string())
+}

@@ -1,0 +1,5 @@
+//! Files of the server: who may read them, how they are replaced, and when they are read again.
+
+pub mod atomic;
+pub mod private;
+pub mod reread;

@@ -1,0 +1,12 @@
+//! What all parts of a process take from the machine: clocks, files, the log, the secret of the
+//! sites, and the formats XML, WAV and MP3.
+//!
+//! This crate knows neither the configuration nor any core.
+
+pub mod audio_file;
+pub mod clock;
+pub mod files;
+pub mod keyring;
+pub mod log;
+pub mod usage;
+pub mod xml;

@@ -1,0 +1,5 @@
+//! Keeps the log small, and free of personal data.
+
+pub mod budget;
+pub mod limiter;
+pub mod redaction;

@@ -1,0 +1,56 @@
+//! The built-in applications, which follow the operator's applications in the chain. Only the
+//! verification of callers comes first.
+//!
+//! Their names begin with `rehome.`, a prefix that the operator's applications cannot use. So an
+//! operator's application named `ring` or `menu` does not collide with a built-in one.
+
+use applications::conference::Conference;
+use applications::redirect::Redirect;
+use call::Setting;
+use interface::host::Deployed;
+
+use crate::Config;
+
+/// Those that the configuration asks for, in the order in which a request passes them.
+fn chain(config: &Config) -> Vec<Deployed> {
+    let all: [Option<Deployed>; _] = [
+        crate::sections::notifier::application(config).map(Deployed::of),
+        // A user's lamp is on whichever of the others takes the call.
+        crate::sections::notifier::lines(config).map(Deployed::of),
+        // A menu sends its callers on to any of the others.
+        config.menus.clone().map(Deployed::of),
+        // The number of a conference is no user's.
+        (!config.conference.is_empty()).then(|| {
+            Deployed::of(Conference { rooms: config.conference.clone(), plan: config.plan })
+        }),
+        // The phones of a user ring.
+        crate::sections::ring::application(config).map(applications::ring::Ring::deployed),
+        // Voicemail takes whom nobody has answered.
+        crate::sections::voicemail::application(config).map(Deployed::of),
+    ];
+    all.into_iter().flatten().collect()
+}
+
+/// Adds them to the end of the chain, and the verification of callers to its beginning.
+pub(crate) fn install(config: &Config, verification: Option<Deployed>, setting: &mut Setting) {
+    let built_in = chain(config);
+    if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early) {
+        setting.early.extend(built_in.iter().map(|deployed| call::number_of(&deployed.name)));
+    }
+    setting.chain.extend(built_in);
+    // All applications are to see what the verification has found, also those of the operator.
+    if let Some(verification) = verification {
+        if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early) {
+            setting.early.insert(call::number_of(&verification.name));
+        }
+        setting.chain.insert(0, verification);
+    }
+    setting.packages.clone_from(&config.packages.0);
+    // Behind a chain a call has a record of its own, from which the registrations are asked for.
+    if let Some(registrar) = &config.registrar
+        && config.users.is_none()
+        && setting.chains_calls()
+    {
+        setting.chain.push(Deployed::of(Redirect { domains: registrar.resolved().domains }));
+    }
+}

@@ -1,0 +1,214 @@
+//! Reads the text of a configuration into its types, and finds all mistakes in one go.
+//!
+//! serde stops at the first mistake. So that mistake is noted and corrected in memory, and the
+//! reading begins again. Where the intent is plain (a typo, a number in quotes), the intended key
+//! or value is put in. Otherwise a placeholder of the right type is put in, and no further mistakes
+//! are reported for that section.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_path_to_error::Segment;
+use toml::Spanned;
+use toml::de::{DeTable, DeValue, Deserializer};
+
+use crate::file::File;
+use crate::mistake::{self, Mistake};
+
+/// Mistakes of grammar and type that are told of one file.
+const MISTAKES_MAX: usize = 50;
+/// Readings of one file. A stand-in may take one for each of [`STAND_INS`].
+const READINGS_MAX: usize = 500;
+/// One value of each type that keys have.
+const STAND_INS: [&str; 5] = ["\"127.0.0.1:1\"", "1", "[]", "{}", "false"];
+/// Sections on whose values no check of another section depends. A stand-in in any other one could
+/// make a sound section look wrong.
+const SELF_CONTAINED: [&str; 11] = [
+    "accounting",
+    "admin",
+    "balancer",
+    "crossing",
+    "limits",
+    "queue",
+    "region",
+    "session_timer",
+    "test",
+    "timers",
+    "witness",
+];
+
+/// A file whose values can be checked.
+pub(super) struct Reading<'a> {
+    pub(super) config: File,
+    /// The file with its mistakes mended; each key knows its place in the text.
+    pub(super) table: Spanned<DeTable<'a>>,
+    pub(super) mistakes: Vec<Mistake>,
+    /// The sections whose values are not those that were meant.
+    pub(super) unsure: BTreeSet<String>,
+}
+
+/// One step from a table or a list to what is in it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
+    Key(String),
+    Index(usize),
+}
+
+struct Reader<'a> {
+    file: &'a str,
+    text: &'a str,
+    top: Spanned<DeValue<'a>>,
+    mistakes: Vec<Mistake>,
+    unsure: BTreeSet<String>,
+    /// The places that were mended, with the number of stand-ins that were tried there.
+    mended: BTreeMap<Vec<Step>, usize>,
+}
+
+/// An error has all mistakes that can be found while the values cannot be checked.
+/// `process` names a part of a site file.
+pub(super) fn read<'a>(
+    file: &'a str,
+    text: &'a str,
+    process: Option<&str>,
+) -> Result<Reading<'a>, Vec<Mistake>> {
+    let (table, errors) = DeTable::parse_recoverable(text);
+    if !errors.is_empty() {
+        // After a broken line, keys may land in the wrong table: their types would mislead.
+        let errors = errors.iter().take(READINGS_MAX);
+        let mut mistakes: Vec<_> = errors.map(|it| Mistake::of_toml(file, text, it)).collect();
+        mistakes.sort_by_key(|mistake| mistake.line);
+        mistakes.dedup_by_key(|mistake| mistake.line);
+        mistakes.truncate(MISTAKES_MAX);
+        return Err(mistakes);
+    }
+    let table = crate::site_file::part(file, text, table, process)?;
+    let top = Spanned::new(table.span(), DeValue::Table(table.into_inner()));
+    let (mistakes, unsure, mended) = Default::default();
+    let mut reader = Reader { file, text, top, mistakes, unsure, mended };
+    for _ in 0..READINGS_MAX {
+        let Some(table) = reader.top.get_ref().as_table() else { break };
+        let table = Spanned::new(reader.top.span(), table.clone());
+        let is_sure = |section: &String| SELF_CONTAINED.contains(&section.as_str());
+        match serde_path_to_error::deserialize(Deserializer::from(table.clone())) {
+            Ok(config) if reader.unsure.iter().all(is_sure) => {
+                let Reader { mistakes, unsure, .. } = reader;
+                return Ok(Reading { config, table, mistakes, unsure });
+            }
+            Ok(_) => break,
+            Err(error) => {
+                let path = error.path().iter().map_while(|segment| match segment {
+                    Segment::Map { key } => Some(Step::Key(key.clone())),
+                    Segment::Seq { index } => Some(Step::Index(*index)),
+                    Segment::Enum { .. } | Segment::Unknown => None,
+                });
+                let is_mended = reader.mend(path.collect(), error.inner()).is_some();
+                if !is_mended || reader.mistakes.len() >= MISTAKES_MAX {
+                    break;
+                }
+            }
+        }
+    }
+    reader.mistakes.sort_by_key(|mistake| mistake.line);
+    Err(reader.mistakes)
+}
+
+impl<'a> Reader<'a> {
+    /// Notes a mistake, unless it comes of mending another one. `None` if it cannot be mended.
+    fn mend(&mut self, mut path: Vec<Step>, error: &toml::de::Error) -> Option<()> {
+        let message = error.message();
+        let missing = message.strip_prefix("missing field `").and_then(|it| it.strip_suffix('`'));
+        path.extend(missing.map(|key| Step::Key(key.into())));
+        let is_ours = (0..=path.len()).any(|end| self.mended.contains_key(&path[..end]));
+        if !is_ours {
+            self.mistakes.push(match (missing, &path[..]) {
+                (Some(name), [_]) => {
+                    let remedy = format!("add a section [{name}]");
+                    Mistake { remedy, ..Mistake::of_toml(self.file, self.text, error) }
+                }
+                _ => Mistake::of_toml(self.file, self.text, error),
+            });
+        }
+        if message.starts_with("unknown field") {
+            return self.rename(&path, mistake::meant_word(message));
+        }
+        if !self.mended.contains_key(&path) {
+            self.mended.insert(path.clone(), 0);
+            let text = self.text;
+            if let Some(found) = self.at(&path)
+                && let Some(meant) = text.get(found.span()).and_then(|it| meant(it, message))
+            {
+                *found.get_mut() = meant;
+                return Some(());
+            }
+        }
+        self.stand_in(path)
+    }
+
+    /// Gives a key the name that was meant, or removes it.
+    fn rename(&mut self, path: &[Step], meant: Option<&str>) -> Option<()> {
+        let (Step::Key(name), above) = path.split_last()? else { return None };
+        let DeValue::Table(table) = self.at(above)?.get_mut() else { return None };
+        let span = table.get_key_value(name.as_str())?.0.span();
+        let value = table.remove(name.as_str())?;
+        match meant.filter(|meant| !table.contains_key(*meant)) {
+            Some(meant) => drop(table.insert(Spanned::new(span, meant.to_owned().into()), value)),
+            // What it was meant to say is missing now.
+            None => self.doubt(path),
+        }
+        Some(())
+    }
+
+    /// Tries the next stand-in. When none fits, what holds the value is left out.
+    fn stand_in(&mut self, path: Vec<Step>) -> Option<()> {
+        self.doubt(&path);
+        let tried = self.mended.entry(path.clone()).or_default();
+        let next = STAND_INS.get(*tried).and_then(|text| DeValue::parse(text).ok());
+        *tried += 1;
+        let is_left_out = *tried > STAND_INS.len() + 1;
+        let (last, above) = path.split_last()?;
+        if is_left_out {
+            self.mended.insert(above.to_vec(), STAND_INS.len());
+            return self.stand_in(above.to_vec());
+        }
+        let holder = self.at(above)?;
+        let span = holder.span();
+        let next = next.map(|next| Spanned::new(span.clone(), next.into_inner()));
+        match (holder.get_mut(), last, next) {
+            (DeValue::Table(table), Step::Key(key), Some(next)) => {
+                table.insert(Spanned::new(span, key.clone().into()), next);
+            }
+            (DeValue::Table(table), Step::Key(key), None) => drop(table.remove(key.as_str())),
+            (DeValue::Array(list), Step::Index(index), Some(next)) => *list.get_mut(*index)? = next,
+            (DeValue::Array(list), Step::Index(index), None) => {
+                let others = list.iter().enumerate().filter(|(at, _)| at != index);
+                *list = others.map(|(_, item)| item.clone()).collect();
+                // The entries behind it move up, and have not been read yet.
+                self.mended.retain(|place, _| !place.starts_with(&path));
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn doubt(&mut self, path: &[Step]) {
+        if let Some(Step::Key(section)) = path.first() {
+            self.unsure.insert(section.clone());
+        }
+    }
+
+    fn at(&mut self, path: &[Step]) -> Option<&mut Spanned<DeValue<'a>>> {
+        path.iter().try_fold(&mut self.top, |value, step| match (value.get_mut(), step) {
+            (DeValue::Table(table), Step::Key(key)) => table.get_mut(key.as_str()),
+            (DeValue::Array(list), Step::Index(index)) => list.get_mut(*index),
+            _ => None,
+        })
+    }
+}
+
+/// What was meant by the value `written`, which is refused with this message, where that is plain.
+fn meant<'a>(written: &'a str, message: &str) -> Option<DeValue<'a>> {
+    if message.starts_with("unknown variant") {
+        return Some(DeValue::String(mistake::meant_word(message)?.to_owned().into()));
+    }
+    let unquoted = DeValue::parse(written.trim_matches(['"', '\''])).ok()?.into_inner();
+    (unquoted.is_integer() || unquoted.is_bool()).then_some(unquoted)
+}

@@ -1,0 +1,43 @@
+//! The sections of the file, one module each: its keys, their defaults, and the checks of its own.
+//!
+//! A new key is a field of its section. [`crate::cores`] hands it to the core that needs it, and
+//! [`crate::live`] says whether it changes without a restart.
+
+pub mod accounting;
+pub mod admin;
+pub mod admission;
+pub mod applications;
+pub mod b2bua;
+pub mod balancer;
+pub mod capture;
+pub mod coordination;
+pub(crate) mod country;
+pub mod crossing;
+pub mod database;
+pub mod limits;
+pub mod listeners;
+pub mod media;
+pub mod menu;
+pub mod next_hops;
+pub mod notifier;
+pub mod queue;
+pub mod regions;
+pub mod registrar;
+pub mod ring;
+pub mod services;
+pub mod sip;
+pub mod site;
+pub mod sites;
+pub mod snmp;
+pub mod spill;
+pub mod stir_shaken;
+pub mod storage;
+pub mod tap;
+pub mod test;
+pub mod tier;
+pub mod timers;
+pub mod tls;
+pub mod trunk;
+pub mod users;
+pub mod voicemail;
+pub mod witness;

@@ -1,0 +1,295 @@
+//! The sections `[admission]` and `[[peer]]`: which senders may begin calls, with which
+//! authentication and within which limits.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use admission::{Algorithm, Bounds, Network, Peers, TrustedPeer};
+use serde::Deserialize;
+
+use crate::Resolved;
+use crate::check::{Findings, split_host_port};
+
+/// `[admission]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Admission {
+    /// The emergency numbers.
+    pub emergency: Vec<String>,
+    /// Calls to them that an engine takes from strangers.
+    pub emergency_strangers_per_minute: usize,
+    /// Calls to them that all strangers have at once.
+    pub emergency_strangers_calls_max: u32,
+    /// Namespaces and values of Resource-Priority with which peers' calls pass an overload.
+    pub priority: Vec<String>,
+    /// Calls at once from an address that is no peer.
+    pub source_calls_max: Option<u32>,
+    /// Calls from such an address that begin within a minute.
+    pub source_calls_per_minute: Option<u32>,
+    /// What a challenge offers, in this order. Without it, MD5 is offered wherever it can be used.
+    pub algorithms: Option<Vec<String>>,
+    /// Credentials without `qop` are taken.
+    pub allow_without_qop: bool,
+    /// Beginnings of the User-Agent of phones that are offered MD5 alone.
+    pub md5_agents: Vec<String>,
+    /// For how long a nonce is good.
+    pub nonce_s: u64,
+    /// After so many wrong passwords a source waits.
+    pub wrong_passwords_max: usize,
+    /// For how long it waits.
+    pub wait_s: u64,
+    /// What becomes of a From that is not the user's.
+    pub wrong_from: WrongFrom,
+    /// Numbers of at most so many digits are offered to the applications.
+    pub extension_digits: usize,
+    /// Longer numbers that are, too.
+    pub internal: Vec<String>,
+    /// Without users, only peers may begin something.
+    pub peers_only: bool,
+    /// Hosts that the listeners of balancers advertise, besides that of `sip.advertise`.
+    pub own_hosts: Vec<String>,
+}
+
+impl Default for Admission {
+    fn default() -> Self {
+        let default = admission::Config::default();
+        Self {
+            emergency: default.emergency,
+            emergency_strangers_per_minute: default.emergency_strangers_per_minute,
+            emergency_strangers_calls_max: default.emergency_strangers_calls_max,
+            priority: Vec::new(),
+            source_calls_max: None,
+            source_calls_per_minute: None,
+            algorithms: None,
+            allow_without_qop: default.is_qop_optional,
+            md5_agents: default.md5_agents,
+            nonce_s: default.nonce_life.as_secs(),
+            wrong_passwords_max: default.wrong_passwords_max,
+            wait_s: default.wait.as_secs(),
+            wrong_from: WrongFrom::Refuse,
+            extension_digits: default.extension_digits,
+            internal: default.internal,
+            peers_only: default.is_for_peers_only,
+            own_hosts: Vec::new(),
+        }
+    }
+}
+
+/// `admission.wrong_from`.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WrongFrom {
+    /// The request gets 403.
+    Refuse,
+    /// It passes with the user's address.
+    Correct,
+}
+
+/// `[[peer]]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Trusted {
+    /// What applications and accounting know it by.
+    pub name: String,
+    /// Where it is.
+    pub address: Addresses,
+    /// It stands in front of phones, which log in for their calls, too.
+    #[serde(default)]
+    pub login: bool,
+    /// It is an IMS core, and Rehome is its application server.
+    #[serde(default)]
+    pub ims: bool,
+    /// Calls from it at once.
+    pub calls_max: Option<u32>,
+    /// Calls from it that begin within a minute.
+    pub calls_per_minute: Option<u32>,
+    /// The destinations that the routes take from it.
+    pub dial: Option<Vec<String>>,
+}
+
+/// `peer.address`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(untagged, expecting = "invalid type: expected an address in quotes, or a list of them")]
+pub enum Addresses {
+    /// An address, perhaps with its port, or a network.
+    One(String),
+    /// Several of those.
+    Many(Vec<String>),
+}
+
+impl Addresses {
+    fn all(&self) -> &[String] {
+        match self {
+            Self::One(one) => std::slice::from_ref(one),
+            Self::Many(many) => many,
+        }
+    }
+}
+
+/// What the stage is told; `None` if the file asks for no admission.
+pub fn resolved(config: &Resolved) -> Option<admission::Config> {
+    let has_peers = !config.peer.is_empty() || !config.trunk.is_empty();
+    if config.users.is_none() && config.admission.is_none() && !has_peers {
+        return None;
+    }
+    let section = config.admission.clone().unwrap_or_default();
+    let registrar = config.registrar.iter().filter(|_| config.users.is_some());
+    let edge = config.sip.as_ref().and_then(|sip| split_host_port(&sip.advertise));
+    let peers = config.peer.iter().map(|peer| TrustedPeer {
+        name: peer.name.clone(),
+        networks: peer.address.all().iter().filter_map(|text| text.parse().ok()).collect(),
+        is_for_phones: peer.login,
+        is_ims: peer.ims,
+        bounds: Bounds { calls_max: peer.calls_max, calls_per_minute: peer.calls_per_minute },
+        dial: peer.dial.clone(),
+        trunk: None,
+    });
+    let peers = config.trunk.iter().rev().map(|trunk| trunk.peer()).chain(peers);
+    let of_listeners = config.listener.iter().filter_map(|it| it.host_and_port());
+    let own_hosts =
+        of_listeners.map(|(host, _)| host).chain(section.own_hosts.iter().map(String::as_str));
+    Some(admission::Config {
+        domains: registrar.flat_map(|it| &it.domains).map(|it| it.to_ascii_lowercase()).collect(),
+        edge: edge.map(|(host, _)| host.into()),
+        own_hosts: own_hosts.map(Into::into).collect(),
+        peers: Peers(peers.collect()),
+        is_for_peers_only: section.peers_only,
+        algorithms: match &section.algorithms {
+            Some(names) => names.iter().filter_map(|name| Algorithm::named(name)).collect(),
+            None => admission::Config::default().algorithms,
+        },
+        is_md5_first: section.algorithms.is_none(),
+        is_qop_optional: section.allow_without_qop,
+        md5_agents: section.md5_agents,
+        nonce_life: Duration::from_secs(section.nonce_s),
+        wrong_passwords_max: section.wrong_passwords_max,
+        wait: Duration::from_secs(section.wait_s),
+        wrong_from: match section.wrong_from {
+            WrongFrom::Refuse => admission::WrongFrom::Refused,
+            WrongFrom::Correct => admission::WrongFrom::Corrected,
+        },
+        plan: config.plan,
+        home_prefixes: config.users.iter().flat_map(|it| it.home_prefixes.clone()).collect(),
+        extension_digits: section.extension_digits,
+        pickup: super::notifier::lines(config).and_then(|lines| lines.pickup),
+        subscriptions_max: config
+            .notifier
+            .as_ref()
+            .map(|it| it.subscriptions_max)
+            .filter(|max| *max > 0),
+        internal: built_in_numbers(config).cloned().chain(section.internal).collect(),
+        emergency: section.emergency,
+        emergency_strangers_per_minute: section.emergency_strangers_per_minute,
+        emergency_strangers_calls_max: section.emergency_strangers_calls_max,
+        source_bounds: Bounds {
+            calls_max: section.source_calls_max,
+            calls_per_minute: section.source_calls_per_minute,
+        },
+    })
+}
+
+/// The numbers that built-in applications take.
+fn built_in_numbers(config: &Resolved) -> impl Iterator<Item = &String> {
+    let rooms = config.conference.iter().map(|room| &room.number);
+    let menus = config.menus.iter().flat_map(|all| all.menus.values()).flat_map(|it| &it.numbers);
+    let numbers = rooms.chain(menus).chain(config.voicemail.iter().map(|it| &it.number));
+    numbers.chain(config.ring.iter().flat_map(|ring| ring.numbers.keys()))
+}
+
+pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
+    if let Some(section) = &config.admission {
+        check_section(section, findings);
+    }
+    let mut taken = Vec::new();
+    for (index, peer) in config.peer.iter().enumerate() {
+        let number = index.to_string();
+        let path = |key| ["peer", number.as_str(), key];
+        let name = &peer.name;
+        let is_word = name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
+        if !is_word || !(1..=64).contains(&name.len()) {
+            let remedy = "use up to 64 letters, digits, `-`, `_` and `.`";
+            findings.mistake(&path("name"), format!("{name:?} is no name of a peer"), remedy);
+        }
+        if config.peer[..index].iter().any(|other| other.name == *name) {
+            let remedy = "rename one, or give one peer a list of addresses";
+            findings.mistake(&path("name"), format!("two peers are called {name:?}"), remedy);
+        }
+        if peer.login && config.users.is_none() {
+            let what = "there are no users who could log in".into();
+            findings.mistake(&path("login"), what, "add `[users]`, or remove `login`");
+        }
+        if peer.login && peer.ims {
+            let what = "the subscribers of an IMS core log in there, and not here".into();
+            findings.mistake(&path("ims"), what, "remove `login` or `ims`");
+        }
+        check_addresses(&path("address"), peer.address.all(), &mut taken, findings);
+    }
+}
+
+pub(super) fn check_addresses(
+    path: &[&str],
+    addresses: &[String],
+    taken: &mut Vec<Network>,
+    findings: &mut Findings<'_>,
+) {
+    let remedy = "write it like \"192.0.2.7\", \"192.0.2.7:5060\" or \"192.0.2.0/28\"; names of \
+                  hosts are not looked up";
+    if addresses.is_empty() {
+        findings.mistake(path, "the peer has no address".into(), remedy);
+    }
+    for text in addresses {
+        let Ok(network) = text.parse::<Network>() else {
+            findings.mistake(path, format!("{text:?} is no address or network"), remedy);
+            continue;
+        };
+        if taken.contains(&network) {
+            findings.mistake(path, format!("{text:?} is named twice"), "keep one of the two");
+        }
+        if network.is_everybody() {
+            findings.warning(path, "everybody is this peer, and is believed whom a call is from");
+        }
+        taken.push(network);
+    }
+}
+
+/// Whether it is a `namespace` or an `r-value` of RFC 4412 §3.1.
+fn is_priority(text: &str) -> bool {
+    let is_allowed = |it: char| it.is_ascii_alphanumeric() || "-!%*_+`'~".contains(it);
+    text.splitn(2, '.').all(|part| !part.is_empty() && part.chars().all(is_allowed))
+}
+
+fn check_section(section: &Admission, findings: &mut Findings<'_>) {
+    let mut within = |key: &str, value: u64, range: RangeInclusive<u64>| {
+        if !range.contains(&value) {
+            let what = format!("{key} = {value} is not from {} to {}", range.start(), range.end());
+            findings.mistake(&["admission", key], what, "leave it out to have the default");
+        }
+    };
+    within("nonce_s", section.nonce_s, 1..=3_600);
+    within("wait_s", section.wait_s, 1..=86_400);
+    within("wrong_passwords_max", section.wrong_passwords_max as u64, 1..=100);
+    within("extension_digits", section.extension_digits as u64, 0..=15);
+    let strangers = section.emergency_strangers_per_minute as u64;
+    within("emergency_strangers_per_minute", strangers, 0..=1_000);
+    for host in section
+        .own_hosts
+        .iter()
+        .filter(|it| sip_message::Host::parse(&(*it).clone().into()).is_none())
+    {
+        let remedy = "write the host alone, like \"sip.example.com\": no `sip:`, user or port";
+        findings.mistake(&["admission", "own_hosts"], format!("{host:?} is no host"), remedy);
+    }
+    for wrong in section.priority.iter().filter(|it| !is_priority(it)) {
+        let remedy = "write a namespace like \"ets\", or one value like \"wps.0\"";
+        findings.mistake(&["admission", "priority"], format!("{wrong:?} is no priority"), remedy);
+    }
+    let Some(algorithms) = &section.algorithms else { return };
+    let named: Vec<_> = algorithms.iter().map(|name| Algorithm::named(name)).collect();
+    if !matches!(named[..], [Some(_)]) && !matches!(named[..], [Some(a), Some(b)] if a != b) {
+        findings.mistake(
+            &["admission", "algorithms"],
+            format!("{algorithms:?} cannot be offered"),
+            "list \"SHA-256\", \"MD5\", or both, the preferred one first",
+        );
+    }
+}

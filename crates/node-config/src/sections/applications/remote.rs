@@ -1,0 +1,183 @@
+//! The section of an application that runs on a server of its own, behind HTTP.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use interface::EventKind;
+use interface::host::{Deployed, Remote, Runs, WhenAway};
+use serde::Deserialize;
+
+use super::section::Section;
+use super::{Compiled, Kind};
+use crate::check::Findings;
+use crate::mistake::nearest;
+use crate::secrets::Secret;
+use crate::sections::services::{HttpUrl, Texts, roots};
+
+/// A phone gives up on a request after 32 s (RFC 3261 §17.1.2.2, Timer F).
+const WITHIN_MS_MAX: u64 = 30_000;
+const PATIENCE_S_MAX: u64 = 86_400;
+/// Requests with these methods belong to something that has begun already.
+const NEVER_BEGIN: [&str; 5] = ["ACK", "BYE", "CANCEL", "PRACK", "UPDATE"];
+
+/// Where the steps of an application are sent.
+#[derive(Clone)]
+pub struct Server {
+    /// The name of the application.
+    pub name: String,
+    /// Its addresses, in the order in which they are tried.
+    pub urls: Vec<String>,
+    /// What requests and answers are signed with.
+    pub secret: Option<String>,
+    /// The file that the secret came from.
+    pub secret_file: Option<PathBuf>,
+    /// The events that are sent to it.
+    pub events: BTreeSet<EventKind>,
+    /// How long a phone waits for it.
+    pub within: Duration,
+    /// The certificates that are trusted instead of those of the system.
+    pub ca_file: Option<PathBuf>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Keys {
+    url: Texts,
+    ca_file: Option<PathBuf>,
+    secret: Option<Secret>,
+    secret_file: Option<PathBuf>,
+    events: Option<BTreeSet<EventKind>>,
+    methods: Option<Vec<String>>,
+    within_ms: Option<u64>,
+    patience_s: Option<u64>,
+    #[serde(default)]
+    when_away: WhenAway,
+}
+
+/// Reads a section whose name the program does not know.
+pub(super) fn read(
+    section: &Section<'_>,
+    compiled: &Compiled,
+    services: &BTreeSet<String>,
+    findings: &mut Findings<'_>,
+) -> Option<Kind> {
+    let name = section.name;
+    if !section.table.get_ref().contains_key("url") {
+        report_unknown(name, compiled, findings);
+        return None;
+    }
+    let keys: Keys = section.read(findings)?;
+    let remote = patience(section, &keys, findings);
+    let secret = section.secret("secret", keys.secret, keys.secret_file.clone(), findings);
+    let (Texts(urls), ca_file) = (keys.url, keys.ca_file);
+    if let Some(Err(what)) = ca_file.as_deref().map(roots) {
+        let remedy = "name a readable file of certificates in PEM form";
+        findings.mistake(&section.path("ca_file"), what, remedy);
+    }
+    check_urls(section, &urls, secret.is_some(), findings);
+    let is_usual = |kind: &EventKind| !matches!(kind, EventKind::Request | EventKind::Refused);
+    let usual = || EventKind::ALL.iter().copied().filter(is_usual).collect();
+    let events = keys.events.unwrap_or_else(usual);
+    if !events.contains(&EventKind::Begin) && !events.contains(&EventKind::Told) {
+        let what = format!("`{name}` hears neither `begin` nor `told`, so it starts no work");
+        findings.warning(&section.path("events"), &what);
+    }
+    let deployed = Deployed {
+        name: name.into(),
+        version: String::new(),
+        methods: methods(section, keys.methods, findings),
+        events: events.clone(),
+        services: services.clone(),
+        runs: Runs::Remote(remote),
+    };
+    let secret = secret.map(|secret| secret.0);
+    let server = Server {
+        name: name.into(),
+        urls,
+        secret,
+        secret_file: keys.secret_file,
+        events,
+        within: remote.within,
+        ca_file,
+    };
+    Some(Kind::Http(deployed, server))
+}
+
+fn report_unknown(name: &str, compiled: &Compiled, findings: &mut Findings<'_>) {
+    let known: Vec<&str> = compiled.names().collect();
+    let remedy = match nearest(name, &known) {
+        Some(near) => format!("did you mean `{near}`? Its name is set in the program"),
+        None if known.is_empty() => {
+            "add the `url` of its server, or start the program that was built with it".into()
+        }
+        None => format!("add the `url` of its server, or use one of: {}", known.join(", ")),
+    };
+    let what = format!("this program has no application `{name}`, and the section has no `url`");
+    findings.mistake(&["application", name], what, &remedy);
+}
+
+fn patience(section: &Section<'_>, keys: &Keys, findings: &mut Findings<'_>) -> Remote {
+    let times = [
+        ("within_ms", keys.within_ms, WITHIN_MS_MAX),
+        ("patience_s", keys.patience_s, PATIENCE_S_MAX),
+    ];
+    for (key, time, max) in times {
+        if let Some(time) = time.filter(|time| !(1..=max).contains(time)) {
+            let what = format!("{key} = {time} is too short or too long");
+            findings.mistake(&section.path(key), what, &format!("write 1 to {max}"));
+        }
+    }
+    let default = Remote::default();
+    Remote {
+        within: keys.within_ms.map_or(default.within, Duration::from_millis),
+        patience: keys.patience_s.map_or(default.patience, Duration::from_secs),
+        when_away: keys.when_away,
+    }
+}
+
+fn methods(
+    section: &Section<'_>,
+    written: Option<Vec<String>>,
+    findings: &mut Findings<'_>,
+) -> Vec<String> {
+    let mut methods = written.unwrap_or_else(|| vec!["INVITE".into()]);
+    for method in &mut methods {
+        method.make_ascii_uppercase();
+        let is_word = !method.is_empty() && method.bytes().all(|byte| byte.is_ascii_alphabetic());
+        if !is_word || NEVER_BEGIN.contains(&method.as_str()) {
+            findings.mistake(
+                &section.path("methods"),
+                format!("`{method}` is not the method of a request that begins something"),
+                "write for example `methods = [\"INVITE\", \"MESSAGE\"]`; requests within a call \
+                 are the event `request`",
+            );
+        }
+    }
+    methods
+}
+
+fn check_urls(
+    section: &Section<'_>,
+    urls: &[String],
+    is_signed: bool,
+    findings: &mut Findings<'_>,
+) {
+    let path = section.path("url");
+    let example = "write for example `url = \"http://127.0.0.1:8000/\"`";
+    if urls.is_empty() {
+        findings.mistake(&path, "the list of addresses is empty".into(), example);
+    }
+    for url in urls {
+        match HttpUrl::parse(url) {
+            Ok(url) if !url.is_protected() && !is_signed => {
+                let what = format!("whoever answers at {url} steers calls: add `secret_file`");
+                findings.warning(&path, &what);
+            }
+            Ok(_) => {}
+            Err(why) => {
+                findings.mistake(&path, format!("`{url}` is not an HTTP address: {why}"), example)
+            }
+        }
+    }
+}

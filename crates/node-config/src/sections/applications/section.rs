@@ -1,0 +1,134 @@
+//! One `[application.NAME]` with the lines of its keys, and the keys that every kind of
+//! application has.
+
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use toml::Spanned;
+use toml::de::{DeTable, Deserializer};
+
+use crate::Resolved;
+use crate::check::Findings;
+use crate::secrets::Secret;
+
+/// The keys of [`Common`], which no application gets as its settings.
+pub(super) const COMMON_KEYS: [&str; 4] = ["early", "token", "token_file", "told_per_s"];
+
+/// What every section may say.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(default)]
+pub struct Common {
+    /// The application's calls cross to the other site while they ring.
+    pub early: bool,
+    /// Lets a program tell events to this application, and do nothing else.
+    pub token: Option<Secret>,
+    token_file: Option<PathBuf>,
+    /// Events that this process takes for the application in one second.
+    pub told_per_s: u32,
+}
+
+impl Default for Common {
+    fn default() -> Self {
+        Self { early: false, token: None, token_file: None, told_per_s: 100 }
+    }
+}
+
+/// The section of an application. It is empty if the file has none.
+pub(super) struct Section<'a> {
+    pub(super) name: &'a str,
+    pub(super) is_written: bool,
+    pub(super) table: Spanned<DeTable<'a>>,
+}
+
+impl<'a> Section<'a> {
+    /// `None` if the file has something else than a table under this name.
+    pub(super) fn find<'f: 'a>(
+        name: &'a str,
+        config: &Resolved,
+        findings: &mut Findings<'f>,
+    ) -> Option<Self> {
+        let path = ["application", name];
+        match findings.lines().table(&path) {
+            Some(table) => Some(Self { name, is_written: true, table }),
+            None if config.application.contains_key(name) => {
+                findings.mistake(
+                    &path,
+                    format!("`application.{name}` is not the section of an application"),
+                    "write [application.NAME] above the keys of one application, and \
+                     [applications] above `order`",
+                );
+                None
+            }
+            None => {
+                Some(Self { name, is_written: false, table: Spanned::new(0..0, DeTable::new()) })
+            }
+        }
+    }
+
+    pub(super) fn deserializer(&self) -> Deserializer<'a> {
+        self.table.clone().into()
+    }
+
+    pub(super) fn read<T: DeserializeOwned>(&self, findings: &mut Findings<'_>) -> Option<T> {
+        T::deserialize(self.deserializer()).map_err(|error| findings.wrong_type(&error)).ok()
+    }
+
+    pub(super) fn path<'k>(&'k self, key: &'k str) -> [&'k str; 3] {
+        ["application", self.name, key]
+    }
+
+    /// Reads the common keys, and leaves the others in the section.
+    pub(super) fn take_common(&mut self, findings: &mut Findings<'_>) -> Common {
+        let mut common: Common = self.read(findings).unwrap_or_default();
+        for key in COMMON_KEYS {
+            self.table.get_mut().remove(key);
+        }
+        let key = if common.token.is_some() { "token" } else { "token_file" };
+        common.token = self.secret("token", common.token, common.token_file.take(), findings);
+        let fits_header = |token: &Secret| token.0.bytes().all(|byte| matches!(byte, b' '..=b'~'));
+        if !common.token.as_ref().is_none_or(fits_header) {
+            findings.mistake(
+                &self.path(key),
+                "the token is not one line of ASCII, so that no client could send it".into(),
+                "make one with `openssl rand -hex 32`",
+            );
+        }
+        if common.told_per_s == 0 {
+            findings.mistake(
+                &self.path("told_per_s"),
+                "no event would ever be taken".into(),
+                "write 1 or more; 100 is the default",
+            );
+        }
+        common
+    }
+
+    /// What `KEY` says or the file `KEY_file` holds, without the white space around it.
+    pub(super) fn secret(
+        &self,
+        key: &str,
+        inline: Option<Secret>,
+        file: Option<PathBuf>,
+        findings: &mut Findings<'_>,
+    ) -> Option<Secret> {
+        let file_key = format!("{key}_file");
+        let path = self.path(if file.is_some() { &file_key } else { key });
+        let text = match (inline, file) {
+            (None, None) => return None,
+            (Some(secret), None) => Ok(secret.0),
+            (None, Some(file)) => connector::text_file::read(&file).map_err(|error| {
+                let what = format!("cannot read {}: {error}", file.display());
+                (what, "name a text file in UTF-8 that this user may read")
+            }),
+            (Some(_), Some(_)) => {
+                Err((format!("both `{key}` and `{file_key}` are given"), "keep one of the two"))
+            }
+        };
+        let secret = text.and_then(|text| match text.trim() {
+            "" => Err((format!("the {key} is empty"), "make one with `openssl rand -hex 32`")),
+            secret => Ok(Secret(secret.into())),
+        });
+        secret.map_err(|(what, remedy)| findings.mistake(&path, what, remedy)).ok()
+    }
+}

@@ -1,0 +1,162 @@
+//! The keys of `[[listener]]` and `[connections]`: where an edge accepts connections, how many, and
+//! whom it trusts when it opens one.
+
+pub(crate) mod check;
+
+use std::net::SocketAddr;
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+pub use node_tls::sip::Identity;
+use node_tls::sip::{Files, Renewed};
+use rustls::ServerConfig;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+use sip_message::Host;
+use vocab::Transport;
+
+use crate::check::split_host_port;
+
+/// `[[listener]]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Listener {
+    /// `tcp`, `tls`, `ws`, `wss` or `sctp`.
+    #[serde(deserialize_with = "transport")]
+    pub transport: Transport,
+    /// Where connections are accepted.
+    pub listen: SocketAddr,
+    /// `host:port` that Via, Contact and Record-Route name on its connections, or a name alone.
+    pub advertise: Option<String>,
+    /// The certificate that it shows, unless a client asks for the name of another one.
+    pub certificate: Option<PathBuf>,
+    /// The key of that certificate.
+    pub key: Option<PathBuf>,
+    /// Certificates for other names.
+    #[serde(default)]
+    pub more_certificates: Vec<Identity>,
+    /// Each client must show a certificate that one of these has signed.
+    pub client_ca: Option<PathBuf>,
+    /// Shared by all copies of the configuration, so that a changed one reaches the open socket.
+    #[serde(skip)]
+    tls: Arc<OnceLock<Arc<Renewed<ServerConfig>>>>,
+}
+
+fn transport<'de, D: Deserializer<'de>>(from: D) -> Result<Transport, D::Error> {
+    let name = String::deserialize(from)?;
+    let unknown = || D::Error::unknown_variant(&name, &["tcp", "tls", "ws", "wss", "sctp"]);
+    Transport::parse(name.as_bytes()).ok_or_else(unknown)
+}
+
+fn identity(certificate: Option<&PathBuf>, key: Option<&PathBuf>) -> Option<Identity> {
+    Some(Identity { certificate: certificate?.clone(), key: key?.clone() })
+}
+
+impl Listener {
+    pub(crate) fn files(&self) -> Files {
+        let first = identity(self.certificate.as_ref(), self.key.as_ref());
+        let identities = first.into_iter().chain(self.more_certificates.clone()).collect();
+        Files { identities, ca: self.client_ca.clone() }
+    }
+
+    /// What its handshakes are made with.
+    pub fn tls(&self) -> Arc<Renewed<ServerConfig>> {
+        self.tls.get_or_init(|| Renewed::new(self.files())).clone()
+    }
+
+    /// Has further handshakes made with the files that this copy names.
+    pub fn renew(&self) {
+        self.tls.get().into_iter().for_each(|tls| tls.replace(self.files()));
+    }
+
+    /// Of `advertise`. A name alone has the port 0: peers find one in its SRV records (RFC 3263).
+    pub(crate) fn host_and_port(&self) -> Option<(&str, u16)> {
+        let text = self.advertise.as_deref()?;
+        let is_name = matches!(Host::parse(&text.to_owned().into()), Some(Host::Name(_)));
+        split_host_port(text).or(is_name.then_some((text, 0)))
+    }
+
+    /// The listener as phones are told of it.
+    pub fn advertised(&self) -> edge::Listener {
+        let (host, port) = self.host_and_port().unzip();
+        let in_uri =
+            |host: &str| if host.contains(':') { format!("[{host}]") } else { host.into() };
+        let port = port.unwrap_or(self.listen.port());
+        edge::Listener { transport: self.transport, host: host.map(in_uri), port }
+    }
+}
+
+/// `[connections]`. [`edge::Bounds`] has the defaults, and says what happens at each bound.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Connections {
+    /// Who signs the servers that Rehome connects to; without it, whom the system trusts.
+    pub ca: Option<PathBuf>,
+    /// What Rehome shows to a server that asks for a certificate.
+    pub certificate: Option<PathBuf>,
+    /// The key of that certificate.
+    pub key: Option<PathBuf>,
+    /// Accepted connections.
+    pub connections_max: Option<NonZeroU32>,
+    /// Accepted connections of one source.
+    pub per_source_max: Option<NonZeroU32>,
+    /// Connections before login.
+    pub strangers_max: Option<NonZeroU32>,
+    /// Connections of one source before login.
+    pub strangers_per_source_max: Option<NonZeroU32>,
+    /// Silence of a connection before login.
+    pub stranger_idle_s: Option<NonZeroU32>,
+    /// Connections that Rehome opens.
+    pub outward_max: Option<NonZeroU32>,
+    /// The time to open one.
+    pub connect_within_ms: Option<NonZeroU32>,
+    /// The time for the handshakes of a client, and for one message.
+    pub read_within_ms: Option<NonZeroU32>,
+    /// Bytes of a message.
+    pub message_bytes_max: Option<NonZeroU32>,
+    /// Bytes that wait for one slow reader.
+    pub unwritten_bytes_max: Option<NonZeroU32>,
+    /// Bytes of all messages that wait for an engine.
+    pub repeating_bytes_max: Option<NonZeroU32>,
+    /// Silence after which TCP asks whether the peer is still there.
+    pub keep_alive_s: Option<NonZeroU32>,
+}
+
+impl Connections {
+    /// The certificate and the CA for connections that the edge opens.
+    pub fn files(&self) -> Files {
+        let own = identity(self.certificate.as_ref(), self.key.as_ref());
+        Files { identities: own.into_iter().collect(), ca: self.ca.clone() }
+    }
+
+    /// The key of that name, or its default.
+    pub fn keep_alive_s(&self) -> u32 {
+        self.keep_alive_s.map_or(60, NonZeroU32::get)
+    }
+
+    /// The limits of the edge, with their defaults.
+    pub fn bounds(&self) -> edge::Bounds {
+        let count = |set: Option<NonZeroU32>, usual| set.map_or(usual, |set| set.get() as usize);
+        let time = |set: Option<NonZeroU32>, unit: Duration| set.map(|set| unit * set.get());
+        let (s, ms) = (Duration::from_secs(1), Duration::from_millis(1));
+        let usual = edge::Bounds::default();
+        edge::Bounds {
+            connections_max: count(self.connections_max, usual.connections_max),
+            per_source_max: count(self.per_source_max, usual.per_source_max),
+            strangers_max: count(self.strangers_max, usual.strangers_max),
+            strangers_per_source_max: count(
+                self.strangers_per_source_max,
+                usual.strangers_per_source_max,
+            ),
+            stranger_idle: time(self.stranger_idle_s, s).unwrap_or(usual.stranger_idle),
+            outward_max: count(self.outward_max, usual.outward_max),
+            connect_within: time(self.connect_within_ms, ms).unwrap_or(usual.connect_within),
+            read_within: time(self.read_within_ms, ms).unwrap_or(usual.read_within),
+            message_bytes_max: count(self.message_bytes_max, usual.message_bytes_max),
+            unwritten_bytes_max: count(self.unwritten_bytes_max, usual.unwritten_bytes_max),
+            repeating_bytes_max: count(self.repeating_bytes_max, usual.repeating_bytes_max),
+        }
+    }
+}

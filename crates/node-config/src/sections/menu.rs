@@ -1,0 +1,287 @@
+//! The `[[menu]]` sections: voice menus, with their keys and opening hours.
+//!
+//! Time zones are read from the system's database, once at the start.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use applications::menu::hours::{Holiday, Hours, Opening};
+use applications::menu::{Goal, Menu, Menus};
+use applications::ring::{Address, VOICEMAIL};
+use jiff::tz::TimeZone;
+use serde::Deserialize;
+use telephone::Number;
+
+use super::services::Texts;
+use crate::Resolved;
+use crate::check::Findings;
+use crate::mistake::nearest;
+
+/// Sounds under one key of a section.
+const SOUNDS_MAX: usize = 8;
+const HANG_UP: &str = "hang_up";
+
+/// One `[[menu]]`. [`Menu`] explains the keys.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Section {
+    name: String,
+    #[serde(default)]
+    pub(super) number: Texts,
+    domain: Option<String>,
+    prompt: Option<Texts>,
+    #[serde(default)]
+    keys: BTreeMap<String, String>,
+    invalid: Option<Texts>,
+    ringing: Option<Texts>,
+    busy: Option<Texts>,
+    wait_s: Option<u32>,
+    tries: Option<u32>,
+    otherwise: Option<String>,
+    time_zone: Option<String>,
+    hours: Option<Texts>,
+    /// Texts, or dates of TOML.
+    #[serde(default)]
+    holidays: Vec<toml::Value>,
+    closed_prompt: Option<Texts>,
+    closed: Option<String>,
+}
+
+impl Section {
+    /// Each text that says where a caller is sent.
+    pub(super) fn targets(&mut self) -> impl Iterator<Item = &mut String> {
+        self.keys.values_mut().chain(&mut self.otherwise).chain(&mut self.closed)
+    }
+}
+
+/// Checks the sections, and makes the application of them; `None` if there is none.
+pub(crate) fn install(config: &Resolved, findings: &mut Findings<'_>) -> Option<Menus> {
+    let sip =
+        config.sip.as_ref().filter(|_| config.role.has_engine() && !config.menu.is_empty())?;
+    let domains = config.registrar.iter().flat_map(|registrar| &registrar.domains);
+    let mut all = Menus {
+        menus: BTreeMap::new(),
+        plan: config.plan,
+        domains: domains.map(|domain| domain.to_ascii_lowercase()).collect(),
+        host: Address::of(&format!("sip:{}", sip.advertise))?.domain,
+    };
+    for (index, section) in config.menu.iter().enumerate() {
+        let mut reader = Reader { config, all: &all, section, index: index.to_string(), findings };
+        let menu = reader.menu();
+        reader.check_names(&menu);
+        reader.check_relays(&menu);
+        all.menus.insert(section.name.clone(), menu);
+    }
+    Some(all)
+}
+
+/// Reads one section.
+struct Reader<'a, 'f> {
+    config: &'a Resolved,
+    /// With the menus before this one.
+    all: &'a Menus,
+    section: &'a Section,
+    index: String,
+    findings: &'a mut Findings<'f>,
+}
+
+impl Reader<'_, '_> {
+    fn menu(&mut self) -> Menu {
+        let section = self.section;
+        let mut keys = BTreeMap::new();
+        for (row, target) in &section.keys {
+            if row != "#" && (row.is_empty() || !row.chars().all(|it| "0123456789*".contains(it))) {
+                let remedy = "write digits and `*`, or \"#\" alone";
+                self.mistake(&["keys", row], format!("nobody can press `{row}`"), remedy);
+            }
+            keys.insert(row.clone(), self.goal(&["keys", row], Some(target)));
+        }
+        let prompt: &[&str] = if keys.is_empty() { &[] } else { &["tone:700/600"] };
+        let (ringing, busy) = (["tone:425/1000", "tone:0/4000"], ["tone:425/480", "tone:0/480"]);
+        Menu {
+            numbers: section.number.0.clone(),
+            domain: self.domain_of(section),
+            prompt: self.sounds("prompt", section.prompt.as_ref(), prompt),
+            keys,
+            invalid: self.sounds("invalid", section.invalid.as_ref(), &["tone:300/600"]),
+            ringing: self.sounds("ringing", section.ringing.as_ref(), &ringing),
+            busy: self.sounds("busy", section.busy.as_ref(), &busy.repeat(3)),
+            wait: Duration::from_secs(
+                self.number("wait_s", section.wait_s.unwrap_or(5), 120).into(),
+            ),
+            tries: self.number("tries", section.tries.unwrap_or(3), 10),
+            otherwise: self.goal(&["otherwise"], section.otherwise.as_ref()),
+            hours: self.hours(),
+            closed_prompt: self.sounds("closed_prompt", section.closed_prompt.as_ref(), &[]),
+            closed: self.goal(&["closed"], section.closed.as_ref()),
+        }
+    }
+
+    fn domain_of(&self, section: &Section) -> String {
+        let domain = section.domain.as_ref().or(self.all.domains.first());
+        domain.unwrap_or(&self.all.host).to_ascii_lowercase()
+    }
+
+    fn check_names(&mut self, menu: &Menu) {
+        let (all, name) = (self.all, &self.section.name);
+        if all.menus.contains_key(name) {
+            self.mistake(&["name"], format!("two menus are called `{name}`"), "rename one");
+        }
+        if self.section.domain.is_some() && !all.domains.contains(&menu.domain) {
+            let what = format!("`{}` is not among `registrar.domains`", menu.domain);
+            self.mistake(&["domain"], what, "add it there, or remove `domain`");
+        }
+        let others = all.menus.values().filter(|other| other.domain == menu.domain);
+        let voicemail = self.config.voicemail.iter().map(|voicemail| &voicemail.number);
+        let taken: Vec<_> = others.flat_map(|other| &other.numbers).chain(voicemail).collect();
+        for number in &menu.numbers {
+            if taken.contains(&number) {
+                let what = format!("`{number}` is the number of another menu, or of voicemail");
+                self.mistake(&["number"], what, "give each its own number");
+            } else if !is_name(number) {
+                let what = format!("`{number}` cannot be dialled");
+                self.mistake(&["number"], what, "write one number, or a name without spaces");
+            }
+        }
+    }
+
+    fn check_relays(&mut self, menu: &Menu) {
+        let is_mute =
+            menu.keys.is_empty() && menu.prompt.is_empty() && menu.closed_prompt.is_empty();
+        if !is_mute && self.config.media.is_none() {
+            let what = "a menu with keys or sounds needs a relay".into();
+            self.mistake(&[], what, "add [[media.relays]] with `name`, `control` and `tap`");
+        } else if !menu.keys.is_empty() && !crate::check::prompts::has_taps(self.config) {
+            let what = "a relay without `tap` hears no keys, so only those sent by INFO count";
+            self.findings.warning(&["menu", &self.index, "keys"], what);
+        }
+    }
+
+    fn goal(&mut self, path: &[&str], target: Option<&String>) -> Goal {
+        let Some(target) = target else { return Goal::HangUp };
+        self.goal_of(target).unwrap_or_else(|remedy| {
+            self.mistake(path, format!("no caller can be sent to `{target}`"), &remedy);
+            Goal::HangUp
+        })
+    }
+
+    /// The error is a remedy.
+    fn goal_of(&self, target: &str) -> Result<Goal, String> {
+        let forms = "write a user, a number, a `sip:` URI, \"voicemail:USER\", \
+                     \"menu:NAME\" or \"hang_up\"";
+        let address = |text: &str| match text.contains('@') {
+            true => Address::of(&format!("sip:{text}")).ok_or(forms),
+            false if !is_name(text) => Err(forms),
+            false => Ok(Address { name: text.into(), domain: self.domain_of(self.section) }),
+        };
+        let is_local = |to: &Address| self.all.domains.contains(&to.domain);
+        let text = match target.split_once(':') {
+            None if target == HANG_UP => return Ok(Goal::HangUp),
+            None if target == VOICEMAIL => return Err(forms.into()),
+            Some(("menu", name)) => {
+                let names: Vec<_> = self.config.menu.iter().map(|menu| &*menu.name).collect();
+                return match nearest(name, &names) {
+                    _ if names.contains(&name) => Ok(Goal::Menu(name.into())),
+                    Some(near) => Err(format!("did you mean `menu:{near}`?")),
+                    None => Err(format!("add a [[menu]] with `name = \"{name}\"`")),
+                };
+            }
+            Some((VOICEMAIL, user)) => {
+                self.config.voicemail.as_ref().ok_or("add [voicemail]")?;
+                let user = Some(address(user)?).filter(is_local).ok_or(forms)?;
+                return Ok(Goal::Onward(format!("{};{VOICEMAIL}", user.uri())));
+            }
+            Some(("sip", rest)) if rest.contains('@') => rest,
+            Some(("tel", rest)) => rest,
+            Some((scheme, _)) if !scheme.contains('@') => return Err(forms.into()),
+            Some(_) | None => target,
+        };
+        let to = address(text)?;
+        let is_it = |number: &String| Number::is_same(&to.name, number, self.config.plan);
+        let has_it =
+            |it: &&Section| it.number.0.iter().any(is_it) && self.domain_of(it) == to.domain;
+        Ok(match self.config.menu.iter().find(has_it) {
+            _ if text.contains('@') && !is_local(&to) => Goal::Outside(format!("sip:{text}")),
+            Some(menu) => Goal::Menu(menu.name.clone()),
+            None if text.contains('@') => Goal::Onward(format!("sip:{text}")),
+            None => Goal::Onward(to.uri()),
+        })
+    }
+
+    fn hours(&mut self) -> Hours {
+        let Section { time_zone, hours, holidays, .. } = self.section;
+        let zone = time_zone.as_ref().and_then(|name| TimeZone::get(name).ok());
+        let remedy = "write for example `time_zone = \"Europe/Berlin\"`, and install `tzdata`";
+        if let (Some(name), None) = (time_zone, &zone) {
+            self.mistake(&["time_zone"], format!("the time zone `{name}` is unknown"), remedy);
+        } else if zone.is_none() && (hours.is_some() || !holidays.is_empty()) {
+            self.mistake(&[], "`hours` and `holidays` need a time zone".into(), remedy);
+        }
+        let remedy =
+            "write one span of the 24-hour clock in each text, like \"mon-fri 09:00-17:00\"";
+        let open = hours.as_ref().map(|it| self.each("hours", &it.0, Opening::parse, remedy));
+        let text = |day: &toml::Value| match day {
+            toml::Value::String(text) => text.clone(),
+            toml::Value::Datetime(date) => date.to_string(),
+            other => other.to_string(),
+        };
+        let holidays: Vec<String> = holidays.iter().map(text).collect();
+        let remedy = "write \"2027-03-26\", month and day like \"12-25\", or \"12-24..01-01\"";
+        let holidays = self.each("holidays", &holidays, Holiday::parse, remedy);
+        Hours { zone: zone.unwrap_or(TimeZone::UTC), open, holidays }
+    }
+
+    fn each<T>(
+        &mut self,
+        key: &str,
+        texts: &[String],
+        parse: fn(&str) -> Option<T>,
+        remedy: &str,
+    ) -> Vec<T> {
+        let read = |(index, text): (usize, &String)| {
+            parse(text).or_else(|| {
+                let what = format!("`{text}` in `{key}` cannot be read");
+                self.mistake(&[key, &index.to_string()], what, remedy);
+                None
+            })
+        };
+        texts.iter().enumerate().filter_map(read).collect()
+    }
+
+    fn sounds(&mut self, key: &str, given: Option<&Texts>, default: &[&str]) -> Vec<String> {
+        let Some(Texts(given)) = given else {
+            return default.iter().map(|&it| it.into()).collect();
+        };
+        let sounds: Vec<String> = given.iter().filter(|it| !it.is_empty()).cloned().collect();
+        if sounds.len() > SOUNDS_MAX {
+            let what = format!("`{key}` has more than {SOUNDS_MAX} sounds");
+            self.mistake(&[key], what, "join them into one file");
+        }
+        for sound in &sounds {
+            crate::check::prompts::check(
+                self.config,
+                &["menu", &self.index, key],
+                sound,
+                self.findings,
+            );
+        }
+        sounds
+    }
+
+    fn number(&mut self, key: &str, value: u32, most: u32) -> u32 {
+        if !(1..=most).contains(&value) {
+            let what = format!("{key} = {value} is not from 1 to {most}");
+            self.mistake(&[key], what, "change it, or remove the key");
+        }
+        value
+    }
+
+    fn mistake(&mut self, path: &[&str], what: String, remedy: &str) {
+        self.findings.mistake(&[&["menu", &self.index], path].concat(), what, remedy);
+    }
+}
+
+/// Whether a text can be the name of a user, or a number.
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && !text.contains(|c: char| c.is_whitespace() || ":@".contains(c))
+}

@@ -1,0 +1,107 @@
+//! The `[ring]` section: how long the phones of a user ring, and where a call goes after that.
+
+pub mod slips;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use applications::ring::{self, Address, VOICEMAIL};
+use serde::Deserialize;
+
+use crate::Resolved;
+use crate::check::Findings;
+
+/// What `last` says where calls are refused although there is voicemail.
+const REFUSE: &str = "refuse";
+const RING_S_MAX: u32 = 3_600;
+
+/// `[ring]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Ring {
+    /// How long a target rings, unless the user's entry says.
+    pub ring_s: u32,
+    /// Who gets the calls that no target of a user has taken.
+    pub last: Option<String>,
+    /// The user who is rung for each of these numbers.
+    pub numbers: BTreeMap<String, String>,
+}
+
+impl Default for Ring {
+    fn default() -> Self {
+        Self { ring_s: 30, last: None, numbers: BTreeMap::new() }
+    }
+}
+
+/// The application; `None` without users.
+pub fn application(config: &Resolved) -> Option<ring::Ring> {
+    let (_users, registrar) = (config.users.as_ref()?, config.registrar.as_ref()?);
+    let Ring { ring_s, last, numbers } = config.ring.clone().unwrap_or_default();
+    let domains: Vec<String> = registrar.domains.iter().map(|it| it.to_ascii_lowercase()).collect();
+    let own = config.sip.as_ref().and_then(|sip| Address::of(&format!("sip:{}", sip.advertise)));
+    let routes = config.b2bua.iter().flat_map(|b2bua| &b2bua.routes);
+    let routed = routes.filter_map(|route| match &route.domain {
+        Some(domain) => domains.contains(&domain.to_ascii_lowercase()).then(String::new),
+        None => route.user_prefix.clone(),
+    });
+    // A servlet may take any name.
+    let has_servlet = config.installed.0.iter().any(|entry| entry.kind.deployed().is_none());
+    let admission = super::admission::resolved(config)?;
+    let ring = ring::Ring {
+        plan: config.plan,
+        routed: routed.chain(has_servlet.then(String::new)).collect(),
+        domains,
+        host: own.map(|own| own.domain).unwrap_or_default(),
+        ring_s,
+        last: last.or(Some(VOICEMAIL.into())).filter(|last| last != REFUSE),
+        numbers,
+        has_voicemail: config.voicemail.is_some(),
+        has_relays: config.media.is_some(),
+        shown: super::notifier::lines(config).map(|lines| lines.shown),
+        may_dial: Some(Arc::new(move |dial, uri| {
+            uri.parse().is_ok_and(|uri| admission.may_dial(dial, &uri))
+        })),
+    };
+    Some(ring.indexed())
+}
+
+pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
+    if let Some((ring, rules)) = application(config).zip(super::admission::resolved(config)) {
+        slips::warn(config, (&ring, &rules), findings);
+    }
+    let Some(section) = &config.ring else { return };
+    let Some(ring) = application(config) else {
+        let what = "there are no users whose phones could ring".into();
+        return findings.mistake(&["ring"], what, "add [registrar] and [users], or remove [ring]");
+    };
+    if !(1..=RING_S_MAX).contains(&section.ring_s) {
+        let what = format!("ring_s = {} is not from 1 to {RING_S_MAX}", section.ring_s);
+        findings.mistake(&["ring", "ring_s"], what, "30 is the default");
+    }
+    let Some(domain) = ring.domains.first() else { return };
+    let user = Address { name: "user".into(), domain: domain.clone() };
+    // A domain that is no host is a mistake of `[registrar]`, and makes every target look wrong.
+    if Address::of(&user.uri()).as_ref() != Some(&user) {
+        return;
+    }
+    if let Some(last) = section.last.as_ref().filter(|last| ring.target(last, &user).is_none()) {
+        let remedy = match last.as_str() {
+            VOICEMAIL => "add [voicemail]",
+            _ => "write a user, a number, a `sip:` URI, \"voicemail\" or \"refuse\"",
+        };
+        findings.mistake(&["ring", "last"], format!("no call can be sent to `{last}`"), remedy);
+    }
+    for (number, target) in &section.numbers {
+        let address = ring.target(target, &user).and_then(|uri| Address::of(&uri));
+        if target == VOICEMAIL || !address.is_some_and(|it| ring.domains.contains(&it.domain)) {
+            findings.mistake(
+                &["ring", "numbers", number],
+                format!("`{target}` cannot be a user of `registrar.domains`"),
+                &format!("write a name like \"alice\" or \"alice@{domain}\""),
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

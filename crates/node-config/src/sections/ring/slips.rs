@@ -1,0 +1,144 @@
+//! Warns of settings with which an office starts, but fails at the first call that needs them.
+
+use std::net::IpAddr;
+
+use applications::ring::{Address, Ring, VOICEMAIL};
+use sip_message::Uri;
+use telephone::Number;
+
+use crate::Resolved;
+use crate::check::Findings;
+
+/// How the passwords of the example files begin.
+const EXAMPLE_PASSWORD: &str = "change-me";
+
+/// What calls to users are judged by.
+pub struct Office<'a> {
+    /// The whole configuration.
+    pub config: &'a Resolved,
+    /// The application that rings users.
+    pub ring: &'a Ring,
+    /// Who may dial what.
+    pub rules: &'a admission::Config,
+    /// Whether an address is surely no user's.
+    pub is_nobody: &'a dyn Fn(&Address) -> bool,
+}
+
+pub(super) fn warn(
+    config: &Resolved,
+    (ring, rules): (&Ring, &admission::Config),
+    findings: &mut Findings<'_>,
+) {
+    let Some(first) = ring.domains.first() else { return };
+    let is_public = !ring.host.is_empty() && !is_loopback(&ring.host);
+    if is_public && ring.domains.iter().all(|domain| is_loopback(domain)) {
+        let what = format!("phones that use {} as their domain are refused: list it", ring.host);
+        findings.warning(&["registrar", "domains"], &what);
+    }
+    if config.b2bua.as_ref().is_some_and(|b2bua| b2bua.next_hop.is_none()) {
+        let table = crate::sections::country::table(config);
+        let is_routed = |number: &str| {
+            ring.routed.iter().any(String::is_empty)
+                || table.find(&Uri::sip(Some(number), first.as_str(), None)).is_some()
+        };
+        for number in rules.emergency.iter().filter(|number| !is_routed(number)) {
+            let remedy = "add a route or a `next_hop`, or list others in `admission.emergency`";
+            let what = format!("no route takes the emergency number {number}: {remedy}");
+            findings.warning(&["b2bua"], &what);
+        }
+    }
+    let has_others = rules.plan.has_country() && Some(rules.plan) != telephone::Plan::of("US");
+    if has_others && rules.emergency == admission::Config::default().emergency {
+        let what = "only 112 and 911 are emergency numbers: list yours in `admission.emergency`";
+        findings.warning(&["country"], what);
+    }
+    let users = config.user.iter().map(|user| Address {
+        name: user.name.clone(),
+        domain: user.domain.as_ref().unwrap_or(first).to_ascii_lowercase(),
+    });
+    let users: Vec<Address> = users.collect();
+    let are_all = config.users.as_ref().is_some_and(|it| it.file.is_none() && it.url.is_none());
+    let office = Office { config, ring, rules, is_nobody: &|it| are_all && !users.contains(it) };
+    for (index, (user, address)) in config.user.iter().zip(&users).enumerate() {
+        let mut warn =
+            |key: &str, what: &str| findings.warning(&["user", &index.to_string(), key], what);
+        if is_public && user.password.as_ref().is_some_and(|it| it.0.starts_with(EXAMPLE_PASSWORD))
+        {
+            warn("password", "everybody knows the password of the example: choose another");
+        }
+        for (key, what) in office.of_user(address, &user.forward, &user.dial) {
+            warn(key, &what);
+        }
+    }
+    for (key, what) in office.of_ring() {
+        findings.warning(&["ring", key], &what);
+    }
+}
+
+impl Office<'_> {
+    /// What would fail of one user's entry, each with its key.
+    pub fn of_user(
+        &self,
+        user: &Address,
+        forward: &[String],
+        dial: &[String],
+    ) -> Vec<(&'static str, String)> {
+        let mut slips = Vec::new();
+        if self.rules.emergency.contains(&user.name) {
+            let what = "whoever dials this user makes an emergency call: choose another name";
+            slips.push(("name", what.into()));
+        }
+        let wildcards =
+            dial.iter().filter_map(|prefix| crate::sections::country::wildcard_warning(prefix));
+        slips.extend(wildcards.map(|what| ("dial", what)));
+        for target in forward.iter().filter(|target| *target != VOICEMAIL) {
+            let Some(uri) = self.ring.forwarded_to(target, user) else { continue };
+            let Some(to) = Address::of(&uri) else { continue };
+            if let Some(what) = self.out_of_reach(target, &to) {
+                slips.push(("forward", what));
+            } else if (self.is_nobody)(&to)
+                && uri.parse().is_ok_and(|uri| !self.rules.may_dial(dial, &uri))
+            {
+                let why = "it is no user, and neither `home_prefixes` nor `dial` allows it";
+                slips.push(("forward", format!("no call is forwarded to `{target}`: {why}")));
+            }
+        }
+        slips
+    }
+
+    /// The same of `[ring]`.
+    pub fn of_ring(&self) -> Vec<(&'static str, String)> {
+        let ring = self.ring;
+        let domain = ring.domains.first().cloned().unwrap_or_default();
+        let anybody = Address { name: String::new(), domain };
+        let numbers = ring.numbers.values().map(|target| ("numbers", target));
+        let targets = numbers.chain(ring.last.iter().map(|target| ("last", target)));
+        let slips =
+            targets.filter(|(_, target)| *target != VOICEMAIL).filter_map(|(key, target)| {
+                let to = Address::of(&ring.target(target, &anybody)?)?;
+                let fails = (self.is_nobody)(&to)
+                    && ring.domains.contains(&to.domain)
+                    && to.name.starts_with(char::is_alphabetic)
+                    && !ring.routed.iter().any(|prefix| to.name.starts_with(prefix));
+                let nobody = || fails.then(|| format!("`{target}` is no user: its calls fail"));
+                Some((key, self.out_of_reach(target, &to).or_else(nobody)?))
+            });
+        slips.collect()
+    }
+
+    /// Menus and conferences stand before the ringing of users, and a call never goes back to them.
+    fn out_of_reach(&self, target: &str, to: &Address) -> Option<String> {
+        let mut menus = self.config.menus.iter().flat_map(|all| all.menus.values());
+        let is_it = |number: &String| Number::is_same(&to.name, number, self.config.plan);
+        let is_taken = menus.any(|menu| menu.domain == to.domain && menu.numbers.iter().any(is_it))
+            || self.config.conference.iter().any(|room| is_it(&room.number));
+        (is_taken && self.ring.domains.contains(&to.domain)).then(|| {
+            format!("a menu or a conference cannot be a target: name a user in place of `{target}`")
+        })
+    }
+}
+
+fn is_loopback(host: &str) -> bool {
+    let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
+}

@@ -1,0 +1,201 @@
+//! The sections `[[trunk]]`: accounts with carriers. Each is also a group of next hops, and a peer.
+
+pub mod carrier;
+mod check;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use admission::{Bounds, Network, TrunkPeer, TrustedPeer};
+use call::trunk::{CallerProfile, Register};
+use serde::Deserialize;
+use sip_message::Uri;
+
+use super::next_hops::{Group, Hop, NextHop, Weighted, watch_s};
+use super::users::account::address;
+use crate::Resolved;
+use crate::check::Findings;
+use carrier::Carrier;
+
+/// The time that a REGISTER asks for.
+const EXPIRES_S: u32 = 600;
+
+/// `[[trunk]]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Trunk {
+    /// What routes, applications and accounting know it by.
+    pub name: String,
+    /// The carrier's host in URIs, perhaps with a port.
+    pub domain: String,
+    /// The carrier's servers, in order or with weights; `domain` when absent.
+    pub to: Option<Vec<Hop>>,
+    /// The transport to all of them; the DNS decides when absent.
+    pub transport: Option<Transport>,
+    /// Pause between two OPTIONS; 0: none are sent.
+    #[serde(default = "watch_s")]
+    pub watch_s: u64,
+    /// Further addresses and networks of the carrier.
+    #[serde(default)]
+    pub from: Vec<String>,
+    /// The user part of the account's address.
+    pub user: Option<String>,
+    /// The name to log in with; `user` when absent.
+    pub login: Option<String>,
+    /// A file that holds the password and nothing else.
+    pub password_file: Option<PathBuf>,
+    /// The only realm whose challenges are answered.
+    pub realm: Option<String>,
+    /// The account is kept registered.
+    #[serde(default)]
+    pub register: bool,
+    /// One registration stands for all its numbers (RFC 6140).
+    #[serde(default)]
+    pub bulk: bool,
+    /// The time that a REGISTER asks for.
+    pub expires_s: Option<u32>,
+    /// Which headers carry the caller's number.
+    #[serde(default)]
+    pub caller: CallerProfile,
+    /// The number of callers who have none of their own.
+    pub number: Option<String>,
+    /// The numbers of users.
+    #[serde(default)]
+    pub numbers: BTreeMap<String, String>,
+    /// Where its calls have the number that was called.
+    #[serde(default)]
+    pub called: Called,
+    /// Calls from it at once.
+    pub calls_max: Option<u32>,
+    /// Calls from it that begin within a minute.
+    pub calls_per_minute: Option<u32>,
+    /// The destinations that the routes take from it.
+    pub dial: Option<Vec<String>>,
+    /// The password and the addresses, which change while the process runs.
+    #[serde(skip)]
+    pub carrier: Arc<Carrier>,
+}
+
+/// `trunk.transport`.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Transport {
+    /// Datagrams.
+    Udp,
+    /// A plain connection.
+    Tcp,
+    /// A connection to a server that proves its name.
+    Tls,
+    /// A plain association of SCTP.
+    Sctp,
+}
+
+/// `trunk.called`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Called {
+    /// In the Request-URI.
+    #[default]
+    Uri,
+    /// In To.
+    To,
+}
+
+impl Trunk {
+    fn networks(&self) -> Vec<Network> {
+        self.from.iter().filter_map(|text| text.parse().ok()).collect()
+    }
+
+    fn group(&self) -> Group {
+        let transport = match self.transport {
+            None => "",
+            Some(Transport::Udp) => ";transport=udp",
+            Some(Transport::Tcp) => ";transport=tcp",
+            Some(Transport::Tls) => ";transport=tls",
+            Some(Transport::Sctp) => ";transport=sctp",
+        };
+        let to = self.to.clone().unwrap_or_else(|| vec![Hop::Plain(self.domain.clone())]);
+        let to = to.iter().map(|hop| {
+            let at = [hop.at(), if hop.at().contains(';') { "" } else { transport }].concat();
+            match hop.weight() {
+                Some(weight) => Hop::Weighted(Weighted { at, weight }),
+                None => Hop::Plain(at),
+            }
+        });
+        Group { name: self.name.clone(), to: to.collect(), watch_s: self.watch_s }
+    }
+
+    /// What the admission stage knows of it.
+    pub(super) fn peer(&self) -> TrustedPeer {
+        let is_called_in_to = self.called == Called::To;
+        TrustedPeer {
+            name: self.name.clone(),
+            networks: self.networks(),
+            bounds: Bounds { calls_max: self.calls_max, calls_per_minute: self.calls_per_minute },
+            dial: self.dial.clone(),
+            trunk: Some(TrunkPeer { found: self.carrier.clone(), is_called_in_to }),
+            ..TrustedPeer::default()
+        }
+    }
+
+    /// What calls know of it.
+    pub(crate) fn resolved(&self, config: &Resolved) -> Option<call::trunk::Trunk> {
+        let domain: Uri = format!("sip:{}", self.domain).parse().ok()?;
+        // Whoever is rung for a number calls out with it, and with the first one of several.
+        let rung = config.ring.iter().flat_map(|ring| ring.numbers.iter().rev());
+        let rung = rung.filter(|(number, _)| number.starts_with('+') && is_number(number));
+        let numbers = rung.map(|(number, user)| (user, number)).chain(&self.numbers);
+        let numbers = numbers.filter_map(|(user, it)| Some((user_of(config, user)?, it.clone())));
+        Some(call::trunk::Trunk {
+            name: self.name.clone(),
+            account: Uri::sip(self.user.as_deref(), domain.host()?.clone(), domain.port()),
+            has_password: self.password_file.is_some(),
+            carrier: self.carrier.clone(),
+            register: self.register.then(|| Register {
+                expires_s: self.expires_s.unwrap_or(EXPIRES_S),
+                is_bulk: self.bulk,
+                ping_every: (self.watch_s > 0).then(|| Duration::from_secs(self.watch_s)),
+            }),
+            caller: self.caller,
+            number: self.number.clone(),
+            numbers: numbers.collect(),
+        })
+    }
+}
+
+/// `name@domain` of a user whose domain may be left out.
+pub(super) fn user_of(config: &Resolved, text: &str) -> Option<String> {
+    let text = text.strip_prefix("sip:").unwrap_or(text);
+    let at_home = || Some((text, config.registrar.as_ref()?.domains.first()?.as_str()));
+    text.split_once('@').or_else(at_home).map(|(name, domain)| address(name, domain))
+}
+
+fn is_number(text: &str) -> bool {
+    let digits = text.strip_prefix('+').unwrap_or(text);
+    (1..=32).contains(&digits.len()) && digits.bytes().all(|digit| digit.is_ascii_digit())
+}
+
+/// Checks the trunks and reads their passwords. Each becomes a group of next hops, and its domain
+/// the `host` of the routes that name it. So this follows the checks of groups and routes.
+pub(crate) fn install(config: &mut Resolved, findings: &mut Findings<'_>) {
+    if !config.role.has_engine() {
+        return;
+    }
+    for trunk in &mut config.trunk {
+        let login = trunk.login.clone().or(trunk.user.clone()).unwrap_or_default();
+        trunk.carrier = Arc::new(Carrier::new(login, trunk.realm.clone(), trunk.networks()));
+    }
+    check::check(config, findings);
+    let config = &mut config.file;
+    config.next_hops.extend(config.trunk.iter().map(Trunk::group));
+    let Some(b2bua) = &mut config.b2bua else { return };
+    let routes = b2bua.routes.iter_mut().map(|route| (&route.next_hop, &mut route.host));
+    for (hop, host) in routes.chain(b2bua.next_hop.as_ref().zip(Some(&mut b2bua.host))) {
+        let is_named = |it: &&Trunk| matches!(hop, NextHop::One(name) if *name == it.name);
+        if let Some(trunk) = config.trunk.iter().find(is_named) {
+            host.get_or_insert_with(|| trunk.domain.clone());
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! The password of a trunk and the addresses of its hosts, which may change while a process runs.
+//! The engine reads both from here, and the password never leaves this module.
+
+use std::io::Read;
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fmt, fs};
+
+use admission::{Challenge, Network};
+use call::trunk::Proof;
+use sip_message::Request;
+use vocab::Instant;
+
+/// An address counts for so long after the DNS last gave it: many carriers give a few at a time.
+const KEPT_FOR: Duration = Duration::from_secs(3_600);
+/// Addresses of one trunk; the oldest is forgotten first.
+const ADDRESSES_MAX: usize = 256;
+const PASSWORD_BYTES_MAX: u64 = 1_024;
+
+/// See the module.
+#[derive(Default)]
+pub struct Carrier {
+    login: String,
+    realm: Option<String>,
+    networks: Vec<Network>,
+    changing: Mutex<Changing>,
+}
+
+#[derive(Default)]
+struct Changing {
+    password: String,
+    /// How many different passwords were read.
+    passwords: u64,
+    /// Each with the moment at which it was last found, the oldest first.
+    addresses: Vec<(IpAddr, Instant)>,
+}
+
+impl Carrier {
+    pub(crate) fn new(login: String, realm: Option<String>, networks: Vec<Network>) -> Self {
+        Self { login, realm, networks, changing: Mutex::default() }
+    }
+
+    fn changing(&self) -> MutexGuard<'_, Changing> {
+        self.changing.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reads the password. If the file is of no use, the last password stays.
+    pub fn read_password(&self, file: &Path) -> Result<(), String> {
+        let (mut bytes, name) = (Vec::new(), file.display());
+        let text = fs::File::open(file)
+            .and_then(|file| file.take(PASSWORD_BYTES_MAX + 1).read_to_end(&mut bytes))
+            .and_then(|_| connector::text_file::text(&bytes))
+            .map_err(|error| format!("cannot read {name}: {error}"))?;
+        let password = text.trim_end_matches(['\r', '\n']);
+        let is_long = bytes.len() as u64 > PASSWORD_BYTES_MAX;
+        if password.is_empty() || is_long || password.contains(char::is_control) {
+            return Err(format!("{name} is not one line of 1 to {PASSWORD_BYTES_MAX} bytes"));
+        }
+        let mut changing = self.changing();
+        changing.passwords += u64::from(changing.password != password);
+        changing.password = password.into();
+        Ok(())
+    }
+
+    /// Grows when the password changes.
+    pub fn passwords(&self) -> u64 {
+        self.changing().passwords
+    }
+
+    /// Takes the addresses that its hosts have now.
+    pub fn note(&self, now: Instant, found: impl Iterator<Item = IpAddr>) {
+        let addresses = &mut self.changing().addresses;
+        for address in found.map(|address| address.to_canonical()) {
+            addresses.retain(|(known, _)| *known != address);
+            addresses.push((address, now));
+        }
+        addresses.retain(|(_, at)| now.since(*at) < KEPT_FOR);
+        addresses.drain(..addresses.len().saturating_sub(ADDRESSES_MAX));
+    }
+
+    /// Knows the addresses that `before` has found for the same hosts.
+    pub(crate) fn inherit_addresses(&self, before: &Self) {
+        let addresses = before.changing().addresses.clone();
+        self.changing().addresses = addresses;
+    }
+
+    /// The addresses that the DNS has given, for the status.
+    pub fn addresses(&self) -> Vec<String> {
+        self.changing().addresses.iter().map(|(address, _)| address.to_string()).collect()
+    }
+}
+
+impl admission::Found for Carrier {
+    fn has(&self, address: IpAddr) -> bool {
+        self.changing().addresses.iter().any(|(known, _)| *known == address.to_canonical())
+    }
+}
+
+impl call::trunk::Carrier for Carrier {
+    fn is_at(&self, address: SocketAddr) -> bool {
+        admission::Found::has(self, address.ip()) || self.networks.iter().any(|it| it.has(address))
+    }
+
+    fn prove(&self, challenge: &[u8], request: &Request, count: u32, cnonce: u64) -> Option<Proof> {
+        let challenge = Challenge::read(challenge)
+            .filter(|it| self.realm.as_ref().is_none_or(|realm| realm == it.realm()))?;
+        let (changing, cnonce) = (self.changing(), format!("{cnonce:016x}"));
+        let account = (self.login.as_str(), changing.password.as_str());
+        Some(Proof {
+            realm: challenge.realm().into(),
+            is_stale: challenge.is_stale(),
+            credentials: challenge.answer(account, request, count, &cnonce),
+        })
+    }
+}
+
+impl fmt::Debug for Carrier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Carrier").field("login", &self.login).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,219 @@
+//! A user as an engine keeps it: checked, and with digest hashes in the place of the password
+//! (RFC 7616 §3.4.2). The realm of a user is the domain, in lower case.
+
+use std::collections::HashMap;
+
+use interface::Relay;
+use md5::Md5;
+use serde::Serialize;
+use sha2::{Digest, Sha256};
+use sip_message::Uri;
+
+use super::{Ringing, User};
+use crate::secrets::Secret;
+use crate::sections::country::{tidy_target, why_no_number};
+
+const NAME_BYTES_MAX: usize = 64;
+const DIAL_MAX: usize = 256;
+const PREFIX_BYTES_MAX: usize = 100;
+const FORWARD_MAX: usize = 8;
+const TARGET_BYTES_MAX: usize = 256;
+const RING_S_MAX: u32 = 3_600;
+
+/// Users by `name@domain`.
+pub type Accounts = HashMap<String, Account>;
+
+/// One user. Without a hash, the user can be called and cannot log in.
+#[derive(Clone, PartialEq, Eq, Serialize)]
+pub struct Account {
+    /// HA1 by MD5 (RFC 7616 §3.4.2).
+    #[serde(skip)]
+    pub md5: Option<[u8; 16]>,
+    /// HA1 by SHA-256.
+    #[serde(skip)]
+    pub sha256: Option<[u8; 32]>,
+    /// The destinations that the user may call.
+    pub dial: Vec<String>,
+    /// Calls at a time, if not as in `[users]`.
+    pub calls_max: Option<u32>,
+    /// Calls a minute, if not as in `[users]`.
+    pub calls_per_minute: Option<u32>,
+    /// Where the user's calls are forwarded to.
+    pub forward: Vec<String>,
+    /// How the user's phones ring.
+    pub ring: Ringing,
+    /// For how long they ring, if not as in `[ring]`.
+    pub ring_s: Option<u32>,
+    /// When the user's media passes a relay.
+    pub relay: Option<Relay>,
+}
+
+/// Why an entry cannot be used.
+pub struct Unfit {
+    pub(crate) key: &'static str,
+    /// What is wrong.
+    pub what: String,
+    /// What to do about it.
+    pub remedy: String,
+}
+
+fn unfit<T>(key: &'static str, what: impl Into<String>, remedy: &str) -> Result<T, Unfit> {
+    Err(Unfit { key, what: what.into(), remedy: remedy.into() })
+}
+
+/// The key of a user in [`Accounts`].
+pub fn address(name: &str, domain: &str) -> String {
+    let mut address = [name, "@", domain].concat();
+    address[name.len()..].make_ascii_lowercase();
+    address
+}
+
+/// The hashes of a password: MD5 and SHA-256.
+pub fn hashes(name: &str, domain: &str, password: &str) -> ([u8; 16], [u8; 32]) {
+    let text = format!("{name}:{}:{password}", domain.to_ascii_lowercase());
+    (Md5::digest(&text).into(), Sha256::digest(&text).into())
+}
+
+/// A hash as it is written: hexadecimal, in lower case.
+pub fn digits<const N: usize>(hash: [u8; N]) -> String {
+    let halves = hash.into_iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    halves.map(|half| char::from(b"0123456789abcdef"[usize::from(half)])).collect()
+}
+
+impl User {
+    /// Checks the entry, and gives its address and what is kept of it.
+    pub fn account(mut self, domains: &[String]) -> Result<(String, Account), Unfit> {
+        self.tidy_numbers();
+        let domain = self.domain.as_ref().or(domains.first()).map_or("", String::as_str);
+        if !domains.iter().any(|ours| ours.eq_ignore_ascii_case(domain)) {
+            let remedy = format!("use one of `registrar.domains`: {}", domains.join(", "));
+            return unfit("domain", format!("the domain {domain:?} is not served here"), &remedy);
+        }
+        if !is_name(&self.name) {
+            return unfit(
+                "name",
+                format!("{:?} is no name for a user", self.name),
+                "use 1 to 64 letters, digits and + - _ . ! ~ * ' ( ); the domain has its own key",
+            );
+        }
+        self.check_calls()?;
+        let (md5, sha256) = match self.plain_password()? {
+            Some(password) => Some(hashes(&self.name, domain, &password)).unzip(),
+            None => (hash("md5", self.md5.as_ref())?, hash("sha256", self.sha256.as_ref())?),
+        };
+        let address = address(&self.name, domain);
+        let Self { dial, calls_max, calls_per_minute, forward, ring, ring_s, relay, .. } = self;
+        let ring = ring.unwrap_or_default();
+        let account = Account {
+            md5,
+            sha256,
+            dial,
+            calls_max,
+            calls_per_minute,
+            forward,
+            ring,
+            ring_s,
+            relay,
+        };
+        Ok((address, account))
+    }
+
+    /// Removes what people write between the digits. What cannot be read is left for the check.
+    pub(crate) fn tidy_numbers(&mut self) {
+        self.forward.iter_mut().for_each(tidy_target);
+        for text in &mut self.dial {
+            if let Ok(plain) = admission::read_destination(text) {
+                *text = plain;
+            }
+        }
+    }
+
+    fn plain_password(&self) -> Result<Option<String>, Unfit> {
+        let has_hash = self.md5.is_some() || self.sha256.is_some();
+        let key = if self.password.is_some() { "password" } else { "password_file" };
+        let password = match (&self.password, &self.password_file, has_hash) {
+            (None, None, _) => return Ok(None),
+            (Some(password), None, false) => password.0.clone(),
+            (None, Some(file), false) => match connector::text_file::read(file) {
+                Ok(text) => text.trim_end_matches(['\r', '\n']).into(),
+                Err(error) => {
+                    let what = format!("cannot read {}: {error}", file.display());
+                    return unfit(key, what, "make the file readable for this user");
+                }
+            },
+            _ => {
+                let remedy = "keep either `password`, or `password_file`, or `md5` and `sha256`";
+                return unfit(key, "the password is given in two ways", remedy);
+            }
+        };
+        if password.is_empty() {
+            let remedy = "give one, or remove the key if no phone logs in as this user";
+            return unfit(key, "the password is empty", remedy);
+        }
+        Ok(Some(password))
+    }
+
+    fn check_calls(&self) -> Result<(), Unfit> {
+        for (key, list, max) in
+            [("dial", &self.dial, DIAL_MAX), ("forward", &self.forward, FORWARD_MAX)]
+        {
+            if list.len() > max {
+                return unfit(key, format!("`{key}` has more than {max} entries"), "remove some");
+            }
+        }
+        if let Some((prefix, cause)) =
+            self.dial.iter().find_map(|it| Some((it, why_no_prefix(it)?)))
+        {
+            let what = format!("{prefix:?} is no destination: {cause}");
+            return unfit("dial", what, "write for example \"+44\", \"!0900\" or \"@example.org\"");
+        }
+        if let Some(target) = self.forward.iter().find(|target| !is_target(target)) {
+            let remedy = "write a user, a number, or \"sip:name@host\"";
+            let cause = why_no_number(target).map(|it| format!(": {it}")).unwrap_or_default();
+            return unfit(
+                "forward",
+                format!("no call can be forwarded to {target:?}{cause}"),
+                remedy,
+            );
+        }
+        if let Some(ring_s) = self.ring_s.filter(|ring_s| !(1..=RING_S_MAX).contains(ring_s)) {
+            let what = format!("ring_s = {ring_s} is not from 1 to {RING_S_MAX}");
+            return unfit("ring_s", what, "write the seconds for which the phones ring");
+        }
+        Ok(())
+    }
+}
+
+fn is_name(text: &str) -> bool {
+    let is_plain = |c: char| c.is_alphanumeric() || "+-_.!~*'()".contains(c);
+    (1..=NAME_BYTES_MAX).contains(&text.len()) && text.chars().all(is_plain)
+}
+
+fn why_no_prefix(text: &str) -> Option<String> {
+    match text.len() > PREFIX_BYTES_MAX {
+        true => Some(format!("it has more than {PREFIX_BYTES_MAX} bytes")),
+        false => admission::read_destination(text).err(),
+    }
+}
+
+fn is_target(text: &str) -> bool {
+    let uri = match (text.starts_with("sip:") || text.starts_with("tel:"), text.contains('@')) {
+        (true, _) => text.to_owned(),
+        (false, true) => format!("sip:{text}"),
+        (false, false) => return is_name(&text.replace('#', "*")),
+    };
+    text.len() <= TARGET_BYTES_MAX && uri.parse::<Uri>().is_ok()
+}
+
+fn hash<const N: usize>(
+    key: &'static str,
+    digits: Option<&Secret>,
+) -> Result<Option<[u8; N]>, Unfit> {
+    let Some(Secret(digits)) = digits else { return Ok(None) };
+    if digits.len() != 2 * N || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        let what = format!("`{key}` is not {} hexadecimal digits", 2 * N);
+        return unfit(key, what, "give the hash of `name:domain:password`");
+    }
+    let byte = |at: usize| u8::from_str_radix(&digits[2 * at..][..2], 16).unwrap_or_default();
+    Ok(Some(std::array::from_fn(byte)))
+}

@@ -1,0 +1,53 @@
+//! Tests of `[[trunk]]`: its mistakes, and the route, peer and account that a trunk results in.
+
+use call::trunk::Carrier;
+use vocab::Instant;
+
+use super::*;
+
+#[test]
+fn trunks_that_cannot_work_are_told() {
+    let more = "[[trunk]]\nname = 'a'\ndomain = 'sip:c.test'\nregister = true\nexpires_s = 0\n\
+                number = '030 x'\nnumbers = { alice = '+49301' }\nfrom = ['c.test']\n\
+                [[trunk]]\nname = 'a'\ndomain = 'c.test'\nto = []\nuser = 'me@c.test'\n\
+                password_file = 'no-such-file'\nbulk = true\n";
+    check_golden("trunk", &(whole() + more), None);
+}
+
+#[test]
+fn the_example_of_the_page_is_a_route_a_peer_and_an_account() {
+    let scratch = Scratch::new("trunk");
+    let file = scratch.write("carrier.password", "\u{feff}sesame\r\n");
+    let page = include_str!("../../../../docs/operating/trunks.md");
+    let text = page.split("```").nth(1).and_then(|it| it.strip_prefix("toml")).expect("an example");
+    let text = text.replace("\"carrier.password\"", &format!("{file:?}"));
+    let (config, _) = parse("trunk.toml", &text, None).expect("it can start");
+    assert!(!format!("{config:?}").contains("sesame"));
+    let b2bua = config.b2bua.as_ref().expect("it has routes");
+    assert_eq!(b2bua.host.as_deref(), Some("sip.carrier.example"));
+    assert_eq!(crate::cores::hops(&config)[0].hops.len(), 1);
+    let trunk = config.trunk[0].resolved(&config).expect("it was checked");
+    assert_eq!(trunk.numbers.values().collect::<Vec<_>>(), ["+4930123456", "+4930123457"]);
+
+    let peers = crate::sections::admission::resolved(&config).expect("it has users").peers;
+    let (carrier, address) = (&config.trunk[0].carrier, SocketAddr::from(([192, 0, 2, 7], 40_000)));
+    for (seconds, is_found, counts) in
+        [(0, false, false), (1, true, true), (3_600, false, true), (3_601, false, false)]
+    {
+        let now = Instant::default() + Duration::from_secs(seconds);
+        carrier.note(now, is_found.then_some(address.ip()).into_iter());
+        assert_eq!((peers.at(address).is_some(), carrier.is_at(address)), (counts, counts));
+    }
+}
+
+#[test]
+fn the_servers_of_a_trunk_keep_their_order_and_weights_and_get_its_transport() {
+    let more = "[[trunk]]\nname = 'a'\ndomain = 'c.test'\ntransport = 'tls'\nwatch_s = 7\n\
+                to = [{ at = 'two.test:5071', weight = 2 }, { at = 'one.test', weight = 0 }]\n";
+    let (config, _) = parse("site.toml", &(whole() + more), None).expect("it can start");
+    let group = crate::cores::hops(&config).remove(0);
+    let hops: Vec<_> = group.hops.iter().map(|hop| (hop.at.to_string(), hop.weight)).collect();
+    let expected = [("two.test:5071;transport=tls", 2), ("one.test;transport=tls", 0)];
+    assert_eq!(hops, expected.map(|(at, weight)| (at.to_owned(), Some(weight))));
+    assert_eq!(group.watch_every, Some(Duration::from_secs(7)));
+}

@@ -1,0 +1,9 @@
+//! Drives the servers that carry RTP: rtpengine as the relay, and the media agent (the *tap*) with
+//! its mixers.
+//!
+//! What a call wants of them is decided in `call`, and which relay lives in `host::relays`.
+
+mod ng;
+pub mod relays;
+pub mod tap;
+mod tap_protocol;

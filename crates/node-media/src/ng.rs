@@ -1,0 +1,182 @@
+//! A client of rtpengine's control protocol, "ng": a cookie, a space and a bencoded dictionary, in
+//! a datagram or in the body of a POST.
+//!
+//! For half a minute, rtpengine answers a cookie that it has seen with the reply that it gave then.
+//! So a command can be repeated. Each command has a socket of its own, on which a host says at once
+//! that nothing listens.
+
+use std::hash::{BuildHasher, RandomState};
+use std::net::SocketAddr;
+use std::time::Duration;
+use std::{fmt, io};
+
+use call::media::order::{BAD_SDP, Party};
+use node_clients::failure::Failure;
+use serde::Serialize;
+use serde_bencode::value::Value as Bencoded;
+use serde_json::Value;
+use tokio::io::Interest;
+use tokio::net::UdpSocket;
+use tokio::time::timeout;
+
+/// What one datagram holds.
+pub(crate) const DATAGRAM_MAX: usize = 65_507;
+/// How long each copy of a command is waited for, in milliseconds.
+const WAITS_MS: [u64; 5] = [100, 200, 400, 600, 700];
+
+/// The control port of one relay.
+#[derive(Clone, Debug)]
+pub(crate) struct Ng {
+    control: SocketAddr,
+}
+
+/// Why a command was not done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Error {
+    /// There was no reply. It may have been done all the same.
+    Silent(String),
+    /// The relay says why it did not do it.
+    Refused(String),
+}
+
+impl Ng {
+    pub(crate) fn new(control: SocketAddr) -> Self {
+        Self { control }
+    }
+
+    /// Sends a command of texts, numbers, lists and objects, and repeats it for up to 2 s.
+    pub(crate) async fn ask(&self, command: &Value) -> Result<Value, Error> {
+        self.send(&encode(&cookie(), command)?).await
+    }
+
+    /// The same for a command that is encoded already.
+    pub(crate) async fn send(&self, message: &[u8]) -> Result<Value, Error> {
+        if message.len() > DATAGRAM_MAX {
+            return Err(Error::Refused("the command is too long for a datagram".into()));
+        }
+        let reply = self.exchange(message, WAITS_MS.map(Duration::from_millis)).await;
+        decode(&reply.map_err(|error| Error::Silent(format!("{}: {error}", self.control)))?)
+    }
+
+    /// Sends `message` once for each of `waits`, until there is a reply. Copies are counted, not
+    /// time, so a process that stood still for a while does not take that for the relay's silence.
+    pub(crate) async fn exchange(
+        &self,
+        message: &[u8],
+        waits: impl IntoIterator<Item = Duration>,
+    ) -> io::Result<Vec<u8>> {
+        let any = if self.control.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
+        let socket = UdpSocket::bind(any).await?;
+        socket.connect(self.control).await?;
+        let cookie = message.split_inclusive(|byte| *byte == b' ').next().unwrap_or_default();
+        for wait in waits {
+            socket.send(message).await?;
+            if let Ok(reply) = timeout(wait, reply_to(cookie, &socket)).await {
+                return reply;
+            }
+        }
+        Err(io::ErrorKind::TimedOut.into())
+    }
+}
+
+async fn reply_to(cookie: &[u8], socket: &UdpSocket) -> io::Result<Vec<u8>> {
+    loop {
+        if socket.ready(Interest::READABLE | Interest::ERROR).await?.is_error() {
+            return Err(socket.take_error()?.unwrap_or(io::ErrorKind::ConnectionRefused.into()));
+        }
+        let mut reply = Vec::with_capacity(DATAGRAM_MAX);
+        match socket.try_recv_buf(&mut reply) {
+            Ok(_) if reply.starts_with(cookie) => return Ok(reply),
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+            // It may be a late reply to a command that had this port before.
+            Ok(_) | Err(_) => {}
+        }
+    }
+}
+
+impl Error {
+    /// The fault is in a phone's SDP, not in the relay.
+    pub(crate) fn bad_sdp(why: &str) -> Self {
+        Self::Refused(format!("{BAD_SDP}{why}"))
+    }
+
+    pub(crate) fn is_bad_sdp(&self) -> bool {
+        matches!(self, Self::Refused(why) if why.starts_with(BAD_SDP))
+    }
+
+    /// Whether the relay lacks the session that the command names.
+    pub(crate) fn is_unknown_session(&self) -> bool {
+        matches!(self, Self::Refused(why) if why.eq_ignore_ascii_case("unknown call-id"))
+    }
+
+    /// Whether the relay has no room for another session.
+    pub(crate) fn is_full(&self) -> bool {
+        matches!(self, Self::Refused(why) if why.contains("limit") || why.contains("out of ports"))
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::Silent(why) | Self::Refused(why)) = self;
+        f.write_str(why)
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Silent(why) => Self::Silent(why),
+            Error::Refused(why) => Self::Rejected(why),
+        }
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Silent(why) => Self::Silent(why),
+            Failure::Rejected(why) => Self::Refused(why),
+        }
+    }
+}
+
+/// What a relay calls a party of a session.
+pub(crate) fn tag(party: Party) -> &'static str {
+    match party {
+        Party::A => "a",
+        Party::B => "b",
+    }
+}
+
+/// A cookie that no process has used.
+pub(crate) fn cookie() -> String {
+    format!("{:016x}", RandomState::new().hash_one(()))
+}
+
+pub(crate) fn encode(cookie: &str, command: &impl Serialize) -> Result<Vec<u8>, Error> {
+    let body = serde_bencode::to_bytes(command).map_err(|why| Error::Refused(why.to_string()))?;
+    Ok([cookie.as_bytes(), b" ", &body].concat())
+}
+
+pub(crate) fn decode(message: &[u8]) -> Result<Value, Error> {
+    let body = message.splitn(2, |byte| *byte == b' ').nth(1).unwrap_or_default();
+    let reply = serde_bencode::from_bytes(body).map_or(Value::Null, json_of);
+    match reply["result"].as_str() {
+        Some("ok" | "pong") => Ok(reply),
+        Some(result) => Err(match reply["error-reason"].as_str().unwrap_or(result) {
+            why @ ("Failed to parse SDP" | "Incomplete SDP specification") => Error::bad_sdp(why),
+            why => Error::Refused(why.into()),
+        }),
+        None => Err(Error::Silent("what answers there is no rtpengine".into())),
+    }
+}
+
+fn json_of(value: Bencoded) -> Value {
+    let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
+    match value {
+        Bencoded::Bytes(bytes) => text(bytes).into(),
+        Bencoded::Int(number) => number.into(),
+        Bencoded::List(items) => items.into_iter().map(json_of).collect(),
+        Bencoded::Dict(all) => all.into_iter().map(|(key, of)| (text(key), json_of(of))).collect(),
+    }
+}

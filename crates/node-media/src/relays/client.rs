@@ -1,0 +1,95 @@
+//! The clients that send commands to one relay, over UDP and HTTP.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use call::media::order::Order;
+use http_body_util::Full;
+use hyper::Request;
+use hyper::header::{CONTENT_TYPE, HOST};
+use node_base::audio_file::Playable;
+use node_clients::http::Connections;
+use node_config::sections::media;
+use node_config::sections::services::HttpUrl;
+use serde_bencode::value::Value as Bencoded;
+use tokio::sync::watch::Sender;
+
+use crate::ng::{Error, Ng};
+
+/// Bytes of a command beside its sound, at most.
+const COMMAND_MAX: usize = 256;
+
+pub(super) struct Relay {
+    pub(super) config: media::Relay,
+    pub(super) ng: Ng,
+    http: Option<Connections>,
+    /// Changes with each probe that has found something.
+    pub(super) probes: Sender<()>,
+}
+
+impl Relay {
+    pub(super) fn new(config: &media::Relay) -> Result<Self, String> {
+        let http = |at| Connections::new(HttpUrl::parse(&format!("http://{at}/ng"))?, None);
+        Ok(Self {
+            config: config.clone(),
+            ng: Ng::new(config.control),
+            http: config.http.map(http).transpose()?,
+            probes: Sender::new(()),
+        })
+    }
+
+    /// Begins to play a sound file, and gives its length in milliseconds. With the same cookie, the
+    /// sound does not begin anew when another engine repeats the order.
+    pub(super) async fn play(
+        &self,
+        cookie: &str,
+        order: &Order,
+        Playable { wav, mp3 }: Playable,
+    ) -> Result<u64, Error> {
+        let voc = tokio::task::spawn_blocking(move || node_base::audio_file::as_voc(&wav)).await;
+        let (file, ms) = voc.ok().flatten().ok_or(Error::Refused("it has no samples".into()))?;
+        // An MP3 may fit a datagram where its samples do not, and most versions play it.
+        let is_too_long = self.http.is_none() && file.len() + COMMAND_MAX > crate::ng::DATAGRAM_MAX;
+        let file = mp3.filter(|_| is_too_long).map_or(file, Vec::from);
+        let command = BTreeMap::from([
+            ("command", Bencoded::from("play media")),
+            ("call-id", order.session.as_str().into()),
+            ("from-tag", crate::ng::tag(order.party).into()),
+            ("blob", Bencoded::Bytes(file)),
+        ]);
+        let message = crate::ng::encode(cookie, &command)?;
+        drop(command);
+        if message.len() <= crate::ng::DATAGRAM_MAX {
+            match self.ng.send(&message).await {
+                // Some networks drop the fragments of a long datagram.
+                Err(Error::Silent(_)) if self.http.is_some() => {}
+                reply => return reply.map(|_| ms),
+            }
+        }
+        let Some(http) = &self.http else {
+            let name = &self.config.name;
+            let why = format!("the sound is too long for a datagram: give `{name}` its `http`");
+            return Err(Error::Refused(why));
+        };
+        crate::ng::decode(&post(http, message).await.map_err(Error::Silent)?).map(|_| ms)
+    }
+
+    /// How many sessions the relay has ended by itself, or at the command of its own operator.
+    pub(super) async fn timeouts(&self) -> Result<u64, Error> {
+        let reply = self.ng.ask(&serde_json::json!({ "command": "statistics" })).await?;
+        let totals = &reply["statistics"]["totalstatistics"];
+        let kinds =
+            ["timeout", "silenttimeout", "finaltimeout", "offertimeout", "forcedterminated"];
+        let counts = kinds.iter().map(|kind| totals[format!("{kind}sessions")].as_u64());
+        counts.sum::<Option<u64>>().ok_or_else(|| Error::Refused("its statistics lack them".into()))
+    }
+}
+
+async fn post(http: &Connections, message: Vec<u8>) -> Result<Bytes, String> {
+    let request = Request::post(http.url.target.clone())
+        .header(HOST, &http.url.host_header)
+        .header(CONTENT_TYPE, "application/x-rtpengine-ng")
+        .body(Full::new(message.into()));
+    let response = http.exchange(request.map_err(|error| error.to_string())?).await;
+    Ok(response.map_err(|why| format!("{}: {why}", http.url))?.into_body().unwrap_or_default())
+}

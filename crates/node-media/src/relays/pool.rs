@@ -1,0 +1,143 @@
+//! Carries out each order of a call at the relay that [`host::relays`] names, or at that relay's
+//! tap.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard};
+
+use call::QuestionId;
+use call::media::order::{Done, Order, Task};
+use host::relays::{Outcome, PAUSE, Patience, gone};
+use node_base::clock::Clock;
+use node_clients::failure::Failure;
+
+use super::client::Relay;
+use super::guard::{Guard, Sender};
+use super::lone;
+use super::prompts::Sounds;
+use super::session::{Said, Session, other};
+use crate::ng::Error;
+use crate::tap_protocol::Client;
+
+pub(super) struct Relays {
+    pub(super) clock: Clock,
+    pub(super) health: Mutex<host::relays::Relays>,
+    pub(super) all: Vec<Relay>,
+    pub(super) guard: Guard,
+    pub(super) sounds: Sounds,
+    /// By the names of their relays.
+    pub(super) taps: BTreeMap<String, Client>,
+}
+
+impl Relays {
+    pub(super) fn health(&self) -> MutexGuard<'_, host::relays::Relays> {
+        self.health.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+
+    pub(super) async fn carry(&self, id: QuestionId, order: &Order) -> Result<Done, Failure> {
+        let mut errand = self.health().errand(order);
+        while let Some(index) = errand.relay() {
+            let result = self.at(index, id, order).await;
+            let outcome = match &result {
+                Ok(Some(_)) => Outcome::Done,
+                Ok(None) => Outcome::Gone,
+                Err(Error::Silent(_)) => Outcome::Silent,
+                Err(refusal) if refusal.is_full() => Outcome::Full,
+                Err(refusal) if refusal.is_bad_sdp() => Outcome::BadSdp,
+                Err(_) => Outcome::Refused,
+            };
+            let verdict = self.health().judge(self.clock.now(), &mut errand, outcome);
+            if verdict.deletes {
+                let session = Session { relay: &self.all[index], guard: &self.guard, order };
+                drop(session.delete().await);
+            }
+            if !verdict.goes_on {
+                return Ok(result?.unwrap_or_else(|| gone(order)));
+            }
+        }
+        Ok(gone(order))
+    }
+
+    /// `None` if the relay is dead, dies meanwhile, or lacks the session.
+    async fn at(&self, index: usize, id: QuestionId, order: &Order) -> Result<Option<Done>, Error> {
+        let relay = &self.all[index];
+        let mut probes = relay.probes.subscribe();
+        let is_given_up = || self.health().is_given_up(self.clock.now(), index);
+        let patience = self.health().patience(index, &order.task);
+        let work = self.work(relay, id, order);
+        let result = match patience {
+            Patience::Brief => match tokio::time::timeout(PAUSE, work).await {
+                Ok(result) => result,
+                Err(_) => return Ok(None),
+            },
+            Patience::Whole => work.await,
+            Patience::WhileItLives => {
+                let death = async { while !is_given_up() && probes.changed().await.is_ok() {} };
+                tokio::select! {
+                    biased;
+                    () = death => return Ok(None),
+                    result = work => result,
+                }
+            }
+        };
+        match result {
+            Ok(done) => Ok(Some(Done { relay: relay.config.name.clone(), ..done })),
+            Err(error) if error.is_unknown_session() => Ok(None),
+            Err(silence @ Error::Silent(_)) if patience != Patience::Whole => {
+                // An order may meet a closed port just before the next probe does.
+                drop(relay.probes.subscribe().changed().await);
+                if is_given_up() { Ok(None) } else { Err(silence) }
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn work(&self, relay: &Relay, id: QuestionId, order: &Order) -> Result<Done, Error> {
+        let (session, ends) = (Session { relay, guard: &self.guard, order }, &order.ends);
+        let phone = |from: Option<IpAddr>, is_confined| {
+            Some(Sender { from: from.map(|ip| ip.to_canonical()), is_confined })
+        };
+        let said =
+            |sdp, from: &_| Said { by: order.party, sdp, phone: phone(*from, ends.is_confined) };
+        let mut done = Done::default();
+        match &order.task {
+            Task::Offer { sdp, from, to } => {
+                done.sdp = session.offer(said(sdp, from), *to, &[]).await?;
+                if let Some((sdp, is_confined)) = &ends.answer {
+                    let phone = phone(ends.hearer, *is_confined);
+                    session.answer(Said { by: other(order.party), sdp, phone }).await?;
+                }
+            }
+            Task::Answer { sdp, from } => done.sdp = session.answer(said(sdp, from)).await?,
+            Task::Meet { sdp, from } => done.sdp = lone::meet(&session, said(sdp, from)).await?,
+            Task::Greet { to } => done.sdp = lone::greet(&session, *to).await?,
+            Task::Check => drop(session.query().await?),
+            Task::Delete => {
+                // The session ends also when its tap is away.
+                let (deleted, _) = tokio::join!(session.delete(), self.at_tap(relay, order));
+                deleted?;
+            }
+            Task::Play { sound, is_linked } => {
+                let file = self.sounds.fetch(sound).await?;
+                done.ms = relay.play(&id.to_string(), order, file).await?;
+                if *is_linked {
+                    session.interrupt(order.party).await?;
+                }
+            }
+            Task::Hush => session.hush(order.party).await?,
+            Task::Digits { .. }
+            | Task::Record { .. }
+            | Task::Keep { .. }
+            | Task::Copy { .. }
+            | Task::Uncopy
+            | Task::Join { .. }
+            | Task::Leave => done = self.at_tap(relay, order).await?,
+        }
+        Ok(done)
+    }
+
+    async fn at_tap(&self, relay: &Relay, order: &Order) -> Result<Done, Failure> {
+        let lacking = || Failure::Rejected(format!("relay `{}` has no `tap`", relay.config.name));
+        self.taps.get(&relay.config.name).ok_or_else(lacking)?.carry(order).await
+    }
+}

@@ -1,0 +1,169 @@
+//! The commands that make, change and end one session at an rtpengine (RFC 3264).
+//!
+//! The relay sends to where a phone's packets come from, whatever its description says (latching,
+//! RFC 7362). Between two phones it changes the profile, but no codec.
+
+use call::media::order::{Order, Party, Profile, Task};
+use call::sdp::Sdp;
+use serde_json::{Value, json};
+
+use super::client::Relay;
+use super::guard::{Guard, Sender, family};
+use crate::ng::{Error, tag};
+
+/// Of the twelve suites that rtpengine offers, two do not encrypt, and all of them together make an
+/// INVITE too long for one packet. Both AES-GCM and both AES-CM-128 suites are left.
+const SDES: [&str; 9] = [
+    "no-NULL_HMAC_SHA1_80",
+    "no-NULL_HMAC_SHA1_32",
+    "no-F8_128_HMAC_SHA1_80",
+    "no-F8_128_HMAC_SHA1_32",
+    "no-AES_192_CM_HMAC_SHA1_80",
+    "no-AES_192_CM_HMAC_SHA1_32",
+    "no-AES_256_CM_HMAC_SHA1_80",
+    "no-AES_256_CM_HMAC_SHA1_32",
+    "pad",
+];
+
+pub(super) struct Session<'a> {
+    pub(super) relay: &'a Relay,
+    pub(super) guard: &'a Guard,
+    pub(super) order: &'a Order,
+}
+
+/// A session description, and whose it is.
+pub(super) struct Said<'a> {
+    pub(super) by: Party,
+    pub(super) sdp: &'a str,
+    /// `None` for the far side of a phone that is alone.
+    pub(super) phone: Option<Sender>,
+}
+
+impl Session<'_> {
+    /// Gives the offer for the other party. The relay adds `codecs` to it, and converts them.
+    pub(super) async fn offer(
+        &self,
+        said: Said<'_>,
+        to: Profile,
+        codecs: &[&str],
+    ) -> Result<String, Error> {
+        let mut command = match to {
+            Profile::Rtp => json!({
+                "transport-protocol": "RTP/AVP", "ICE": "remove", "rtcp-mux": ["demux"],
+            }),
+            Profile::Srtp => json!({
+                "transport-protocol": "RTP/SAVP", "ICE": "remove", "rtcp-mux": ["demux"],
+                "DTLS": "off", "SDES": SDES,
+            }),
+            Profile::WebRtc => json!({
+                "transport-protocol": "UDP/TLS/RTP/SAVPF", "ICE": "force", "rtcp-mux": ["require"],
+                "SDES": ["off"],
+            }),
+        };
+        command["command"] = "offer".into();
+        // Against a lite agent a browser always leads (RFC 8445 §6.1.1). Otherwise the roles change
+        // with each offer, and a browser needs many seconds to move to another relay.
+        let offerer_leads =
+            Sdp::of(said.sdp).has("ice-ufrag") && !Sdp::of(said.sdp).has("ice-lite");
+        match (offerer_leads, to == Profile::WebRtc) {
+            (true, true) => command["ICE-lite"] = "both".into(),
+            (true, false) => command["ICE-lite"] = "backward".into(),
+            (false, true) => command["ICE-lite"] = "forward".into(),
+            (false, false) => {}
+        }
+        if !codecs.is_empty() {
+            command["codec"] = json!({ "transcode": codecs });
+        }
+        let ends = &self.order.ends;
+        // A lone phone and its far side have one family, since a tap reaches both by one socket.
+        if let (Some(is_ipv6), Task::Offer { .. }) = (ends.hears_ipv6, &self.order.task) {
+            command["address family"] = family(is_ipv6).into();
+        }
+        if !self.relay.config.interfaces.is_empty() {
+            let speaker = said.phone.map_or(ends.hearer, |phone| phone.from);
+            command["direction"] =
+                json!([speaker, ends.hearer].map(|it| self.relay.config.interface(it)));
+        }
+        self.describe(command, said.by, said).await
+    }
+
+    /// Gives the answer for the party that offered.
+    pub(super) async fn answer(&self, said: Said<'_>) -> Result<String, Error> {
+        self.describe(json!({ "command": "answer", "SDES": ["pad"] }), other(said.by), said).await
+    }
+
+    async fn describe(
+        &self,
+        mut command: Value,
+        offerer: Party,
+        said: Said<'_>,
+    ) -> Result<String, Error> {
+        command["call-id"] = self.order.session.as_str().into();
+        command["from-tag"] = tag(offerer).into();
+        // Since 12.5, each copy of a first offer that has this tag gets other ports.
+        if said.by != offerer || !self.order.relay.is_empty() {
+            command["to-tag"] = tag(other(offerer)).into();
+        }
+        command["sdp"] = match said.phone {
+            Some(sender) => self.guard.vetted(said.sdp, sender).map_err(Error::bad_sdp)?.into(),
+            None => said.sdp.into(),
+        };
+        // No phone is told the address 0.0.0.0, which it would take for a hold.
+        command["replace"] = json!(["origin", "session-connection", "zero-address"]);
+        // Once the relay has learned where a phone is, nobody else can speak or press keys for it.
+        // Of a far side it learns nothing, or whoever sent a packet there would hear the phone.
+        let source = if said.phone.is_some() { "strict-source" } else { "asymmetric" };
+        // A party keeps its port at the relay when the other one moves, as after a forked INVITE.
+        command["flags"] = json!([source, "port-latching"]);
+        if let Some(from) = said.phone.and_then(|phone| phone.from) {
+            command["received-from"] = json!([family(from.is_ipv6()), from.to_string()]);
+        }
+        if self.order.renews_dtls {
+            // A relay has one certificate for all sessions, so only another hash gives another
+            // fingerprint. The session keeps the hash of its first description.
+            command["DTLS-fingerprint"] = "sha-384".into();
+        }
+        let reply = self.relay.ng.ask(&command).await?;
+        let sdp = reply["sdp"].as_str().filter(|sdp| !sdp.is_empty()).map(str::to_owned);
+        sdp.ok_or_else(|| Error::Refused("the relay gave no session description".into()))
+    }
+
+    /// All that the relay knows of the session.
+    pub(super) async fn query(&self) -> Result<Value, Error> {
+        self.relay.ng.ask(&json!({ "command": "query", "call-id": self.order.session })).await
+    }
+
+    /// Frees the ports at once. A session that is unknown counts as deleted.
+    pub(super) async fn delete(&self) -> Result<(), Error> {
+        let command =
+            json!({ "command": "delete", "call-id": self.order.session, "delete-delay": 0 });
+        self.relay.ng.ask(&command).await.map(drop)
+    }
+
+    /// Keeps the other party's sound from this one, which could not make sense of two streams.
+    pub(super) async fn interrupt(&self, party: Party) -> Result<(), Error> {
+        self.tell("block media", other(party)).await
+    }
+
+    /// Stops what is played to a party, and lets it hear the other one again.
+    pub(super) async fn hush(&self, party: Party) -> Result<(), Error> {
+        match self.tell("stop media", party).await {
+            // It refuses if nothing has been played.
+            Ok(()) | Err(Error::Refused(_)) => self.tell("unblock media", other(party)).await,
+            silence @ Err(Error::Silent(_)) => silence,
+        }
+    }
+
+    async fn tell(&self, command: &str, party: Party) -> Result<(), Error> {
+        let command =
+            json!({ "command": command, "call-id": self.order.session, "from-tag": tag(party) });
+        self.relay.ng.ask(&command).await.map(drop)
+    }
+}
+
+pub(super) fn other(party: Party) -> Party {
+    match party {
+        Party::A => Party::B,
+        Party::B => Party::A,
+    }
+}

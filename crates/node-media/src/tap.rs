@@ -1,0 +1,67 @@
+//! The tap: a server beside one relay, which does the work on the sound of calls that needs lasting
+//! state or an open connection.
+//!
+//! Engines keep nothing between two messages, and any of them may have the next step of a call. So
+//! keys, recordings, copies and conference participants are kept here, where all engines can ask.
+//!
+//! ```text
+//! engines ── orders ───────────► server ─► orders
+//! relay ──── log of keys ──────► server ─► keys
+//! relay ──── a party's sound ──► ear ─┬──► recording ─► storage
+//!   ▲                                 ├──► copy ─────► RTP or a WebSocket
+//!   └─────── the others' sound ────── └──► participant ◄──► a mixer (janus)
+//! ```
+//!
+//! Nothing is on a disk. Engines notice a restart (`tap_link`), and their calls repeat the orders.
+
+pub mod counters;
+mod dtmf;
+mod fork;
+mod janus;
+mod mixers;
+mod orders;
+mod participant;
+mod recording;
+mod relay;
+mod rtp;
+mod rtp_receiver;
+mod server;
+mod task;
+mod websocket;
+
+use std::io;
+
+use node_config::Config;
+use node_stores::objects::Storage;
+
+pub use mixers::Mixers;
+
+/// Threads that look up host names or write recordings.
+const BLOCKING_THREADS_MAX: usize = 8;
+
+/// Starts the tap of a configuration that has one. It has a thread of its own, so that sound and
+/// signalling never wait for each other.
+pub fn start(config: &Config) -> io::Result<()> {
+    let Some(section) = &config.tap else { return Ok(()) };
+    let socket = std::net::UdpSocket::bind(section.listen).map_err(|error| {
+        io::Error::other(format!("UDP {} cannot be bound: {error}", section.listen))
+    })?;
+    socket.set_nonblocking(true)?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .build()?;
+    // Opened here, so that the work of a folder is not done on the thread of sound.
+    let storage = Storage::of(config).map_err(io::Error::other)?;
+    let server = {
+        let _within = runtime.enter();
+        let orders = orders::Orders::new(config, section, storage).map_err(io::Error::other)?;
+        server::Server::new(socket.try_into()?, config.keyring(), section, orders)
+    };
+    counters::show();
+    std::thread::Builder::new().name("tap".into()).spawn(move || runtime.block_on(server.run()))?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,85 @@
+//! What needs no server: packets out of order, bounds, and mistakes in the configuration.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use proptest::prelude::*;
+use tokio::sync::Semaphore;
+
+use super::*;
+use crate::tap::dtmf::Keys;
+use crate::tap::recording::Tape;
+use crate::tap::rtp::{Frame, Stream};
+
+fn frame(timestamp: u32, sample: i16, count: usize) -> Frame {
+    Frame { source: 1, timestamp, samples: vec![sample; count].into() }
+}
+
+#[test]
+fn a_tape_sorts_packets_keeps_pauses_and_believes_no_leap() {
+    let (mut tape, room) = (Tape::default(), Arc::new(Semaphore::new(1 << 20)));
+    for (timestamp, sample) in [(u32::MAX - 1, 1), (2, 3), (0, 2), (6, 4), (1 << 30, 5)] {
+        assert!(tape.add(&frame(timestamp, sample, 2), usize::MAX, &room));
+    }
+    assert!(tape.samples.starts_with(&[1, 1, 2, 2, 3, 3, 0, 0, 4, 4]));
+    assert!(tape.samples.ends_with(&[5, 5]));
+}
+
+#[test]
+fn a_tape_ends_at_its_length_or_with_the_memory_and_gives_that_back() {
+    let (mut tape, room) = (Tape::default(), Arc::new(Semaphore::new(200)));
+    assert!(!tape.add(&frame(0, 1, 160), 100, &room));
+    assert!(!Tape::default().add(&frame(0, 1, 160), 1_000, &room));
+    assert_eq!(tape.samples.len(), 100);
+    drop(tape);
+    assert_eq!(room.available_permits(), 200);
+}
+
+#[test]
+fn packets_of_30_ms_become_packets_of_20_ms() {
+    let mut stream = Stream::new();
+    let packets = [1000, 1240, 1240].map(|timestamp| stream.push(&frame(timestamp, 0, 240)));
+    let frames = packets.iter().flatten().map(|packet| Frame::parse(packet).unwrap());
+    let made: Vec<_> = frames.map(|frame| (frame.timestamp, frame.samples.len())).collect();
+    assert_eq!(made, [(0, 160), (160, 160), (320, 160)]);
+}
+
+proptest! {
+    #[test]
+    fn any_packet_is_read_or_dropped(first in 0x80_u8..0xc0, rest: Vec<u8>) {
+        if let Some(frame) = Frame::parse(&[&[first, 0], &rest[..]].concat()) {
+            prop_assert!(frame.samples.len() + 10 <= rest.len());
+        }
+    }
+}
+
+#[test]
+fn keys_are_few_grow_old_and_follow_any_cursor() {
+    let keys = Keys::default();
+    let press = || keys.note(br#"{"callid":"s","source_tag":"a","event":11}"#).unwrap();
+    let ask = |after, back| keys.wait("s", "a", after, back).now_or_never().map(|it| it.digits);
+    (0..100).for_each(|_| press());
+    assert_eq!(ask(0, PATIENCE), Some("#".repeat(64)));
+    assert_eq!(ask(1 << 60, PATIENCE), None);
+    assert_eq!(ask(0, Duration::ZERO), None);
+    press();
+    assert_eq!(ask(1 << 60, PATIENCE), Some("#".into()));
+}
+
+#[test]
+fn mistakes_are_told_with_their_lines() {
+    let mixer = "[[media.mixers]]\nname = 'm'\nurl = 'http://127.0.0.1'\n";
+    let room = "[[conference]]\nnumber = '700'\npin = '12#'\n";
+    for (role, text, line, what) in [
+        ("tap", "", 1, "no [tap]"),
+        ("tap", "[tap]\nlisten = '0.0.0.0:1'\nrelay = '127.0.0.1:2'", 5, "not one address"),
+        ("tap", mixer, 6, "ws://"),
+        ("tap", &mixer.repeat(2), 8, "cannot name"),
+        ("all", room, 4, "needs a mixer"),
+        ("all", room, 6, "cannot be entered"),
+        ("all", &room.repeat(2), 8, "two conferences"),
+    ] {
+        let all = node_config::parse("tap.toml", &(head(role) + text), None).unwrap_err();
+        assert!(all.iter().any(|it| it.line == line && it.what.contains(what)), "{what}: {all:?}");
+    }
+}

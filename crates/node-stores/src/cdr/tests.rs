@@ -1,0 +1,184 @@
+//! What is on the disk after rotation, a crash, and a disk that takes nothing for a while.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+
+use call::Account;
+use servlet::EndReason;
+use test_support::child::Child;
+use test_support::disk::Disk;
+use test_support::scratch::Scratch;
+use vocab::{CallKey, Epoch, Instant, SiteId};
+
+use super::{CdrWriter, line};
+
+const NOW: Instant = Instant(1_000_000_000_000);
+const EPOCH: Epoch = Epoch { n: 65_538, site: SiteId(2) };
+
+fn account(leg: u16) -> Account {
+    Account {
+        transport: vocab::Transport::Udp,
+        key: CallKey([0xab; 16]),
+        salt: 0x00_12_34,
+        leg,
+        from: "\"A\" <sip:a@example.com>".into(),
+        to: "<sip:b@example.com>".into(),
+        call_id: "id\"1".into(),
+        begun_at: Instant(NOW.0 - 5_000_000_000),
+        answered_at: Some(Instant(NOW.0 - 3_000_000_000)),
+        ended_at: Instant(NOW.0 - 1_000_000),
+        why: EndReason::Bye,
+        call: "c".into(),
+        payer: "acme".into(),
+        dialled: "sip:b@example.com".into(),
+        reached: "sip:desk@192.0.2.2".into(),
+        ended_by: "callee".into(),
+        referred_by: "".into(),
+        identity: "".into(),
+    }
+}
+
+#[test]
+fn a_line_says_who_when_and_why() {
+    let text = line(&account(3), EPOCH, NOW, 1_700_000_000_000);
+    assert!(text.ends_with('\n'));
+    let read: serde_json::Value = serde_json::from_str(&text).expect("JSON");
+    let expect = serde_json::json!({
+        "id": format!("{}-001234-3", CallKey([0xab; 16])),
+        "epoch": { "n": 65_538, "site": 2 },
+        "from": "\"A\" <sip:a@example.com>",
+        "to": "<sip:b@example.com>",
+        "call_id": "id\"1",
+        "begun_ms": 1_699_999_995_000_u64,
+        "answered_ms": 1_699_999_997_000_u64,
+        "ended_ms": 1_699_999_999_999_u64,
+        "why": "bye",
+        "status": null,
+        "call": "c",
+        "payer": "acme",
+        "dialled": "sip:b@example.com",
+        "reached": "sip:desk@192.0.2.2",
+        "ended_by": "callee",
+        "referred_by": null,
+    });
+    assert_eq!(read, expect);
+    let status = sip_message::StatusCode::BUSY_HERE;
+    let busy = Account { why: EndReason::Failed(status), answered_at: None, ..account(3) };
+    let read: serde_json::Value = serde_json::from_str(&line(&busy, EPOCH, NOW, 0)).expect("JSON");
+    assert_eq!((&read["why"], &read["status"]), (&"failed".into(), &486.into()));
+    assert!(read["answered_ms"].is_null());
+}
+
+#[test]
+fn the_next_file_gets_the_mode_that_an_operator_gave_the_last_one() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let scratch = Scratch::new("accounting_mode");
+    let path = scratch.write("calls.jsonl", "{}\n");
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).expect("it is ours");
+    let cdrs = CdrWriter::open(&path, 1).expect("it opens");
+    cdrs.write(&account(1), EPOCH, NOW);
+    drop(cdrs);
+    let files = std::fs::read_dir(scratch.path()).expect("a folder").flatten();
+    let modes = files.map(|file| file.metadata().expect("a file").permissions().mode() & 0o777);
+    assert_eq!(modes.collect::<Vec<_>>(), [0o640; 2]);
+}
+
+/// The leg numbers on the disk, over all files of the folder.
+fn legs(folder: &Path) -> Vec<u64> {
+    let mut legs = Vec::new();
+    for file in std::fs::read_dir(folder).expect("a folder") {
+        let path = file.expect("an entry").path();
+        if path.is_file() {
+            for line in std::fs::read_to_string(path).expect("text").lines() {
+                let Ok(read) = serde_json::from_str::<serde_json::Value>(line) else { continue };
+                let id = read["id"].as_str().expect("an id");
+                legs.push(id.rsplit('-').next().expect("a leg").parse().expect("a number"));
+            }
+        }
+    }
+    legs.sort_unstable();
+    legs
+}
+
+#[test]
+fn every_record_is_in_one_of_the_files() {
+    let scratch = Scratch::new("accounting-rotated");
+    let path = scratch.path().join("calls.jsonl");
+    let cdrs = CdrWriter::open(&path, 2_000).expect("it can be written");
+    for leg in 0..300 {
+        cdrs.write(&account(leg), EPOCH, NOW);
+        while leg % 50 == 49 && cdrs.counts().written.load(Ordering::Relaxed) <= u64::from(leg) {
+            std::thread::yield_now();
+        }
+    }
+    drop(cdrs);
+    assert_eq!(legs(scratch.path()), (0..300).collect::<Vec<_>>());
+    let files = std::fs::read_dir(scratch.path()).expect("a folder").count();
+    assert!(files >= 3, "{files} files");
+}
+
+#[test]
+fn a_line_that_a_crash_cut_off_spoils_no_other() {
+    let scratch = Scratch::new("accounting-cut");
+    let path = scratch.path().join("calls.jsonl");
+    let whole = line(&account(1), EPOCH, NOW, 0);
+    std::fs::write(&path, format!("{whole}{}", &whole[..40])).expect("it can be written");
+    let cdrs = CdrWriter::open(&path, 1 << 20).expect("it can be written");
+    cdrs.write(&account(2), EPOCH, NOW);
+    drop(cdrs);
+    assert_eq!(legs(scratch.path()), [1, 2]);
+}
+
+#[test]
+fn what_a_disk_refuses_is_written_when_it_takes_it() {
+    let scratch = Scratch::new("accounting-away");
+    let folder = scratch.path().join("mounted");
+    std::fs::create_dir(&folder).expect("it can be made");
+    let path = folder.join("calls.jsonl");
+    let cdrs = CdrWriter::open(&path, 1).expect("it can be written");
+    cdrs.write(&account(1), EPOCH, NOW);
+    let written = |cdrs: &CdrWriter| cdrs.counts().written.load(Ordering::Relaxed);
+    while written(&cdrs) < 1 {
+        std::thread::yield_now();
+    }
+    // The next line wants a new file, and its folder is gone.
+    let away = scratch.path().join("away");
+    std::fs::rename(&folder, &away).expect("it can be renamed");
+    cdrs.write(&account(2), EPOCH, NOW);
+    while cdrs.counts().failures.load(Ordering::Relaxed) < 1 {
+        std::thread::yield_now();
+    }
+    cdrs.write(&account(3), EPOCH, NOW);
+    std::fs::rename(&away, &folder).expect("it can be renamed");
+    while written(&cdrs) < 3 {
+        std::thread::yield_now();
+    }
+    drop(cdrs);
+    assert_eq!(legs(&folder), [1, 2, 3]);
+}
+
+#[test]
+fn d18_what_was_counted_as_written_outlives_a_power_failure() {
+    let child = Child::doing(child_that_loses_power);
+    for enough in [1, 60] {
+        let scratch = Scratch::new("accounting-power");
+        let disk = Disk::with_power(&scratch.path().join("data"), &scratch.path().join("beside"));
+        let written = child.killed_on(Some(&disk), disk.folder(), enough);
+        // Of what was not synced nothing is left.
+        disk.lose_power(|| false);
+        let found = legs(disk.folder());
+        assert!(found.len() as u64 >= written, "{written} written, {found:?} found");
+    }
+}
+
+/// Writes into files of a few lines each, without end.
+fn child_that_loses_power(folder: PathBuf) {
+    let cdrs = CdrWriter::open(&folder.join("calls.jsonl"), 2_000).expect("it can be written");
+    for leg in 0.. {
+        cdrs.write(&account(leg), EPOCH, NOW);
+        while cdrs.counts().written.load(Ordering::Relaxed) <= u64::from(leg) {
+            std::thread::yield_now();
+        }
+        println!("on disk {}", leg + 1);
+    }
+}

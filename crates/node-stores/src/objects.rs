@@ -1,0 +1,152 @@
+//! Keeps recordings and other objects by key: in a bucket of S3, or in a folder at each site.
+//!
+//! ```text
+//! Storage ─┬─ s3 ───────────────────────────► a bucket
+//!          ├─ volume ─┬─ folder               this process has the folder
+//!          │          └─ channel ─► server ─► the volume of the other site, its mirror
+//!          └─ remote ─── channel ─► server ─► the first volume that answers
+//! ```
+//!
+//! Doing anything twice has the effect of doing it once. Nothing is deleted by age.
+
+mod channel;
+mod folder;
+mod legacy;
+mod object;
+mod remote;
+mod s3;
+mod server;
+pub mod service;
+mod tls;
+mod volume;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use admin_api::StorageStatus;
+use bytes::Bytes;
+use node_clients::failure::Failure;
+use node_config::Config;
+use node_config::sections::storage::Section;
+
+use channel::Credentials;
+pub use object::{OBJECT_BYTES_MAX, Object, Page};
+use remote::Remote;
+use s3::S3;
+use volume::Volume;
+
+/// Pages that are joined to one list.
+const PAGES_MAX: usize = 100;
+
+/// The folders that this process has open. All parts of it must share the one index of each.
+static VOLUMES: Mutex<BTreeMap<PathBuf, Weak<Volume>>> = Mutex::new(BTreeMap::new());
+
+/// The storage of `[storage]`. After [`Failure::Silent`] it is worth trying again.
+#[derive(Clone)]
+pub struct Storage(Backend);
+
+#[derive(Clone)]
+enum Backend {
+    Here(Arc<Volume>),
+    Remote(Arc<Remote>),
+    S3(Arc<S3>),
+}
+
+/// How the folder of this process does, if it has one.
+pub fn status(config: &Config) -> Option<StorageStatus> {
+    let volumes = VOLUMES.lock().unwrap_or_else(PoisonError::into_inner);
+    Some(volumes.get(config.storage.as_ref()?.folder.as_ref()?)?.upgrade()?.status())
+}
+
+impl Storage {
+    /// The storage, if one is configured. A folder is served for as long as anybody holds it.
+    pub fn of(config: &Config) -> Result<Option<Self>, String> {
+        let Some(section) = &config.storage else { return Ok(None) };
+        config.site_secret().ok_or("the site has no secret")?;
+        let secret =
+            Credentials { keyring: config.keyring(), requires_tls: config.site.require_encryption };
+        Self::open(section, secret).map(Some)
+    }
+
+    fn open(section: &Section, secret: Credentials) -> Result<Self, String> {
+        if let Some(bucket) = &section.s3 {
+            return Ok(Self(Backend::S3(Arc::new(S3::new(bucket)?))));
+        }
+        let Some(path) = &section.folder else {
+            return Ok(Self(Backend::Remote(Arc::new(Remote::new(&section.servers, secret)))));
+        };
+        let mut volumes = VOLUMES.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(volume) = volumes.get(path).and_then(Weak::upgrade) {
+            return Ok(Self(Backend::Here(volume)));
+        }
+        let volume = Volume::start(path, section, secret.clone())
+            .map_err(|error| format!("`storage.folder` {}: {error}", path.display()))?;
+        if let Some(address) = section.listen {
+            server::start(address, &volume, secret).map_err(|error| {
+                format!("`storage.listen`: TCP {address} cannot be bound: {error}")
+            })?;
+        }
+        volumes.insert(path.clone(), Arc::downgrade(&volume));
+        Ok(Self(Backend::Here(volume)))
+    }
+
+    /// Returns when the object is on the disks of both sites, or of one while the other is away.
+    pub async fn put(&self, key: &str, content: Bytes) -> Result<(), Failure> {
+        object::check_key(key)?;
+        if content.len() > OBJECT_BYTES_MAX {
+            let why = format!("an object has at most {OBJECT_BYTES_MAX} bytes");
+            return Err(Failure::Rejected(why));
+        }
+        match &self.0 {
+            Backend::Here(volume) => volume.change(key, Some(content)).await,
+            Backend::Remote(remote) => remote.put(key, content).await,
+            Backend::S3(bucket) => bucket.put(key, content).await,
+        }
+    }
+
+    /// `None` if there is no such object.
+    pub async fn get(&self, key: &str) -> Result<Option<Bytes>, Failure> {
+        object::check_key(key)?;
+        match &self.0 {
+            Backend::Here(volume) => volume.get(key).await,
+            Backend::Remote(remote) => remote.get(key).await,
+            Backend::S3(bucket) => bucket.get(key).await,
+        }
+    }
+
+    /// The first objects whose keys begin with `prefix` and are greater than `after`.
+    pub(crate) async fn list(&self, prefix: &str, after: &str) -> Result<Page, Failure> {
+        match &self.0 {
+            Backend::Here(volume) => Ok(volume.folder.list(prefix, after)),
+            Backend::Remote(remote) => remote.list(prefix, after).await,
+            Backend::S3(bucket) => bucket.list(prefix, after).await,
+        }
+    }
+
+    /// All objects whose keys begin with `prefix`.
+    pub async fn list_all(&self, prefix: &str) -> Result<Vec<Object>, Failure> {
+        let mut all: Vec<Object> = Vec::new();
+        for _ in 0..PAGES_MAX {
+            let page = self.list(prefix, all.last().map_or("", |last| &last.key)).await?;
+            all.extend(page.objects);
+            if !page.has_more {
+                return Ok(all);
+            }
+        }
+        Err(Failure::Rejected(format!("there are more than {} objects", all.len())))
+    }
+
+    /// It is no failure if there is no such object.
+    pub async fn delete(&self, key: &str) -> Result<(), Failure> {
+        object::check_key(key)?;
+        match &self.0 {
+            Backend::Here(volume) => volume.change(key, None).await,
+            Backend::Remote(remote) => remote.delete(key).await,
+            Backend::S3(bucket) => bucket.delete(key).await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,180 @@
+//! One request to the volume of another process and its answer, on a TCP connection of their own.
+//!
+//! The connection has TLS, unless the other end is of a release without it. A message is a head in
+//! JSON and a content, each after its length.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use node_base::keyring::Keyring;
+use node_clients::failure::Failure;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsStream;
+
+use super::folder::Version;
+use super::legacy::Legacy;
+use super::object::{OBJECT_BYTES_MAX, Page};
+use super::tls;
+
+/// Bytes that are sealed at a time. Calls get their turn between two pieces.
+const PIECE_BYTES: usize = 64 << 10;
+/// For a connection and the proof of the secret.
+const GREET_WITHIN: Duration = Duration::from_secs(3);
+/// For each piece, and so also for the disks before an answer.
+const PIECE_WITHIN: Duration = Duration::from_secs(15);
+
+/// What a volume is asked. `Offer` and `Copy` come from its mirror.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Request {
+    Put { key: String },
+    Get { key: String },
+    List { prefix: String, after: String },
+    Delete { key: String },
+    Offer { versions: Vec<(String, Version)> },
+    Copy { key: String, version: Version },
+}
+
+/// What it answers.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Answer {
+    Done,
+    Absent,
+    Page(Page),
+    /// Whether it wants each version of an offer. `life` is another one after each start.
+    Wanted {
+        wanted: Vec<bool>,
+        life: [u8; 16],
+    },
+    Rejected(String),
+    Failed(String),
+}
+
+/// Asks the volume at `address`.
+pub(super) async fn ask(
+    address: SocketAddr,
+    credentials: &Credentials,
+    request: &Request,
+    content: &[u8],
+) -> Result<(Answer, Bytes), Failure> {
+    let exchange = async {
+        let mut channel = Box::pin(Channel::dial(address, credentials)).await?;
+        channel.send(request, content).await?;
+        channel.receive().await
+    };
+    match exchange.await {
+        Ok((Answer::Rejected(why), _)) => Err(Failure::Rejected(why)),
+        Ok((Answer::Failed(why), _)) => Err(Failure::Silent(format!("{address}: {why}"))),
+        Ok(answered) => Ok(answered),
+        Err(error) => Err(Failure::Silent(format!("{address}: {error}"))),
+    }
+}
+
+/// What a process proves itself with, and asks of the other end.
+#[derive(Clone)]
+pub(super) struct Credentials {
+    pub(super) keyring: Keyring,
+    pub(super) requires_tls: bool,
+}
+
+impl Credentials {
+    /// The key for an older release. None of those can have a secret that was rotated.
+    fn legacy_key(&self) -> io::Result<[u8; 32]> {
+        let key = *self.keyring.get().current();
+        match self.requires_tls || key.id() != 0 {
+            true => Err(io::Error::other("the other end speaks no TLS: upgrade it")),
+            false => Ok(key.bytes()),
+        }
+    }
+}
+
+/// A connection whose other end knows the secret.
+pub(super) enum Channel {
+    Tls(Box<TlsStream<TcpStream>>),
+    Legacy(Legacy),
+}
+
+async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+    let stream = timeout(GREET_WITHIN, TcpStream::connect(address)).await??;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+impl Channel {
+    pub(super) async fn dial(address: SocketAddr, credentials: &Credentials) -> io::Result<Self> {
+        let (stream, secret) = (connect(address).await?, credentials.keyring.get());
+        if let Some(stream) = timeout(GREET_WITHIN, tls::connect(stream, &secret)).await?? {
+            return Ok(Self::Tls(Box::new(stream)));
+        }
+        let (key, stream) = (credentials.legacy_key()?, connect(address).await?);
+        timeout(GREET_WITHIN, Legacy::greet(stream, &key, true)).await?.map(Self::Legacy)
+    }
+
+    pub(super) async fn accept(stream: TcpStream, credentials: Credentials) -> io::Result<Self> {
+        let greeting = async {
+            stream.set_nodelay(true)?;
+            if tls::is_spoken(&stream).await? {
+                let secret = credentials.keyring.get();
+                return Ok(Self::Tls(Box::new(tls::accept(stream, &secret).await?)));
+            }
+            Legacy::greet(stream, &credentials.legacy_key()?, false).await.map(Self::Legacy)
+        };
+        timeout(GREET_WITHIN, greeting).await?
+    }
+
+    pub(super) async fn send(&mut self, head: &impl Serialize, content: &[u8]) -> io::Result<()> {
+        for part in [&serde_json::to_vec(head)?, content] {
+            self.write(&u32::try_from(part.len()).map_err(io::Error::other)?.to_be_bytes()).await?;
+            self.write(part).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn receive<T: DeserializeOwned>(&mut self) -> io::Result<(T, Bytes)> {
+        let (head, content) = (self.read_part().await?, self.read_part().await?);
+        Ok((serde_json::from_slice(&head)?, content.into()))
+    }
+
+    async fn read_part(&mut self) -> io::Result<Vec<u8>> {
+        let length = self.read(4).await?.iter().fold(0, |sum, byte| sum << 8 | usize::from(*byte));
+        if length > OBJECT_BYTES_MAX {
+            return Err(io::Error::other(format!("a message has {length} bytes")));
+        }
+        self.read(length).await
+    }
+
+    async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        for piece in bytes.chunks(PIECE_BYTES) {
+            match self {
+                Self::Tls(stream) => {
+                    timeout(PIECE_WITHIN, stream.write_all(piece)).await??;
+                    timeout(PIECE_WITHIN, stream.flush()).await??;
+                }
+                Self::Legacy(legacy) => timeout(PIECE_WITHIN, legacy.write(piece)).await??,
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    async fn read(&mut self, length: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; length];
+        for piece in bytes.chunks_mut(PIECE_BYTES) {
+            match self {
+                Self::Tls(stream) => {
+                    timeout(PIECE_WITHIN, stream.read_exact(piece)).await??;
+                }
+                Self::Legacy(legacy) => timeout(PIECE_WITHIN, legacy.read(piece)).await??,
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(bytes)
+    }
+}

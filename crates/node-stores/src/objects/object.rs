@@ -1,0 +1,44 @@
+//! What all kinds of storage agree on: which keys there are, and how objects are listed.
+
+use node_clients::failure::{Failure, shortened};
+use serde::{Deserialize, Serialize};
+
+/// Bytes of an object. They hold more than an hour of a recording.
+pub const OBJECT_BYTES_MAX: usize = 64 << 20;
+/// Bytes of a key, which must fit into the name of one file.
+const KEY_BYTES_MAX: usize = 255;
+/// Objects on a page.
+pub(super) const PAGE_MAX: usize = 1_000;
+
+/// An object in a list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Object {
+    /// Its key.
+    pub key: String,
+    /// Its size.
+    pub bytes: u64,
+    /// The folder has a mirror, which is not known to have this object.
+    pub at_risk: bool,
+}
+
+/// Objects in the order of their keys.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Page {
+    pub(crate) objects: Vec<Object>,
+    pub(crate) has_more: bool,
+}
+
+/// A key that passes is a path below any folder, and none of the folder's own hidden files.
+pub(super) fn check_key(key: &str) -> Result<(), Failure> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@+=~".contains(&byte);
+    let fits =
+        |part: &str| !part.is_empty() && !part.starts_with('.') && part.bytes().all(is_plain);
+    if key.len() <= KEY_BYTES_MAX && key.split('/').all(fits) {
+        return Ok(());
+    }
+    Err(Failure::Rejected(format!(
+        "`{}` is no key: use up to {KEY_BYTES_MAX} ASCII letters, digits and -_.@+=~, with / \
+         between parts that are not empty and do not begin with a dot",
+        shortened(key.as_bytes())
+    )))
+}

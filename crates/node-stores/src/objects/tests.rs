@@ -1,0 +1,282 @@
+//! Every kind of storage does the same, and two folders come to agree whatever one of them missed.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::num::NonZeroU64;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use test_support::scratch::Scratch;
+use test_support::servers::free_port;
+use test_support::servers::s3::{ACCESS_KEY, BUCKET, S3Server, SECRET_KEY};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
+use super::channel::{self, Answer, Channel, Request};
+use super::legacy::Legacy;
+use super::*;
+
+const SECRET: [u8; 32] = [7; 32];
+
+fn knowing(secret: [u8; 32]) -> Credentials {
+    Credentials { keyring: vocab::TokenSecret::new(secret).into(), requires_tls: false }
+}
+
+/// Two folders that are each other's mirror. `host` keeps the ports of a test its own.
+fn pair(scratch: &Scratch, host: u8) -> [Section; 2] {
+    let addresses = [(); 2].map(|()| SocketAddr::from(([127, 0, 83, host], free_port())));
+    [0, 1].map(|index| Section {
+        folder: Some(scratch.path().join(index.to_string())),
+        listen: Some(addresses[index]),
+        mirror: Some(addresses[1 - index]),
+        ..Section::default()
+    })
+}
+
+fn through(servers: impl IntoIterator<Item = SocketAddr>, secret: [u8; 32]) -> Storage {
+    let section = Section { servers: servers.into_iter().collect(), ..Section::default() };
+    Storage::open(&section, knowing(secret)).unwrap()
+}
+
+fn volume(storage: &Storage) -> &Arc<Volume> {
+    let Backend::Here(volume) = &storage.0 else { panic!("it has no folder") };
+    volume
+}
+
+async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+    let began = Instant::now();
+    loop {
+        if let Some(found) = look() {
+            return found;
+        }
+        assert!(began.elapsed() < Duration::from_secs(60), "waited in vain for {what}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+async fn start(section: &Section) -> Storage {
+    until("the lock and the port", || Storage::open(section, knowing(SECRET)).ok()).await
+}
+
+async fn stop(storage: Storage) {
+    let volume = Arc::downgrade(volume(&storage));
+    drop(storage);
+    until("the end of a volume", || (volume.strong_count() == 0).then_some(())).await;
+}
+
+async fn agreed(both: [&Storage; 2], objects: u64) {
+    let agrees = |status: StorageStatus| {
+        status.at_risk == 0 && status.objects == objects && status.mirror_trouble.is_none()
+    };
+    until("agreement", || both.iter().all(|it| agrees(volume(it).status())).then_some(())).await;
+}
+
+async fn ask(storage: &Storage, body: Value) -> Result<Value, Failure> {
+    let reply = service::answer(storage, body.to_string().as_bytes()).await?;
+    Ok(serde_json::from_slice(&reply).unwrap())
+}
+
+async fn conforms(storage: &Storage) {
+    let (large, odd): (Bytes, _) = ((0..=250).cycle().take(300_000).collect(), "a@b/+49=2F~.wav");
+    for (key, content) in [(odd, "old".into()), (odd, large), ("a@b/empty", Bytes::new())] {
+        storage.put(key, content.clone()).await.unwrap();
+        assert_eq!(storage.get(key).await, Ok(Some(content)));
+    }
+    ask(storage, json!({ "put": "a@bc", "text": "ü" })).await.unwrap();
+    assert_eq!(ask(storage, json!({ "get": "a@bc" })).await, Ok(json!({ "text": "ü" })));
+    let listed = async |prefix, after| {
+        let objects = storage.list(prefix, after).await.unwrap().objects;
+        objects.iter().map(|it| format!("{} {}", it.key, it.bytes)).collect::<Vec<_>>()
+    };
+    assert_eq!(listed("a@b/", "").await, ["a@b/+49=2F~.wav 300000", "a@b/empty 0"]);
+    assert_eq!(listed("a@b/", odd).await, ["a@b/empty 0"]);
+    assert!(listed("nobody/", "").await.is_empty());
+    for wrong in [json!({ "get": odd }), json!({ "lst": "" }), json!({ "delete": "../x" })] {
+        assert!(matches!(ask(storage, wrong).await, Err(Failure::Rejected(_))));
+    }
+    ask(storage, json!({ "delete": [odd, odd, "a@b/empty", "a@bc"] })).await.unwrap();
+    assert_eq!(storage.get(odd).await, Ok(None));
+    assert!(listed("a@b/", "").await.is_empty());
+}
+
+#[tokio::test]
+async fn a_folder_conforms_also_through_the_second_of_two_servers() {
+    let scratch = Scratch::in_memory("storage-conforms");
+    let [section, dead] = pair(&scratch, 1);
+    let here = start(&section).await;
+    conforms(&here).await;
+    conforms(&through(dead.listen.into_iter().chain(section.listen), SECRET)).await;
+}
+
+#[tokio::test]
+#[ignore = "needs rclone"]
+async fn a_bucket_conforms_and_names_what_is_amiss() {
+    let scratch = Scratch::new("storage-s3");
+    let server = S3Server::start(scratch.path());
+    let file = scratch.path().join("secret");
+    let open = |bucket: &str| {
+        let s3 = json!({
+            "url": server.url, "bucket": bucket, "access_key": ACCESS_KEY, "secret_key_file": file
+        });
+        Storage::open(&serde_json::from_value(json!({ "s3": s3 })).unwrap(), knowing(SECRET))
+            .unwrap()
+    };
+    let storage = open(BUCKET);
+    fs::write(&file, "another").unwrap();
+    assert!(storage.get("a").await.unwrap_err().to_string().contains("secret_key_file"));
+    fs::write(&file, format!("\u{feff}{SECRET_KEY}\r\n")).unwrap();
+    conforms(&storage).await;
+    assert!(open("other").get("a").await.unwrap_err().to_string().contains("create the bucket"));
+}
+
+#[tokio::test]
+async fn both_folders_have_a_put_and_each_catches_up_with_what_it_missed() {
+    let scratch = Scratch::in_memory("storage-mirrors");
+    let sections = pair(&scratch, 2);
+    let (one, two) = (start(&sections[0]).await, start(&sections[1]).await);
+    for key in ["box/kept", "box/deleted", "box/changed"] {
+        one.put(key, "first".into()).await.unwrap();
+        assert_eq!(fs::read(scratch.path().join("1").join(key)).unwrap(), b"first");
+    }
+    agreed([&one, &two], 3).await;
+
+    stop(one).await;
+    two.delete("box/deleted").await.unwrap();
+    two.put("box/changed", "second".into()).await.unwrap();
+    assert!(two.list("box/changed", "").await.unwrap().objects[0].at_risk);
+    assert!(volume(&two).status().mirror_trouble.is_some());
+    volume(&two).folder.forget_deletions(u64::MAX).unwrap();
+    stop(two).await;
+    let one = start(&sections[0]).await;
+    one.put("box/alone", "third".into()).await.unwrap();
+    let two = start(&sections[1]).await;
+    agreed([&one, &two], 3).await;
+    assert_eq!(one.get("box/changed").await, Ok(Some("second".into())));
+    assert_eq!(two.get("box/alone").await, Ok(Some("third".into())));
+    assert!(!scratch.path().join("0/box/deleted").exists());
+    volume(&two).folder.forget_deletions(u64::MAX).unwrap();
+    assert_eq!(volume(&two).status().deletions, 0);
+
+    stop(one).await;
+    fs::remove_dir_all(scratch.path().join("0")).unwrap();
+    agreed([&start(&sections[0]).await, &two], 3).await;
+}
+
+#[tokio::test]
+async fn more_than_a_page_is_compared_and_listed() {
+    let scratch = Scratch::in_memory("storage-pages");
+    let sections = pair(&scratch, 3);
+    for (site, count) in [("0", 1_100), ("1", 1_098)] {
+        fs::create_dir_all(scratch.path().join(site).join("box")).unwrap();
+        for name in 0..count {
+            let file = fs::File::create(scratch.path().join(format!("{site}/box/{name:04}")));
+            file.unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+        }
+    }
+    let (one, two) = (start(&sections[0]).await, start(&sections[1]).await);
+    agreed([&one, &two], 1_100).await;
+    let first = ask(&two, json!({ "list": "box/" })).await.unwrap();
+    let objects = first["objects"].as_array().unwrap();
+    let after = &objects.last().unwrap()["name"];
+    let second = ask(&two, json!({ "list": "box/", "after": after })).await.unwrap();
+    assert!(first["more"] == true && second["more"] == false);
+    assert_eq!(objects.len() + second["objects"].as_array().unwrap().len(), 1_100);
+}
+
+#[tokio::test]
+async fn a_folder_takes_nothing_beyond_its_bounds_or_outside_itself() {
+    let scratch = Scratch::in_memory("storage-bounds");
+    let [mut section, _] = pair(&scratch, 4);
+    (section.bytes_max, section.objects_max) = (NonZeroU64::new(10), NonZeroU64::new(2));
+    let storage = start(&section).await;
+    storage.put("a/b", "12345678".into()).await.unwrap();
+    let outside = scratch.path().join("outside").display().to_string();
+    let version = folder::Version { ms: 1, is_deleted: false, bytes: 0 };
+    for key in ["../outside", &outside, "", ".lock", "a//c", "a,c", "a", "a/b/c", &"x".repeat(256)]
+    {
+        for request in
+            [Request::Put { key: key.into() }, Request::Copy { key: key.into(), version }]
+        {
+            let answer =
+                channel::ask(section.listen.unwrap(), &knowing(SECRET), &request, &[]).await;
+            assert!(matches!(answer, Err(Failure::Rejected(_))), "{request:?}: {answer:?}");
+        }
+    }
+    for (key, content, fits) in [("c", "123", false), ("c", "12", true), ("d", "", false)] {
+        assert_eq!(storage.put(key, content.into()).await.is_ok(), fits, "{key} {content}");
+    }
+    assert_eq!(volume(&storage).status().full, 2);
+    storage.delete("a/b").await.unwrap();
+    storage.put("a", "12345678".into()).await.unwrap();
+}
+
+#[tokio::test]
+async fn without_the_secret_nothing_is_read_and_nothing_is_played_again() {
+    let scratch = Scratch::in_memory("storage-secret");
+    let [section, _] = pair(&scratch, 5);
+    let (storage, address) = (start(&section).await, section.listen.unwrap());
+    let refused = through([address], [8; 32]).list("", "").await.unwrap_err();
+    assert!(refused.to_string().contains("`site.secret`"), "{refused}");
+
+    let between = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = through(between.local_addr(), SECRET);
+    let carried = tokio::spawn(async move {
+        let (mut from_client, mut to_client) = between.accept().await.unwrap().0.into_split();
+        let (mut from_server, mut to_server) =
+            TcpStream::connect(address).await.unwrap().into_split();
+        tokio::spawn(async move { tokio::io::copy(&mut from_server, &mut to_client).await });
+        let mut seen = Vec::new();
+        while let Ok(count @ 1..) = from_client.read_buf(&mut seen).await {
+            to_server.write_all(&seen[seen.len() - count..]).await.unwrap();
+        }
+        seen
+    });
+    client.put("private", "private".into()).await.unwrap();
+    let seen = carried.await.unwrap();
+    assert!(seen.starts_with(&[22, 3]), "it is TLS");
+    assert!(!String::from_utf8_lossy(&seen).contains("private"));
+    storage.delete("private").await.unwrap();
+    let mut again = TcpStream::connect(address).await.unwrap();
+    again.write_all(&seen).await.unwrap();
+    until("two refusals", || (volume(&storage).status().turned_away == 2).then_some(())).await;
+    assert_eq!(storage.get("private").await, Ok(None));
+}
+
+#[tokio::test]
+async fn ends_that_are_one_step_of_a_rotation_apart_agree_and_no_others() {
+    let scratch = Scratch::in_memory("storage-rotation");
+    let ([section, _], server, client) = (pair(&scratch, 21), knowing(SECRET), knowing(SECRET));
+    let (_storage, address) =
+        (Storage::open(&section, server.clone()).unwrap(), section.listen.unwrap());
+    for (there, secret) in node_base::keyring::rotation().into_iter().enumerate() {
+        server.keyring.set(secret);
+        for (here, secret) in node_base::keyring::rotation().into_iter().enumerate() {
+            client.keyring.set(secret);
+            let asked =
+                channel::ask(address, &client, &Request::Get { key: "a".into() }, &[]).await;
+            assert_eq!(asked.is_ok(), here.abs_diff(there) <= 1, "{here} asks {there}: {asked:?}");
+        }
+        let older = Legacy::greet(TcpStream::connect(address).await.unwrap(), &SECRET, true).await;
+        assert_eq!(older.is_ok(), there < 2);
+    }
+}
+
+#[tokio::test]
+async fn an_older_server_is_asked_in_its_own_way_unless_tls_is_required() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let Ok(legacy) = Legacy::greet(stream, &SECRET, false).await else { continue };
+            let mut channel = Channel::Legacy(legacy);
+            let (_, content) = channel.receive::<Request>().await.unwrap();
+            channel.send(&Answer::Done, &content).await.unwrap();
+        }
+    });
+    let (request, content) = (Request::Put { key: "a".into() }, vec![5; 100_000]);
+    let (_, echo) = channel::ask(address, &knowing(SECRET), &request, &content).await.unwrap();
+    assert_eq!(echo, content);
+    let strict = Credentials { requires_tls: true, ..knowing(SECRET) };
+    let refused = channel::ask(address, &strict, &request, &[]).await.unwrap_err();
+    assert!(refused.to_string().contains("no TLS"), "{refused}");
+}

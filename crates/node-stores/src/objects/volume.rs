@@ -1,0 +1,249 @@
+//! A volume: a folder of objects whose size is limited, and whose changes all reach its mirror.
+//!
+//! A change is copied to the mirror before it is acknowledged, unless the mirror is unreachable.
+//! Each second a volume lists for its mirror the objects that the mirror has not confirmed, and
+//! sends those that the mirror wants. After a start of either volume it lists all objects. Both
+//! volumes push in this way, and neither fetches.
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+
+use admin_api::StorageStatus;
+use bytes::Bytes;
+use node_base::clock::wall_time;
+use node_base::log::limiter::LogLimiter;
+use node_clients::failure::Failure;
+use node_config::sections::storage::Section;
+use tokio::task::JoinSet;
+
+use super::channel::{self, Answer, Credentials, Request};
+use super::folder::{Folder, Version};
+use super::object::{PAGE_MAX, check_key};
+
+const OFFER_EVERY: Duration = Duration::from_secs(1);
+/// A deletion that the mirror has is remembered for this long, since a copy may still be under way.
+const DELETIONS_FOR_MS: u64 = 3_600_000;
+
+pub(super) struct Volume {
+    pub(super) folder: Arc<Folder>,
+    /// Held during work on the disk, so that a disk that hangs takes one thread.
+    disk: Arc<tokio::sync::Mutex<()>>,
+    mirror: Option<SocketAddr>,
+    secret: Credentials,
+    life: [u8; 16],
+    bytes_max: u64,
+    objects_max: u64,
+    state: Mutex<State>,
+    failed_log: LogLimiter,
+    away_log: LogLimiter,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    mirror_life: [u8; 16],
+    /// Why the last request to the mirror had no answer.
+    mirror_trouble: Option<String>,
+    full: u64,
+    failed: u64,
+    pub(super) turned_away: u64,
+    /// They end with the volume.
+    pub(super) tasks: JoinSet<()>,
+}
+
+impl Volume {
+    pub(super) fn start(
+        path: &Path,
+        section: &Section,
+        secret: Credentials,
+    ) -> io::Result<Arc<Self>> {
+        let volume = Arc::new(Self {
+            folder: Arc::new(Folder::open(path, section.mirror.is_some())?),
+            disk: Arc::default(),
+            mirror: section.mirror,
+            secret,
+            life: super::legacy::random()?,
+            bytes_max: section.bytes_max(),
+            objects_max: section.objects_max(),
+            state: Mutex::default(),
+            failed_log: LogLimiter::default(),
+            away_log: LogLimiter::default(),
+        });
+        volume.state().tasks.spawn(tend(Arc::downgrade(&volume)));
+        Ok(volume)
+    }
+
+    /// Puts an object, or deletes it.
+    pub(super) async fn change(&self, key: &str, content: Option<Bytes>) -> Result<(), Failure> {
+        check_key(key)?;
+        let (name, bytes_max, objects_max) = (key.to_owned(), self.bytes_max, self.objects_max);
+        self.on_disk(move |folder| {
+            let (is_deleted, content) = (content.is_none(), content.unwrap_or_default());
+            let (before, bytes, has) =
+                (folder.version(&name), content.len() as u64, folder.status());
+            let is_absent = before.is_none_or(|before| before.is_deleted);
+            if is_deleted && is_absent {
+                return Ok(());
+            }
+            let growth = bytes.saturating_sub(before.map_or(0, |before| before.bytes));
+            let is_crowded = has.objects.max(has.deletions) >= objects_max;
+            if (growth > 0 && has.bytes + growth > bytes_max) || (is_absent && is_crowded) {
+                let why = "delete recordings, or raise `storage.bytes_max` or `objects_max`";
+                return Err(io::Error::new(ErrorKind::QuotaExceeded, why));
+            }
+            // A change wins over what it replaces, whatever the clock of the other site said.
+            let ms = wall_time().0.max(before.map_or(0, |before| before.ms + 1));
+            folder.write(&name, Version { ms, is_deleted, bytes }, &content)
+        })
+        .await?;
+        if self.mirror.is_some() && self.state().mirror_trouble.is_none() {
+            // If it fails, the change stays at risk and is offered later.
+            drop(self.copy(key).await);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn get(&self, key: &str) -> Result<Option<Bytes>, Failure> {
+        let found = self.read(key).await?.filter(|(version, _)| !version.is_deleted);
+        Ok(found.map(|(_, content)| content.into()))
+    }
+
+    /// Answers an offer of the mirror.
+    pub(super) fn wanted(&self, versions: &[(String, Version)]) -> Answer {
+        let wanted = versions.iter().map(|(key, its)| self.folder.version(key) < Some(*its));
+        Answer::Wanted { wanted: wanted.collect(), life: self.life }
+    }
+
+    /// Takes a copy from the mirror, whose bounds it has passed.
+    pub(super) async fn take(
+        &self,
+        key: String,
+        version: Version,
+        content: Bytes,
+    ) -> Result<(), Failure> {
+        check_key(&key)?;
+        self.on_disk(move |folder| {
+            if folder.version(&key) < Some(version) {
+                folder.write(&key, version, &content)?;
+            }
+            folder.confirm(&key, version);
+            Ok(())
+        })
+        .await
+    }
+
+    pub(super) fn status(&self) -> StorageStatus {
+        let state = self.state();
+        StorageStatus {
+            mirror: self.mirror.map(|address| address.to_string()),
+            mirror_trouble: state.mirror_trouble.clone(),
+            full: state.full,
+            failed: state.failed,
+            turned_away: state.turned_away,
+            ..self.folder.status()
+        }
+    }
+
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn read(&self, key: &str) -> Result<Option<(Version, Vec<u8>)>, Failure> {
+        let key = key.to_owned();
+        self.on_disk(move |folder| folder.read(&key)).await
+    }
+
+    async fn copy(&self, key: &str) -> Result<(), Failure> {
+        let Some((version, content)) = self.read(key).await? else { return Ok(()) };
+        self.ask_mirror(&Request::Copy { key: key.into(), version }, &content).await?;
+        self.folder.confirm(key, version);
+        Ok(())
+    }
+
+    /// Offers one page of what is at risk, and copies what is wanted. Gives the key to go on after,
+    /// and whether to go on at once. A copy that fails ends the page, and waits for the next pass.
+    async fn offer(&self, after: &str) -> (String, bool) {
+        let versions = self.folder.at_risk(after);
+        let answer = self.ask_mirror(&Request::Offer { versions: versions.clone() }, &[]).await;
+        let Ok(Answer::Wanted { wanted, life }) = answer else { return (after.into(), false) };
+        if std::mem::replace(&mut self.state().mirror_life, life) != life {
+            self.folder.doubt_all();
+            return (String::new(), true);
+        }
+        for ((key, version), is_wanted) in versions.iter().zip(wanted) {
+            if !is_wanted {
+                self.folder.confirm(key, *version);
+            } else if self.copy(key).await.is_err() {
+                return (key.clone(), false);
+            }
+        }
+        versions.get(PAGE_MAX - 1).map_or((String::new(), false), |(key, _)| (key.clone(), true))
+    }
+
+    async fn ask_mirror(&self, request: &Request, content: &[u8]) -> Result<Answer, Failure> {
+        let Some(mirror) = self.mirror else { return Ok(Answer::Absent) };
+        let answer = match channel::ask(mirror, &self.secret, request, content).await {
+            Ok((Answer::Wanted { life, .. }, _)) if life == self.life => {
+                Err(Failure::Silent("`storage.mirror` leads to this very process".into()))
+            }
+            answered => answered.map(|(answer, _)| answer),
+        };
+        let trouble = answer.as_ref().err().map(Failure::to_string);
+        let before = std::mem::replace(&mut self.state().mirror_trouble, trouble.clone());
+        if let (None, Some(why)) = (before, trouble)
+            && self.away_log.admit().is_some()
+        {
+            tracing::warn!(?why, "the mirror of [storage] takes no copies: changes are at risk");
+        }
+        answer
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Folder) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let (turn, folder) = (self.disk.clone().lock_owned().await, self.folder.clone());
+        let done = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            work(&folder)
+        });
+        done.await.map_err(io::Error::other).flatten().map_err(|error| self.failure(&error))
+    }
+
+    fn failure(&self, error: &io::Error) -> Failure {
+        let failure = match error.kind() {
+            ErrorKind::IsADirectory | ErrorKind::NotADirectory | ErrorKind::AlreadyExists => {
+                return Failure::Rejected("a key cannot also be the folder of other keys".into());
+            }
+            ErrorKind::QuotaExceeded | ErrorKind::StorageFull => {
+                self.state().full += 1;
+                Failure::Rejected(format!("the storage is full: {error}"))
+            }
+            _ => {
+                self.state().failed += 1;
+                Failure::Silent(format!("the disk of `storage.folder` fails: {error}"))
+            }
+        };
+        if let Some(left_out) = self.failed_log.admit() {
+            tracing::error!(left_out, "{failure}");
+        }
+        failure
+    }
+}
+
+async fn tend(volume: Weak<Volume>) {
+    let mut after = String::new();
+    while let Some(volume) = volume.upgrade() {
+        let has_more;
+        (after, has_more) = volume.offer(&after).await;
+        if !has_more {
+            let before = wall_time().0.saturating_sub(DELETIONS_FOR_MS);
+            // A failure has been logged, and the next round tries again.
+            drop(volume.on_disk(move |folder| folder.forget_deletions(before)).await);
+            drop(volume);
+            tokio::time::sleep(OFFER_EVERY).await;
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! The users as an engine knows them: a copy of all of them in memory, which threads keep fresh.
+//!
+//! No message of a phone leads to a disk or to a database. So a name that does not exist costs one
+//! look into a table and leaves nothing behind. And while a database is away, an engine still knows
+//! every user, also those whom it has never served, and still tells them from outside numbers.
+//!
+//! ```text
+//! [[user]] of the configuration ─► a thread ─► Cache ─┬─► who logs in (`engine::Output::WhoIs`)
+//! a file, a database or LDAP ────► a thread ─► Cache ─┴─► applications (`interface::USERS`)
+//! ```
+
+mod cache;
+mod change;
+mod database;
+pub(crate) mod edit;
+mod emptied;
+mod ldap;
+mod manage;
+mod postgres;
+mod revoked;
+mod rows;
+mod snapshot;
+mod sqlite;
+mod watch;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use admin_api::DirectoryStatus;
+use admission::{Bounds, Name};
+use call::{Question, Replied, Whom};
+use node_config::Config;
+use node_config::sections::users::account::{self, Account};
+use node_config::sections::users::{Users, entries};
+use serde_json::{Value, json};
+use sip_message::Uri;
+
+use cache::Cache;
+use database::Database;
+pub use manage::{Listing, Manager, Password, Written, random_password};
+
+/// The users of an engine. Its threads end soon after it is dropped.
+#[derive(Default)]
+pub struct Directory {
+    section: Users,
+    domains: Vec<String>,
+    /// The first that has a user counts.
+    sources: Vec<Arc<Cache>>,
+    known: u64,
+    unknown: u64,
+    unanswered: u64,
+    /// When the engine is next told of revoked passwords.
+    tell_at: vocab::Instant,
+}
+
+enum Found {
+    User(Account),
+    Nobody,
+    /// The database has not answered since this process started.
+    NotYet,
+}
+
+impl Directory {
+    /// Reads the users. A file with a mistake is an error; a database that is away is none.
+    pub fn open(config: &Config) -> Result<Self, String> {
+        let (Some(section), Some(registrar)) = (&config.users, &config.registrar) else {
+            return Ok(Self::default());
+        };
+        let domains = registrar.domains.clone();
+        let mut sources = Vec::new();
+        if section.configuration.is_none() {
+            // A pipe cannot be read again, and a site file changes only as a whole.
+            let cache = Cache::new("[[user]]".into());
+            cache.replace(entries::accounts(config.user.clone(), &domains).unwrap_or_default());
+            sources.push(cache);
+        }
+        for file in section.files() {
+            sources.push(watch::file(file, domains.clone())?);
+        }
+        if let Some(database) = Database::of(section)? {
+            let is_remote = section.url.as_ref().is_none_or(|url| !url.starts_with("sqlite:"));
+            let folder = config.site.data_dir.as_ref().filter(|_| is_remote);
+            let snapshot =
+                folder.map(|it| snapshot::Snapshot::new(it, &database.name, section, &domains));
+            sources.push(watch::database(database, domains.clone(), snapshot)?);
+        }
+        Ok(Self { section: section.clone(), domains, sources, ..Self::default() })
+    }
+
+    /// Takes the `[[user]]` entries and the bounds of a changed configuration. It reads no file.
+    pub fn change(&mut self, config: &Config) {
+        let (Some(section), Some(first)) = (&config.users, self.sources.first_mut()) else {
+            return;
+        };
+        // The entries were checked when the configuration was.
+        let Ok(accounts) = entries::accounts(config.user.clone(), &self.domains) else { return };
+        if section.configuration != self.section.configuration
+            && let Some(file) = section.files().find(|file| file.is_configuration)
+        {
+            match watch::moved(file, self.domains.clone(), accounts, first) {
+                Ok(cache) => *first = cache,
+                Err(why) => first.fail(why),
+            }
+        } else {
+            first.replace(accounts);
+        }
+        self.section = section.clone();
+    }
+
+    fn find(&mut self, name: &str, domain: &str) -> Found {
+        let address = account::address(name, domain);
+        let is_ours = self.domains.iter().any(|ours| ours.eq_ignore_ascii_case(domain));
+        for source in self.sources.iter().filter(|_| is_ours) {
+            match source.with(|accounts| accounts.get(&address).cloned()) {
+                Some(Some(account)) => {
+                    self.known += 1;
+                    return Found::User(account);
+                }
+                Some(None) if !source.is_restored() => {}
+                Some(None) | None => {
+                    self.unanswered += 1;
+                    return Found::NotYet;
+                }
+            }
+        }
+        self.unknown += 1;
+        Found::Nobody
+    }
+
+    /// What the engine is told of somebody who logs in; nothing while it cannot be known.
+    pub fn who_is(&mut self, name: Name) -> Option<engine::Input> {
+        let account = match self.find(&name.name, &name.domain) {
+            Found::User(account) => account,
+            Found::Nobody => return Some(engine::Input::Is(name, None)),
+            Found::NotYet => return None,
+        };
+        let user = admission::User {
+            name: name.name.clone(),
+            domain: name.domain.clone(),
+            hashes: revoked::hashes(&account),
+            bounds: Bounds {
+                calls_max: account.calls_max.or(Some(self.section.calls_max)),
+                calls_per_minute: account.calls_per_minute.or(Some(self.section.calls_per_minute)),
+            },
+            dial: account.dial,
+        };
+        Some(engine::Input::Is(name, Some(Arc::new(user))))
+    }
+
+    /// Whether [`Self::reply`] is the one to answer this question.
+    pub fn is_asked(&self, question: &Question) -> bool {
+        matches!(&question.whom, Whom::Service { service, .. } if service == interface::USERS)
+            && !self.sources.is_empty()
+    }
+
+    /// The reply to a question to [`interface::USERS`]; none while it cannot be known.
+    pub fn reply(&mut self, question: &Question) -> Option<engine::Input> {
+        let body: Value = serde_json::from_slice(&question.body).unwrap_or_default();
+        let result = match body["user"].as_str().and_then(|uri| uri.parse::<Uri>().ok()) {
+            Some(uri) => Ok(self.describe(&uri)?.to_string().into()),
+            None => Err("the question must be {\"user\": \"sip:name@domain\"}".into()),
+        };
+        let replied = Replied { id: question.id, result, affinity: None };
+        Some(engine::Input::Replied { key: question.key, replied })
+    }
+
+    fn describe(&mut self, uri: &Uri) -> Option<Value> {
+        let name = uri.decoded_user().unwrap_or_default();
+        let name = String::from_utf8_lossy(&name);
+        let domain = uri.host().map(ToString::to_string).unwrap_or_default();
+        let is_outside = name.starts_with('+')
+            || self.section.home_prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
+        match self.find(&name, &domain) {
+            Found::User(Account { forward, ring, ring_s, relay, dial, .. }) => Some(json!({
+                "known": true, "forward": forward, "ring": ring, "ring_s": ring_s, "relay": relay,
+                "dial": dial,
+            })),
+            Found::NotYet if !is_outside => None,
+            Found::NotYet | Found::Nobody => Some(json!({
+                "known": false, "forward": [], "ring": "all", "ring_s": null, "relay": null,
+                "dial": [],
+            })),
+        }
+    }
+
+    /// How each source does.
+    pub fn status(&self) -> Vec<DirectoryStatus> {
+        self.sources.iter().map(|source| source.status()).collect()
+    }
+
+    /// Adds the counters of the directory to those of the status.
+    pub fn count(&self, counters: &mut BTreeMap<String, u64>) {
+        if !self.sources.is_empty() {
+            counters.insert("directory_known".into(), self.known);
+            counters.insert("directory_unknown".into(), self.unknown);
+            counters.insert("directory_unanswered".into(), self.unanswered);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

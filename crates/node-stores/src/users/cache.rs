@@ -1,0 +1,154 @@
+//! The users of one source as they were read last, shared between its thread and the engine.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use admin_api::DirectoryStatus;
+use node_base::log::limiter::LogLimiter;
+use node_config::sections::users::account::Accounts;
+
+use super::revoked::Changes;
+
+pub(super) struct Cache {
+    source: String,
+    /// The engine waits for this lock, so nothing is logged or freed under it.
+    state: Mutex<State>,
+    /// It is held while two readings are compared, so the engine only tries it.
+    changes: Mutex<Changes>,
+    log: LogLimiter,
+}
+
+struct State {
+    accounts: Option<Arc<Accounts>>,
+    left_out: u64,
+    /// They are those of an earlier run.
+    is_restored: bool,
+    /// When the source was last seen to hold these users.
+    confirmed: Instant,
+    trouble: Option<String>,
+}
+
+impl Cache {
+    pub(super) fn new(source: String) -> Arc<Self> {
+        let trouble = Some("it has not answered yet".into());
+        let state = State {
+            accounts: None,
+            left_out: 0,
+            is_restored: false,
+            confirmed: Instant::now(),
+            trouble,
+        };
+        Arc::new(Self {
+            source,
+            state: Mutex::new(state),
+            changes: Mutex::default(),
+            log: LogLimiter::default(),
+        })
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Looks at the users, if they have ever been read.
+    pub(super) fn with<T>(&self, look: impl FnOnce(&Accounts) -> T) -> Option<T> {
+        self.state().accounts.as_deref().map(look)
+    }
+
+    pub(super) fn accounts(&self) -> Option<Arc<Accounts>> {
+        self.state().accounts.clone()
+    }
+
+    /// Whether a user who is missing may have been added while this process did not run.
+    pub(super) fn is_restored(&self) -> bool {
+        self.state().is_restored
+    }
+
+    /// Takes the users of an earlier run, unless the source has answered. Its trouble stays, so no
+    /// registration is ended on their word.
+    pub(super) fn restore(&self, accounts: Accounts, age: Duration) {
+        let (mut state, users) = (self.state(), accounts.len());
+        if state.accounts.is_none() {
+            (state.accounts, state.is_restored) = (Some(Arc::new(accounts)), true);
+            state.confirmed = Instant::now().checked_sub(age).unwrap_or(state.confirmed);
+            drop(state);
+            tracing::warn!(source = %self.source, users, "the users of the last run count for now");
+        }
+    }
+
+    /// The source that takes this one's place. Its first reading is compared with the last of this.
+    pub(super) fn successor(&self, source: String) -> Arc<Self> {
+        let (next, mut changes) = (Self::new(source), self.await_changes());
+        *next.await_changes() = std::mem::take(&mut *changes);
+        next.state().accounts.clone_from(&self.state().accounts);
+        next
+    }
+
+    /// `None` while a new reading is being taken.
+    pub(super) fn changes(&self) -> Option<MutexGuard<'_, Changes>> {
+        self.changes.try_lock().ok()
+    }
+
+    fn await_changes(&self) -> MutexGuard<'_, Changes> {
+        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the last attempt to read the source has succeeded.
+    pub(super) fn is_sound(&self) -> bool {
+        self.state().trouble.is_none()
+    }
+
+    pub(super) fn replace(&self, accounts: Accounts) {
+        self.replace_by_rows(accounts, 0, BTreeSet::new());
+    }
+
+    /// `unusable` has the names in the rows that were left out.
+    pub(super) fn replace_by_rows(
+        &self,
+        accounts: Accounts,
+        left_out: u64,
+        unusable: BTreeSet<String>,
+    ) {
+        let mut changes = self.await_changes();
+        let before = self.state().accounts.clone();
+        changes.note(before.as_deref(), &accounts, unusable);
+        let (users, accounts) = (accounts.len(), Arc::new(accounts));
+        let new = State {
+            accounts: Some(accounts),
+            left_out,
+            is_restored: false,
+            confirmed: Instant::now(),
+            trouble: None,
+        };
+        let old = std::mem::replace(&mut *self.state(), new);
+        drop(changes);
+        if users > 0 || old.accounts.is_some() {
+            tracing::info!(source = %self.source, users, "the users were read");
+        }
+    }
+
+    /// The source has not changed.
+    pub(super) fn confirm(&self) {
+        self.state().confirmed = Instant::now();
+    }
+
+    pub(super) fn fail(&self, why: String) {
+        if self.log.admit().is_some() {
+            let (source, why) = (&self.source, node_base::log::redaction::text(&why));
+            tracing::warn!(%source, ?why, "the users cannot be read; those known before go on");
+        }
+        self.state().trouble = Some(why);
+    }
+
+    pub(super) fn status(&self) -> DirectoryStatus {
+        let state = self.state();
+        DirectoryStatus {
+            source: self.source.clone(),
+            users: state.accounts.as_deref().map_or(0, Accounts::len) as u64,
+            left_out: state.left_out,
+            age_ms: state.confirmed.elapsed().as_millis().try_into().unwrap_or(u64::MAX),
+            trouble: state.trouble.clone(),
+        }
+    }
+}

@@ -1,0 +1,288 @@
+//! What `rehome users add`, `list`, `remove` and `check` do. It works on the files and the
+//! database themselves, so no server has to run. Every error is a text for the operator.
+
+use std::collections::BTreeMap;
+
+use admission::Algorithm;
+use applications::ring::Address;
+use node_config::Config;
+use node_config::sections::ring::slips::Office;
+use node_config::sections::users::Users;
+use node_config::sections::users::account::{self, Account, Accounts};
+use node_config::sections::users::entries::{self, MISTAKES_MAX};
+use ring::rand::{SystemRandom, generate};
+use serde_json::{Map, Value, json};
+
+use super::change::{Change, Verb, told};
+use super::database::Database;
+use super::{edit, rows};
+
+/// The users of a configuration. Its methods block, and must not run within an async runtime.
+pub struct Manager {
+    section: Users,
+    domains: Vec<String>,
+    database: Option<Database>,
+    /// The `[[user]]` entries of a configuration that is not changed from here.
+    fixed: Accounts,
+}
+
+/// What becomes of the password of a user.
+pub enum Password {
+    /// It stays as it is.
+    Keep,
+    /// No phone can log in as this user.
+    Remove,
+    /// Its hashes are stored.
+    Set(String),
+}
+
+/// A change that was made.
+pub struct Written {
+    /// `name@domain`.
+    pub user: String,
+    /// The file or the database.
+    pub source: String,
+    /// Everybody could read the file before, and now only its owner can.
+    pub was_public: bool,
+}
+
+/// All users.
+#[derive(Default)]
+pub struct Listing {
+    /// With the index of the source.
+    users: BTreeMap<String, (Account, usize)>,
+    sources: Vec<String>,
+    /// The index of the source that is an operator's query or directory.
+    foreign: Option<usize>,
+    /// What is wrong with entries that do not count.
+    pub mistakes: Vec<String>,
+}
+
+impl Listing {
+    fn extend(&mut self, source: String, accounts: Accounts) {
+        for (address, account) in BTreeMap::from_iter(accounts) {
+            match self.users.get(&address) {
+                Some((_, first)) => self.mistakes.push(format!(
+                    "{source}: {address} is also in {}, which counts: keep one of the two",
+                    self.sources[*first]
+                )),
+                None => drop(self.users.insert(address, (account, self.sources.len()))),
+            }
+        }
+        self.sources.push(source);
+    }
+
+    /// The fields of each user but the hashes, with `user`, `source` and `algorithms`.
+    pub fn users(&self) -> impl ExactSizeIterator<Item = Value> {
+        self.users.iter().map(|(address, (account, source))| {
+            let algorithms = [account.sha256.map(|_| "SHA-256"), account.md5.map(|_| "MD5")];
+            let mut user = json!(account);
+            user["user"] = json!(address);
+            user["source"] = json!(self.sources[*source]);
+            user["algorithms"] = algorithms.into_iter().flatten().collect();
+            user
+        })
+    }
+
+    /// What can be used, and yet fails at the first call or login that needs it.
+    #[must_use]
+    pub fn warnings(&self, config: &Config) -> Vec<String> {
+        let both = node_config::sections::ring::application(config)
+            .zip(node_config::sections::admission::resolved(config));
+        let Some((ring, rules)) = &both else { return Vec::new() };
+        let is_nobody =
+            |it: &Address| !self.users.contains_key(&account::address(&it.name, &it.domain));
+        let office = Office { config, ring, rules, is_nobody: &is_nobody };
+        let of_ring = office.of_ring().into_iter().map(|(key, what)| format!("ring.{key}: {what}"));
+        let of_users = self.users.iter().flat_map(|(address, (account, _))| {
+            let (name, domain) = address.split_once('@').unwrap_or_default();
+            let user = Address { name: name.into(), domain: domain.into() };
+            let slips = office.of_user(&user, &account.forward, &account.dial);
+            slips.into_iter().map(move |(_, what)| format!("{address}: {what}"))
+        });
+        let offered = if rules.is_md5_first { &[Algorithm::Md5] } else { &rules.algorithms[..] };
+        let of_hashes = offered.iter().filter_map(|it| self.without_hash(*it));
+        let mut all = of_hashes.chain(self.without_password()).chain(of_ring).chain(of_users);
+        let mut told: Vec<String> = all.by_ref().take(MISTAKES_MAX).collect();
+        told.extend(Some(all.count()).filter(|it| *it > 0).map(|more| format!("and {more} more")));
+        told
+    }
+
+    /// In a foreign source, a missing password is often in a column that is not read.
+    fn without_password(&self) -> Option<String> {
+        let mut users = self.users.iter().filter(|(_, (account, source))| {
+            Some(*source) == self.foreign && account.md5.is_none() && account.sha256.is_none()
+        });
+        let first = users.next()?.0;
+        Some(format!(
+            "users without a password or a hash: {}, such as {first}. They cannot log in: if they \
+             should, have the source give `password`, `md5` or `sha256`",
+            1 + users.count()
+        ))
+    }
+
+    /// A phone answers by an algorithm that it is offered, whichever hash its user has.
+    fn without_hash(&self, offered: Algorithm) -> Option<String> {
+        let mut users = self.users.iter().filter(|(_, (account, _))| match offered {
+            Algorithm::Md5 => account.md5.is_none() && account.sha256.is_some(),
+            Algorithm::Sha256 => account.sha256.is_none() && account.md5.is_some(),
+        });
+        let (first, name) = (users.next()?.0, offered.as_str());
+        Some(format!(
+            "users without a hash for {name}: {}, such as {first}. A phone that logs in by it is \
+             refused: set their passwords anew, or leave it out of `admission.algorithms`",
+            1 + users.count()
+        ))
+    }
+}
+
+impl Manager {
+    /// Fails if the configuration has no users.
+    pub fn of(config: &Config) -> Result<Self, String> {
+        let (Some(section), Some(registrar)) = (&config.users, &config.registrar) else {
+            let remedy = "add [users] with `file = \"users.toml\"`, and [registrar] with `domains`";
+            return Err(format!("the configuration has no users: {remedy}"));
+        };
+        node_tls::own::adopt(config.tls.as_ref()).map_err(|error| format!("[tls]: {error}"))?;
+        let (domains, database) = (registrar.domains.clone(), Database::of(section)?);
+        let fixed = section.configuration.is_none().then(|| config.user.clone());
+        let fixed = entries::accounts(fixed.unwrap_or_default(), &domains).unwrap_or_default();
+        Ok(Self { section: section.clone(), domains, database, fixed })
+    }
+
+    /// Reads all users as an engine does.
+    pub fn list(&mut self) -> Result<Listing, String> {
+        let mut listing = Listing::default();
+        if !self.fixed.is_empty() {
+            listing.extend("[[user]]".into(), self.fixed.clone());
+        }
+        for file in self.section.files().filter(|file| !file.is_absent()) {
+            listing
+                .extend(file.path.display().to_string(), file.read(&self.domains).map_err(told)?);
+        }
+        if let Some(database) = self.database.as_mut().filter(|it| !it.is_absent()) {
+            let source = database.name.clone();
+            let read = database.read(None, &self.domains).map_err(|why| {
+                if self.section.ldap.is_some() {
+                    return format!("{source}: {why}");
+                }
+                let remedy = "mend `url` or `query` of [users]; the first `rehome users add` makes \
+                              the built-in table";
+                format!("{source}: {why}\n  remedy: {remedy}")
+            });
+            let rows = read?.1.unwrap_or_default();
+            listing.mistakes.extend(rows.mistakes.iter().map(|why| format!("{source}: {why}")));
+            if rows.left_out > rows.mistakes.len() as u64 {
+                listing.mistakes.push(format!("{source}: {} rows are left out", rows.left_out));
+            }
+            listing.foreign = database.is_foreign().then_some(listing.sources.len());
+            listing.extend(source, rows.accounts);
+        }
+        Ok(listing)
+    }
+
+    /// One user, as [`Listing::users`] has it.
+    pub fn find(&mut self, user: &str) -> Result<Option<Value>, String> {
+        let who = self.change_of(Verb::Update, user);
+        let mut listing = self.list()?;
+        let found = listing.users.remove_entry(&account::address(&who.name, &who.domain));
+        listing.users = found.into_iter().collect();
+        Ok(listing.users().next())
+    }
+
+    /// Whether `user` has a hash, and every hash is that of this password.
+    pub fn has_password(&mut self, user: &str, password: &str) -> Result<bool, String> {
+        let who = self.change_of(Verb::Update, user);
+        let found = self.list()?.users.remove(&account::address(&who.name, &who.domain));
+        let (account, _) = found.ok_or_else(|| who.refusal())?;
+        let (md5, sha256) = account::hashes(&who.name, &who.domain, password);
+        let fits = [account.md5.map(|it| it == md5), account.sha256.map(|it| it == sha256)];
+        Ok(fits.contains(&Some(true)) && !fits.contains(&Some(false)))
+    }
+
+    /// Adds a user, or changes one who `exists`. `fields` are those of a `[[user]]`, and a null
+    /// takes one away. The password is asked for when the rest has been checked.
+    pub fn put(
+        &mut self,
+        user: &str,
+        exists: bool,
+        fields: Map<String, Value>,
+        password: impl FnOnce() -> Result<Password, String>,
+    ) -> Result<Written, String> {
+        let mut change = self.change_of(if exists { Verb::Update } else { Verb::Add }, user);
+        let mut row = fields.clone();
+        row.extend([("name".into(), json!(change.name)), ("domain".into(), json!(change.domain))]);
+        rows::account(row, &self.domains)?;
+        change.fields = fields;
+        let hashes = match password()? {
+            Password::Keep => vec![],
+            Password::Remove => vec![Value::Null; 2],
+            Password::Set(password) => {
+                let (md5, sha256) = account::hashes(&change.name, &change.domain, &password);
+                vec![account::digits(md5).into(), account::digits(sha256).into()]
+            }
+        };
+        change.fields.extend(["md5", "sha256"].map(String::from).into_iter().zip(hashes));
+        if exists && change.fields.is_empty() {
+            return Err("nothing would change: give an option such as --ask-password".into());
+        }
+        self.write(&change)
+    }
+
+    /// Removes a user, also from the file or table if the configuration had the same user.
+    pub fn remove(&mut self, user: &str) -> Result<Written, String> {
+        let change = self.change_of(Verb::Remove, user);
+        let was_inline = self.is_inline(&change)?;
+        let written = self.write(&change)?;
+        if was_inline && self.list().is_ok_and(|all| all.users.contains_key(&written.user)) {
+            return self.write(&change);
+        }
+        Ok(written)
+    }
+
+    fn change_of(&self, verb: Verb, user: &str) -> Change {
+        let user = user.strip_prefix("sip:").unwrap_or(user);
+        let first = self.domains.first().map_or("", String::as_str);
+        let (name, domain) = user.split_once('@').unwrap_or((user, ""));
+        let domain = if domain.trim().is_empty() { first } else { domain.trim() };
+        let (name, domain) = (name.trim().into(), domain.to_ascii_lowercase());
+        Change { verb, name, domain, fields: Map::new() }
+    }
+
+    fn is_inline(&self, change: &Change) -> Result<bool, String> {
+        let address = account::address(&change.name, &change.domain);
+        if self.fixed.contains_key(&address) {
+            return Err(format!("{address} is a [[user]]: change the file, and `rehome apply` it"));
+        }
+        let Some(file) = self.section.files().find(|file| file.is_configuration) else {
+            return Ok(false);
+        };
+        Ok(file.read(&self.domains).map_err(told)?.contains_key(&address))
+    }
+
+    /// A user of the configuration is changed there. A new one goes there only if there is neither
+    /// a file nor a database.
+    fn write(&mut self, change: &Change) -> Result<Written, String> {
+        let user = account::address(&change.name, &change.domain);
+        let file = match (self.is_inline(change)?, &mut self.database) {
+            (true, _) => self.section.files().next(),
+            (false, None) => self.section.files().last(),
+            (false, Some(database)) => {
+                database.change(change)?;
+                return Ok(Written { user, source: database.name.clone(), was_public: false });
+            }
+        };
+        let file =
+            file.ok_or("this configuration is not changed from here: add `file` to [users]")?;
+        let was_public = edit::change(&file, change, &self.domains)?;
+        Ok(Written { user, source: file.path.display().to_string(), was_public })
+    }
+}
+
+/// A password of 100 random bits that can be typed on a phone: no 0, 1, l or o.
+pub fn random_password() -> Result<String, String> {
+    const LETTERS: &[u8; 32] = b"23456789abcdefghijkmnpqrstuvwxyz";
+    let random = generate::<[u8; 20]>(&SystemRandom::new());
+    let random = random.map_err(|_| "the system gives no random bytes")?.expose();
+    Ok(random.iter().map(|byte| char::from(LETTERS[usize::from(byte % 32)])).collect())
+}

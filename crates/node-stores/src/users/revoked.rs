@@ -1,0 +1,124 @@
+//! Finds the passwords that a new reading of a source has taken away.
+//!
+//! A reading in which nobody has a password is more likely an accident than a decision: a table in
+//! the middle of an import, or an LDAP account that has lost its rights. So is a row that cannot be
+//! used. What they lack is held back until a later reading says whether it is gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use admission::{Hashes, Name};
+use engine::{Input, Login};
+use node_config::sections::users::account::{self, Account, Accounts};
+use vocab::Instant;
+
+use super::Directory;
+
+/// How often the engine is told of changes, and of how many users of a source each time.
+const TELL_EVERY: Duration = Duration::from_millis(250);
+const TOLD_MAX: usize = 1_000;
+
+/// Users by `name@domain`, each with the hashes that the source had before. A new user has none,
+/// but may hide the entry of another source.
+type Changed = BTreeMap<String, Vec<Hashes>>;
+
+/// The changes of one source that the engine has not been told.
+#[derive(Default)]
+pub(super) struct Changes {
+    certain: Changed,
+    held: Changed,
+    /// Nobody has a password in the last reading.
+    is_blank: bool,
+    /// The names in the rows that it left out.
+    unusable: BTreeSet<String>,
+}
+
+pub(super) fn hashes(account: &Account) -> Hashes {
+    Hashes { md5: account.md5.map(account::digits), sha256: account.sha256.map(account::digits) }
+}
+
+impl Changes {
+    /// Notes a new reading.
+    #[allow(clippy::iter_over_hash_type, reason = "the differences go into a sorted map")]
+    pub(super) fn note(
+        &mut self,
+        old: Option<&Accounts>,
+        new: &Accounts,
+        unusable: BTreeSet<String>,
+    ) {
+        self.is_blank = new.values().all(|it| it.md5.is_none() && it.sha256.is_none());
+        self.unusable = unusable;
+        let Some(old) = old else { return };
+        let mut all = std::mem::take(&mut self.held);
+        all.append(&mut self.certain);
+        for (address, was) in old {
+            if new.get(address).is_none_or(|is| (is.md5, is.sha256) != (was.md5, was.sha256)) {
+                all.entry(address.clone()).or_default().push(hashes(was));
+            }
+        }
+        for address in new.keys().filter(|address| !old.contains_key(*address)) {
+            all.entry(address.clone()).or_default();
+        }
+        for (address, mut earlier) in all {
+            let present = new.get(&address).map(hashes);
+            earlier.retain(|it| Some(it) != present.as_ref());
+            let is_held = self.is_blank || present.is_none() && self.is_unusable(&address);
+            if is_held { &mut self.held } else { &mut self.certain }.insert(address, earlier);
+        }
+    }
+
+    fn is_unusable(&self, address: &str) -> bool {
+        address.rsplit_once('@').is_some_and(|(name, _)| self.unusable.contains(name))
+    }
+}
+
+impl Directory {
+    /// When [`Self::revocations`] is to be called.
+    pub fn wake_at(&self) -> Instant {
+        if self.sources.is_empty() { Instant::NEVER } else { self.tell_at }
+    }
+
+    /// What the engine is told of the passwords that no longer hold.
+    pub fn revocations(&mut self, now: Instant) -> Vec<Input> {
+        self.tell_at = now + TELL_EVERY;
+        let mut changed = Vec::new();
+        for mut changes in self.sources.iter().filter_map(|source| source.changes()) {
+            changed.extend(std::iter::from_fn(|| changes.certain.pop_first()).take(TOLD_MAX));
+        }
+        changed.into_iter().filter_map(|(address, old)| self.revocation(&address, old)).collect()
+    }
+
+    /// The hashes of a user in each source that has the user. The first ones count.
+    fn entries(&self, address: &str) -> impl Iterator<Item = Hashes> {
+        self.sources.iter().filter_map(move |it| it.with(|all| all.get(address).map(hashes))?)
+    }
+
+    fn revocation(&self, address: &str, earlier: Vec<Hashes>) -> Option<Input> {
+        let mut entries = self.entries(address);
+        let valid = entries.next().unwrap_or_default();
+        let gone = earlier.into_iter().chain(entries).map(|Hashes { md5, sha256 }| Hashes {
+            md5: md5.filter(|it| Some(it) != valid.md5.as_ref()),
+            sha256: sha256.filter(|it| Some(it) != valid.sha256.as_ref()),
+        });
+        let gone: Vec<_> = gone.filter(|it| *it != Hashes::default()).collect();
+        let (name, domain) = address.rsplit_once('@').filter(|_| !gone.is_empty())?;
+        Some(Input::Revoked(Name { name: name.into(), domain: domain.into() }, gone))
+    }
+
+    /// The answer to [`engine::Output::Verify`].
+    pub fn verify(&self, login: Box<Login>) -> Option<Input> {
+        self.certain_hashes(&login.name).map(|valid| Input::Verified(login, valid))
+    }
+
+    /// The hashes of a user, unless any source leaves a doubt about them.
+    pub(super) fn certain_hashes(&self, name: &Name) -> Option<Hashes> {
+        let address = account::address(&name.name, &name.domain);
+        let all = self.sources.iter().map(|it| it.changes().filter(|_| it.is_sound()));
+        let all: Vec<_> = all.collect::<Option<_>>()?;
+        let valid = self.entries(&address).next().unwrap_or_default();
+        // Beside a file or a database, the configuration often has no users.
+        let may_be_lost = all.last()?.is_blank
+            || all.iter().any(|it| it.held.contains_key(&address) || it.is_unusable(&address));
+        (valid != Hashes::default() || !may_be_lost).then_some(valid)
+    }
+}

@@ -1,0 +1,71 @@
+//! Which readings of a source revoke a password, and which do not.
+
+use super::*;
+use crate::users::rows::Rows;
+
+/// The configuration without users, and a table in which `ann` and `bob` have the password `1`.
+fn directory() -> Directory {
+    let sources = ["[[user]]", "table"].map(|name| Cache::new(name.into())).into();
+    let mut directory = Directory { sources, ..Directory::default() };
+    assert_eq!([read(&mut directory, 0, ""), read(&mut directory, 1, "ann:1 bob:1")], ["", ""]);
+    directory
+}
+
+/// The users of whom the engine is told that a password is revoked.
+pub(super) fn told(directory: &mut Directory) -> Vec<String> {
+    let names = directory.revocations(vocab::Instant(0)).into_iter().map(|input| match input {
+        engine::Input::Revoked(name, _) => name.name,
+        other => panic!("{other:?}"),
+    });
+    names.collect()
+}
+
+/// A source gives these rows, each `name:password`. Returns whose passwords that revokes.
+fn read(directory: &mut Directory, source: usize, text: &str) -> String {
+    let mut rows = Rows::default();
+    for (name, password) in text.split(' ').filter_map(|row| row.split_once(':')) {
+        let row = [("name".into(), json!(name)), ("password".into(), json!(password))];
+        rows.push(row.into_iter().collect(), &["a.example".into()]);
+    }
+    directory.sources[source].replace_by_rows(rows.accounts, rows.left_out, rows.unusable);
+    told(directory).join(" ")
+}
+
+fn is_certain_of_ann(directory: &Directory) -> bool {
+    directory.certain_hashes(&Name { name: "ann".into(), domain: "a.example".into() }).is_some()
+}
+
+#[test]
+fn a_removal_and_a_new_or_missing_password_revoke_once() {
+    for rows in ["bob:1", "ann:2 bob:1 new:1", "ann: bob:1"] {
+        let mut directory = directory();
+        assert_eq!([0, 1].map(|_| read(&mut directory, 1, rows)), ["ann", ""], "{rows}");
+        assert!(is_certain_of_ann(&directory));
+    }
+}
+
+#[test]
+fn an_empty_reading_and_an_unusable_row_leave_it_to_the_next_good_reading() {
+    for accident in ["", "ann: bob:", "ann:1 ann:2 bob:1"] {
+        for (next, revoked) in [("ann:1 bob:1", ""), ("bob:1", "ann"), ("ann:2 bob:1", "ann")] {
+            let mut directory = directory();
+            assert_eq!([0, 1].map(|_| read(&mut directory, 1, accident)), ["", ""], "{accident}");
+            assert!(!is_certain_of_ann(&directory));
+            assert_eq!(read(&mut directory, 1, next), revoked, "{accident}, then {next}");
+        }
+    }
+}
+
+#[test]
+fn a_source_that_fails_revokes_and_verifies_nothing() {
+    let mut directory = directory();
+    directory.sources[1].fail("it is away".into());
+    assert!(told(&mut directory).is_empty() && !is_certain_of_ann(&directory));
+}
+
+#[test]
+fn a_user_who_moves_to_another_source_loses_only_a_password_that_differs() {
+    let mut directory = directory();
+    assert_eq!(read(&mut directory, 0, "ann:1 bob:2"), "bob");
+    assert_eq!(read(&mut directory, 1, "bob:1"), "");
+}

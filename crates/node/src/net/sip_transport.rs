@@ -1,0 +1,138 @@
+//! The SIP transport of an engine: it sends and receives on its own sockets, or in frames that it
+//! exchanges with balancers.
+
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use call::Peer;
+use host::{Balancers, EngineCore, Host};
+use vocab::{Instant, Mark};
+
+use crate::net::local_edge::LocalEdge;
+use crate::net::tunnel::Tunnels;
+use crate::net::udp::Udp;
+
+pub(crate) struct SipTransport {
+    udp: Udp,
+    /// `None` behind balancers.
+    edge: Option<Box<LocalEdge>>,
+    /// `None` without balancers.
+    pub(crate) tunnels: Option<Tunnels>,
+}
+
+impl SipTransport {
+    pub(crate) fn direct(udp: Udp, edge: LocalEdge) -> Self {
+        Self { udp, edge: Some(Box::new(edge)), tunnels: None }
+    }
+
+    pub(crate) fn behind(udp: Udp, tunnels: Tunnels) -> Self {
+        Self { udp, edge: None, tunnels: Some(tunnels) }
+    }
+
+    pub(crate) async fn ready(&self) {
+        let Some(edge) = &self.edge else { return self.udp.ready().await };
+        tokio::select! {
+            biased;
+            () = self.udp.ready() => {}
+            () = edge.ready() => {}
+        }
+    }
+
+    /// As [`Udp::watch`].
+    pub(crate) fn watch(&mut self, is_watched: bool) {
+        self.udp.watch(is_watched);
+    }
+
+    /// The edge in this process, if no balancers are in front.
+    pub(crate) fn own_edge(&self) -> Option<&LocalEdge> {
+        self.edge.as_deref()
+    }
+
+    /// This process is about to end.
+    pub(crate) fn leave(&mut self, now: Instant) {
+        if let Some(edge) = &mut self.edge {
+            edge.leave(now);
+        }
+    }
+
+    pub(crate) fn flush(&mut self, now: Instant) {
+        if let Some(edge) = &mut self.edge {
+            edge.flush(now);
+        }
+        self.udp.flush();
+    }
+
+    pub(crate) fn dropped(&self) -> u64 {
+        self.udp.dropped()
+    }
+
+    /// From here on [`Self::refusals`] says where nobody listens. Behind a balancer nobody does: it
+    /// is the balancer's socket that hears of it.
+    pub(crate) fn hear_refusals(&mut self) -> std::io::Result<()> {
+        match self.edge {
+            Some(_) => self.udp.hear_refusals(),
+            None => Ok(()),
+        }
+    }
+
+    /// Takes what the network said of earlier datagrams: destinations where nobody listens.
+    pub(crate) fn refusals(&mut self, take: impl FnMut(SocketAddr)) {
+        self.udp.refusals(take);
+    }
+
+    /// Takes what waits; says how many datagrams it took. `host` opens the frames of balancers.
+    pub(crate) fn receive(
+        &mut self,
+        now: Instant,
+        host: &mut Host<impl EngineCore>,
+        mut take: impl FnMut(engine::Input),
+    ) -> usize {
+        let Some(edge) = &mut self.edge else {
+            let unframe = |from, frame| host.unframe(now, from, &frame, &mut take);
+            return self.tunnels.as_mut().map_or(0, |it| it.receive(now, &mut self.udp, unframe));
+        };
+        let datagrams = self.udp.receive(|source, bytes| {
+            take(engine::Input::Datagram { source: source.into(), bytes, offered_by: None });
+        });
+        datagrams + edge.receive(now, &mut self.udp, take)
+    }
+
+    /// Sends a SIP message outside. `name` is the host name that its address was found by.
+    pub(crate) fn transmit(
+        &mut self,
+        now: Instant,
+        balancers: Option<&Balancers>,
+        to: Peer,
+        name: Option<Bytes>,
+        bytes: Bytes,
+    ) {
+        if let Some(edge) = &mut self.edge {
+            edge.transmit(now, &mut self.udp, to, name, bytes);
+        } else if let Some((to, frame)) = balancers.and_then(|all| all.frame(now, to, name, bytes))
+        {
+            self.send_frame(now, to, frame);
+        }
+    }
+
+    /// Sends a frame to a balancer.
+    pub(crate) fn send_frame(&mut self, now: Instant, to: SocketAddr, frame: Bytes) {
+        if let Some(tunnels) = &mut self.tunnels {
+            tunnels.send(now, &mut self.udp, to, frame);
+        }
+    }
+
+    /// Tells the edge of a connection that a message need not be repeated.
+    pub(crate) fn taken(
+        &mut self,
+        now: Instant,
+        balancers: Option<&Balancers>,
+        source: Peer,
+        mark: Mark,
+    ) {
+        if let (Some(edge), Some(id)) = (&mut self.edge, source.connection()) {
+            edge.hear(now, &mut self.udp, edge::Input::Taken(id, mark));
+        } else if let Some((to, frame)) = balancers.and_then(|all| all.taken(now, source, mark)) {
+            self.send_frame(now, to, frame);
+        }
+    }
+}

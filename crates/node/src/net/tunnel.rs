@@ -1,0 +1,110 @@
+//! Encrypts the frames between a balancer and its engines, one frame to a datagram.
+//!
+//! ```text
+//! balancer                          engine
+//!    │ ── hello   id, Noise 1 ──────► │   repeated with its frames, until it is answered
+//!    │ ◄─ welcome id, Noise 2 ─────── │   the engine sends in the session once data has come in it
+//!    │ ◄─ data    id, number, frame ► │
+//!    │ ◄─ lost ────────────────────── │   "I have no such session": the balancer says hello again
+//! ```
+//!
+//! Nothing is retransmitted or put in order, so a lost datagram costs one frame and delays no ping.
+//! There are no timers: the balancer's pings drive everything. `noise` has the cryptography, and
+//! `peer` decides between encrypted and plain frames.
+
+mod noise;
+mod peer;
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use admin_api::{SecretStatus, StatusReply};
+use balancer::{EdgeFrame, FrameClass};
+use bytes::Bytes;
+use vocab::{Instant, TokenSecret};
+
+use crate::net::udp::Udp;
+pub(crate) use peer::End;
+use peer::{Counts, Peer, Shared};
+
+/// The tunnels of one process, one for each peer of its configuration.
+pub(crate) struct Tunnels {
+    peers: BTreeMap<SocketAddr, Peer>,
+    shared: Shared,
+}
+
+impl Tunnels {
+    pub(crate) fn new(
+        end: End,
+        secret: TokenSecret,
+        is_required: bool,
+        peers: impl IntoIterator<Item = SocketAddr>,
+    ) -> Self {
+        let peers = peers.into_iter().map(|at| (at, Peer::new(at, is_required))).collect();
+        let (out, counts) = Default::default();
+        Self { peers, shared: Shared { end, secret, is_required, out, counts } }
+    }
+
+    pub(crate) fn set_secret(&mut self, secret: TokenSecret) {
+        self.peers.values_mut().for_each(|peer| peer.keep_only(&secret));
+        self.shared.secret = secret;
+    }
+
+    /// As [`Udp::send`], for a frame.
+    pub(crate) fn send(&mut self, now: Instant, udp: &mut Udp, to: SocketAddr, frame: Bytes) {
+        self.seal(now, to, frame);
+        self.shared.out.drain(..).for_each(|(to, bytes)| udp.send(to, bytes));
+    }
+
+    /// As [`Udp::receive`]; `take` gets frames.
+    pub(crate) fn receive(
+        &mut self,
+        now: Instant,
+        udp: &mut Udp,
+        mut take: impl FnMut(SocketAddr, Bytes),
+    ) -> usize {
+        let count = udp.receive(|from, bytes| {
+            if let Some(frame) = self.open(now, from, bytes) {
+                take(from, frame);
+            }
+        });
+        self.shared.out.drain(..).for_each(|(to, bytes)| udp.send(to, bytes));
+        count
+    }
+
+    fn seal(&mut self, now: Instant, to: SocketAddr, frame: Bytes) {
+        match self.peers.get_mut(&to) {
+            Some(peer) => peer.send(now, frame, &mut self.shared),
+            None => self.shared.counts.unsent += 1,
+        }
+    }
+
+    fn open(&mut self, now: Instant, from: SocketAddr, bytes: Bytes) -> Option<Bytes> {
+        if let Some(peer) = self.peers.get_mut(&from) {
+            return peer.take(now, bytes, &mut self.shared);
+        }
+        // A witness stands anywhere. Its reports are signed whole, and hold nothing private.
+        let passes = !self.shared.is_required || EdgeFrame::class(&bytes) == FrameClass::Report;
+        self.shared.counts.plain_refused += u64::from(!passes);
+        passes.then_some(bytes)
+    }
+
+    pub(crate) fn report(&self, status: &mut StatusReply) {
+        let frames =
+            self.peers.iter().map(|(at, it)| (at.to_string(), it.state().into())).collect();
+        status.secret =
+            Some(SecretStatus { frames, ..node_base::keyring::status(&self.shared.secret) });
+        let Counts { handshakes, unreadable, replayed, plain_refused, unsent } = self.shared.counts;
+        let counters = [
+            ("frames_handshakes", handshakes),
+            ("frames_unreadable", unreadable),
+            ("frames_replayed", replayed),
+            ("frames_plain_refused", plain_refused),
+            ("frames_unsent", unsent),
+        ];
+        status.counters.extend(counters.map(|(name, count)| (name.to_owned(), count)));
+    }
+}
+
+#[cfg(test)]
+mod tests;

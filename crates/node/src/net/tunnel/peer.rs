@@ -1,0 +1,297 @@
+//! The sessions with one balancer or engine, and the choice between encrypted and plain frames.
+//!
+//! Silence never leads to plain frames. Only a signed ping or pong does that shows its sender not
+//! to encrypt: a ping without an offer, or a plain pong, with which no engine of this release
+//! answers an offer. With `site.require_encryption` nothing does.
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use balancer::{EdgeFrame, FrameClass};
+use bytes::Bytes;
+use node_base::keyring::accepts;
+use vocab::{Instant, TokenSecret};
+
+use super::noise::{DATA, HELLO, Half, LOST, Session, Unread, WELCOME, id_of};
+
+/// The least time between two hellos, two new welcomes, or two `LOST`.
+const PACE: Duration = Duration::from_millis(20);
+/// A peer that is silent for so long may have been replaced by an older release.
+const SILENT_AFTER: Duration = Duration::from_millis(250);
+pub(super) const REKEY_AFTER: Duration = Duration::from_secs(600);
+/// Sessions that are still read, for datagrams that a handshake has overtaken.
+const SESSIONS_MAX: usize = 4;
+/// At [`PACE`], replayed hellos need over a second to push a real one out.
+const WELCOMED_MAX: usize = 64;
+/// Frames wait for the first session until SIP would repeat them.
+pub(super) const HELD_MAX: usize = 256;
+const HELD_FOR: Duration = Duration::from_millis(500);
+
+/// Which end this process is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum End {
+    Balancer,
+    Engine,
+}
+
+/// What all peers of a process share.
+pub(super) struct Shared {
+    pub(super) end: End,
+    pub(super) secret: TokenSecret,
+    pub(super) is_required: bool,
+    /// Datagrams that are to be sent.
+    pub(super) out: Vec<(SocketAddr, Bytes)>,
+    pub(super) counts: Counts,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Counts {
+    pub(super) handshakes: u64,
+    pub(super) unreadable: u64,
+    pub(super) replayed: u64,
+    pub(super) plain_refused: u64,
+    pub(super) unsent: u64,
+}
+
+pub(super) struct Peer {
+    address: SocketAddr,
+    is_plain: bool,
+    /// The first one is the newest, and sends.
+    sessions: VecDeque<Session>,
+    rekey_at: Instant,
+    /// The handshake that a balancer has begun.
+    begun: Option<Half>,
+    /// An engine's sessions in which no data has come yet, each with its welcome. Their hellos may
+    /// have been replayed, so they replace nothing.
+    welcomed: VecDeque<(Session, Bytes)>,
+    held: VecDeque<(Instant, Bytes)>,
+    heard_at: Option<Instant>,
+    /// When the first ping left after which nothing was heard.
+    unanswered_since: Option<Instant>,
+    may_ask_at: Instant,
+    may_welcome_at: Instant,
+}
+
+fn is_paced(now: Instant, next: &mut Instant) -> bool {
+    let is_early = now < *next;
+    if !is_early {
+        *next = now + PACE;
+    }
+    is_early
+}
+
+impl Peer {
+    pub(super) fn new(address: SocketAddr, is_required: bool) -> Self {
+        Self {
+            address,
+            is_plain: !is_required && address.ip().is_loopback(),
+            sessions: VecDeque::new(),
+            rekey_at: Instant::NEVER,
+            begun: None,
+            welcomed: VecDeque::new(),
+            held: VecDeque::new(),
+            heard_at: None,
+            unanswered_since: None,
+            may_ask_at: Instant(0),
+            may_welcome_at: Instant(0),
+        }
+    }
+
+    pub(super) fn state(&self) -> &'static str {
+        match (self.is_plain, self.sessions.is_empty()) {
+            (true, _) => "plain",
+            (false, true) => "waiting",
+            (false, false) => "encrypted",
+        }
+    }
+
+    /// Forgets all that rests on a key which `secret` lacks.
+    pub(super) fn keep_only(&mut self, secret: &TokenSecret) {
+        self.sessions.retain(|session| accepts(secret, &session.key));
+        self.welcomed.retain(|(session, _)| accepts(secret, &session.key));
+        self.begun.take_if(|half| half.key != *secret.current());
+    }
+
+    pub(super) fn send(&mut self, now: Instant, frame: Bytes, shared: &mut Shared) {
+        let is_ping = EdgeFrame::class(&frame) == FrameClass::Ping;
+        if self.is_plain {
+            let offers = is_ping && !self.address.ip().is_loopback();
+            let frame = if offers { EdgeFrame::offer(&frame, &shared.secret) } else { frame };
+            return shared.out.push((self.address, frame));
+        }
+        if is_ping {
+            self.before_ping(now, &frame, shared);
+        }
+        if let Some(session) = self.sessions.front_mut() {
+            match session.seal(&frame) {
+                Some(datagram) => shared.out.push((self.address, datagram)),
+                None => shared.counts.unsent += 1,
+            }
+            return;
+        }
+        if is_ping {
+            self.held.retain(|(_, held)| EdgeFrame::class(held) != FrameClass::Ping);
+        }
+        if self.held.len() == HELD_MAX {
+            self.held.pop_front();
+            shared.counts.unsent += 1;
+        }
+        self.held.push_back((now, frame));
+    }
+
+    /// Says hello if a session is needed, and looks for an older engine if none answers.
+    fn before_ping(&mut self, now: Instant, ping: &[u8], shared: &mut Shared) {
+        let is_current = self.sessions.front().is_some_and(|it| it.key == *shared.secret.current());
+        let is_silent = now.since(*self.unanswered_since.get_or_insert(now)) >= SILENT_AFTER;
+        if !is_current || is_silent || now >= self.rekey_at {
+            self.ask_for_session(now, shared);
+        }
+        if !shared.is_required && (is_silent || self.sessions.is_empty()) {
+            shared.out.push((self.address, EdgeFrame::offer(ping, &shared.secret)));
+        }
+    }
+
+    /// Anybody can cause this, so the session in use stays until there is a new one.
+    fn ask_for_session(&mut self, now: Instant, shared: &mut Shared) {
+        if is_paced(now, &mut self.may_ask_at) {
+            return;
+        }
+        if shared.end == End::Engine {
+            return shared.out.push((self.address, Bytes::from_static(&[LOST])));
+        }
+        self.begun = self.begun.take().or_else(|| Half::begin(*shared.secret.current()));
+        shared.out.extend(self.begun.iter().map(|half| (self.address, half.hello.clone())));
+    }
+
+    /// Takes a datagram from the peer's address; gives its frame, if it has one that counts.
+    pub(super) fn take(
+        &mut self,
+        now: Instant,
+        bytes: Bytes,
+        shared: &mut Shared,
+    ) -> Option<Bytes> {
+        match (bytes.first(), shared.end) {
+            (Some(&DATA), _) => return self.take_data(now, &bytes, shared),
+            (Some(&HELLO), End::Engine) => self.take_hello(now, &bytes, shared),
+            (Some(&WELCOME), End::Balancer) => self.take_welcome(now, &bytes, shared),
+            (Some(&LOST), End::Balancer) => self.ask_for_session(now, shared),
+            _ => return self.takes_plain(now, &bytes, shared).then_some(bytes),
+        }
+        None
+    }
+
+    fn take_hello(&mut self, now: Instant, hello: &Bytes, shared: &mut Shared) {
+        let Some(half) = shared.secret.accepted().find_map(|key| Half::hear(*key, hello)) else {
+            shared.counts.unreadable += 1;
+            return;
+        };
+        let is_it = |session: &Session| Some(session.id) == id_of(hello);
+        if let Some((_, welcome)) = self.welcomed.iter().find(|(session, _)| is_it(session)) {
+            return shared.out.push((self.address, welcome.clone()));
+        }
+        if self.sessions.iter().any(is_it) || is_paced(now, &mut self.may_welcome_at) {
+            return;
+        }
+        let Some((session, welcome)) = half.answer() else { return };
+        // The offer that follows a hello needs no second handshake.
+        self.may_ask_at = now + PACE;
+        shared.out.push((self.address, welcome.clone()));
+        self.welcomed.push_front((session, welcome));
+        self.welcomed.truncate(WELCOMED_MAX);
+    }
+
+    fn take_welcome(&mut self, now: Instant, welcome: &[u8], shared: &mut Shared) {
+        let Some(half) = self.begun.take_if(|it| id_of(&it.hello) == id_of(welcome)) else {
+            return;
+        };
+        let Some(mut session) = half.finish(welcome) else {
+            shared.counts.unreadable += 1;
+            return;
+        };
+        // Empty data lets the engine send in the session before the next ping.
+        shared.out.extend(session.seal(&[]).map(|datagram| (self.address, datagram)));
+        self.establish(now, session, shared);
+    }
+
+    fn take_data(&mut self, now: Instant, data: &[u8], shared: &mut Shared) -> Option<Bytes> {
+        let opened = match self.sessions.iter_mut().find(|it| Some(it.id) == id_of(data)) {
+            Some(session) => session.open(data),
+            None => self.confirm(now, data, shared),
+        };
+        match opened {
+            Ok(frame) => {
+                (self.heard_at, self.unanswered_since) = (Some(now), None);
+                return Some(frame).filter(|frame| !frame.is_empty());
+            }
+            Err(Unread::Replayed) => shared.counts.replayed += 1,
+            Err(Unread::Foreign) => {
+                shared.counts.unreadable += 1;
+                self.ask_for_session(now, shared);
+            }
+        }
+        None
+    }
+
+    /// Opens the first data of a session that this engine has welcomed.
+    fn confirm(&mut self, now: Instant, data: &[u8], shared: &mut Shared) -> Result<Bytes, Unread> {
+        let at = self.welcomed.iter().position(|(it, _)| Some(it.id) == id_of(data));
+        let at = at.ok_or(Unread::Foreign)?;
+        let frame = self.welcomed[at].0.open(data)?;
+        let (session, _) = self.welcomed.remove(at).ok_or(Unread::Foreign)?;
+        self.establish(now, session, shared);
+        Ok(frame)
+    }
+
+    fn establish(&mut self, now: Instant, session: Session, shared: &mut Shared) {
+        if self.sessions.is_empty() {
+            tracing::info!(peer = %self.address, "frames are encrypted");
+        }
+        shared.counts.handshakes += 1;
+        self.sessions.push_front(session);
+        self.sessions.truncate(SESSIONS_MAX);
+        (self.is_plain, self.rekey_at) = (false, now + REKEY_AFTER);
+        (self.heard_at, self.unanswered_since) = (Some(now), None);
+        self.release(now, shared);
+    }
+
+    fn release(&mut self, now: Instant, shared: &mut Shared) {
+        for (since, frame) in std::mem::take(&mut self.held) {
+            match now.since(since) <= HELD_FOR {
+                true => self.send(now, frame, shared),
+                false => shared.counts.unsent += 1,
+            }
+        }
+    }
+
+    fn takes_plain(&mut self, now: Instant, frame: &Bytes, shared: &mut Shared) -> bool {
+        let is_signed = || EdgeFrame::decode(frame, &shared.secret).is_ok();
+        let is_silent = self.heard_at.is_none_or(|at| now.since(at) >= SILENT_AFTER);
+        match (EdgeFrame::class(frame), shared.end) {
+            (FrameClass::Offer, End::Engine) if is_signed() => {
+                self.is_plain = false;
+                self.ask_for_session(now, shared);
+                return false;
+            }
+            _ if self.is_plain => return true,
+            (FrameClass::Ping, End::Engine) if shared.is_required => {
+                self.ask_for_session(now, shared);
+            }
+            _ if shared.is_required => {}
+            (FrameClass::Ping, End::Engine) | (FrameClass::Pong, End::Balancer)
+                if is_silent && is_signed() =>
+            {
+                tracing::warn!(peer = %self.address, "frames are plain: the peer does not encrypt");
+                self.is_plain = true;
+                self.sessions.clear();
+                self.release(now, shared);
+                return true;
+            }
+            // An older peer may send SIP before its first ping or pong.
+            _ if self.sessions.is_empty() => return true,
+            _ => {}
+        }
+        shared.counts.plain_refused += 1;
+        false
+    }
+}

@@ -1,0 +1,262 @@
+//! A balancer and an engine in virtual time, with the network between them in the test's hands.
+
+use std::time::Duration;
+
+use node_base::keyring::rotation;
+use vocab::EngineId;
+
+use super::noise::{DATA, HELLO, LOST, WINDOW};
+use super::peer::{HELD_MAX, REKEY_AFTER};
+use super::*;
+
+const BALANCER: usize = 0;
+const ENGINE: usize = 1;
+const PRIVATE: &str = "a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:key";
+
+type Loss = dyn Fn(usize, &Bytes) -> bool;
+
+struct Pair {
+    now: Instant,
+    /// Each end's address for the other one.
+    peer: SocketAddr,
+    /// `None` is an older release.
+    ends: [Option<Tunnels>; 2],
+    /// Every datagram so far, with its sender.
+    wire: Vec<(usize, Bytes)>,
+    /// Whether the datagram with this index is lost.
+    loses: Box<Loss>,
+    pongs: usize,
+    messages: usize,
+}
+
+impl Pair {
+    /// Each end requires encryption, or does not, or is older.
+    fn new(peer: &str, ends: [Option<bool>; 2]) -> Self {
+        let (now, peer) = (Instant(1), peer.parse().unwrap());
+        let (wire, loses) = (Vec::new(), Box::new(|_, _: &Bytes| false));
+        let mut pair = Self { now, peer, ends: [None, None], wire, loses, pongs: 0, messages: 0 };
+        (0..2).for_each(|end| pair.start(end, ends[end]));
+        pair
+    }
+
+    fn far(is_required: bool) -> Self {
+        Self::new("192.0.2.1:5070", [Some(is_required); 2])
+    }
+
+    fn start(&mut self, end: usize, is_required: Option<bool>) {
+        let (role, [secret, ..]) = ([End::Balancer, End::Engine][end], rotation());
+        self.ends[end] = is_required.map(|it| Tunnels::new(role, secret, it, [self.peer]));
+    }
+
+    fn end(&mut self, end: usize) -> &mut Tunnels {
+        self.ends[end].as_mut().unwrap()
+    }
+
+    fn secret(&self, end: usize) -> TokenSecret {
+        self.ends[end].as_ref().map_or(rotation()[0].clone(), |it| it.shared.secret.clone())
+    }
+
+    fn send(&mut self, from: usize, frame: &EdgeFrame) {
+        let frame = frame.encode(&self.secret(from));
+        match &mut self.ends[from] {
+            Some(end) => end.seal(self.now, self.peer, frame),
+            None => self.carry(from, frame),
+        }
+        self.flush(from);
+    }
+
+    fn flush(&mut self, from: usize) {
+        let out = self.ends[from].as_mut().map(|end| std::mem::take(&mut end.shared.out));
+        out.into_iter().flatten().for_each(|(_, bytes)| self.carry(from, bytes));
+    }
+
+    fn carry(&mut self, from: usize, bytes: Bytes) {
+        self.wire.push((from, bytes.clone()));
+        if !(self.loses)(self.wire.len() - 1, &bytes) {
+            self.arrive(1 - from, bytes);
+        }
+    }
+
+    fn arrive(&mut self, at: usize, bytes: Bytes) {
+        let frame = match &mut self.ends[at] {
+            Some(end) => end.open(self.now, self.peer, bytes),
+            None => Some(bytes),
+        };
+        self.flush(at);
+        match frame.and_then(|frame| EdgeFrame::decode(&frame, &self.secret(at)).ok()) {
+            Some(EdgeFrame::Ping { .. }) => self.send(at, &pong()),
+            Some(EdgeFrame::Pong { .. }) => self.pongs += 1,
+            Some(_) => self.messages += 1,
+            None => {}
+        }
+    }
+
+    fn say(&mut self, from: usize) {
+        self.send(from, &EdgeFrame::Outbound { to: self.peer, bytes: PRIVATE.into() });
+    }
+
+    /// A ping after 100 ms, and a message each way; says whether all got through.
+    fn round(&mut self) -> bool {
+        (self.now, self.pongs) = (self.now + Duration::from_millis(100), 0);
+        self.send(BALANCER, &EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: None });
+        self.messages = 0;
+        (0..2).for_each(|end| self.say(end));
+        self.pongs > 0 && self.messages == 2
+    }
+
+    fn bad_rounds(&mut self) -> usize {
+        (0..10).filter(|_| !self.round()).count()
+    }
+
+    /// Whether a message has been on the wire in the clear since this was last asked.
+    fn has_leaked(&mut self) -> bool {
+        self.wire.drain(..).any(|(_, bytes)| String::from_utf8_lossy(&bytes).contains(PRIVATE))
+    }
+}
+
+fn pong() -> EdgeFrame {
+    EdgeFrame::Pong {
+        nonce: 1,
+        engine: EngineId(1),
+        serving: true,
+        knows_flows: true,
+        reads_verdicts: true,
+        peers: Vec::new(),
+        report: None,
+    }
+}
+
+#[test]
+fn frames_are_encrypted_from_the_first_and_a_restart_costs_one_ping_at_most() {
+    for mut pair in [false, true].map(Pair::far) {
+        let is_required = pair.end(ENGINE).shared.is_required;
+        pair.say(ENGINE);
+        assert_eq!(pair.bad_rounds(), 0);
+        pair.start(BALANCER, Some(is_required));
+        assert_eq!(pair.bad_rounds(), 0);
+        pair.start(ENGINE, Some(is_required));
+        assert_eq!(pair.bad_rounds(), 1);
+        assert!(!pair.has_leaked());
+    }
+}
+
+#[test]
+fn any_loss_among_the_first_datagrams_heals() {
+    for lost in 0..512_usize {
+        let mut pair = Pair::far(lost >= 256);
+        pair.loses = Box::new(move |index, _| index < 8 && lost >> index & 1 == 1);
+        assert!(pair.bad_rounds() <= (lost % 256).count_ones() as usize, "{lost:b}");
+        assert!(pair.round() && !pair.has_leaked(), "{lost:b}");
+    }
+}
+
+#[test]
+fn frames_are_read_in_any_order_and_across_a_new_handshake_but_only_once() {
+    let mut pair = Pair::far(true);
+    assert!(pair.round() && !pair.has_leaked());
+    pair.loses = Box::new(|_, _| true);
+    (0..WINDOW).for_each(|_| pair.say(ENGINE));
+    let late = std::mem::take(&mut pair.wire);
+    pair.loses = Box::new(|_, _| false);
+    pair.now = pair.now + REKEY_AFTER;
+    assert!(pair.round());
+    assert_eq!(pair.end(ENGINE).shared.counts.handshakes, 2);
+    late.iter().rev().chain(&late).for_each(|(_, bytes)| pair.arrive(BALANCER, bytes.clone()));
+    assert_eq!(pair.messages, 2 + WINDOW);
+    assert_eq!(pair.end(BALANCER).shared.counts.replayed, WINDOW as u64);
+}
+
+#[test]
+fn what_is_replayed_reflected_changed_or_cut_gives_no_frame_and_harms_no_session() {
+    let mut pair = Pair::far(true);
+    assert!(pair.round());
+    let mut recorded = pair.wire.clone();
+    recorded.push((ENGINE, Bytes::from_static(&[LOST])));
+    for restarted in [None, Some(ENGINE), Some(BALANCER)] {
+        restarted.into_iter().for_each(|end| pair.start(end, Some(true)));
+        pair.bad_rounds();
+        for (from, bytes) in &recorded {
+            (pair.pongs, pair.messages) = (0, 0);
+            (0..2).for_each(|end| pair.arrive(end, bytes.clone()));
+            for at in 0..bytes.len() {
+                let mut changed = bytes.to_vec();
+                changed[at] ^= 1;
+                pair.arrive(1 - from, changed.into());
+                pair.arrive(1 - from, bytes.slice(..at));
+            }
+            assert_eq!((pair.pongs, pair.messages), (0, 0));
+            assert!(pair.round());
+        }
+    }
+}
+
+#[test]
+fn blocking_what_is_encrypted_does_not_make_frames_plain() {
+    for rounds_before in 0..2 {
+        let mut pair = Pair::far(false);
+        (0..rounds_before).for_each(|_| assert!(pair.round()));
+        pair.loses = Box::new(|_, bytes| matches!(bytes[0], HELLO | DATA));
+        assert_eq!(pair.bad_rounds(), 10);
+        let is_offer = |(_, it): &&(usize, Bytes)| EdgeFrame::class(it) == FrameClass::Offer;
+        let mut stripped = pair.wire.iter().find(is_offer).unwrap().1.to_vec();
+        stripped[5] = 0;
+        pair.arrive(ENGINE, stripped.into());
+        pair.say(ENGINE);
+        pair.loses = Box::new(|_, _| false);
+        assert!(pair.round() && !pair.has_leaked());
+    }
+}
+
+#[test]
+fn an_older_end_gets_plain_frames_until_its_upgrade_unless_encryption_is_required() {
+    for older in [BALANCER, ENGINE] {
+        let mut pair = Pair::far(false);
+        pair.start(older, None);
+        assert_eq!((pair.bad_rounds(), pair.has_leaked()), (0, true));
+        pair.start(older, Some(false));
+        assert!(pair.bad_rounds() <= 1 && !pair.has_leaked());
+        pair.start(older, None);
+        assert!(pair.bad_rounds() <= 3 && pair.has_leaked());
+        pair.start(1 - older, Some(true));
+        assert_eq!((pair.bad_rounds(), pair.messages), (10, 0));
+        pair.wire.retain(|(from, _)| *from != older);
+        assert!(!pair.has_leaked());
+    }
+}
+
+#[test]
+fn on_loopback_frames_are_encrypted_if_either_end_requires_it() {
+    for ends in [[false, false], [true, false], [false, true]] {
+        let mut pair = Pair::new("127.0.0.1:5070", ends.map(Some));
+        assert!(pair.bad_rounds() <= 1);
+        assert_eq!(pair.has_leaked(), ends == [false; 2]);
+    }
+}
+
+#[test]
+fn a_rotation_loses_no_frame_and_ends_the_sessions_of_the_old_secret() {
+    for first in [BALANCER, ENGINE] {
+        let (mut pair, mut left_behind) = (Pair::far(true), Pair::far(true));
+        for secret in rotation() {
+            for end in [first, 1 - first] {
+                pair.end(end).set_secret(secret.clone());
+                assert_eq!(pair.bad_rounds(), 0);
+            }
+            left_behind.round();
+            left_behind.end(first).set_secret(secret);
+        }
+        assert_eq!(left_behind.bad_rounds(), 10);
+        assert!(left_behind.end(first).peers.values().all(|peer| peer.state() == "waiting"));
+    }
+}
+
+#[test]
+fn frames_that_cannot_leave_are_counted() {
+    let mut pair = Pair::far(true);
+    (0..=HELD_MAX).for_each(|_| pair.say(ENGINE));
+    pair.send(BALANCER, &EdgeFrame::Ping { nonce: 1, routed: Vec::new(), verdict: None });
+    for length in [65_439, 65_440] {
+        pair.send(ENGINE, &EdgeFrame::Outbound { to: pair.peer, bytes: vec![0; length].into() });
+    }
+    assert_eq!((pair.messages, pair.end(ENGINE).shared.counts.unsent), (HELD_MAX + 1, 2));
+}

@@ -1,0 +1,70 @@
+//! Measures what this process uses of its machine. The host adds up the load of the site.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use host::{CORE, Input};
+use node_base::usage::Machine;
+use tier_protocol::{Load, Share};
+use vocab::Instant;
+
+use super::Site;
+
+const MEASURE_EVERY: Duration = Duration::from_secs(1);
+/// CPU time and the pace of calls are averages over so many measurements.
+const SAMPLES: usize = 30;
+
+/// The measurements of this process.
+#[derive(Debug, Default)]
+pub(super) struct Meter {
+    machine: Option<Machine>,
+    /// When, the CPU time so far, and the calls so far; the oldest first.
+    samples: VecDeque<(Instant, Duration, u64)>,
+    wake_at: Instant,
+}
+
+impl Meter {
+    pub(super) fn wake_at(&self) -> Instant {
+        self.wake_at
+    }
+
+    /// What the process uses. `calls`: those that its engine has set up so far.
+    fn measure(&mut self, now: Instant, calls: u64) -> Load {
+        let machine = *self.machine.get_or_insert_with(Machine::read);
+        let cpu = node_base::usage::cpu_time().unwrap_or_default();
+        if self.samples.len() > SAMPLES {
+            self.samples.pop_front();
+        }
+        self.samples.push_back((now, cpu, calls));
+        let (since, cpu_before, calls_before) = self.samples[0];
+        let passed_ms = (now.since(since).as_millis() as u64).max(1);
+        let used = cpu.saturating_sub(cpu_before).as_micros() as u64 / passed_ms;
+        let resident = node_base::usage::resident_bytes();
+        Load {
+            machine: machine.id,
+            cpu: Share { used, room: machine.cores * CORE },
+            memory: Share { used: resident, room: resident + machine.free_bytes(resident) },
+            calls_per_hour: calls.saturating_sub(calls_before) * 3_600_000 / passed_ms,
+            ..Load::default()
+        }
+    }
+}
+
+impl Site {
+    /// Measures, when it is time to.
+    pub(super) fn measure(&mut self, now: Instant) {
+        if self.meter.wake_at > now {
+            return;
+        }
+        if self.host.tier().is_some() && self.config.sites.is_none() {
+            self.meter.wake_at = Instant::NEVER;
+            return;
+        }
+        self.meter.wake_at = now + MEASURE_EVERY;
+        let answers = self.core().map(|core| core.stats().answers);
+        let calls = answers.map(|answers| answers.by_time().map(|(_, calls)| calls).sum());
+        let load = self.meter.measure(now, calls.unwrap_or(0));
+        self.host.handle_input(now, Input::Measured(Box::new(load)));
+        self.run(now);
+    }
+}

@@ -1,0 +1,82 @@
+//! The registrations that this process holds: listed for the admin API, and restored at a start.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use admin_api::{RegisteredPhone, RegistrationsReply};
+use applications::registrar::Registrar;
+use call::Call;
+use call::registrations::{Registered, listed};
+use node_stores::registration_file::RegistrationFile;
+use sip_message::Uri;
+use tier_protocol::Record;
+use vocab::{CallKey, Instant};
+
+use super::Site;
+use crate::admin::{Answer, Body};
+
+impl Site {
+    /// Hands the records of the file to the replica. They wake like calls that have come home.
+    pub(crate) fn restore(&mut self, (file, records): (RegistrationFile, Vec<Record>)) {
+        if let Some(engine) = self.host.engine_mut() {
+            engine.keep_file = Some(file);
+        }
+        self.host.restore(records);
+    }
+
+    /// The phones in the next `limit` records, of whatever kind those are.
+    pub(super) fn registrations(
+        &self,
+        now: Instant,
+        cursor: Option<CallKey>,
+        limit: usize,
+    ) -> Answer {
+        let replica = &self.tier()?.replica;
+        let page = replica.calls(cursor, limit);
+        let in_database = page.iter().filter(|call| call.is_spilled).count();
+        let in_memory = page.iter().filter(|call| !call.is_spilled && call.stamp.is_some()).count();
+        let records = replica.copy(now, cursor, in_memory);
+        let registrar = call::number_of("registrar");
+        let records = records.iter().filter(|record| record.header.has_hint_of(registrar));
+        Body::json(&RegistrationsReply {
+            phones: records.filter_map(|record| phones(record, now)).flatten().collect(),
+            next: page.last().filter(|_| page.len() == limit).map(|call| call.key.to_string()),
+            now_ms: node_base::clock::wall_time().0,
+            in_database: in_database as u64,
+            partition: replica.view().partition.0,
+            partitions: replica.map().partitions.len().max(1) as u64,
+        })
+    }
+}
+
+fn phones(record: &Record, now: Instant) -> Option<Vec<RegisteredPhone>> {
+    let Record { header, crossing, local } = record;
+    // No record may end the process that keeps all of them.
+    let found = catch_unwind(AssertUnwindSafe(|| {
+        let decoded = Call::decode(header.key, header.schema, crossing, local, header.age, now);
+        Some(listed(&decoded.ok()?.0, now, &Registrar::default()))
+    }));
+    let found = found.ok()??;
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let user = found.iter().find_map(|registered| {
+        let uri = Uri::parse(&registered.phone.user).ok()?;
+        Some(format!("{}@{}", text(&uri.user_unescaped()?), uri.host()?.to_string().to_lowercase()))
+    });
+    let line =
+        |Registered { target, q, phone, source, transport, since_ms, left }| RegisteredPhone {
+            user: user.clone(),
+            contact: target.uri,
+            source: source.map(|source| source.to_string()),
+            transport: transport.is_stream().then(|| transport.name().into()),
+            behind_nat: target.behind_nat,
+            path: target.path,
+            agent: text(&phone.agent),
+            instance: text(&phone.instance),
+            q,
+            silent: phone.is_silent,
+            since_ms,
+            expires_in_s: left.as_secs(),
+            site: header.home().0,
+            key: header.key.to_string(),
+        };
+    Some(found.into_iter().map(line).collect())
+}

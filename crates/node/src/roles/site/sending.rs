@@ -1,0 +1,49 @@
+//! What happens to a message of an engine on its way to the transport, and what the log says of
+//! next hops.
+
+use bytes::Bytes;
+use call::Peer;
+use engine::next_hops::{Picture, Standing};
+use host::Balancers;
+use vocab::Instant;
+
+use super::EngineShell;
+
+impl EngineShell {
+    pub(super) fn transmit(
+        &mut self,
+        now: Instant,
+        balancers: Option<&Balancers>,
+        to: Peer,
+        name: Option<Bytes>,
+        bytes: Bytes,
+    ) {
+        let bytes = match &mut self.responders.services.stir_shaken.signer {
+            Some(signer) => signer.leaving(to.addr, bytes),
+            None => bytes,
+        };
+        self.refusals.note(now, to.addr, &bytes);
+        self.capture.iter().for_each(|capture| capture.leaves(to, &bytes));
+        self.transmitted += 1;
+        self.transport.transmit(now, balancers, to, name, bytes);
+    }
+
+    /// Keeps how the next hops stand, and says in the log which are judged anew.
+    pub(super) fn note_hops(&mut self, now: Instant, Picture { seen, news }: Picture) {
+        self.trunks.note_addresses(now, &seen);
+        self.hops = seen;
+        for news in news {
+            let (next_hop, address) = (news.hop, Peer::from(news.address));
+            match news.standing {
+                Standing::Alive => tracing::info!(next_hop, %address, "the next hop answers"),
+                Standing::Unwilling => {
+                    tracing::warn!(next_hop, %address, "the next hop answers 503: it is avoided");
+                }
+                Standing::Silent => {
+                    tracing::warn!(next_hop, %address, "the next hop is silent: it is avoided");
+                }
+                Standing::Unknown => {}
+            }
+        }
+    }
+}
