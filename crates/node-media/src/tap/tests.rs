@@ -46,7 +46,11 @@ impl Tapped {
         let relay = Rtpengine::start_at(scratch.path(), name, listen.ip(), &arguments);
         let tap = format!("[tap]\nlisten = \"{listen}\"\nrelay = \"{}\"\n{more}", relay.control);
         let storage = format!("[storage]\nfolder = {:?}\n", scratch.path().join("storage"));
-        let config = node_config::fixtures::node_config(&(storage + &tap));
+        let relays = format!(
+            "[[media.relays]]\nname = 'r'\ncontrol = '{}'\ntap = '{listen}'\n",
+            relay.control
+        );
+        let config = node_config::fixtures::node_config(&(storage + &relays + &tap));
         super::start(&config).unwrap();
         Self { relay, client: Client::new(listen, config.keyring()), config }
     }
