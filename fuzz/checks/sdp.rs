@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use sip_message::{HeaderName, Headers};
 
-use crate::session_description as sdp;
+use crate::message::sdp;
 
 pub(crate) fn check(data: &[u8]) {
     let mut parts = data.splitn(3, |byte| *byte == b'|').map(Bytes::copy_from_slice);

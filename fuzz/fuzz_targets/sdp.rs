@@ -6,11 +6,10 @@
 mod checks;
 
 /// The parser is private to its crate, so its source is compiled here.
-#[path = "../../crates/call/src"]
+#[path = "../../crates/call/src/message"]
 #[allow(unused)]
-mod call {
-    pub(crate) mod session_description;
+mod message {
+    pub(crate) mod sdp;
 }
-use call::session_description;
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| checks::check(data));

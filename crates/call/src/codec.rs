@@ -5,6 +5,18 @@
 //! the schema is kept as it came, and written again. Instants are written as signed nanoseconds
 //! from the moment of encoding: an instant of one process means nothing in another.
 
+mod chain;
+mod crossing;
+mod flows;
+mod local;
+mod media;
+mod outbox;
+mod prack;
+mod subscription;
+#[cfg(test)]
+mod tests;
+mod trunk;
+
 use std::fmt;
 use std::time::Duration;
 
@@ -12,25 +24,9 @@ use bytes::{Bytes, BytesMut};
 use vocab::{CallKey, Instant};
 use wire::{Clock, Frame, Message, Reader, Writer};
 
-use crate::local::Purpose;
-use crate::setting::{SCHEMA_CHAIN, SCHEMA_FLOWS, SCHEMA_SOUND};
-use crate::{Call, Effect};
-
-mod chain;
-mod crossing;
-mod lines;
-mod local;
-mod outbox;
-mod reliable;
-mod sound;
-mod subscription;
-#[cfg(test)]
-mod tests;
-mod trunk;
-
-/// The highest schema that this version writes and reads. A record's schema is
-/// the lowest version that can read it: fields that an older version may pass over do not raise it.
-pub const SCHEMA: u32 = SCHEMA_FLOWS;
+use crate::io::input_output::Effect;
+use crate::setting::SCHEMA;
+use crate::state::call::Call;
 
 /// The field of the crossing section that has the transactions of legs that ring and may cross, as
 /// the local section has them.
@@ -96,30 +92,6 @@ fn section(room: &mut BytesMut, now: Instant, write: impl FnOnce(&mut Writer<'_>
 }
 
 impl Call {
-    /// Schema 1 knows the two built-in applications, and calls that they alone steer.
-    pub(crate) fn schema(&self) -> u32 {
-        if lines::has_any(self) {
-            return SCHEMA_FLOWS;
-        }
-        let crossing = &self.crossing;
-        if crossing.registration.is_some() || self.knows_of_events() || self.is_reliable() {
-            return SCHEMA_FLOWS;
-        }
-        let is_of_sound = crossing.sound.as_ref().is_some_and(|sound| sound.is_relayed())
-            || crossing.chain.members.iter().any(|member| member.has_used_sound);
-        if is_of_sound {
-            return SCHEMA_SOUND;
-        }
-        let is_plain = crossing.chain.is_empty()
-            && crossing.proxied.is_empty()
-            && crossing.legs.iter().all(|leg| !leg.is_steered && leg.edits.is_empty())
-            && crossing.applications.iter().all(|state| state.name.is_empty())
-            && self.local.askings.iter().all(|asking| {
-                matches!(asking.purpose, Purpose::Relay { .. } | Purpose::Refresh | Purpose::Ending)
-            });
-        if is_plain { 1 } else { SCHEMA_CHAIN }
-    }
-
     /// The call as bytes, with the effects that were decided and not yet released.
     #[must_use]
     pub fn encode(&self, now: Instant, unreleased: &[Effect]) -> Encoded {

@@ -5,100 +5,74 @@
 //! 7332). Nothing here knows a socket, a lock, a replica or another call. Nothing is random: every
 //! tag, branch and Call-ID is a token, a function of the call's key and a counter in its state.
 //!
-//! The state has two sections: `crossing` is what another site needs to resume the call,
-//! `local` is what only this site needs (transactions and the bytes they may send again).
+//! The folders are layers. Each uses only those below it in this table, which `cargo xtask tidy`
+//! checks. A lower layer that needs something done returns a value, or queues `state::news`.
+//!
+//! | folder | what it has |
+//! |---|---|
+//! | `step` | one step and its stages; activation, termination |
+//! | `incoming` | takes each request, response and timeout to whom it concerns |
+//! | `container` | runs applications; their actions and verbs are in `chain` |
+//! | `records` | what is no call: registrations, trunks, subscriptions, resources |
+//! | `roles` | B2BUA, proxy, third party call control |
+//! | `ua` | what all roles do: ACK, CANCEL, BYE, refresh, PRACK, retries, the CDR |
+//! | `outgoing` | the one way out: our own headers, policy, caller id, new transactions |
+//! | `stepper` | a step under way; no layer below can see it |
+//! | `media` | sessions at relays, DTMF, and the verbs that play, record and join |
+//! | `codec` | the state as bytes |
+//! | `query` | what is read off a call: matching, vetoes, statistics, summaries |
+//! | `state` | the stored types: [`Call`], its two sections, and each part |
+//! | `dialog` | dialogs, legs, session timers, NAT |
+//! | `setting` | the configuration |
+//! | `io` | inputs and effects |
+//! | `transaction` | the four machines of RFC 3261 §17 |
+//! | `message` | header rules, SDP, Contacts, destinations |
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
-mod account;
-mod activate;
-mod admitted;
-mod another;
-mod application;
-mod b2bua;
-mod bye;
-mod call;
-mod census;
-mod chain;
 mod codec;
-mod compose;
-mod contact;
-mod crossing;
-mod doubt;
-mod early;
-mod ending;
-#[cfg(test)]
-mod fuzzed;
-mod ghost;
-mod headers;
-mod identity;
-mod ims;
-mod in_dialog;
-mod initial;
-mod input_output;
-mod invite;
-mod labels;
-mod line;
-mod lingering;
-mod link;
-mod local;
+mod container;
+mod dialog;
+mod incoming;
+mod io;
 pub mod media;
-mod named_dialog;
-mod next_hop;
-mod order;
-mod outbox;
+mod message;
 mod outgoing;
-mod outside;
-mod peer;
-mod phones;
-mod progress;
-mod proxy;
-mod reach;
-mod refers;
-pub mod registrations;
-mod reliable;
-mod resource;
-mod response;
-mod retry;
-mod routes;
-mod session_description;
-mod session_timer;
+mod query;
+mod records;
+mod roles;
 mod setting;
-mod sips;
+mod state;
 mod step;
-mod stir_shaken;
-mod subscription;
-mod summary;
-mod takers;
-mod tear_down;
-pub mod termination;
+mod stepper;
 #[cfg(test)]
 mod tests;
 mod transaction;
-pub mod trunk;
-mod veto;
-mod way_back;
+mod ua;
 
-pub use account::Account;
-pub use another::asked_for;
-pub use call::Call;
-pub use census::{Answered, Parties, Phase, Statuses};
-pub use codec::{DecodeError, Encoded, SCHEMA};
-pub use input_output::{Changed, Effect, Input, Step};
-pub use named_dialog::{forget_names, is_for_a_dialog, named_call};
-pub use next_hop::address::{Chosen, Resolver, Unsent, Wanted};
-pub use outside::{
-    Affinity, Heard, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied, Told,
-    Watch, Whom, record_of_call,
+pub use codec::{DecodeError, Encoded};
+pub use io::cdr::Account;
+pub use io::input_output::{Changed, Effect, Input, Step};
+pub use io::outside::{
+    Affinity, Heard, News, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied,
+    Told, Watch, Whom, record_of_call,
 };
-pub use peer::{Choice, Connection, Destination, Flow, Peer, Place, Transport};
-pub use phones::{KeepAlive, PhoneSetting};
-pub use reach::Nat;
-pub use resource::{News, check_part, resource_key};
-pub use session_description::reader as sdp;
-pub use setting::{Attests, CallLimits, Edge, SessionTimers, Setting, number_of};
-pub use stir_shaken::telephone_number;
-pub use subscription::Watching;
-pub use summary::{LegSummary, Summary};
+pub use message::contact::Edge;
+pub use message::destination::{Choice, Connection, Destination, Flow, Peer, Place, Transport};
+pub use message::sdp::reader as sdp;
+pub use outgoing::address::{Chosen, Resolver, Unsent, Wanted};
+pub use outgoing::stir_shaken::telephone_number;
+pub use query::census::{Answered, Parties, Phase, Statuses};
+pub use query::forked_invite::asked_for;
+pub use query::named_dialog::{forget_names, is_for_a_dialog, named_call};
+pub use query::status::Watching;
+pub use query::summary::{LegSummary, Summary};
+pub use query::veto::Veto;
+pub use records::resource::check_part;
+pub use records::resource::resource_key;
+pub use records::{registrations, trunk};
+pub use setting::phones::{KeepAlive, Nat, PhoneSetting};
+pub use setting::{Attests, CallLimits, SCHEMA, SessionTimers, Setting, number_of};
+pub use state::call::Call;
+pub use step::termination;
 pub use transaction::SipTimers;
-pub use veto::Veto;

@@ -8,23 +8,32 @@
 //! It is then printed for its transaction. Media and PRACK follow at the end of the step, because
 //! they may hold a message for later steps; the [`Negotiation`] goes along with it.
 
+pub(crate) mod address;
+mod caller_id;
+pub(crate) mod compose;
 mod party;
 pub(crate) mod plain_bye;
 pub(crate) mod policy;
+pub(crate) mod prack;
+mod requests;
+pub(crate) mod responses;
 mod route;
+pub(crate) mod sips;
+pub(crate) mod stir_shaken;
+pub(crate) mod trunk;
 
 use bytes::Bytes;
 use sip_message::{Headers, Method, Response};
 
-use crate::b2bua::Launch;
-use crate::compose::{Answer, Outgoing};
-use crate::local::Purpose;
-use crate::outbox::{Negotiation, SdpRole};
-use crate::response::fail_here;
-use crate::step::Stepper;
+use crate::io::outbox::{Negotiation, SdpRole};
+use crate::message::routing::Outgoing;
+use crate::message::{header_rules, sdp};
+use crate::state::client_transaction::Purpose;
+use crate::state::trunk::Login;
+use crate::stepper::Stepper;
 use crate::transaction::Packet;
-use crate::trunk::state::Login;
-use crate::{headers, reliable, session_description, sips, stir_shaken, trunk};
+use prack::finish_ack;
+use trunk::sign_ack;
 
 /// Why a request does not leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +51,17 @@ pub(crate) struct Staged {
     pub(crate) negotiation: Option<Box<Negotiation>>,
 }
 
+/// What is sent and what is remembered of a request of ours.
+pub(crate) struct Launch {
+    pub(crate) outgoing: Outgoing,
+    pub(crate) branch: u16,
+    pub(crate) cseq: u32,
+    pub(crate) leg: u16,
+    pub(crate) fork: u16,
+    pub(crate) purpose: Purpose,
+    pub(crate) is_in_dialog: bool,
+}
+
 /// Takes a request that is about to begin a transaction through the stages.
 pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     let Launch { ref mut outgoing, leg, purpose, is_in_dialog, .. } = *launch;
@@ -53,9 +73,16 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
     if let Some(leg) = step.call.crossing.leg(leg)
         && (is_in_dialog || leg.trunk.is_empty())
     {
-        headers::apply(&leg.edits, &mut outgoing.request.headers);
+        header_rules::apply(&leg.edits, &mut outgoing.request.headers);
     }
-    let login = trunk::prepare(step, leg, outgoing, is_in_dialog);
+    let login = trunk::prepare(
+        &mut step.call.crossing,
+        leg,
+        outgoing,
+        is_in_dialog,
+        step.aimed_at.as_ref(),
+        step.env.setting,
+    );
     if !is_in_dialog {
         stir_shaken::mark(step, leg, purpose, &mut outgoing.request);
     }
@@ -79,15 +106,15 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
 /// Sends the ACK of a 2xx, which has no transaction. `invite` is that of its INVITE, if the dialog
 /// is a leg's.
 pub(crate) fn ack(step: &mut Stepper<'_>, invite: Option<usize>, mut ack: Outgoing) -> Packet {
-    let leg = invite.map_or(0, |index| step.call.local.askings[index].leg);
+    let leg = invite.map_or(0, |index| step.call.local.client_txs[index].leg);
     // The policy takes headers out of an ACK, and refuses none.
     policy::passes_request(step, (leg, Purpose::Ending), true, &mut ack);
     if let Some(leg) = step.call.crossing.leg(leg) {
-        headers::apply(&leg.edits, &mut ack.request.headers);
+        header_rules::apply(&leg.edits, &mut ack.request.headers);
     }
     if let Some(index) = invite {
-        trunk::login::sign_ack(step, index, &mut ack);
-        reliable::hearing::finish_ack(&mut step.call.local.askings[index], &mut ack.request);
+        sign_ack(step, index, &mut ack);
+        finish_ack(&mut step.call.local.client_txs[index], &mut ack.request);
     }
     let Outgoing { request, to } = ack;
     let role = || Some(SdpRole::Answer);
@@ -97,19 +124,19 @@ pub(crate) fn ack(step: &mut Stepper<'_>, invite: Option<usize>, mut ack: Outgoi
     packet
 }
 
-/// The part that a response to the request `serving` has in offer and answer.
+/// The part that a response to the request `server_tx` has in offer and answer.
 pub(crate) fn negotiation_of(
     step: &Stepper<'_>,
-    serving: u16,
+    server_tx: u16,
     response: &Response,
 ) -> Option<Box<Negotiation>> {
     if !step.has_media || response.status.code() >= 300 {
         return None;
     }
-    let serving = step.call.local.serving(serving)?;
-    negotiation(step, serving.leg?, (&response.headers, &response.body), || {
-        let is_answer = matches!(serving.key().method, Method::Update | Method::Prack);
-        let to_invite = serving.is_invite().then_some(SdpRole::ResponseToInvite);
+    let server_tx = step.call.local.server_tx(server_tx)?;
+    negotiation(step, server_tx.leg?, (&response.headers, &response.body), || {
+        let is_answer = matches!(server_tx.key().method, Method::Update | Method::Prack);
+        let to_invite = server_tx.is_invite().then_some(SdpRole::ResponseToInvite);
         to_invite.or(is_answer.then_some(SdpRole::Answer))
     })
 }
@@ -124,17 +151,5 @@ fn negotiation(
     if !step.has_media || step.answers_challenge {
         return None;
     }
-    Some(Box::new(Negotiation { leg, role: role()?, sdp: session_description::of(headers, body) }))
-}
-
-/// Fails a request that was kept from leaving. That takes a step of its own, because whoever made
-/// the request expects no answer in the same breath.
-pub(crate) fn fail_withheld(step: &mut Stepper<'_>, index: usize) -> Option<()> {
-    let asking = step.call.local.askings.get_mut(index)?;
-    asking.withheld_at.take()?;
-    let answer: Answer = match asking.is_barred {
-        true => policy::refusal(),
-        false => sips::refusal(step.setting),
-    };
-    fail_here(step, index, answer)
+    Some(Box::new(Negotiation { leg, role: role()?, sdp: sdp::of(headers, body) }))
 }

@@ -1,7 +1,12 @@
 //! What a step may know besides the call itself: the configuration, which all calls of an engine
 //! share. Nothing here changes with a call.
 
-pub(crate) mod sound;
+pub(crate) mod applications;
+pub(crate) mod extensions;
+pub(crate) mod media;
+mod packages;
+pub(crate) mod phones;
+pub(crate) mod rel100;
 pub(crate) mod trunk;
 
 use std::collections::BTreeSet;
@@ -13,10 +18,12 @@ use interface::host::Deployed;
 use interface::identity::Identity;
 use servlet::Application;
 use sip_message::Headers;
-use sip_message::Host;
-use vocab::{Instant, SiteId, TokenSecret, WallTime};
+use vocab::{CallKey, Instant, SiteId, TokenSecret, WallTime};
 
-use crate::{Nat, SipTimers, Watch};
+use crate::io::outside::Watch;
+use crate::message::contact::Edge;
+use crate::transaction::SipTimers;
+use phones::{Nat, PhoneSetting};
 
 /// The number of the registrar.
 pub(crate) const REGISTRAR: u16 = 1;
@@ -28,6 +35,19 @@ pub(crate) const SCHEMA_CHAIN: u32 = 2;
 pub(crate) const SCHEMA_SOUND: u32 = 3;
 /// The schema of records with a connection, PRACK, a trunk, a subscription or a resource.
 pub(crate) const SCHEMA_FLOWS: u32 = 4;
+
+/// How many [`Setting::bye_challengers`] are remembered.
+const BYE_CHALLENGERS_MAX: usize = 64;
+
+/// The highest schema that this version writes and reads. A record's schema is
+/// the lowest version that can read it: fields that an older version may pass over do not raise it.
+pub const SCHEMA: u32 = SCHEMA_FLOWS;
+
+/// In place of the number of a servlet: no servlet hears of this leg or request.
+pub(crate) const NO_SERVLET: u16 = u16::MAX;
+
+/// In place of the number of a servlet: the request is proxied.
+pub(crate) const PROXY: u16 = u16::MAX - 1;
 
 /// Configuration of an engine, as far as calls see it.
 #[derive(Clone)]
@@ -81,7 +101,7 @@ pub struct Setting {
     #[doc(hidden)]
     pub unpoliced: Option<sip_message::Method>,
     /// How registered phones are reached.
-    pub phones: crate::PhoneSetting,
+    pub phones: PhoneSetting,
     /// Routes that a request brings along are followed wherever they lead, not only back to its
     /// sender.
     pub follows_routes: bool,
@@ -90,17 +110,51 @@ pub struct Setting {
     /// `None` where no calls are signed.
     pub attests: Option<Arc<Attests>>,
     /// `None` without relays.
-    pub media: Option<sound::MediaSetting>,
+    pub media: Option<media::MediaSetting>,
     /// Bounds on one call.
     pub limits: CallLimits,
+}
+
+/// Intervals of session timers (RFC 4028).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SessionTimers {
+    /// The interval that we ask for and the longest that we grant.
+    pub session_expires: Duration,
+    /// The shortest that we accept.
+    pub min_se: Duration,
+}
+
+/// Bounds on one call: nothing in it grows with what a stranger sends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CallLimits {
+    /// Legs at once; requests that would open more are refused.
+    pub legs_max: usize,
+    /// Early dialogs of one leg; the provisional responses of further ones share a tag.
+    pub forks_max: usize,
+    /// Transactions at once, those that linger included.
+    pub transactions_max: usize,
+    /// Entries of a dialog's route set.
+    pub routes_max: usize,
+    /// A session description longer than this is relayed but not kept for refreshes.
+    pub sdp_bytes_max: usize,
+    /// What an application may keep.
+    pub application: servlet::Limits,
+    /// Deadlines that passed while a call was dormant fire within this time of its activation.
+    pub activation_spread: Duration,
+    /// Seconds after its answer at which a call is ended, unless it is an emergency call; 0: never.
+    pub duration_max_s: u32,
+}
+/// What every part may know of the step in which it works.
+#[derive(Clone, Copy)]
+pub(crate) struct Env<'a> {
+    pub(crate) key: CallKey,
+    pub(crate) now: Instant,
+    pub(crate) setting: &'a Setting,
 }
 
 /// Says in one word what can be attested of an INVITE that is about to leave with these headers,
 /// from who its caller was found to be (RFC 8588 §4). It reads nothing but its arguments.
 pub type Attests = dyn Fn(Option<&Identity>, &Headers) -> &'static str + Send + Sync;
-
-/// How many [`Setting::bye_challengers`] are remembered.
-const BYE_CHALLENGERS_MAX: usize = 64;
 
 impl Setting {
     /// Remembers a host that has challenged a BYE, and forgets the oldest one if there is no room.
@@ -132,7 +186,7 @@ impl Setting {
             packages: Vec::new(),
             watch: None,
             wall: (Instant(0), WallTime(0)),
-            schema_max: crate::SCHEMA,
+            schema_max: SCHEMA,
             may_be_replaced: false,
             bye_challengers: Vec::new(),
             early: BTreeSet::new(),
@@ -140,7 +194,7 @@ impl Setting {
             nat: Nat::default(),
             rules: None,
             unpoliced: None,
-            phones: crate::PhoneSetting::default(),
+            phones: PhoneSetting::default(),
             follows_routes: false,
             trunks: Vec::new(),
             attests: None,
@@ -194,49 +248,10 @@ impl fmt::Debug for Setting {
     }
 }
 
-/// A name and port that outlive the site: whoever answers there can reach an engine.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Edge {
-    /// The host.
-    pub host: Host,
-    /// The port.
-    pub port: u16,
-}
-
-/// Intervals of session timers (RFC 4028).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SessionTimers {
-    /// The interval that we ask for and the longest that we grant.
-    pub session_expires: Duration,
-    /// The shortest that we accept.
-    pub min_se: Duration,
-}
-
 impl Default for SessionTimers {
     fn default() -> Self {
         Self { session_expires: Duration::from_secs(1800), min_se: Duration::from_secs(90) }
     }
-}
-
-/// Bounds on one call: nothing in it grows with what a stranger sends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CallLimits {
-    /// Legs at once; requests that would open more are refused.
-    pub legs_max: usize,
-    /// Early dialogs of one leg; the provisional responses of further ones share a tag.
-    pub forks_max: usize,
-    /// Transactions at once, those that linger included.
-    pub transactions_max: usize,
-    /// Entries of a dialog's route set.
-    pub routes_max: usize,
-    /// A session description longer than this is relayed but not kept for refreshes.
-    pub sdp_bytes_max: usize,
-    /// What an application may keep.
-    pub application: servlet::Limits,
-    /// Deadlines that passed while a call was dormant fire within this time of its activation.
-    pub activation_spread: Duration,
-    /// Seconds after its answer at which a call is ended, unless it is an emergency call; 0: never.
-    pub duration_max_s: u32,
 }
 
 impl Default for CallLimits {

@@ -8,6 +8,7 @@ mod cancelling;
 mod doubt;
 mod failing;
 mod forking;
+mod fuzzed;
 mod hostile;
 mod initial;
 mod keeping;

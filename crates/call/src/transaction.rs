@@ -13,13 +13,6 @@
 //! | [`Server`] | `server` | 3261 §17.2.2, 4320 §4 |
 //! | [`Unacknowledged`] | `unacknowledged` | 3261 §13.3.1.4 (the UAS core's, not a transaction) |
 
-use std::time::Duration;
-
-use bytes::Bytes;
-use vocab::Instant;
-
-use crate::Destination;
-
 pub(crate) mod client;
 pub(crate) mod derive;
 pub(crate) mod invite_client;
@@ -29,6 +22,13 @@ pub(crate) mod server;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unacknowledged;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use vocab::Instant;
+
+use crate::message::destination::Destination;
 
 pub(crate) use client::Client;
 pub(crate) use derive::{ack_of_failure, cancel_of};

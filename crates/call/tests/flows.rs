@@ -2,7 +2,8 @@
 //! call written under each line. This runs every script and compares what it says with what is.
 //!
 //! Lines at the margin are what happens to the call; indented lines are what the call does, and are
-//! written by `REHOME_BLESS=1 cargo test -p rehome-call --test flows`. `flows/README.md` has the words.
+//! written by `REHOME_BLESS=1 cargo test -p rehome-call --test flows`. `flows/README.md` has the
+//! words.
 //!
 //! Every flow runs twice: once on one call value, and once with the call encoded after each step
 //! and decoded, as old as it is by then, before the next one. Both runs must say the same.

@@ -10,13 +10,15 @@ use interface::protocol::Happened;
 use vocab::{CallKey, Instant};
 use wire::{DecodeError, Form, Reader, Rest, Value, Writer, choice, message};
 
-use crate::chain::state::{
+use crate::dialog::Dialog;
+use crate::io::cdr::Account;
+use crate::io::outside::Affinity;
+use crate::message::destination::Destination;
+use crate::message::header_rules::Edit;
+use crate::state::chain::{
     Applications, End, Failure, First, Member, Open, OpenKind, Remembered, Sent, To, Waiting,
 };
-use crate::crossing::Dialog;
-use crate::headers::Edit;
-use crate::proxy::Proxied;
-use crate::{Account, Affinity, Destination};
+use crate::state::proxy::Proxied;
 
 message! {
     impl struct Applications {
@@ -61,7 +63,7 @@ message! {
 
 message! {
     impl struct First {
-        serving: u16 = 1,
+        server_tx: u16 = 1,
         uri: Bytes = 2,
         edits: Vec<Edit> = 3,
         rest: Vec<Bytes> = 4,
@@ -86,7 +88,7 @@ message! {
         event: Happened = 1 as Json,
         at: Instant = 2,
         wall_ms: u64 = 3,
-        serving: Option<u16> = 4,
+        server_tx: Option<u16> = 4,
         is_own: bool = 5,
     }
 }
@@ -140,7 +142,7 @@ message! {
     impl struct Proxied {
         application: String = 1,
         route: Option<u16> = 2,
-        serving: Option<u16> = 3,
+        server_tx: Option<u16> = 3,
         best: Bytes = 4,
         caller: Option<Dialog> = 5,
         callees: Vec<Dialog> = 6,
@@ -159,7 +161,7 @@ message! {
         Leg = 1 { leg: u16 = 2 },
         Member = 2 { id: u64 = 2 },
         Request = 3,
-        Servlet = 4 { serving: u16 = 2 },
+        Servlet = 4 { server_tx: u16 = 2 },
         Subscription = 48 { leg: u16 = 2 },
     }
 }

@@ -8,28 +8,30 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use servlet::{Hint, Phone, Side};
-use vocab::{Instant, SiteId};
+use vocab::{Flow, Instant, SiteId};
 use wire::{
     DecodeError, Form, Reader, Rest, UnlessDefault, Value, Writer, choice, message, read_each,
     write_each,
 };
 
 use super::outbox::{Address, ByEdge};
-use crate::Flow;
-use crate::account::Bill;
-use crate::admitted::Admitted;
-use crate::chain::state::Applications;
-use crate::crossing::{ApplicationState, Crossing, Dialog, Leg, LegState};
-use crate::headers::Edit;
-use crate::line::Line;
-use crate::media::state::Sound;
-use crate::phones::{Connected, Kept};
-use crate::proxy::Proxied;
-use crate::refers::Refer;
-use crate::resource::Resource;
-use crate::session_timer::{Refresher, SessionTimer};
-use crate::subscription::state::{Client, Subscription};
-use crate::trunk::state::Registration;
+use crate::dialog::Dialog;
+use crate::dialog::admitted::Admitted;
+use crate::dialog::cdr::CdrData;
+use crate::dialog::leg::{Leg, LegState};
+use crate::dialog::refer::Refer;
+use crate::dialog::session_timer::{Refresher, SessionTimer};
+use crate::message::flow::PeerFlow;
+use crate::message::header_rules::Edit;
+use crate::state::binding::{Binding, Connected};
+use crate::state::chain::Applications;
+use crate::state::crossing::Crossing;
+use crate::state::media::MediaState;
+use crate::state::proxy::Proxied;
+use crate::state::resource::Resource;
+use crate::state::servlet::ApplicationState;
+use crate::state::subscription::{Client, Subscription};
+use crate::state::trunk::Registration;
 
 message! {
     impl struct Crossing {
@@ -41,7 +43,7 @@ message! {
         // 6 has the transactions of legs that ring and may cross, as the local section has them.
         chain: Applications = 7 as UnlessDefault,
         proxied: Vec<Proxied> = 8,
-        sound: Option<Box<Sound>> = 9,
+        sound: Option<Box<MediaState>> = 9,
         registration: Option<Box<Registration>> = 40,
         subscription: Option<Box<Subscription>> = 48,
         clients: Vec<Client> = 49,
@@ -63,7 +65,7 @@ message! {
         at: Option<SocketAddr> = 8 as Address,
         flow: Option<Flow> = 9 as ByEdge,
         features: Bytes = 10,
-        line: Option<Box<Line>> = 24,
+        peer_flow: Option<Box<PeerFlow>> = 24,
         ignores_routes: bool = 72,
         accepted_refer: Option<u32> = 73,
         newer: Bytes = 74 as Rest,
@@ -90,13 +92,13 @@ message! {
         attributes: BTreeMap<String, Bytes> = 3,
         timers: BTreeMap<String, Instant> = 4,
         name: String = 5,
-        phones: Vec<Kept> = 6,
+        phones: Vec<Binding> = 6,
         newer: Bytes = 7 as Rest,
     }
 }
 
 message! {
-    impl struct Kept {
+    impl struct Binding {
         phone: Phone = 1 as Described,
         source: Option<SocketAddr> = 2 as Address,
         flow: Option<Flow> = 3 as ByEdge,
@@ -146,7 +148,7 @@ choice! { impl Refresher { Peer = 0, Us = 1 } }
 choice! { impl LegState { Confirmed = 0, Opening = 1, Leaving = 2 } }
 
 message! {
-    impl struct Bill {
+    impl struct CdrData {
         origin: Option<u32> = 1,
         begun_at: Option<Instant> = 2,
         payer: Bytes = 3,
@@ -218,7 +220,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { id, site, side, state, peer: linked, application, call_id, local, remote, .. } = leg;
     let Leg { dialogs, sdp, sdp_offset, is_update_allowed, min_se_s, timer, is_early, .. } = leg;
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
-    let Leg { bill, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
+    let Leg { cdr, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
     let Leg { trunk, is_routed, duration_max_s, .. } = leg;
     let is_ours = &(*side == Side::Uac);
     write_each!(
@@ -238,7 +240,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         sdp: Bytes = 11, sdp_offset: u64 = 12, is_update_allowed: bool = 13, min_se_s: u32 = 14,
         timer: Option<SessionTimer> = 15, is_early: bool = 16, answered_at: Option<Instant> = 17,
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
-        bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
+        cdr: Option<Box<CdrData>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73
     );
@@ -254,7 +256,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         sdp: Bytes = 11, sdp_offset: u64 = 12, is_update_allowed: bool = 13, min_se_s: u32 = 14,
         timer: Option<SessionTimer> = 15, is_early: bool = 16, answered_at: Option<Instant> = 17,
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
-        bill: Option<Box<Bill>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
+        cdr: Option<Box<CdrData>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
         newer: Bytes = 74 as Rest
@@ -289,7 +291,7 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         answered_at,
         duration_max_s,
         refers,
-        bill,
+        cdr,
         is_steered,
         keeps_origin,
         has_sound,

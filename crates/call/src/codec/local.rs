@@ -10,13 +10,17 @@ use wire::{
     read_each, within, write_each,
 };
 
-use super::outbox;
-use super::outbox::Address;
-use crate::local::{
-    Acked, Asking, Cancel, ClientMachine, Local, Purpose, Recent, ServerMachine, Serving,
-};
-use crate::next_hop::{Fallback, Tried};
-use crate::reliable::state::{Heard, Sending};
+use super::outbox::{self, Address};
+use crate::io::cdr::Account;
+use crate::io::input_output::Effect;
+use crate::message::destination::{Destination, Place};
+use crate::state::client_transaction::{Acked, Cancel, ClientMachine, ClientTransaction, Purpose};
+use crate::state::flow_recovery::FlowRecovery;
+use crate::state::local::{Local, Recent};
+use crate::state::next_hop::{Fallback, Tried};
+use crate::state::prack::{ReliableReceiver, ReliableSender};
+use crate::state::server_transaction::{ServerMachine, ServerTransaction};
+use crate::state::trunk::Login;
 use crate::transaction::client::State as ClientState;
 use crate::transaction::invite_client::State as InviteClientState;
 use crate::transaction::invite_server::State as InviteServerState;
@@ -26,16 +30,14 @@ use crate::transaction::{
     Client, ClientKey, InviteClient, InviteServer, Packet, Reliability, Repeat, Server, ServerKey,
     Unacknowledged,
 };
-use crate::trunk::state::Login;
-use crate::way_back::WayBack;
-use crate::{Destination, Effect, Place};
 
 /// The transactions, and effects that were decided and are not released.
 pub(super) fn write(local: &Local, unreleased: &[Effect], out: &mut Writer<'_>) {
-    let Local { next_serving, servings, askings, recent, is_unheard, newer } = local;
+    let Local { next_server_tx, server_txs, client_txs, recent, is_unheard, newer } = local;
     write_each!(
         0, out,
-        next_serving: u16 = 1, servings: Vec<Serving> = 2, askings: Vec<Asking> = 3
+        next_server_tx: u16 = 1, server_txs: Vec<ServerTransaction> = 2,
+        client_txs: Vec<ClientTransaction> = 3
     );
     outbox::write_messages(local, unreleased, 4, out);
     if let Some(Recent { last_at, close }) = recent {
@@ -50,18 +52,19 @@ pub(super) fn write(local: &Local, unreleased: &[Effect], out: &mut Writer<'_>) 
 pub(super) fn read(from: &Reader<'_>) -> Result<(Local, Vec<Effect>), DecodeError> {
     read_each!(
         from,
-        next_serving: u16 = 1, servings: Vec<Serving> = 2, askings: Vec<Asking> = 3,
+        next_server_tx: u16 = 1, server_txs: Vec<ServerTransaction> = 2,
+        client_txs: Vec<ClientTransaction> = 3,
         unreleased: Vec<outbox::Unreleased> = 4, last_at: Option<Instant> = 5, close: u8 = 6,
-        accounts: Vec<crate::Account> = 7, is_unheard: bool = 8, newer: Bytes = 9 as Rest
+        accounts: Vec<Account> = 7, is_unheard: bool = 8, newer: Bytes = 9 as Rest
     );
     let recent = last_at.map(|last_at| Recent { last_at, close });
-    let local = Local { next_serving, servings, askings, recent, is_unheard, newer };
+    let local = Local { next_server_tx, server_txs, client_txs, recent, is_unheard, newer };
     let effects = outbox::read(&local, unreleased, accounts)?;
     Ok((local, effects))
 }
 
 message! {
-    impl struct Serving {
+    impl struct ServerTransaction {
         id: u16 = 1,
         machine: ServerMachine = 2 as Parts,
         leg: Option<u16> = 5,
@@ -78,14 +81,14 @@ message! {
         is_deferred: bool = 16,
         deferred_until: Option<Instant> = 17,
         asked: u32 = 18,
-        reliable: Option<Sending> = 32,
+        reliable: Option<ReliableSender> = 32,
         source: Option<std::net::SocketAddr> = 72 as Address,
         newer: Bytes = 73 as Rest,
     }
 }
 
 message! {
-    impl struct Asking {
+    impl struct ClientTransaction {
         machine: ClientMachine = 1 as Parts,
         leg: u16 = 5,
         fork: u16 = 6,
@@ -99,9 +102,9 @@ message! {
         sdp_before: Option<Bytes> = 15,
         fallback: Option<Fallback> = 16,
         cancelled_by: Option<Bytes> = 17,
-        way_back: Option<Box<WayBack>> = 24,
+        flow_recovery: Option<Box<FlowRecovery>> = 24,
         withheld_at: Option<Instant> = 25,
-        reliable: Vec<Heard> = 32,
+        reliable: Vec<ReliableReceiver> = 32,
         login: Option<Box<Login>> = 40,
         tried: Option<Box<Tried>> = 72,
         is_barred: bool = 73,
@@ -122,10 +125,10 @@ message! {
     impl enum Purpose {
         Ending = 0,
         Refresh = 1,
-        Relay = 2 { serving: u16 = 2 },
+        Relay = 2 { server_tx: u16 = 2 },
         Own = 3,
         Offer = 4 { of: u16 = 2 },
-        Proxy = 5 { serving: u16 = 2 },
+        Proxy = 5 { server_tx: u16 = 2 },
         Subscription = 48,
     }
 }

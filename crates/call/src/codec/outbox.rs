@@ -6,14 +6,17 @@ use std::net::{IpAddr, SocketAddr};
 use bytes::{BufMut, Bytes};
 use servlet::EndReason;
 use sip_message::StatusCode;
-use vocab::{CallKey, Instant};
+use vocab::{CallKey, Connection, Flow, Instant, Peer, Transport};
 use wire::{
     DecodeError, Form, Message, Plain, Reader, Value, Writer, message, read_each, within,
     write_each,
 };
 
-use crate::local::{Local, stored};
-use crate::{Account, Choice, Connection, Destination, Effect, Flow, Peer, Place, Transport};
+use crate::io::cdr::Account;
+use crate::io::input_output::Effect;
+use crate::message::destination::{Choice, Destination, Place};
+use crate::message::flow;
+use crate::state::local::{Local, stored};
 
 /// A message as it is written.
 pub(super) struct Unreleased {
@@ -173,7 +176,7 @@ impl Message for Destination {
                     IpAddr::V4(ip) => out.bytes(base + 1, &ip.octets()),
                     IpAddr::V6(ip) => out.bytes(base + 1, &ip.octets()),
                 }
-                let (port, connection) = (&addr.port(), &crate::line::number(*peer).unwrap_or(0));
+                let (port, connection) = (&addr.port(), &flow::number(*peer).unwrap_or(0));
                 write_each!(
                     base, out,
                     port: u16 = 3, flow: Option<Flow> = 4 as ByEdge, transport: Transport = 24,

@@ -9,10 +9,10 @@ use wire::{
 };
 
 use super::crossing::{read_leg, write_leg};
-use crate::Destination;
-use crate::crossing::Leg;
-use crate::resource::{Content, Part, Resource};
-use crate::subscription::state::{Client, Owed, Phase, Subscription};
+use crate::dialog::leg::Leg;
+use crate::message::destination::Destination;
+use crate::state::resource::{Content, Part, Resource};
+use crate::state::subscription::{Client, Owed, Phase, Subscription};
 
 message! {
     impl struct Subscription {

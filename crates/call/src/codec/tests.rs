@@ -9,7 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use sip_message::Method;
 
-use super::{DecodeError, SCHEMA};
+use super::DecodeError;
+use crate::setting::SCHEMA;
 use crate::tests::{World, answer, key, requests, setting};
 use crate::{Call, Destination, Effect, Input, Peer, Setting};
 

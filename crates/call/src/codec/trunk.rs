@@ -4,8 +4,8 @@ use bytes::Bytes;
 use vocab::Instant;
 use wire::{Rest, message};
 
-use crate::Destination;
-use crate::trunk::state::{Answered, Login, Pings, Registration};
+use crate::message::destination::Destination;
+use crate::state::trunk::{Answered, Login, Pings, Registration};
 
 message! {
     impl struct Login { trunk: String = 1, rounds: u8 = 2, answers: Vec<Answered> = 3 }

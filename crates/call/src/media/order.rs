@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::setting::sound::Profile;
+pub use crate::setting::media::Profile;
 
 /// What the reason begins with when an order is rejected for its SDP. No other relay would take
 /// that SDP, and the session is as it was.

@@ -7,11 +7,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use sip_message::Host;
 
-use super::order::{BAD_SDP, Done, Ends, Order, Task};
-use super::state::{Aim, Ordered, Session};
-use super::{Media, SERVICE};
-use crate::session_description::reader::Sdp;
-use crate::{Destination, Effect, Question, QuestionId, Replied, Whom};
+use super::order::{BAD_SDP, Done, Ends, Order, Party, Task};
+use super::{Media, SERVICE, refusals};
+use crate::io::input_output::Effect;
+use crate::io::outside::{Question, QuestionId, Replied, Whom};
+use crate::message::destination::Destination;
+use crate::message::sdp::reader::Sdp;
+use crate::state::media::{Aim, Ordered, Session};
 
 impl Aim {
     /// How long a reply is waited for, and the pause between two tries.
@@ -39,7 +41,7 @@ fn aged(body: &Bytes, age: Duration) -> Option<Bytes> {
     Some(printed(&order))
 }
 
-impl Media<'_, '_> {
+impl Media<'_> {
     pub(super) fn order(&mut self, aim: Aim, doing: u32, about: (&Session, u16), task: Task) {
         let ends = if aim == Aim::Held { self.ends(about.0, about.1) } else { Ends::default() };
         self.order_with(aim, doing, about, task, ends);
@@ -53,10 +55,10 @@ impl Media<'_, '_> {
         task: Task,
         ends: Ends,
     ) {
-        let ((session, leg), call) = (about, &*self.step.call);
-        let name = format!("{}-{:x}-{:x}", call.key, call.crossing.salt, session.id);
+        let (session, leg) = about;
+        let name = format!("{}-{:x}-{:x}", self.env.key, self.crossing.salt, session.id);
         let number = self.sound.fresh().to_be_bytes();
-        let id = self.step.setting.secret.call_key(&[b"order", name.as_bytes(), &number]);
+        let id = self.env.setting.secret.call_key(&[b"order", name.as_bytes(), &number]);
         let (relay, party) = (session.relay.clone(), session.party(leg));
         let renews_dtls = aim == Aim::Held && self.renews_dtls(session, leg);
         let body = printed(&Order { relay, session: name, party, task, renews_dtls, ends });
@@ -76,7 +78,7 @@ impl Media<'_, '_> {
         let phone = self.sound.phone(leg);
         let hearer = phone.from.parse().ok().or(to);
         let known = Sdp(&phone.sent).address().filter(|ip| !ip.is_unspecified()).or(hearer);
-        let is_own_ipv6 = matches!(self.step.setting.edge.host, Host::Ip(IpAddr::V6(_)));
+        let is_own_ipv6 = matches!(self.env.setting.edge.host, Host::Ip(IpAddr::V6(_)));
         let hears_ipv6 = Some(known.map_or(is_own_ipv6, |ip| ip.is_ipv6()));
         Ends { is_confined: self.is_confined(speaker), hearer, hears_ipv6, answer: None }
     }
@@ -84,7 +86,7 @@ impl Media<'_, '_> {
     /// Carriers have media gateways apart from their SIP servers. A phone has no such reason.
     pub(super) fn is_confined(&mut self, leg: u16) -> bool {
         self.sound.phone(leg).is_untrusted
-            && self.step.call.crossing.leg(leg).is_none_or(|leg| leg.trunk.is_empty())
+            && self.crossing.leg(leg).is_none_or(|leg| leg.trunk.is_empty())
     }
 
     /// See [`Order::renews_dtls`]. A next hop is left out, as some know no hash but the usual one.
@@ -110,8 +112,8 @@ impl Media<'_, '_> {
 
     /// Sends the orders that are new or due. Verbs of one session go one by one, so that a sound
     /// is not stopped by the order that was meant for the sound before it.
-    pub(super) fn send_orders(&mut self) {
-        let (now, key, call) = (self.step.now, self.step.call.key, self.call_id());
+    pub(crate) fn send_orders(&mut self) {
+        let (now, key, call) = (self.env.now, self.env.key, self.call_id());
         let mut busy = Vec::new();
         for order in &mut self.sound.orders {
             if order.aim == Aim::Verb {
@@ -149,7 +151,7 @@ impl Media<'_, '_> {
     }
 
     pub(super) fn give_up_late_orders(&mut self) {
-        let now = self.step.now;
+        let now = self.env.now;
         let is_late = |it: &Ordered| it.since.is_some_and(|at| now.since(at) >= it.aim.times().0);
         while let Some(at) = self.sound.orders.iter().position(is_late) {
             let order = self.sound.orders.remove(at);
@@ -157,14 +159,18 @@ impl Media<'_, '_> {
         }
     }
 
-    pub(super) fn on_replied(&mut self, replied: &Replied) {
+    pub(super) fn on_replied(&mut self, replied: &Replied) -> Option<refusals::BadOffer> {
         let found = self.sound.orders.iter().position(|order| order.id == replied.id.0);
-        let Some(order) = found.map(|at| self.sound.orders.remove(at)) else { return };
+        let order = self.sound.orders.remove(found?);
         let result = replied.result.clone().and_then(|json| match json.is_empty() {
             true => Ok(Done::default()),
             false => serde_json::from_slice(&json).map_err(|error| error.to_string()),
         });
-        self.close(&order, result);
+        let bad = result.as_ref().err().and_then(|why| self.bad_offer(&order, why));
+        if bad.is_none() {
+            self.close(&order, result);
+        }
+        bad
     }
 
     fn close(&mut self, order: &Ordered, result: Result<Done, String>) {
@@ -189,5 +195,11 @@ impl Media<'_, '_> {
             (Aim::Check, Err(_)) => drop(self.end_session(order.session)),
             (Aim::Verb | Aim::Digits | Aim::Keep, result) => self.on_verb_done(order, result),
         }
+    }
+}
+
+impl Session {
+    pub(super) fn party(&self, leg: u16) -> Party {
+        if self.a == leg { Party::A } else { Party::B }
     }
 }

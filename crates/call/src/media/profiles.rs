@@ -8,12 +8,13 @@ use sip_message::{StatusCode, Uri};
 use vocab::Transport;
 
 use super::Media;
-use super::holding::with_description;
-use super::order::Profile;
-use super::state::{Held, Phone};
-use crate::local::ClientMachine;
-use crate::session_description::reader::{Line, Sdp};
-use crate::{Call, NoticeKind};
+use super::outgoing_sdp::with_description;
+use crate::io::outside::NoticeKind;
+use crate::message::sdp::reader::{Line, Sdp};
+use crate::setting::media::Profile;
+use crate::state::client_transaction::{ClientMachine, ClientTransaction};
+use crate::state::crossing::Crossing;
+use crate::state::media::{Held, Phone};
 
 /// `None` for a description without sound, such as that of a fax.
 pub(super) fn profile_of(described: &[u8]) -> Option<Profile> {
@@ -48,34 +49,37 @@ impl Phone {
     }
 }
 
-impl Media<'_, '_> {
+impl Media<'_> {
     /// The first INVITE of a leg, if it lacks the encryption of its route for want of a relay.
     pub(super) fn unencrypted_invite(&mut self, held: &Held, offer: &[u8]) -> Option<usize> {
         self.lack()?;
         if !self.sound.phone(held.leg).is_secure_hop() || profile_of(offer)? != Profile::Rtp {
             return None;
         }
-        let mut askings = self.step.call.local.askings.iter();
-        askings.position(|it| !it.is_in_dialog && it.request().bytes == held.bytes)
+        let mut client_txs = self.local.client_txs.iter();
+        client_txs.position(|it| !it.is_in_dialog && it.request().bytes == held.bytes)
     }
 
-    /// The first held message is this INVITE. It never leaves, and its leg fails.
-    pub(super) fn withdraw(&mut self, invite: usize) {
+    /// Drops the first held message, which is an INVITE that must never leave.
+    pub(super) fn withdraw(&mut self) {
         self.sound.held.remove(0);
         let text = "a next hop is not called: the `profile` of its route needs a relay";
         self.notice(NoticeKind::Refused, text.into());
-        crate::response::fail_unsent(self.step, invite);
     }
 }
 
 /// If a first INVITE may have been refused for a profile that was guessed, it gets the caller's own
 /// offer back, so that it can be made again in the other profile.
-pub(crate) fn guess_again(call: &mut Call, asking: usize, status: StatusCode) -> Option<()> {
+pub(crate) fn guess_again(
+    client_tx: &mut ClientTransaction,
+    crossing: &mut Crossing,
+    status: StatusCode,
+) -> Option<()> {
     let is_about_offer = matches!(status.code(), 406 | 415 | 488 | 606);
-    let asking = call.local.askings.get_mut(asking).filter(|_| is_about_offer)?;
-    let ClientMachine::Invite(machine) = &mut asking.machine else { return None };
-    let offer = call.crossing.leg(asking.leg)?.sdp.clone();
-    let phone = call.crossing.sound.as_mut()?.phone(asking.leg);
+    let client_tx = Some(client_tx).filter(|_| is_about_offer)?;
+    let ClientMachine::Invite(machine) = &mut client_tx.machine else { return None };
+    let offer = crossing.leg(client_tx.leg)?.sdp.clone();
+    let phone = crossing.sound.as_mut()?.phone(client_tx.leg);
     let is_guess = phone.profile.is_none_or(|it| it == Profile::WebRtc && phone.from.is_empty());
     if !is_guess || phone.is_routed || offer.is_empty() {
         return None;

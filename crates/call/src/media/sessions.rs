@@ -11,11 +11,12 @@ use interface::Relay;
 use sip_message::{Method, StatusCode};
 
 use super::Media;
-use super::order::{Profile, Task};
-use super::state::{Aim, Kind, Session};
-use crate::NoticeKind;
-use crate::crossing::LegState;
+use super::order::Task;
+use crate::dialog::leg::LegState;
+use crate::io::outside::NoticeKind;
 use crate::setting::SCHEMA_SOUND;
+use crate::setting::media::Profile;
+use crate::state::media::{Aim, Kind, Session};
 
 /// How often a phone is offered its session before it is left as it is.
 const TRIES_MAX: u8 = 5;
@@ -27,12 +28,12 @@ fn pause(tries: u8) -> Duration {
     Duration::from_secs(1 << tries.min(8))
 }
 
-impl Media<'_, '_> {
+impl Media<'_> {
     /// Why no new session can be had at the moment.
     pub(super) fn lack(&self) -> Option<&'static str> {
-        if self.step.setting.media.is_none() {
+        if self.env.setting.media.is_none() {
             Some("this engine has no [media]")
-        } else if self.step.setting.schema_max < SCHEMA_SOUND {
+        } else if self.env.setting.schema_max < SCHEMA_SOUND {
             Some("an engine of this site or another one is too old for sound: upgrade all engines")
         } else {
             self.sound.without_until.map(|_| "no relay took the call")
@@ -41,7 +42,7 @@ impl Media<'_, '_> {
 
     /// Whether two legs, or one alone, should get a session.
     pub(super) fn wants(&mut self, leg: u16, other: Option<u16>) -> bool {
-        let crossing = &self.step.call.crossing;
+        let crossing = self.crossing;
         let legs = || [Some(leg), other].into_iter().flatten();
         if self.lack().is_some() || legs().any(|leg| crossing.leg(leg).is_none()) {
             return false;
@@ -50,7 +51,7 @@ impl Media<'_, '_> {
         }
         let Some(other) = other else { return false };
         let [one, two] = [leg, other].map(|leg| self.sound.phone(leg).clone());
-        let usual = self.step.setting.media.as_ref().map(|media| media.relay);
+        let usual = self.env.setting.media.as_ref().map(|media| media.relay);
         let when = self.sound.when.or(one.when.max(two.when)).or(usual);
         let mut dialogs = legs().filter_map(|leg| crossing.leg(leg)).flat_map(|leg| &leg.dialogs);
         let cannot_meet = dialogs.any(|dialog| dialog.at.is_some())
@@ -69,18 +70,17 @@ impl Media<'_, '_> {
 
     /// The session that carries the sound of a leg, once its phones have agreed to it.
     pub(super) fn settled_session(&mut self, leg: u16) -> Option<Session> {
-        let state =
-            self.step.call.crossing.leg(leg).filter(|it| it.state == LegState::Confirmed)?;
+        let state = self.crossing.leg(leg).filter(|it| it.state == LegState::Confirmed)?;
         let session = self.sound.between(leg, state.peer)?.clone();
         // A phone listens when it has sent its ACK.
-        let is_open = self.step.call.local.open_invite_from(leg).is_some();
+        let is_open = self.local.open_invite_from(leg).is_some();
         (!is_open && self.sound.phone(leg).agreed == session.id).then_some(session)
     }
 
     /// Forgets the sessions and phones that the call has no use for.
-    pub(super) fn forget_unused(&mut self) {
+    pub(crate) fn forget_unused(&mut self) {
         for session in self.sound.sessions.clone() {
-            let peer_of = |leg| self.step.call.crossing.leg(leg).map(|leg| leg.peer);
+            let peer_of = |leg| self.crossing.leg(leg).map(|leg| leg.peer);
             let is_used = match session.b {
                 Some(b) => [(session.a, b), (b, session.a)].into_iter().any(|(one, other)| {
                     peer_of(one) == Some(Some(other)) || self.offering_to(one) == Some(other)
@@ -91,10 +91,10 @@ impl Media<'_, '_> {
                 self.end_session(session.id);
             }
         }
-        let call = &*self.step.call;
+
         self.sound.sessions.iter_mut().for_each(|session| session.answer.clear());
-        self.sound.phones.retain(|phone| call.crossing.leg(phone.leg).is_some());
-        if call.local.is_quiet() {
+        self.sound.phones.retain(|phone| self.crossing.leg(phone.leg).is_some());
+        if self.local.is_quiet() {
             self.sound.phones.iter_mut().for_each(|phone| phone.offer.clear());
         }
     }
@@ -128,7 +128,7 @@ impl Media<'_, '_> {
 
     /// No relay takes the call. The phones try to reach each other, and a relay is asked for later.
     pub(super) fn go_without(&mut self, why: &str) {
-        self.sound.without_until = Some(self.step.now + pause(self.sound.misses));
+        self.sound.without_until = Some(self.env.now + pause(self.sound.misses));
         if self.sound.misses == 0 {
             self.notice(NoticeKind::Away, format!("the sound is not relayed for now: {why}"));
         }
@@ -154,22 +154,22 @@ impl Media<'_, '_> {
                 Duration::ZERO
             };
             let phone = self.sound.phone(leg);
-            (phone.agreed, phone.again_at) = (DISAGREED, Some(self.step.now + wait));
+            (phone.agreed, phone.again_at) = (DISAGREED, Some(self.env.now + wait));
         }
     }
 
-    /// Sends a re-INVITE to one phone whose sound does not go where it should.
-    pub(super) fn move_a_phone(&mut self) {
-        let (call, now) = (&*self.step.call, self.step.now);
-        let answered = call.crossing.legs.iter().filter(|leg| leg.state == LegState::Confirmed);
+    /// The leg of one phone whose sound does not go where it should. It has to get a re-INVITE.
+    pub(crate) fn phone_to_move(&mut self) -> Option<u16> {
+        let now = self.env.now;
+        let answered = self.crossing.legs.iter().filter(|leg| leg.state == LegState::Confirmed);
         let is_busy = answered.clone().any(|leg| {
-            call.local.open_invite_to(leg.id).is_some()
-                || call.local.open_invite_from(leg.id).is_some()
+            self.local.open_invite_to(leg.id).is_some()
+                || self.local.open_invite_from(leg.id).is_some()
         });
         // An UPDATE may carry an offer, too (RFC 3311 §5.1).
-        let mut askings = call.local.askings.iter();
-        if is_busy || askings.any(|it| it.is_pending() && *it.method() == Method::Update) {
-            return;
+        let mut client_txs = self.local.client_txs.iter();
+        if is_busy || client_txs.any(|it| it.is_pending() && *it.method() == Method::Update) {
+            return None;
         }
         // The callee is first, so that the relay hears offer and answer as at the call's beginning.
         let legs: Vec<_> = answered.rev().map(|it| (it.id, it.peer, it.sdp.is_empty())).collect();
@@ -185,20 +185,20 @@ impl Media<'_, '_> {
 
             if phone.again_at.is_some() {
                 // Until this phone has accepted, the other one keeps the sound that it has.
-                return;
+                return None;
             } else if phone.tries >= TRIES_MAX || is_undescribed {
                 for leg in [Some(leg), peer].into_iter().flatten() {
                     self.fail_unbegun(leg, "a phone does not accept the relay's offer");
                 }
-                return;
+                return None;
             }
             phone.tries += 1;
             phone.again_at = Some(now + pause(phone.tries + 1));
-            self.step.call.crossing.leg_mut(leg).expect("it was just listed").has_news = true;
-            return self.step.refresh(leg);
+            return Some(leg);
         }
         if is_settled {
             self.sound.misses = 0;
         }
+        None
     }
 }

@@ -4,17 +4,18 @@
 use interface::protocol::Happened;
 
 use super::order::{Done, Task};
-use super::state::{Aim, Doing, Kind, Ordered, Session};
 use super::{Media, ms};
-use crate::NoticeKind;
-use crate::chain::News;
+use crate::dialog::leg;
+use crate::io::outside::NoticeKind;
+use crate::state::media::{Aim, Doing, Kind, Ordered, Session};
+use crate::state::news::News;
 
 /// How often in a row a call finds no relay and still keeps its seat in a conference. The pauses
 /// between these tries add up to 15 s, in which the only relay can start again.
 const SEAT_MISSES_MAX: u8 = 4;
 
-impl Media<'_, '_> {
-    pub(super) fn work_verbs(&mut self) {
+impl Media<'_> {
+    pub(crate) fn work_verbs(&mut self) {
         // One verb that ends lets others begin, also those that stand before it.
         loop {
             let before = self.sound.doings.clone();
@@ -30,7 +31,7 @@ impl Media<'_, '_> {
     }
 
     fn work(&mut self, at: usize) -> Option<()> {
-        let now = self.step.now;
+        let now = self.env.now;
         let doing = self.sound.doings[at].clone();
         if doing.is_stopped {
             return self.stop(at);
@@ -39,7 +40,7 @@ impl Media<'_, '_> {
         let is_placed = doing.place.as_ref().is_some_and(|it| self.sound.session(it.id).is_some());
         if !is_placed {
             self.sound.doings[at].until = None;
-            let peer = self.step.call.crossing.leg(leg)?.peer;
+            let peer = self.crossing.leg(leg)?.peer;
             let lack = self.lack().filter(|_| self.sound.between(leg, peer).is_none());
             match self.settled_session(leg) {
                 // A leg that is linked with another one has left its conference.
@@ -99,14 +100,13 @@ impl Media<'_, '_> {
         doing.place = Some(session.clone());
         let (id, leg, what) = (doing.id, doing.leg.unwrap_or_default(), doing.what.clone());
         let task = match doing.kind {
-            Kind::Collect => return self.ask_for_keys(id, session, leg),
+            Kind::Collect => return self.ask_for_dtmf(id, session, leg),
             Kind::Play => Task::Play { sound: what, is_linked: session.b.is_some() },
             Kind::Record => Task::Record { key: what, max_ms: ms(doing.time) },
             Kind::Copy => Task::Copy { to: what },
             Kind::Join => {
-                let remote = self.step.call.crossing.leg(leg);
-                let remote =
-                    remote.map(|it| crate::identity::withheld(it).unwrap_or(it.remote.clone()));
+                let remote = self.crossing.leg(leg);
+                let remote = remote.map(|it| leg::withheld(it).unwrap_or(it.remote.clone()));
                 let who = remote.and_then(|it| sip_message::NameAddr::parse(&it).ok());
                 Task::Join { room: what, who: who.map(|it| it.uri.to_string()).unwrap_or_default() }
             }
@@ -165,13 +165,13 @@ impl Media<'_, '_> {
             }
             Err(why) => return self.fail(at, &why),
         };
-        let (now, doing) = (self.step.now, &mut self.sound.doings[at]);
+        let (now, doing) = (self.env.now, &mut self.sound.doings[at]);
         let is_new = !std::mem::replace(&mut doing.has_begun, true);
         let (member, leg) = (doing.member, doing.name.clone());
         doing.mixer.clone_from(&done.mixer);
         match doing.kind {
             Kind::Play => doing.until = Some(now + std::time::Duration::from_millis(done.ms)),
-            Kind::Collect => _ = self.on_keys(at, &done),
+            Kind::Collect => _ = self.on_dtmf(at, &done),
             Kind::Record if order.aim == Aim::Keep => {
                 let key = self.forget(at).what;
                 self.tell(member, Happened::Recorded { leg, key, length_ms: done.ms });
@@ -201,6 +201,6 @@ impl Media<'_, '_> {
     }
 
     pub(super) fn tell(&mut self, member: u64, event: Happened) {
-        self.step.news.push_back(News::Sound { member, event: Box::new(event) });
+        self.news.push_back(News::Sound { member, event: Box::new(event) });
     }
 }

@@ -6,9 +6,11 @@ use admission::{Config, TrustedPeer};
 use servlet::Side;
 use sip_message::{NameAddr, Uri};
 
-use crate::crossing::Leg;
-use crate::local::{Purpose, Serving};
-use crate::{Call, Destination};
+use crate::dialog::leg::Leg;
+use crate::message::destination::Destination;
+use crate::state::call::Call;
+use crate::state::client_transaction::Purpose;
+use crate::state::server_transaction::ServerTransaction;
 
 /// A party, by what it is trusted with.
 #[derive(Clone, Copy, Debug)]
@@ -40,9 +42,13 @@ impl<'a> Party<'a> {
     }
 
     /// Who has sent a request, and gets its responses.
-    pub(super) fn asking(rules: &'a Config, call: &'a Call, serving: &Serving) -> Self {
-        let leg = serving.leg.and_then(|leg| call.crossing.leg(leg));
-        let source = serving.source.or(serving.peer().map(|peer| peer.addr));
+    pub(super) fn sender_of(
+        rules: &'a Config,
+        call: &'a Call,
+        server_tx: &ServerTransaction,
+    ) -> Self {
+        let leg = server_tx.leg.and_then(|leg| call.crossing.leg(leg));
+        let source = server_tx.source.or(server_tx.peer().map(|peer| peer.addr));
         source.map_or(Self::Phone(leg), |source| Self::at(rules, source, leg))
     }
 
@@ -86,7 +92,9 @@ impl<'a> Party<'a> {
 }
 
 /// The request that one of ours was made of, while its sender waits for the answer.
-pub(super) fn cause(call: &Call, purpose: Purpose) -> Option<&Serving> {
-    let (Purpose::Relay { serving } | Purpose::Proxy { serving }) = purpose else { return None };
-    call.local.serving(serving)
+pub(super) fn cause(call: &Call, purpose: Purpose) -> Option<&ServerTransaction> {
+    let (Purpose::Relay { server_tx } | Purpose::Proxy { server_tx }) = purpose else {
+        return None;
+    };
+    call.local.server_tx(server_tx)
 }

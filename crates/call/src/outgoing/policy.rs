@@ -12,10 +12,16 @@ use sip_message::{HeaderName, Method, Request, Response, StatusCode};
 
 use super::party::{Party, cause};
 use super::plain_bye;
-use crate::compose::{Answer, Outgoing, untagged};
-use crate::local::{Purpose, Serving};
-use crate::step::{Stepper, kept_request};
-use crate::{Notice, NoticeKind};
+use crate::io::outbox::Outbox;
+use crate::io::outside::{Notice, NoticeKind};
+use crate::message::answer::Answer;
+use crate::message::fields::{kept_request, untagged};
+use crate::message::routing::Outgoing;
+use crate::setting::Env;
+use crate::state::call::Call;
+use crate::state::client_transaction::Purpose;
+use crate::state::server_transaction::ServerTransaction;
+use crate::stepper::Stepper;
 
 /// A message on its way from one party to another.
 struct Passage<'a> {
@@ -23,7 +29,7 @@ struct Passage<'a> {
     sender: Party<'a>,
     receiver: Party<'a>,
     /// The request that it is made of, or answers.
-    cause: Option<&'a Serving>,
+    cause: Option<&'a ServerTransaction>,
 }
 
 /// Why a message does not pass, for the log.
@@ -37,7 +43,7 @@ impl Passage<'_> {
 }
 
 /// What the sender of a request that does not pass is told.
-pub(super) fn refusal() -> Answer {
+pub(crate) fn refusal() -> Answer {
     Answer { reason: Some("Destination Not Allowed".into()), ..Answer::new(StatusCode::FORBIDDEN) }
 }
 
@@ -48,18 +54,22 @@ pub(super) fn passes_request(
     is_in_dialog: bool,
     Outgoing { request, to }: &mut Outgoing,
 ) -> bool {
-    let setting = step.setting;
+    let setting = step.env.setting;
     if setting.unpoliced.as_ref() == Some(&request.method) {
         return true;
     }
     if request.method == Method::Bye && !plain_bye::fit(request, purpose) {
-        object(step, "a BYE was refused, because it is too large to be passed on");
+        object(
+            "a BYE was refused, because it is too large to be passed on",
+            &step.env,
+            &mut step.effects,
+        );
         return false;
     }
     let Some(rules) = setting.rules.as_deref() else { return true };
     let cause = cause(step.call, purpose);
     let sender = match cause {
-        Some(serving) => Party::asking(rules, step.call, serving),
+        Some(server_tx) => Party::sender_of(rules, step.call, server_tx),
         // An ACK, BYE or CANCEL has the headers of a party that may be gone: it gets no trust.
         None if purpose == Purpose::Ending => Party::Phone(None),
         None => return true,
@@ -68,7 +78,7 @@ pub(super) fn passes_request(
     let passage = Passage { rules, sender, receiver, cause };
     let judged = orders::in_request(&passage, request);
     if let Err(objection) = judged.and_then(|()| phones::in_request(&passage, request)) {
-        object(step, objection);
+        object(objection, &step.env, &mut step.effects);
         return false;
     }
     if !is_in_dialog && let Some(to) = orders::in_first_invite(&passage, request, setting) {
@@ -83,26 +93,28 @@ pub(super) fn passes_request(
 /// What takes the place of a response to the request `index`, if its sender may not say all of it.
 /// That is decided as it comes, because a failure may wait for those of other callees.
 pub(crate) fn in_place_of(
-    step: &mut Stepper<'_>,
+    call: &Call,
     index: usize,
     response: &Response,
+    env: &Env<'_>,
+    effects: &mut Outbox,
 ) -> Option<Box<Response>> {
-    let (rules, asking) = (step.setting.rules.as_deref()?, &step.call.local.askings[index]);
-    if matches!(asking.purpose, Purpose::Ending | Purpose::Refresh | Purpose::Subscription)
-        || step.setting.unpoliced.as_ref() == Some(asking.method())
+    let (rules, client_tx) = (env.setting.rules.as_deref()?, &call.local.client_txs[index]);
+    if matches!(client_tx.purpose, Purpose::Ending | Purpose::Refresh | Purpose::Subscription)
+        || env.setting.unpoliced.as_ref() == Some(client_tx.method())
     {
         return None;
     }
-    let cause = cause(step.call, asking.purpose);
-    let sender = Party::asked(rules, step.call, asking.leg, &asking.request().to);
-    let receiver = cause.map_or(Party::NextHop, |it| Party::asking(rules, step.call, it));
+    let cause = cause(call, client_tx.purpose);
+    let sender = Party::asked(rules, call, client_tx.leg, &client_tx.request().to);
+    let receiver = cause.map_or(Party::NextHop, |it| Party::sender_of(rules, call, it));
     let passage = Passage { rules, sender, receiver, cause };
     let judged = match response.status.is_redirection() && !receiver.is_phone() {
         true => orders::in_redirect(&passage, response),
         false => phones::in_response(&passage, response),
     };
     judged.unwrap_or_else(|objection| {
-        object(step, objection);
+        object(objection, env, effects);
         Some(failure_for(response))
     })
 }
@@ -119,8 +131,8 @@ fn failure_for(response: &Response) -> Box<Response> {
     failure
 }
 
-fn object(step: &mut Stepper<'_>, objection: Objection) {
-    step.effects.push(Notice::effect("", step.call.key, NoticeKind::NotAllowed, objection.into()));
+fn object(objection: Objection, env: &Env<'_>, effects: &mut Outbox) {
+    effects.push(Notice::effect("", env.key, NoticeKind::NotAllowed, objection.into()));
 }
 
 /// Whether a name is one of these, in any case.

@@ -1,14 +1,14 @@
 //! What a leg keeps of the route that has chosen its next hop.
 
-use crate::Destination;
-use crate::compose::Outgoing;
-use crate::media::order::Profile;
-use crate::step::{Routed, Stepper};
+use crate::message::destination::Destination;
+use crate::message::routing::Outgoing;
+use crate::setting::media::Profile;
+use crate::stepper::{Routed, Stepper};
 
 /// Notes that a new leg leads to a next hop, if it does. Returns the place of its route.
 pub(super) fn note(step: &mut Stepper<'_>, leg: u16) -> Option<usize> {
     let Routed { route } = step.routed.take()?;
-    if step.setting.rules.is_some() {
+    if step.env.setting.rules.is_some() {
         step.call.crossing.leg_mut(leg)?.is_routed = true;
     }
     route
@@ -21,7 +21,7 @@ pub(super) fn of_media(
     chosen: Option<usize>,
     outgoing: &Outgoing,
 ) -> Option<usize> {
-    let routes = &step.setting.media.as_ref()?.routes;
+    let routes = &step.env.setting.media.as_ref()?.routes;
     let to = match outgoing.to.clone() {
         Destination::Peer(peer) => peer.addr.into(),
         Destination::Host { name, port, .. } => Destination::host(name, port),

@@ -2,7 +2,7 @@
 
 use sip_message::{Headers, Method, Request};
 
-use crate::compose::caller_target;
+use crate::message::routing::caller_target;
 
 fn headers(lines: &str) -> Headers {
     let text = format!(

@@ -15,7 +15,8 @@ use bytes::Bytes;
 use sip_message::Response;
 use vocab::Instant;
 
-use super::{ClientKey, Event, Outcome, Packet, Reliability, Repeat, SipTimers, earlier};
+use super::key::ClientKey;
+use super::{Event, Outcome, Packet, Reliability, Repeat, SipTimers, earlier};
 
 /// A request of ours that is neither INVITE nor ACK.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use sip_message::{CSeq, HeaderName, Method, Request, Response};
 
-use crate::step::kept_request;
+use crate::message::fields::kept_request;
 
 /// Max-Forwards of a request that we begin (§8.1.1.6).
 const MAX_FORWARDS: &str = "70";

@@ -18,9 +18,9 @@ use bytes::Bytes;
 use sip_message::Response;
 use vocab::Instant;
 
-use super::{
-    ClientKey, Event, Outcome, Packet, Reliability, Repeat, SipTimers, ack_of_failure, earlier,
-};
+use super::ack_of_failure;
+use super::key::ClientKey;
+use super::{Event, Outcome, Packet, Reliability, Repeat, SipTimers, earlier};
 
 /// An INVITE of ours.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -17,8 +17,9 @@ use bytes::Bytes;
 use sip_message::StatusCode;
 use vocab::Instant;
 
-use super::{Event, Outcome, Reliability, Repeat, ServerKey, SipTimers, earlier};
-use crate::Destination;
+use super::key::ServerKey;
+use super::{Event, Outcome, Reliability, Repeat, SipTimers, earlier};
+use crate::message::destination::Destination;
 
 /// An INVITE of a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]

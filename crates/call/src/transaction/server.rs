@@ -15,8 +15,9 @@ use bytes::Bytes;
 use sip_message::StatusCode;
 use vocab::Instant;
 
-use super::{Outcome, Reliability, ServerKey, SipTimers};
-use crate::Destination;
+use super::key::ServerKey;
+use super::{Outcome, Reliability, SipTimers};
+use crate::message::destination::Destination;
 
 /// A request of a peer that is neither INVITE nor ACK.
 #[derive(Clone, Debug, PartialEq, Eq)]

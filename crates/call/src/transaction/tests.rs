@@ -8,7 +8,8 @@ use sip_message::{Limits, Message, Method, Request, Response, StatusCode, parse_
 use vocab::Instant;
 
 use super::key::ServerId;
-use super::{ClientKey, Outcome, Packet, Reliability, ServerKey, SipTimers};
+use super::key::{ClientKey, ServerKey};
+use super::{Outcome, Packet, Reliability, SipTimers};
 use crate::Destination;
 
 mod client;

@@ -5,8 +5,8 @@
 //! MUST be passed to the transport layer for retransmission", and the same of final ones.
 //!
 //! A site that takes a ringing call over makes a new 200 from the callee's: the lost site's answer
-//! did not cross, and the version of the session description goes up (`call::activate`). So only
-//! responses from before the first loss of a site are compared.
+//! did not cross, and the version of the session description goes up (`call::step::activate`). So
+//! only responses from before the first loss of a site are compared.
 
 use vocab::Instant;
 

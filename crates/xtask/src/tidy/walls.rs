@@ -1,12 +1,13 @@
-//! Walls inside crates: how large a type may grow, whose fields are whose, which modules import
-//! each other in a circle.
+//! Walls inside crates: whose fields are whose, which modules import each other in a circle, which
+//! folder may use which (`layers`), and how much code can change all of a call (`stepper`).
 //!
-//! All three are read off the text, and rely on rustfmt's indentation.
+//! All are read off the text, and rely on rustfmt's indentation.
+
+mod layers;
+mod stepper;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-
-const METHODS_MAX: usize = 100;
 
 /// Modules of `replica` whose fields every folder may read: what all parts share, and the plain
 /// values that the crate takes and gives.
@@ -16,52 +17,6 @@ const OPEN_IN_REPLICA: &[&str] =
 /// Modules that import each other in a circle, and why they may. A circle that is not listed here
 /// is cut by moving what both sides need to a module of its own.
 const CIRCLES: &[(&str, &[&str], &str)] = &[
-    (
-        "call",
-        &[
-            "account",
-            "activate",
-            "another",
-            "b2bua",
-            "bye",
-            "call",
-            "chain",
-            "compose",
-            "contact",
-            "crossing",
-            "doubt",
-            "ending",
-            "identity",
-            "ims",
-            "initial",
-            "link",
-            "local",
-            "media",
-            "named_dialog",
-            "next_hop",
-            "outgoing",
-            "phones",
-            "proxy",
-            "reach",
-            "refers",
-            "registrations",
-            "reliable",
-            "resource",
-            "response",
-            "retry",
-            "session_timer",
-            "sips",
-            "step",
-            "stir_shaken",
-            "subscription",
-            "termination",
-            "transaction",
-            "trunk",
-            "veto",
-            "way_back",
-        ],
-        "one state machine: what happens to one leg of a call may concern every other part",
-    ),
     (
         "engine",
         &[
@@ -159,7 +114,8 @@ struct Source<'a> {
 pub(super) fn check(files: &[(PathBuf, String)]) -> Vec<String> {
     let sources: Vec<Source<'_>> =
         files.iter().filter_map(|(path, text)| source(path, text)).collect();
-    let mut findings = too_many_methods(&sources);
+    let mut findings = layers::check(&sources);
+    findings.extend(stepper::check(&sources));
     findings.extend(open_fields(&sources));
     findings.extend(circles(&sources));
     findings
@@ -178,41 +134,51 @@ fn source<'a>(path: &'a Path, text: &str) -> Option<Source<'a>> {
     Some(Source { room, path, code: code.collect::<Vec<_>>().join("\n") })
 }
 
-/// Methods of a type, wherever they are written; those of traits aside.
-fn too_many_methods(sources: &[Source<'_>]) -> Vec<String> {
-    let mut methods: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    for source in sources {
-        let mut of = None;
-        for line in source.code.lines() {
-            if line.starts_with("impl") {
-                of = type_of(line);
-            } else if line.starts_with('}') {
-                of = None;
-            }
-            let head = line.strip_prefix("    ").filter(|rest| !rest.starts_with(' '));
-            let is_method = head.is_some_and(|rest| {
-                rest.split_whitespace()
-                    .take_while(|word| !word.contains("fn("))
-                    .any(|it| it == "fn")
-            });
-            if let Some(of) = of.filter(|_| is_method) {
-                *methods.entry((source.room, of)).or_default() += 1;
-            }
-        }
-    }
-    let many = methods.into_iter().filter(|(_, count)| *count > METHODS_MAX);
-    many.map(|((room, of), count)| {
-        format!("crates/{room}: `{of}` has {count} methods, at most {METHODS_MAX}: it is two types")
-    })
-    .collect()
+/// The declaration of a function.
+struct Function<'a> {
+    /// The type whose `impl` block has it.
+    of: Option<&'a str>,
+    name: &'a str,
+    /// Whether it is `pub` or `pub(crate)`.
+    is_shared: bool,
+    /// The text from its name to its body.
+    signature: &'a str,
 }
 
-/// The type of `impl<T> Type<T> {`; none of `impl Trait for Type {`.
-fn type_of(line: &str) -> Option<&str> {
-    let rest = line.strip_prefix("impl")?;
-    let rest = if rest.starts_with('<') { rest.split_once("> ")?.1 } else { rest.trim_start() };
-    let name = rest.split(|c: char| !c.is_alphanumeric() && c != '_').next()?;
-    (!rest.contains(" for ")).then_some(name)
+impl Source<'_> {
+    fn functions(&self) -> Vec<Function<'_>> {
+        let (mut all, mut of, mut at) = (Vec::new(), None, 0);
+        for line in self.code.split_inclusive('\n') {
+            if let Some(head) = line.strip_prefix("impl") {
+                of = type_of(head.rsplit_once(" for ").map_or(head, |(_, of)| of));
+            } else if line.starts_with('}') {
+                of = None;
+            } else if let Some((before, _)) = line.split_once("fn ")
+                && before.split_whitespace().all(|it| it.starts_with("pub") || it == "const")
+            {
+                let rest = &self.code[at + before.len() + "fn ".len()..];
+                let signature = rest.split('{').next().unwrap_or_default();
+                let is_shared = before.contains("pub ") || before.contains("pub(crate)");
+                all.push(Function { of, name: first_word(rest), is_shared, signature });
+            }
+            at += line.len();
+        }
+        all
+    }
+}
+
+fn is_of_word(c: char) -> bool {
+    c.is_alphanumeric() || c == '_'
+}
+
+fn first_word(text: &str) -> &str {
+    text.split(|c| !is_of_word(c)).next().unwrap_or_default()
+}
+
+/// The name of the type in `<T> path::Type<T> {`.
+fn type_of(text: &str) -> Option<&str> {
+    let rest = if text.starts_with('<') { text.split_once("> ")?.1 } else { text.trim_start() };
+    rest.split(['<', ' ']).next()?.rsplit("::").next().map(first_word)
 }
 
 /// Fields in `replica` that other folders can read.
@@ -336,17 +302,6 @@ mod tests {
     }
 
     #[test]
-    fn a_type_that_grows_is_found_wherever_its_methods_are() {
-        let methods = |count: usize| "    pub(crate) fn f(&self) {}\n".repeat(count);
-        let one =
-            format!("impl Call {{\n{}}}\nimpl Clone for Call {{\n{}}}\n", methods(60), methods(9));
-        let two = format!("impl<T> Call<T> {{\n{}}}\n", methods(41));
-        let found = found(&[("crates/call/src/a.rs", &one), ("crates/call/src/b/c.rs", &two)]);
-        assert_eq!(found.len(), 1, "{found:?}");
-        assert!(found[0].contains("`Call` has 101 methods"), "{found:?}");
-    }
-
-    #[test]
     fn a_field_that_others_can_read_is_found() {
         let is_found = |path: &str, reach: &str| {
             let text = format!("struct Mark {{\n    {reach}since: u64,\n}}\n");
@@ -368,12 +323,12 @@ mod tests {
     #[test]
     fn modules_in_a_circle_are_found() {
         let found = found(&[
-            ("crates/call/src/lib.rs", "mod a;\nuse crate::a::A;\n"),
-            ("crates/call/src/a.rs", "use crate::{d::D, b::{self, c}};\n"),
-            ("crates/call/src/b/e.rs", "// crate::d\nuse crate::c::C;\n"),
-            ("crates/call/src/c.rs", "use super::a::A;\n"),
-            ("crates/call/src/d.rs", "use super::d::{a, b};\n"),
+            ("crates/edge/src/lib.rs", "mod a;\nuse crate::a::A;\n"),
+            ("crates/edge/src/a.rs", "use crate::{d::D, b::{self, c}};\n"),
+            ("crates/edge/src/b/e.rs", "// crate::d\nuse crate::c::C;\n"),
+            ("crates/edge/src/c.rs", "use super::a::A;\n"),
+            ("crates/edge/src/d.rs", "use super::d::{a, b};\n"),
         ]);
-        assert_eq!(found, ["crates/call: a, b, c import each other in a circle"]);
+        assert_eq!(found, ["crates/edge: a, b, c import each other in a circle"]);
     }
 }

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use vocab::Instant;
 use wire::{Clock, Frame, Message, Reader};
 
-use crate::line::Line;
-use crate::next_hop::Tried;
-use crate::reliable::state::{Heard, Repeating, Sending, Series};
+use crate::message::flow::PeerFlow;
+use crate::state::flow_recovery::FlowRecovery;
+use crate::state::next_hop::Tried;
+use crate::state::prack::{ReliableReceiver, ReliableSender, Repeating, Series};
 use crate::tests::{World, key};
-use crate::way_back::WayBack;
 use crate::{Call, Connection, Destination, Flow, Peer, Place, Transport};
 
 fn read(schema: u32, name: &str, now: Instant) -> Call {
@@ -26,13 +26,13 @@ fn add_connection(call: &mut Call, now: Instant) {
     let flow = Some(Flow { edge: ([10, 0, 0, 1], 5070).into(), connection: Connection::new(9) });
     let peer = Peer { transport: Transport::Tls, addr: ([192, 0, 2, 1], 40_000).into(), flow };
     let (user, instance) = ("sip:ann@example.com".into(), "urn:uuid:1".into());
-    let line = Line { peer, user, instance, began_on: 7, is_sips: true };
-    call.crossing.legs[0].dialogs[0].line = Some(Box::new(line.clone()));
-    let asking = &mut call.local.askings[0];
-    asking.request_mut().to = Destination::Peer(peer);
-    asking.withheld_at = Some(after(3));
-    asking.way_back = Some(Box::new(WayBack {
-        line,
+    let peer_flow = PeerFlow { peer, user, instance, began_on: 7, is_sips: true };
+    call.crossing.legs[0].dialogs[0].peer_flow = Some(Box::new(peer_flow.clone()));
+    let client_tx = &mut call.local.client_txs[0];
+    client_tx.request_mut().to = Destination::Peer(peer);
+    client_tx.withheld_at = Some(after(3));
+    client_tx.flow_recovery = Some(Box::new(FlowRecovery {
+        peer_flow,
         is_believed: true,
         has_tried_contact: true,
         gone: vec![7, 8],
@@ -43,7 +43,7 @@ fn add_connection(call: &mut Call, now: Instant) {
 
 fn add_reliable_responses(call: &mut Call, now: Instant) {
     let after = |seconds| now + Duration::from_secs(seconds);
-    call.local.servings[0].reliable = Some(Sending {
+    call.local.server_txs[0].reliable = Some(ReliableSender {
         is_required: true,
         lacks_offer: true,
         is_unsure: true,
@@ -60,7 +60,7 @@ fn add_reliable_responses(call: &mut Call, now: Instant) {
         }],
         behind: vec![2, 3],
     });
-    call.local.askings[0].reliable = vec![Heard {
+    call.local.client_txs[0].reliable = vec![ReliableReceiver {
         tag: "theirs".into(),
         rseq: 72,
         is_unsure: true,
@@ -110,7 +110,7 @@ fn golden_bytes_of_what_the_policy_stage_keeps_are_read() {
     let leg = &mut call.crossing.legs[0];
     (leg.is_routed, leg.duration_max_s) = (true, 3_600);
     (leg.dialogs[0].ignores_routes, leg.dialogs[0].accepted_refer) = (true, Some(9));
-    call.local.servings[0].source = Some(([192, 0, 2, 1], 40_000).into());
-    call.local.askings[0].is_barred = true;
+    call.local.server_txs[0].source = Some(([192, 0, 2, 1], 40_000).into());
+    call.local.client_txs[0].is_barred = true;
     assert_eq!(read(4, "policed", now), call);
 }

@@ -13,7 +13,7 @@ use sip_message::Method;
 use vocab::{Instant, SiteId};
 
 use super::kept;
-use crate::codec::SCHEMA;
+use crate::setting::SCHEMA;
 use crate::tests::{World, answer, key, requests, responses, told};
 use crate::{Call, Input};
 

@@ -5,7 +5,8 @@ use bytes::Bytes;
 use sip_message::{HeaderName, Method, NameAddr, Request, Response, Uri};
 
 use super::{Objection, Passage, is_one_of};
-use crate::{Setting, is_for_a_dialog};
+use crate::query::named_dialog::is_for_a_dialog;
+use crate::setting::Setting;
 
 /// The headers that the URI of a target may name, besides those that begin with `X-`. Others, such
 /// as Route and To, would change where the call goes.

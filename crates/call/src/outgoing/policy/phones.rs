@@ -4,8 +4,9 @@
 use bytes::Bytes;
 use sip_message::{HeaderName, Headers, Method, Request, Response};
 
-use super::{Objection, Party, Passage, is_one_of};
-use crate::bye::is_challenge;
+use super::{Objection, Passage, is_one_of};
+use crate::message::fields::is_challenge;
+use crate::outgoing::party::Party;
 
 /// The events of a NOTIFY that make phones answer, hold, or fetch their configuration.
 const COMMANDS: [&str; 5] = ["talk", "hold", "check-sync", "resync", "reboot"];

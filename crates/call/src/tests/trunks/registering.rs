@@ -1,7 +1,7 @@
 //! The record that keeps a trunk registered.
 
 use super::*;
-use crate::trunk::inquiry;
+use crate::records::trunk::registration::inquiry;
 
 impl World {
     fn inquire(&mut self) -> Vec<Sent> {

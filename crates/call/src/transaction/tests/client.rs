@@ -1,8 +1,8 @@
 //! Non-INVITE client transaction: every arrow of its diagram.
 
-use super::super::Event;
-use super::super::client::{Client, Input, State};
 use super::*;
+use crate::transaction::Event;
+use crate::transaction::client::{Client, Input, State};
 
 const BYE: &str = "BYE";
 

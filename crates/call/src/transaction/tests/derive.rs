@@ -1,7 +1,7 @@
 //! The ACK of a failure and the CANCEL.
 
-use super::super::{ack_of_failure, cancel_of};
 use super::*;
+use crate::transaction::derive::{ack_of_failure, cancel_of};
 
 fn check(made: Option<Bytes>, expect: &str) {
     let made = made.expect("the INVITE of the tests parses");

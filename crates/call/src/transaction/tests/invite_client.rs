@@ -1,8 +1,8 @@
 //! INVITE client transaction: every arrow of its diagram.
 
-use super::super::Event;
-use super::super::invite_client::{Input, InviteClient, State};
 use super::*;
+use crate::transaction::Event;
+use crate::transaction::invite_client::{Input, InviteClient, State};
 
 fn begin(reliability: Reliability) -> InviteClient {
     let key = client_key(Method::Invite);

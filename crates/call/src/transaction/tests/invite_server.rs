@@ -1,8 +1,8 @@
 //! INVITE server transaction: every arrow of its diagram.
 
-use super::super::Event;
-use super::super::invite_server::{Input, InviteServer, State};
 use super::*;
+use crate::transaction::Event;
+use crate::transaction::invite_server::{Input, InviteServer, State};
 
 fn begin(reliability: Reliability) -> InviteServer {
     InviteServer::begin(server_key(Method::Invite), peer(), reliability)

@@ -1,7 +1,7 @@
 //! Non-INVITE server transaction: every arrow of its diagram.
 
-use super::super::server::{Input, Server, State};
 use super::*;
+use crate::transaction::server::{Input, Server, State};
 
 fn begin(reliability: Reliability) -> Server {
     let key = server_key(Method::Options);

@@ -1,7 +1,8 @@
 //! The repetition of a 2xx until its ACK.
 
-use super::super::{Event, Unacknowledged};
 use super::*;
+use crate::transaction::Event;
+use crate::transaction::unacknowledged::Unacknowledged;
 
 #[test]
 fn a_2xx_is_repeated_up_to_t2_and_then_given_up() {

@@ -1,0 +1,132 @@
+//! What schema 3 adds to the section that crosses: sound. Field numbers are never used again for
+//! something else.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use interface::Relay;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use vocab::{CallKey, Instant};
+use wire::{DecodeError, Form, Reader, Rest, Value, Writer, choice, message};
+
+use crate::message::destination::Destination;
+use crate::setting::media::Profile;
+use crate::state::media::{Aim, Carries, Doing, Held, Kind, MediaState, Ordered, Phone, Session};
+
+message! {
+    impl struct MediaState {
+        when: Option<Relay> = 1 as Word,
+        phones: Vec<Phone> = 2,
+        sessions: Vec<Session> = 3,
+        held: Vec<Held> = 4,
+        orders: Vec<Ordered> = 5,
+        doings: Vec<Doing> = 6,
+        counter: u32 = 7,
+        without_until: Option<Instant> = 8,
+        misses: u8 = 9,
+        newer: Bytes = 10 as Rest,
+    }
+}
+
+message! {
+    impl struct Phone {
+        leg: u16 = 1,
+        profile: Option<Profile> = 2 as Word,
+        when: Option<Relay> = 3 as Word,
+        from: String = 4,
+        is_behind_nat: bool = 5,
+        streams: u8 = 6,
+        offer: Bytes = 7,
+        is_offer_late: bool = 8,
+        sent: Bytes = 9,
+        offered: u32 = 10,
+        agreed: u32 = 11,
+        again_at: Option<Instant> = 12,
+        tries: u8 = 13,
+        keys: String = 14,
+        keys_at: Option<Instant> = 15,
+        cursor: u64 = 16,
+        is_routed: bool = 17,
+        is_untrusted: bool = 18,
+        newer: Bytes = 19 as Rest,
+    }
+}
+
+message! {
+    impl struct Session {
+        id: u32 = 1,
+        relay: String = 2,
+        a: u16 = 3,
+        b: Option<u16> = 4,
+        answer: Bytes = 5,
+        newer: Bytes = 6 as Rest,
+    }
+}
+
+message! {
+    impl struct Held {
+        to: Option<Destination> = 1,
+        bytes: Bytes = 2,
+        carries: Carries = 3,
+        leg: u16 = 4,
+        of: Option<u16> = 5,
+    }
+}
+
+message! {
+    impl struct Ordered {
+        id: CallKey = 1,
+        aim: Aim = 2,
+        session: u32 = 3,
+        doing: u32 = 4,
+        body: Bytes = 5,
+        since: Option<Instant> = 6,
+        again_at: Option<Instant> = 7,
+    }
+}
+
+message! {
+    impl struct Doing {
+        id: u32 = 1,
+        member: u64 = 2,
+        name: String = 3,
+        leg: Option<u16> = 4,
+        kind: Kind = 5,
+        what: String = 6,
+        digits: u8 = 7,
+        got: String = 8,
+        time: Duration = 9,
+        until: Option<Instant> = 10,
+        place: Option<Session> = 11,
+        mixer: String = 12,
+        has_begun: bool = 13,
+        is_stopped: bool = 14,
+        newer: Bytes = 15 as Rest,
+    }
+}
+
+choice! { impl Carries { Nothing = 0, Offer = 1, Answer = 2 } }
+choice! {
+    impl Aim { Held = 0, Check = 1, Delete = 2, Verb = 3, Digits = 4, Keep = 5, Silence = 6 }
+}
+choice! { impl Kind { Play = 0, Collect = 1, Record = 2, Copy = 3, Join = 4 } }
+
+/// A word of the configuration, as JSON. One that this version does not know counts as none.
+struct Word;
+
+impl<T: Serialize + DeserializeOwned> Form<Option<T>> for Word {
+    fn write(value: &Option<T>, number: u32, out: &mut Writer<'_>) {
+        if let Some(word) = value {
+            out.bytes(number, &serde_json::to_vec(word).expect("a word is text"));
+        }
+    }
+
+    fn read(value: Value<'_>, _from: &Reader<'_>) -> Result<Option<T>, DecodeError> {
+        Ok(serde_json::from_slice(value.bytes()?).ok())
+    }
+
+    fn absent() -> Result<Option<T>, DecodeError> {
+        Ok(None)
+    }
+}

@@ -1,0 +1,217 @@
+//! The applications of a call, as a chain: each has legs with names, and the leg `next` of one is
+//! the leg `caller` of the one behind it (decision 22).
+//!
+//! Only the outer legs of a chain speak SIP. The rest of this crate reports what happened to them
+//! as [`News`]. At the end of a step, [`run`] turns the news into events, lets the applications
+//! hear them, and then connects the phones as the links of the applications say.
+
+mod actions;
+mod answered_caller;
+mod begin;
+mod dial;
+mod events;
+mod legs;
+mod media_verbs;
+mod publishing;
+mod questions;
+mod subscriptions;
+#[cfg(test)]
+mod tests;
+mod told;
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use interface::protocol::Happened;
+use interface::{CALLER, LegState, Why};
+use sip_message::Request;
+
+use crate::io::input_output::Effect;
+use crate::io::outbox::Outbox;
+use crate::io::outside::{CallId, Notice, NoticeKind};
+use crate::roles::third_party;
+use crate::setting::Env;
+use crate::state::chain::{self, Applications, To};
+use crate::state::crossing::Crossing;
+use crate::state::news::News;
+use crate::stepper::Stepper;
+use crate::ua::cdr;
+
+/// The work on the applications of a call. Members are named by their index, and none is removed
+/// before the work is over.
+struct Chain<'s, 'a> {
+    step: &'s mut Stepper<'a>,
+    /// Taken out of the call meanwhile.
+    all: Applications,
+    /// How many events each member has heard in this step.
+    heard: BTreeMap<usize, usize>,
+    /// What the legs that are cancelled at the moment are told as the reason.
+    cause: Option<Request>,
+}
+
+/// Works off the news of a step, and whatever follows from it.
+pub(crate) fn run(step: &mut Stepper<'_>) {
+    step.tell_ended();
+    if step.news.is_empty() && step.call.crossing.chain.members.is_empty() {
+        return;
+    }
+    let all = std::mem::take(&mut step.call.crossing.chain);
+    let mut chain = Chain { step, all, heard: BTreeMap::new(), cause: None };
+    loop {
+        chain.step.tell_ended();
+        if let Some(news) = chain.step.news.pop_front() {
+            chain.on_news(news);
+        } else if !chain.hear_one() {
+            let wanted = chain.all.wanted_links(&mut chain.step.call.crossing, &chain.step.env);
+            third_party::connect(chain.step, &wanted);
+            chain.step.tell_ended();
+            if chain.step.news.is_empty() && !chain.end_without_phones() {
+                break;
+            }
+        }
+    }
+    chain.all.aim_verbs(&mut chain.step.call.crossing.sound);
+    let Chain { step, mut all, .. } = chain;
+    all.forget_idle(step.call.crossing.sound.as_ref().map_or(&[], |sound| &sound.doings));
+    step.call.crossing.chain = all;
+}
+
+impl Chain<'_, '_> {
+    fn on_news(&mut self, news: News) -> Option<()> {
+        match news {
+            News::Begins { server_tx, request } => self.begin(server_tx, &request),
+            News::Ringing { leg } => {
+                let (at, name) = self.all.find(To::Leg { leg })?;
+                self.all.ringing(at, &name, &self.step.env);
+            }
+            News::Answered { leg } => {
+                let (at, name) = self.all.find(To::Leg { leg })?;
+                self.answered(at, &name);
+            }
+            News::Failed { leg, answer } => {
+                let (at, name) = self.all.find(To::Leg { leg })?;
+                self.failed(at, &name, *answer);
+            }
+            News::Ended { leg, why } => {
+                let (at, name) = self.all.find(To::Leg { leg })?;
+                self.gone(at, &name, legs::why_of(why));
+            }
+            News::Request { leg, server_tx, request } => {
+                if let Some(sound) = &mut self.step.call.crossing.sound {
+                    sound.note_info(leg, &request, self.step.env.now);
+                }
+                let from = self.all.find(To::Leg { leg });
+                self.carry_request(from, server_tx, &request);
+            }
+            News::Responded { leg, method, status } => {
+                let members = &self.all.members;
+                let (method, status) = (method.as_str().into_owned(), status.code());
+                let is_it = |sent: &chain::Sent| sent.to == leg && sent.method == method;
+                let at = members.iter().position(|member| member.sent.iter().any(is_it))?;
+                let index = members[at].sent.iter().position(is_it)?;
+                let leg = self.all.member(at).sent.remove(index).leg;
+                self.all.queue(at, Happened::Responded { leg, method, status }, &self.step.env);
+            }
+            News::Decided { server_tx, decided } => self.on_decided(server_tx, decided),
+            News::Replied(replied) => self.on_replied(replied),
+            News::Told(told) => {
+                let heard = self.all.on_told(&told, &self.step.env, &mut self.step.effects);
+                self.step.effects.push(Effect::Heard { ticket: told.ticket, heard });
+            }
+            News::Sound { member, event } => {
+                self.all.on_sound(member, *event, &self.step.env, &mut self.step.effects)
+            }
+            News::Subscription { leg, what } => self.on_subscription(leg, what),
+            News::Change { application, change } => {
+                self.all.on_change(&application, *change, &self.step.env, &mut self.step.effects)
+            }
+            News::Due => self.on_due(),
+            News::TakenOver => self.on_taken_over(),
+        }
+        Some(())
+    }
+
+    fn on_due(&mut self) {
+        let now = self.step.env.now;
+        self.all.remembered.retain(|remembered| remembered.until > now);
+        self.fire_questions();
+        for at in 0..self.all.members.len() {
+            let timers = self.all.member(at).timers.extract_if(.., |_, due| *due <= now);
+            let mut due: Vec<_> = timers.map(|(name, due)| (due, name)).collect();
+            due.sort();
+            for (_, name) in due {
+                self.all.queue(at, Happened::Timer { name }, &self.step.env);
+            }
+            for name in self.all.member(at).leg_names() {
+                let until = self.all.member(at).end(&name).and_then(|end| end.until);
+                if until.is_some_and(|until| until <= now) {
+                    self.waited_too_long(at, &name);
+                }
+            }
+        }
+    }
+
+    /// Transactions did not cross, so whatever names one is forgotten.
+    fn on_taken_over(&mut self) {
+        let now = self.step.env.now;
+        // Nobody asked while the call slept, so that time does not count against a service.
+        for open in &mut self.all.questions {
+            (open.again_at, open.until) = (now, now + open.within);
+        }
+        self.fire_questions();
+        for at in 0..self.all.members.len() {
+            let member = self.all.member(at);
+            member.sent.clear();
+            member.stalled_until = None;
+            member.waiting.iter_mut().for_each(|waiting| waiting.server_tx = None);
+            if member.end(CALLER).is_some_and(|end| end.to == To::Request) {
+                self.gone(at, CALLER, Why::Lost);
+            }
+            let mut waiting = self.all.member(at).waiting.iter();
+            if !waiting.any(|waiting| waiting.event == Happened::TakenOver {}) {
+                self.all.queue(at, Happened::TakenOver {}, &self.step.env);
+            }
+        }
+    }
+
+    /// Accounting names this application for the legs that end from here on.
+    fn blame(&mut self, at: usize) {
+        self.step.ended_by = Bytes::from(format!("application:{}", self.all.members[at].name));
+    }
+}
+
+impl Applications {
+    /// Each answered phone, and the phone that it is to talk with.
+    fn wanted_links(&mut self, crossing: &mut Crossing, env: &Env<'_>) -> Vec<(u16, Option<u16>)> {
+        let mut wanted = Vec::new();
+        for at in 0..self.members.len() {
+            for index in 0..self.members[at].ends.len() {
+                let end = &self.members[at].ends[index];
+                let (To::Leg { leg }, LegState::Answered) = (end.to, end.state) else { continue };
+                let (far, uri) = (self.talks_with(at, &end.name), end.uri.clone());
+                wanted.push((leg, far));
+                if let Some(far) = far {
+                    self.ensure_cdr(at, leg, crossing, env);
+                    cdr::note_reached(crossing, far, uri);
+                }
+            }
+        }
+        wanted
+    }
+
+    fn call_id(&self, at: usize, env: &Env<'_>) -> CallId {
+        CallId(env.key, self.members[at].origin)
+    }
+
+    fn notice(
+        &mut self,
+        at: usize,
+        kind: NoticeKind,
+        text: String,
+        env: &Env<'_>,
+        effects: &mut Outbox,
+    ) {
+        let notice = Notice::effect(&self.members[at].name, self.call_id(at, env), kind, text);
+        effects.push(notice);
+    }
+}

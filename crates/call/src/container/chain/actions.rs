@@ -1,0 +1,452 @@
+//! The rules for what an application can do when. An action is carried out or refused here, and
+//! nowhere else: the same for Rust, for HTTP and in the testkit.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use interface::host::Container;
+use interface::protocol::{Action, Happened};
+use interface::{
+    Body, CALLER, EventKind, NEXT, RESOURCES, Refused, RefusedKind, Reply, Target, Why,
+};
+use sip_message::{HeaderName, Method, Request};
+
+use super::dial::Plan;
+use super::{Chain, questions};
+use crate::io::valid::{self, at_most};
+use crate::message::fields::kept_request;
+use crate::message::header_rules::{Edit, own_contact};
+use crate::roles::third_party;
+use crate::state::chain::{End, Member, OpenKind, Sent, To, Waiting};
+use crate::state::client_transaction::Purpose;
+use crate::state::media::Kind;
+
+/// Phones of one record whose legs applications steer: a caller, and all contacts of a user.
+const LEGS_MAX: usize = 20;
+/// Headers that one application has set, all of its legs together.
+const EDITS_MAX: usize = 32;
+/// A timer never fires in the step that set it, so that no step is endless.
+const TIMER_MIN: Duration = Duration::from_millis(1);
+
+/// One application hearing one event.
+pub(super) struct Hearing<'c, 's, 'a> {
+    pub(crate) chain: &'c mut Chain<'s, 'a>,
+    pub(crate) at: usize,
+    pub(crate) event: Waiting,
+    pub(super) plans: Vec<(String, Plan)>,
+    /// It has held, dialled or asked: its legs wait.
+    pub(super) holds: bool,
+    /// An action is being carried out.
+    pub(super) is_acting: bool,
+    /// It had a leg when it began to hear the event.
+    pub(super) had_leg: bool,
+    /// It has asked for a verb of sound on the leg `caller`.
+    pub(super) has_verb_for_caller: bool,
+    /// The timers that it has set.
+    pub(crate) timers: Vec<String>,
+    /// The legs for which it has set a header.
+    pub(super) edited: Vec<String>,
+}
+
+pub(super) fn not_now<T>(reason: impl Into<String>) -> Result<T, Refused> {
+    Err(Refused::new(RefusedKind::NotNow, reason))
+}
+
+fn too_late(what: &str) -> Refused {
+    Refused::new(RefusedKind::TooLate, format!("{what} meanwhile"))
+}
+
+impl Container for Hearing<'_, '_, '_> {
+    fn act(&mut self, action: Action) -> Result<(), Refused> {
+        self.is_acting = true;
+        let result = self.carry_out(action);
+        self.is_acting = false;
+        result
+    }
+
+    fn replacing(&self, leg: &str) -> Option<Target> {
+        let step = &*self.chain.step;
+        step.call.replacing(*self.chain.all.phones(self.at, leg).first()?, &step.env.setting.secret)
+    }
+}
+
+impl Hearing<'_, '_, '_> {
+    fn carry_out(&mut self, action: Action) -> Result<(), Refused> {
+        let at = self.at;
+        match action {
+            Action::Next {} => self.give_away(Plan::Next { leaves: false })?,
+            Action::Pass {} => self.give_away(Plan::Next { leaves: true })?,
+            Action::Hold {} => self.holds = true,
+            Action::Proxy { to, stay } => self.proxy(&to, stay)?,
+            Action::Retarget { uri } => {
+                self.free_caller()?;
+                self.chain.all.member(at).next_uri = valid::uri(&uri)?.as_bytes().clone();
+            }
+            Action::Dial { leg, to, ring_ms } => self.dial(leg, &to, ring_ms)?,
+            Action::Link { one, other } => self.link(one, other)?,
+            Action::Answer { leg, reply } => self.answer(&leg, &reply)?,
+            Action::DropLeg { leg } => {
+                // A leg that has ended meanwhile is as the application wants it.
+                if let Err(refused) = self.end(&leg)
+                    && refused.kind != RefusedKind::TooLate
+                {
+                    return Err(refused);
+                }
+                self.chain.blame(at);
+                self.chain.hang_up(at, &leg, Why::Application, None);
+            }
+            Action::Send { leg, method, body } => self.send(leg, &method, &body)?,
+            Action::Header { leg, name, value } => self.header(leg, &name, value.as_deref())?,
+            Action::Timer { name, after_ms } => self.timer(name, after_ms)?,
+            Action::CancelTimer { name } => self.chain.all.member(self.at).cancel_timer(&name),
+            Action::Steady { steady } => self.chain.all.member(at).is_busy = !steady,
+            Action::Ask { name, service, body, within_ms } => {
+                self.hears(EventKind::Replied, "replied")?;
+                let within = valid::time(within_ms)?.max(TIMER_MIN);
+                self.chain.all.ask_service(
+                    at,
+                    (OpenKind::Ask, name, service),
+                    &body,
+                    within,
+                    &self.chain.step.env,
+                    &mut self.chain.step.effects,
+                )?;
+                self.holds |= !matches!(self.event.event, Happened::Ended { .. });
+            }
+            Action::Tell { service, body, .. } if service == RESOURCES => {
+                self.tell_resources(body)?
+            }
+            Action::Tell { name, service, body } => {
+                let within = questions::TELL_FOR;
+                self.chain.all.ask_service(
+                    at,
+                    (OpenKind::Tell, name, service),
+                    &body,
+                    within,
+                    &self.chain.step.env,
+                    &mut self.chain.step.effects,
+                )?;
+            }
+            Action::ChargeTo { payer } => self.charge_to(&payer)?,
+            Action::Relay { when } => self.relay(when),
+            Action::Play { leg, sound } => self.verb(Kind::Play, leg, sound, (0, 0))?,
+            Action::Collect { leg, digits, end, within_ms } => {
+                self.hears(EventKind::Collected, "collected")?;
+                self.verb(Kind::Collect, leg, end, (digits, within_ms))?;
+            }
+            Action::Record { leg, key, max_ms } => {
+                self.verb(Kind::Record, leg, key, (0, max_ms))?
+            }
+            Action::Copy { leg, to } => self.verb(Kind::Copy, leg, to, (0, 0))?,
+            Action::Join { leg, room } => self.verb(Kind::Join, leg, room, (0, 0))?,
+            Action::Stop { leg, verb } => self.stop(&leg, verb)?,
+            Action::Watch { name } => self.watch(&name)?,
+            Action::TakePublication { name } => self.take_publication(&name)?,
+            Action::Publish { body } => self.publish(body)?,
+            Action::Terminate { reason } => self.terminate(&reason)?,
+            Action::Report { status } => self.report(status)?,
+            Action::Request { leg, method, to, body } => self.request(&leg, method, &to, &body)?,
+            Action::End {} => {
+                self.chain.blame(at);
+                self.chain.all.member(at).stop_timers(&[]);
+                self.chain.hang_up_all(at, Why::Application, None);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn end(&self, name: &str) -> Result<&End, Refused> {
+        let member = &self.chain.all.members[self.at];
+        member.end(name).ok_or_else(|| {
+            let is_to_hear = member.waiting.iter().any(|waiting| {
+                matches!(&waiting.event,
+                    Happened::Ended { leg, .. } | Happened::Failed { leg, .. } if leg == name)
+            });
+            if is_to_hear || name == CALLER && member.first.is_some() {
+                return too_late(&format!("the leg {name:?} has ended"));
+            }
+            let reason = format!("there is no leg {name:?}; the legs are {:?}", member.leg_names());
+            Refused::new(RefusedKind::Unknown, reason)
+        })
+    }
+
+    /// A header may be set before its leg is dialled, so a wrong name shows only after the
+    /// callback.
+    pub(super) fn check_edited(&self) -> Result<(), Refused> {
+        let named = self.edited.iter().filter(|leg| *leg != NEXT);
+        let mut refused = named.filter_map(|leg| self.end(leg).err());
+        refused.find(|it| it.kind == RefusedKind::Unknown).map_or(Ok(()), Err)
+    }
+
+    /// The transaction of the caller, who must not have an answer yet.
+    fn waiting_caller(&self) -> Result<u16, Refused> {
+        self.end(CALLER)?;
+        let member = &self.chain.all.members[self.at];
+        let mut waiting = member.waiting.iter();
+        match &member.first {
+            Some(first) if member.is_open(CALLER) => Ok(first.server_tx),
+            _ if waiting.any(|it| it.event.kind() == EventKind::Answered) => {
+                Err(too_late("the caller was answered"))
+            }
+            _ => not_now("the caller has been answered: dial and link another leg, or end"),
+        }
+    }
+
+    /// The caller waits, or was answered here and talks with nobody.
+    fn free_caller(&self) -> Result<(), Refused> {
+        self.end(CALLER)?;
+        let member = &self.chain.all.members[self.at];
+        let is_kept = member.first.as_ref().is_some_and(|first| !first.answered.is_empty());
+        match is_kept && member.partners(CALLER).iter().all(|leg| member.is_calling(leg)) {
+            true => Ok(()),
+            false => self.waiting_caller().map(drop),
+        }
+    }
+
+    pub(super) fn waiting_request(&self) -> Result<(u16, Request), Refused> {
+        let server_tx = self.waiting_caller()?;
+        let first = self.chain.all.members[self.at].first.as_ref();
+        let kept = first.and_then(|first| kept_request(&first.answered));
+        kept.map_or_else(|| self.request_of(Some(server_tx)), |request| Ok((server_tx, request)))
+    }
+
+    fn request_of(&self, server_tx: Option<u16>) -> Result<(u16, Request), Refused> {
+        let server_tx = server_tx.and_then(|id| self.chain.step.call.local.server_tx(id));
+        let kept = server_tx.and_then(|it| Some((it.id, kept_request(it.request.as_ref()?)?)));
+        kept.ok_or_else(|| too_late("the request was answered or given up"))
+    }
+
+    pub(super) fn hears(&self, kind: EventKind, word: &str) -> Result<(), Refused> {
+        match self.chain.all.wants(self.at, kind, self.chain.step.env.setting) {
+            true => Ok(()),
+            false => not_now(format!("the application does not hear `{word}`: add it to `events`")),
+        }
+    }
+
+    pub(super) fn has_room_for(&mut self, legs: usize) -> Result<(), Refused> {
+        let step = &mut *self.chain.step;
+        let legs = legs + self.plans.len();
+        at_most(step.call.crossing.legs.len() + legs, LEGS_MAX, "legs in one call")?;
+        let max = step.env.setting.limits.transactions_max;
+        step.call.local.make_room(max.saturating_sub(legs));
+        at_most(step.call.local.transactions() + legs.max(1), max, "transactions in one call")
+    }
+
+    fn plan(&mut self, end: End, plan: Plan) -> Result<(), Refused> {
+        let member = self.chain.all.member(self.at);
+        if member.end(&end.name).is_some() {
+            return not_now(format!("there is a leg {:?} already", end.name));
+        }
+        self.plans.retain(|(name, _)| *name != end.name);
+        self.plans.push((end.name.clone(), plan));
+        member.ends.push(end);
+        Ok(())
+    }
+
+    fn give_away(&mut self, plan: Plan) -> Result<(), Refused> {
+        self.free_caller()?;
+        self.has_room_for(1)?;
+        self.plan(End::calling(NEXT, To::Planned, None), plan)?;
+        self.chain.all.member(self.at).links.push((CALLER.into(), NEXT.into()));
+        Ok(())
+    }
+
+    fn proxy(&mut self, to: &[Target], stay: bool) -> Result<(), Refused> {
+        let (_, request) = self.waiting_request()?;
+        if to.is_empty() || to.iter().any(|target| target.caller_id.is_some()) {
+            let reason = "a proxy needs at least one target, and cannot change the caller id";
+            return Err(Refused::new(RefusedKind::Invalid, reason));
+        }
+        if stay && matches!(request.method, Method::Subscribe | Method::Refer) {
+            return not_now("a proxy can stay in the path of a call, but not of a subscription");
+        }
+        if self.chain.all.member(self.at).ends.iter().any(|end| end.name.starts_with("proxy-")) {
+            return not_now("the request is being forwarded already");
+        }
+        self.has_room_for(to.len())?;
+        let to = to.iter().map(valid::callee).collect::<Result<_, _>>()?;
+        self.give_away(Plan::Proxy { to, stay })
+    }
+
+    fn dial(&mut self, leg: String, to: &Target, ring_ms: u64) -> Result<(), Refused> {
+        valid::leg(&leg)?;
+        let plan = Plan::Dial(Box::new(valid::callee(to)?));
+        let until = self.chain.step.env.now + valid::time(ring_ms)?.max(TIMER_MIN);
+        self.has_room_for(1)?;
+        self.plan(End::calling(&leg, To::Planned, Some(until)), plan)?;
+        self.chain.all.member(self.at).had_legs = true;
+        self.holds = true;
+        Ok(())
+    }
+
+    fn link(&mut self, one: String, other: String) -> Result<(), Refused> {
+        let at = self.at;
+        let sides = [(&one, &other), (&other, &one)];
+        for (leg, with) in sides {
+            let to = self.end(leg).map(|end| end.to);
+            // A phone is not rung for somebody who has gone.
+            if to.as_ref().is_err_and(|refused| refused.kind == RefusedKind::TooLate)
+                && self.end(with).is_ok_and(|end| end.to == To::Planned)
+            {
+                self.chain.hang_up(at, with, Why::Cancelled, None);
+            }
+            let member = self.chain.all.member(at);
+            let partners = member.partners(leg);
+            if !to?.is_call() || leg == with {
+                return not_now("a link needs two different legs, each of an INVITE");
+            } else if partners.contains(with) {
+                return Ok(());
+            } else if member.is_calling(leg) && !partners.is_empty() {
+                return not_now(format!("the leg {leg:?} rings for {:?}", partners[0]));
+            }
+        }
+        for (leg, with) in sides {
+            let member = self.chain.all.member(at);
+            let partners = member.partners(leg);
+            let forks = partners.iter().chain([with]).all(|name| member.is_calling(name));
+            if !forks {
+                self.chain.cancel_partners(at, leg);
+                self.chain.all.member(at).unlink(leg);
+            }
+        }
+        let member = self.chain.all.member(at);
+        let answers = sides.iter().any(|(leg, with)| *leg == CALLER && !member.is_open(with));
+        member.links.push((one, other));
+        if answers {
+            self.chain.answered(at, CALLER);
+        }
+        Ok(())
+    }
+
+    pub(super) fn answer(&mut self, name: &str, reply: &Reply) -> Result<(), Refused> {
+        let at = self.at;
+        if matches!(&self.event.event, Happened::Request { leg, .. } if leg == name) {
+            let (server_tx, request) = self.request_of(self.event.server_tx)?;
+            let answer = valid::reply(reply, true)?;
+            if answer.status.is_provisional() {
+                return not_now("a request within a dialog takes a final answer, or is passed on");
+            }
+            third_party::answer_here(self.chain.step, server_tx, &request, answer);
+            return Ok(());
+        }
+        if name != CALLER {
+            self.end(name)?;
+            return not_now(format!("no request of the leg {name:?} waits for an answer"));
+        }
+        let (server_tx, request) = self.waiting_request()?;
+        let is_call = request.method == Method::Invite;
+        let answer = valid::reply(reply, is_call)?;
+        let status = answer.status;
+        if status.is_success() && request.method == Method::Refer {
+            return self.accept_refer(answer);
+        } else if status.is_success() && request.method == Method::Subscribe {
+            return not_now("a 2xx would begin a subscription: accept it with `watch`");
+        } else if status.is_provisional() && !is_call {
+            return not_now("only an INVITE takes a provisional answer (RFC 4320)");
+        } else if status.code() < 300 && self.chain.lacks_extension(server_tx, &request) {
+            return Err(too_late("the caller was refused with 420"));
+        } else if status.is_provisional() {
+            self.chain.step.respond(server_tx, answer);
+            self.chain.all.ringing(at, CALLER, &self.chain.step.env);
+        } else if status.is_success() && is_call {
+            self.chain.all.keep_first_request(at, &request, self.chain.step.env.setting);
+            self.chain.answered(at, CALLER);
+            third_party::answer_here(self.chain.step, server_tx, &request, answer);
+        } else {
+            self.chain.blame(at);
+            self.chain.hang_up(at, CALLER, Why::Application, Some(answer));
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, leg: String, method: &str, body: &Body) -> Result<(), Refused> {
+        if let To::Subscription { leg } = self.end(&leg)?.to {
+            return self.send_again(leg, method, body);
+        } else if !["INFO", "MESSAGE", "NOTIFY", "OPTIONS", "REFER"].contains(&method) {
+            let reason = format!("{method:?} is none of INFO, MESSAGE, NOTIFY, OPTIONS and REFER");
+            return Err(Refused::new(RefusedKind::Invalid, reason));
+        }
+        let (headers, body) = valid::body(body, Some(&HeaderName::Event))?;
+        self.has_room_for(0)?;
+        let phone = self.chain.all.phones(self.at, &leg).first().copied();
+        let step = &mut *self.chain.step;
+        let Some((to, fork)) =
+            phone.and_then(|to| Some((to, step.call.crossing.confirmed_fork(to)?)))
+        else {
+            return not_now(format!("no phone has answered on the leg {leg:?}"));
+        };
+        let fill = |_: &mut _, made: &mut Request| {
+            headers.iter().for_each(|(name, value)| made.headers.push(name.clone(), value.clone()));
+            made.body = body;
+        };
+        if !step.ask_within(to, fork, &Method::parse(method.as_bytes()), Purpose::Own, fill) {
+            return not_now(format!("the phone of the leg {leg:?} has no address"));
+        }
+        self.chain.all.member(self.at).sent.push(Sent { leg, to, method: method.into() });
+        Ok(())
+    }
+
+    fn header(&mut self, leg: String, name: &str, value: Option<&str>) -> Result<(), Refused> {
+        valid::name(&leg)?;
+        let name = match value {
+            Some(value) if own_contact::is_edit(name, value) => own_contact::EDIT.into(),
+            _ => Bytes::copy_from_slice(valid::header(name, None)?.as_bytes()),
+        };
+        let edit = Edit { name, value: value.map(valid::line).transpose()? };
+        let is_other = |other: &Edit| !other.name.eq_ignore_ascii_case(&edit.name);
+        let edits = &mut self.chain.all.member(self.at).edits;
+        edits.retain(|(of, other)| *of != leg || is_other(other));
+        at_most(edits.len() + 1, EDITS_MAX, "headers set in one call")?;
+        edits.push((leg.clone(), edit.clone()));
+        self.edited.push(leg.clone());
+        let to = self.end(&leg).ok().map(|end| end.to);
+        let mut others = self.chain.step.call.crossing.subscription_legs_mut();
+        if let Some(other) = others.find(|it| to == Some(To::Subscription { leg: it.id })) {
+            other.edits.retain(is_other);
+            other.edits.push(edit.clone());
+        }
+        drop(others);
+        for phone in self.chain.all.phones(self.at, &leg) {
+            if let Some(phone) = self.chain.step.call.crossing.leg_mut(phone) {
+                phone.edits.retain(is_other);
+                phone.edits.push(edit.clone());
+            }
+        }
+        Ok(())
+    }
+
+    fn timer(&mut self, name: String, after_ms: u64) -> Result<(), Refused> {
+        valid::name(&name)?;
+        self.hears(EventKind::Timer, "timer")?;
+        let due = (self.event.at + valid::time(after_ms)?).max(self.chain.step.env.now + TIMER_MIN);
+        let max = self.chain.step.env.setting.limits.application.timers_max;
+        let others = self.chain.all.member(self.at).timers.keys().filter(|other| **other != name);
+        at_most(others.count() + 1, max, "timers in one call")?;
+        self.chain.all.member(self.at).cancel_timer(&name);
+        self.chain.all.member(self.at).timers.insert(name.clone(), due);
+        self.timers.push(name);
+        Ok(())
+    }
+
+    fn charge_to(&mut self, payer: &str) -> Result<(), Refused> {
+        valid::name(payer)?;
+        let payer = Bytes::from(payer.to_owned());
+        let has_caller = self.chain.all.member(self.at).first.is_some();
+        let leg = self.chain.all.cdr_leg(self.at, &self.chain.step.call.crossing);
+        match leg.and_then(|leg| self.chain.step.call.crossing.leg_mut(leg)?.cdr.as_mut()) {
+            Some(cdr) => cdr.payer = payer.clone(),
+            None if has_caller => return Err(too_late("the accounting record was written")),
+            None => {}
+        }
+        self.chain.all.member(self.at).payer = payer;
+        Ok(())
+    }
+}
+
+impl Member {
+    /// A timer that has fired and was not heard yet is stopped, too.
+    fn cancel_timer(&mut self, timer: &str) {
+        self.timers.remove(timer);
+        self.waiting.retain(|it| !matches!(&it.event, Happened::Timer { name } if name == timer));
+    }
+}

@@ -1,0 +1,94 @@
+//! A caller whom an application has answered, and then gives to the next one, as a menu does.
+//!
+//! To the applications behind it the caller still waits, and they see the caller's first request.
+//! But that request has no transaction and no offer any more, so phones are called without an offer
+//! and linked to the caller later.
+
+use servlet::{Decision, NextHop};
+use sip_message::{HeaderName, Request, StatusCode};
+
+use super::Chain;
+use crate::container::identity;
+use crate::message::answer::Answer;
+use crate::message::destination::Destination;
+use crate::message::fields::untagged;
+use crate::message::routing::{TargetRoute, at, destination};
+use crate::roles::third_party;
+use crate::setting::{NO_SERVLET, SCHEMA_SOUND, Setting};
+use crate::state::chain::{Applications, First, To};
+use crate::stepper::Routed;
+
+/// In place of the name of a transaction.
+const NO_SERVER_TX: u16 = u16::MAX;
+
+impl Applications {
+    /// Keeps the first request of a caller who is answered here, where there is sound to hear.
+    pub(super) fn keep_first_request(&mut self, at: usize, request: &Request, setting: &Setting) {
+        let has_sound = setting.media.is_some() && setting.schema_max >= SCHEMA_SOUND;
+        self.member(at).has_used_sound |= has_sound;
+        if let Some(first) = self.member(at).first.as_mut().filter(|_| has_sound) {
+            let mut request = request.clone();
+            request.body.clear();
+            request.headers.remove(&HeaderName::ContentType);
+            (first.server_tx, first.answered) = (NO_SERVER_TX, request.print());
+        }
+    }
+}
+
+impl Chain<'_, '_> {
+    /// Asks the routes where such a caller goes. `from` is the member that waits for the result.
+    pub(super) fn route_answered(&mut self, from: To, first: &First, request: &Request) {
+        let To::Member { id } = from else { return };
+        let Some(member) = self.all.position(id) else { return };
+        let (number, _) = self.step.env.setting.servlet_for(request);
+        if let Some(reply) = identity::barred(number, request) {
+            return self.failed(member, interface::NEXT, reply.into());
+        }
+        let (decision, asked) =
+            self.step.consult(number, None, |servlet, cx| servlet.on_initial_request(cx, request));
+        let mut refusal = Answer::new(StatusCode::NOT_FOUND);
+        match decision {
+            Some(Decision::BackToBack(outbound)) => {
+                let routed = Routed { route: asked.route };
+                self.step.routed = outbound.next_hop.as_ref().map(|_| routed);
+                let called = self.call_for(first, request, &outbound);
+                self.step.routed = None;
+                if let Some(leg) = called {
+                    self.all.point_next(from, To::Leg { leg });
+                    return;
+                }
+            }
+            Some(Decision::Respond(reply)) if reply.status.code() >= 300 => refusal = reply.into(),
+            Some(Decision::Respond(_) | Decision::Defer) | None => {}
+        }
+        self.failed(member, interface::NEXT, refusal);
+    }
+
+    fn call_for(
+        &mut self,
+        first: &First,
+        request: &Request,
+        outbound: &servlet::OutboundLeg,
+    ) -> Option<u16> {
+        let to = match &outbound.next_hop {
+            Some(NextHop::Addr(addr)) => Destination::from(*addr),
+            Some(NextHop::Host { host, port }) => at(host.clone(), *port),
+            None => destination(&outbound.target)?,
+        };
+        let way = TargetRoute { to, path: Vec::new(), is_behind_nat: false, peer_flow: None };
+        let (from, forwards) =
+            (untagged(request.headers.parsed_from()?), first.forwards.checked_sub(1)?);
+        let from = identity::withheld_in(request).unwrap_or(from);
+        let edits = identity::asserted(Some(request), &first.edits);
+        let leg = third_party::call_without_offer(
+            self.step,
+            [&outbound.target; 2],
+            &way,
+            from,
+            &edits,
+            forwards,
+        )?;
+        self.step.call.crossing.leg_mut(leg)?.application = NO_SERVLET;
+        Some(leg)
+    }
+}

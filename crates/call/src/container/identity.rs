@@ -1,0 +1,94 @@
+//! What a call does with the identity that the admission stage has found: it keeps a barred caller
+//! from the routes, and withholds the address of a caller who asks for privacy (RFC 3323 §5.3).
+
+use bytes::Bytes;
+use interface::identity::Identity;
+use servlet::Reply;
+use sip_message::{HeaderName, Method, Request, StatusCode, Uri};
+use telephone::Number;
+
+use super::ims;
+use crate::dialog::leg::{ANONYMOUS, Leg};
+use crate::message::fields::kept_request;
+use crate::message::header_rules::Edit;
+use crate::setting::{Setting, number_of};
+use crate::state::call::Call;
+
+/// A number with fewer digits is an extension or a short code, which stands for another number.
+const SIGNIFICANT_MIN: usize = 6;
+/// A country code, and the prefix that leads abroad where that is not made of zeros.
+const PREFIX_MAX: usize = 5;
+
+/// Whether the first request `server_tx` is an emergency call, or else a caller of this record is.
+pub(crate) fn is_emergency(call: &Call, server_tx: Option<u16>) -> bool {
+    let request =
+        server_tx.and_then(|id| kept_request(call.local.server_tx(id)?.request.as_ref()?));
+    let mut callers = call.crossing.legs.iter().filter_map(Leg::identity);
+    match request.and_then(|request| Identity::of(&request.headers)) {
+        Some(identity) => identity.is_emergency,
+        None => callers.any(|it| it.is_emergency),
+    }
+}
+
+/// As [`withheld`](crate::dialog::leg::withheld), for the sender of a first request.
+pub(crate) fn withheld_in(request: &Request) -> Option<Bytes> {
+    Identity::of(&request.headers)?.is_withheld.then(|| ANONYMOUS.into())
+}
+
+/// The headers of an INVITE that is made for a caller and is no copy of its `first` request: who
+/// the caller is and what it wants kept private, and then the `edits` of the application.
+pub(crate) fn asserted(first: Option<&Request>, edits: &[Edit]) -> Vec<Edit> {
+    let admitted = first.filter(|first| Identity::of(&first.headers).is_some());
+    let copies = [HeaderName::PAssertedIdentity, HeaderName::Privacy].map(|name| {
+        let lines: Vec<Bytes> = admitted?.headers.get_all(&name).cloned().collect();
+        let value = lines.join(if name == HeaderName::Privacy { &b';' } else { &b',' });
+        let name = Bytes::copy_from_slice(name.as_bytes());
+        (!value.is_empty()).then(|| Edit { name, value: Some(value.into()) })
+    });
+    let copies = copies.into_iter().chain([first.and_then(ims::charging_vector)]);
+    copies.flatten().chain(edits.iter().cloned()).collect()
+}
+
+/// Gives a request the URI that an application has chosen. Another callee is that application's
+/// responsibility, whatever the caller may dial. Another spelling of a barred number stays barred,
+/// unless it is the spelling in which a peer's `dial` allows it.
+pub(crate) fn retarget(request: &mut Request, uri: Uri, setting: &Setting) {
+    let callee = |request: &Request| interface::Request::from(request).callee;
+    let barred = Identity::of(&request.headers).filter(|identity| identity.is_barred);
+    let barred = barred.map(|identity| (identity, callee(request)));
+    let before = std::mem::replace(&mut request.uri, uri);
+    let Some((identity, dialled)) = barred else { return };
+    let is_allowed = setting.rules.as_ref().is_some_and(|rules| {
+        let peer = rules.peers.0.iter().find(|peer| identity.peer.as_ref() == Some(&peer.name));
+        peer.is_some_and(|peer| !peer.is_for_phones && rules.lets_peer_dial(peer, &request.uri))
+    });
+    let plan = setting.rules.as_ref().map(|rules| rules.plan).unwrap_or_default();
+    let is_same = Number::in_uri(&before, plan)
+        .is_some_and(|it| Some(it) == Number::in_uri(&request.uri, plan));
+    if is_allowed || !(is_same || is_respelled(&dialled, &callee(request))) {
+        Identity { is_barred: false, ..identity }.rewrite(&mut request.headers);
+    }
+}
+
+/// Whether an application has only dropped letters and separators, or changed a leading prefix.
+/// That is found without a country, too.
+fn is_respelled(dialled: &str, chosen: &str) -> bool {
+    let mut both = [dialled, chosen].map(|text| -> String {
+        text.chars().filter(char::is_ascii_digit).skip_while(|digit| *digit == '0').collect()
+    });
+    both.sort_by_key(String::len);
+    let [shorter, longer] = both;
+    dialled == chosen
+        || shorter.len() >= SIGNIFICANT_MIN
+            && longer.strip_suffix(&shorter).is_some_and(|prefix| prefix.len() <= PREFIX_MAX)
+}
+
+/// The refusal of a call that has come to the routes although its caller may not dial it.
+pub(crate) fn barred(servlet: u16, request: &Request) -> Option<Reply> {
+    let is_routed = servlet == number_of("b2bua") && request.method == Method::Invite;
+    (is_routed && Identity::of(&request.headers)?.is_barred).then(|| {
+        let mut reply = Reply::new(StatusCode::NOT_FOUND);
+        reply.reason = Some(Bytes::from_static(b"Not Found Here And Not Allowed Outside"));
+        reply
+    })
+}

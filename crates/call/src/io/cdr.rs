@@ -1,0 +1,46 @@
+//! The CDR (call detail record) as it leaves a call. `ua::cdr` decides when one is written.
+
+use bytes::Bytes;
+use servlet::EndReason;
+use vocab::{CallKey, Instant};
+
+/// An accounting record. `key`, `salt` and `leg` name it for ever.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Account {
+    /// The call.
+    pub key: CallKey,
+    /// Tells calls apart that reuse a key; 24 bits.
+    pub salt: u32,
+    /// The caller's leg within the call. Where a program began it, the leg that was dialled first.
+    pub leg: u16,
+    /// The caller's address, without its tag.
+    pub from: Bytes,
+    /// The address that was called.
+    pub to: Bytes,
+    /// The caller's Call-ID.
+    pub call_id: Bytes,
+    /// The call began.
+    pub begun_at: Instant,
+    /// The INVITE was answered with a 2xx; `None` when it was not.
+    pub answered_at: Option<Instant>,
+    /// The leg ended.
+    pub ended_at: Instant,
+    /// Why.
+    pub why: EndReason,
+    /// The id of the call, as applications know it. It and the following are empty if not known.
+    pub call: String,
+    /// Whom an application named, or else the caller's URI.
+    pub payer: Bytes,
+    /// The URI that was asked for.
+    pub dialled: Bytes,
+    /// The last URI that an application connected, or else the Contact of who answered.
+    pub reached: Bytes,
+    /// `caller`, `callee`, `rehome`, `application:NAME`, or `unseen` if a proxy left the path.
+    pub ended_by: Bytes,
+    /// Who transferred the caller here, as its Referred-By claims.
+    pub referred_by: Bytes,
+    /// Who the caller was found to be, for [`interface::identity::Identity::read`].
+    pub identity: Bytes,
+    /// The transport on which the caller was last heard.
+    pub transport: vocab::Transport,
+}

@@ -1,0 +1,135 @@
+//! Writes who calls in the way that a carrier wants it (RFC 3325 §9, RFC 3323 §4.1.1.3).
+//!
+//! P-Asserted-Identity can be believed here, since admission has removed what a stranger asserted.
+//! From counts as far as its [`Claim`] goes. Numbers are not converted between formats.
+
+use sip_message::{HeaderName, Headers, NameAddr, Request, Uri};
+
+use super::stir_shaken;
+use crate::dialog::leg::{ANONYMOUS, Leg};
+use crate::message::fields::{tagged, untagged};
+use crate::setting::trunk::{CallerProfile, Trunk};
+use crate::state::crossing::Crossing;
+
+/// A name with fewer digits is an extension, which nobody outside could call back.
+const DIGITS_MIN: usize = 7;
+
+/// Who has written the From of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Claim {
+    /// The user that it names, or an application.
+    Checked,
+    /// A peer: it may show a public number, but makes nobody one of our users.
+    OfPeer,
+    /// A stranger: it says nothing.
+    OfStranger,
+}
+
+impl Claim {
+    pub(super) fn in_from(crossing: &Crossing, request: &Request) -> Self {
+        // The verdict of STIR/SHAKEN may have been added to the user part.
+        let name = |address: &NameAddr| {
+            let mut parts = address.uri.as_bytes().split(|byte| b";@".contains(byte));
+            (parts.next().map(<[u8]>::to_vec), address.uri.host().cloned())
+        };
+        let from = request.headers.parsed_from().map(name);
+        let mut callers = crossing.legs.iter().filter(|leg| leg.side == servlet::Side::Uas);
+        let author =
+            callers.rfind(|it| NameAddr::parse(&it.remote).ok().as_ref().map(name) == from);
+        match author.and_then(Leg::identity).filter(|it| it.user.is_none()) {
+            None => Self::Checked,
+            Some(identity) if identity.peer.is_some() => Self::OfPeer,
+            Some(_) => Self::OfStranger,
+        }
+    }
+}
+
+/// Rewrites the first request of a leg, and the addresses that its dialog goes on with.
+pub(super) fn present(
+    trunk: &Trunk,
+    claim: Claim,
+    leg: &mut Leg,
+    request: &mut Request,
+) -> Option<()> {
+    let headers = &mut request.headers;
+    let from = headers.from().ok()?;
+    let asserted = headers.addresses(HeaderName::PAssertedIdentity).unwrap_or_default();
+    let asserted = || asserted.iter().map(|address| &address.uri);
+    let forwarder = divert(trunk, headers);
+    let of_from = of_user(trunk, &from.uri).filter(|_| claim == Claim::Checked);
+    let own = of_from.clone().or_else(|| asserted().find_map(|uri| of_user(trunk, uri)));
+    let own = own.or(forwarder).or(trunk.number.clone());
+    let shown = of_from
+        .or_else(|| public_number(&from.uri).filter(|_| claim != Claim::OfStranger))
+        .or_else(|| asserted().find_map(|uri| of_user(trunk, uri).or_else(|| public_number(uri))));
+    let account = Some(trunk.account.clone()).filter(|it| it.user().is_some());
+    let own = own.and_then(|number| uri_of(trunk, &number));
+    let shown = shown.and_then(|number| uri_of(trunk, &number));
+    let claimed = if claim == Claim::OfStranger { &trunk.account } else { &from.uri };
+    let shown = shown.or(own.clone()).or(account).unwrap_or(claimed.clone());
+
+    let is_withheld = withhold(&from, headers);
+    let preferred = HeaderName::parse(b"P-Preferred-Identity");
+    headers.remove(&HeaderName::PAssertedIdentity);
+    headers.remove(&preferred);
+    let display = from.display.clone().filter(|_| !is_withheld);
+    let address = |uri: &Uri| untagged(&NameAddr { display, ..NameAddr::new(uri.clone()) });
+    leg.local = match trunk.caller {
+        CallerProfile::From | CallerProfile::Asserted if is_withheld => ANONYMOUS.into(),
+        CallerProfile::From | CallerProfile::Asserted => address(&shown),
+        CallerProfile::Preferred | CallerProfile::Account => address(&trunk.account),
+    };
+    match trunk.caller {
+        CallerProfile::From if !is_withheld => {}
+        CallerProfile::From | CallerProfile::Asserted => {
+            headers.push(HeaderName::PAssertedIdentity, format!("<{}>", own.unwrap_or(shown)));
+        }
+        CallerProfile::Preferred => headers.push(preferred, format!("<{shown}>")),
+        CallerProfile::Account => headers.push(HeaderName::PAssertedIdentity, format!("<{shown}>")),
+    }
+    leg.remote = NameAddr::new(request.uri.clone()).print();
+    headers.set(HeaderName::From, tagged(&leg.local, from.tag()?));
+    headers.set(HeaderName::To, leg.remote.clone());
+    Some(())
+}
+
+/// Whether the caller wants its number withheld. The carrier is then told so by `Privacy: id`.
+fn withhold(from: &NameAddr, headers: &mut Headers) -> bool {
+    let wishes = headers.get_all(&HeaderName::Privacy);
+    let asks = wishes
+        .flat_map(|line| line.split(|byte| b";,".contains(byte)))
+        .any(|wish| wish.trim_ascii().eq_ignore_ascii_case(b"id"));
+    let is_anonymous = from.uri.user().is_some_and(|user| user.eq_ignore_ascii_case(b"anonymous"));
+    if is_anonymous && !asks {
+        headers.set(HeaderName::Privacy, "id");
+    }
+    asks || is_anonymous
+}
+
+/// Names the user who has forwarded the call by a number of the account, and returns that number.
+fn divert(trunk: &Trunk, headers: &mut Headers) -> Option<String> {
+    let name = HeaderName::parse(b"Diversion");
+    let mut all = headers.addresses(name.clone()).ok()?;
+    let last = all.first_mut()?;
+    let main = || trunk.number.clone().filter(|_| public_number(&last.uri).is_none());
+    let number = of_user(trunk, &last.uri).or_else(main)?;
+    last.uri = uri_of(trunk, &number)?;
+    headers.set(name, all.iter().map(NameAddr::print).collect::<Vec<_>>().join(&b", "[..]));
+    Some(number)
+}
+
+fn of_user(trunk: &Trunk, uri: &Uri) -> Option<String> {
+    let (name, domain) = (uri.decoded_user()?, uri.host()?.to_string().to_ascii_lowercase());
+    trunk.numbers.get(&format!("{}@{domain}", String::from_utf8_lossy(&name))).cloned()
+}
+
+/// The number of a caller who was forwarded, or that a PBX or an application has chosen.
+fn public_number(uri: &Uri) -> Option<String> {
+    stir_shaken::telephone_number(uri)
+        .filter(|number| number.trim_start_matches('+').len() >= DIGITS_MIN)
+}
+
+fn uri_of(trunk: &Trunk, number: &str) -> Option<Uri> {
+    let uri = Uri::sip(Some(number), trunk.account.host()?.clone(), trunk.account.port());
+    Some(if number.starts_with('+') { uri.with_param("user", Some("phone")) } else { uri })
+}

@@ -1,0 +1,107 @@
+//! Sends a request, and begins its client transaction (RFC 3261 §8.1, §17.1).
+
+use bytes::Bytes;
+use sip_message::{Method, Request};
+
+use super::{Launch, Staged, Withheld};
+use crate::dialog::Dialog;
+use crate::message::destination::Destination;
+use crate::message::fields::CSEQ_MAX;
+use crate::message::flow::connected;
+use crate::setting::Env;
+use crate::state::client_transaction::{Cancel, ClientMachine, ClientTransaction, Purpose};
+use crate::state::crossing::{Crossing, dialogs_of_leg};
+use crate::state::flow_recovery::FlowRecovery;
+use crate::state::next_hop::{FALLBACK_T1, Fallback};
+use crate::stepper::Stepper;
+use crate::transaction::{Client, ClientKey, InviteClient, Packet, Reliability};
+
+impl Stepper<'_> {
+    /// Sends a request of ours within a dialog, which takes the dialog's next CSeq.
+    pub(crate) fn ask_within(
+        &mut self,
+        leg: u16,
+        fork: u16,
+        method: &Method,
+        purpose: Purpose,
+        fill: impl FnOnce(&mut Self, &mut Request),
+    ) -> bool {
+        let Some(dialog) = self.call.crossing.dialog_mut(leg, fork) else { return false };
+        // §12.2.1.1: "the value of the local sequence number MUST be incremented by one".
+        dialog.local_cseq = dialog.local_cseq.saturating_add(1).min(CSEQ_MAX);
+        let cseq = dialog.local_cseq;
+        let branch = self.call.fresh_branch();
+        let outgoing = self.call.crossing.leg(leg).and_then(|leg| {
+            self.known().within_dialog(leg, leg.dialog(fork)?, method.clone(), cseq, branch)
+        });
+        let Some(mut outgoing) = outgoing else { return false };
+        fill(self, &mut outgoing.request);
+        self.launch(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog: true });
+        true
+    }
+
+    /// Sends a request of ours and begins its client transaction.
+    pub(crate) fn launch(&mut self, mut launch: Launch) {
+        let Staged { withheld, login, negotiation } = super::request(self, &mut launch);
+        let Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog } = launch;
+        let flow_recovery = FlowRecovery::of(&self.call.crossing, leg, &outgoing.to, &self.env);
+        let (now, timers) = (self.env.now, &self.env.setting.timers);
+        let method = outgoing.request.method.clone();
+        let begins_leg = method == Method::Invite && !is_in_dialog;
+        let try_next_at = now + timers.t1 * FALLBACK_T1;
+        let fallback = Some(()).filter(|()| begins_leg);
+        let fallback = fallback.and_then(|()| Fallback::behind(&outgoing.to, try_next_at));
+        let packet = Packet { bytes: outgoing.request.print(), to: outgoing.to };
+        let key = ClientKey { branch, method: method.clone() };
+        let udp = Reliability::Unreliable;
+        let (machine, outcome, give_up_at) = if method == Method::Invite {
+            let (machine, outcome) = InviteClient::begin(key, packet, udp, now, timers);
+            (ClientMachine::Invite(machine), outcome, Some(now + timers.ring_max))
+        } else {
+            let (machine, outcome) = Client::begin(key, packet, udp, now, timers);
+            (ClientMachine::Other(machine), outcome, None)
+        };
+        self.call.local.client_txs.push(ClientTransaction {
+            machine,
+            leg,
+            fork,
+            purpose,
+            cseq,
+            is_in_dialog,
+            cancel: Cancel::No,
+            give_up_at,
+            is_acknowledged: false,
+            acks: Vec::new(),
+            sdp_before: None,
+            login,
+            reliable: Vec::new(),
+            fallback,
+            tried: None,
+            cancelled_by: None,
+            flow_recovery,
+            withheld_at: withheld.map(|_| now),
+            is_barred: withheld == Some(Withheld::ByPolicy),
+            newer: Bytes::new(),
+        });
+        if let (Some(packet), None) = (outcome.send, withheld) {
+            self.effects.transmit(packet.to, packet.bytes, negotiation);
+        }
+    }
+}
+
+impl FlowRecovery {
+    /// That of a new request on a leg, if it goes on the connection of a dialog.
+    pub(crate) fn of(
+        crossing: &Crossing,
+        leg: u16,
+        to: &Destination,
+        env: &Env<'_>,
+    ) -> Option<Box<Self>> {
+        let peer = connected(to)?;
+        let is_its = |dialog: &&Dialog| dialog.peer_flow.as_ref().is_some_and(|it| it.peer == peer);
+        let dialog = dialogs_of_leg(crossing, leg).find(is_its)?;
+        let mut recovery = Self::on(*dialog.peer_flow.clone()?, env.now, env.setting);
+        recovery.is_believed = dialog.remote_tag.is_some() && dialog.at.is_none();
+        Some(recovery)
+    }
+}

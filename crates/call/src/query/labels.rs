@@ -1,0 +1,74 @@
+//! What a call tells its engine for the labels in the header of its record.
+
+use std::collections::BTreeSet;
+
+use servlet::Side;
+use sip_message::Request;
+use vocab::{Label, LabelKind};
+
+use super::matching::was_begun_by;
+use crate::dialog::leg::LegState;
+use crate::state::call::Call;
+use crate::state::server_transaction::ServerMachine;
+use crate::transaction::ServerKey;
+
+impl Call {
+    /// The relays and mixers that the call uses. When one of them dies, the call gets
+    /// [`Input::Nudged`](crate::Input::Nudged).
+    #[must_use]
+    pub fn labels(&self) -> Vec<Label> {
+        let Some(sound) = &self.crossing.sound else { return Vec::new() };
+        let relays = sound.sessions.iter().map(|session| (LabelKind::Relay, &session.relay));
+        let mixers = sound.doings.iter().map(|doing| (LabelKind::Mixer, &doing.mixer));
+        let named = relays.chain(mixers).filter(|(_, name)| !name.is_empty());
+        let mut labels: BTreeSet<_> = named.map(|(kind, name)| Label::new(kind, name)).collect();
+        labels.extend(sound.without_until.map(|_| label_of_unrelayed()));
+        labels.into_iter().collect()
+    }
+
+    /// The callers that wait or talk. Several INVITEs can share a Call-ID and a From tag, and so a
+    /// record. A subscriber counts as a caller.
+    #[must_use]
+    pub fn callers(&self) -> usize {
+        let legs = self.crossing.legs.iter().filter(|leg| leg.state != LegState::Leaving);
+        let undecided = self.local.server_txs.iter().filter(|server_tx| {
+            matches!(server_tx.machine, ServerMachine::Invite(_))
+                && server_tx.is_deferred
+                && server_tx.leg.is_none()
+        });
+        let proxied = self.crossing.proxied.iter().filter(|proxied| proxied.caller.is_some());
+        let subscribes = self.watching().is_some()
+            || self.local.server_txs.iter().any(|server_tx| {
+                let is_it =
+                    server_tx.request.as_ref().is_some_and(|it| it.starts_with(b"SUBSCRIBE "));
+                is_it && server_tx.is_initial && server_tx.is_pending()
+            });
+        usize::from(subscribes)
+            + legs.filter(|leg| leg.side == Side::Uas).count()
+            + undecided.count()
+            + proxied.count()
+    }
+
+    /// How many calls the record counts as for bounds: one for each caller, and one while a callee
+    /// talks on without its caller.
+    #[must_use]
+    pub fn places(&self) -> usize {
+        let talks = self.crossing.legs.iter().any(|leg| leg.state == LegState::Confirmed);
+        self.callers().max(usize::from(talks))
+    }
+
+    /// Whether the call has taken this first request already.
+    #[must_use]
+    pub fn has_seen(&self, request: &Request) -> bool {
+        let is_served = |key| self.local.server_txs.iter().any(|server_tx| *server_tx.key() == key);
+        ServerKey::of(request).is_some_and(is_served)
+            || request.method == sip_message::Method::Subscribe && self.watching().is_some()
+            || self.crossing.legs.iter().any(|leg| was_begun_by(leg, request))
+    }
+}
+
+/// The label of the calls that no relay has taken. A nudge makes them ask again at once.
+#[must_use]
+pub fn label_of_unrelayed() -> vocab::Label {
+    vocab::Label::new(vocab::LabelKind::Relay, "")
+}

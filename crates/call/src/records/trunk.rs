@@ -1,0 +1,10 @@
+//! Trunks: accounts with carriers (decision 30).
+//!
+//! `registration` is the record that keeps a trunk registered. In a call, `outgoing::caller_id`
+//! writes the number that the carrier is shown, and `ua::trunk_login` answers its challenges.
+
+pub(crate) mod registration;
+
+pub use crate::setting::trunk::{CallerProfile, Carrier, Proof, Register, Trunk};
+pub use crate::state::trunk::APPLICATION;
+pub use registration::{Standing, inquiry};

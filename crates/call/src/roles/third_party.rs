@@ -1,0 +1,302 @@
+//! Lets phones talk that did not call each other: third party call control (RFC 3725).
+//!
+//! One phone gets an INVITE without an offer. The offer in its 2xx goes to the other phone in a
+//! re-INVITE, and that one's answer comes back in the ACK. A phone without anybody to talk with has
+//! a session without sound. [`connect`] compares the legs with what is wanted after each step, so
+//! that another engine or site goes on from wherever the work stopped.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use servlet::{EndReason, Side};
+use sip_message::{HeaderName, Method, NameAddr, Request, Response, StatusCode, Uri};
+use vocab::Instant;
+
+use crate::dialog::Dialog;
+use crate::dialog::leg::{Leg, LegState};
+use crate::message::answer::Answer;
+use crate::message::fields::kept_request;
+use crate::message::header_rules::Edit;
+use crate::message::routing::{Outgoing, TargetRoute};
+use crate::message::sdp;
+use crate::outgoing::Launch;
+use crate::setting::{NO_SERVLET, extensions};
+use crate::state::client_transaction::Purpose;
+use crate::state::crossing::Crossing;
+use crate::state::news::News;
+use crate::stepper::Stepper;
+use crate::ua::invite::{acknowledge_offer, describe};
+
+/// The pause after a 491, within the range of RFC 3261 §14.1.
+const AFTER_GLARE: Duration = Duration::from_millis(2_600);
+
+/// Calls a phone for nobody who waits. `called` is the URI of the To header.
+pub(crate) fn call_without_offer(
+    step: &mut Stepper<'_>,
+    [uri, called]: [&Uri; 2],
+    way: &TargetRoute,
+    from: Bytes,
+    edits: &[Edit],
+    forwards: u8,
+) -> Option<u16> {
+    let crossing = &mut step.call.crossing;
+    let (id, tag) = (crossing.fresh_ordinal(), crossing.fresh_ordinal());
+    let addresses = (from, NameAddr::new(called.clone()).print());
+    let mut leg = Leg {
+        dialogs: vec![Dialog { local_cseq: 1, ..Dialog::begin(tag, uri.as_bytes().clone()) }],
+        is_steered: true,
+        keeps_origin: true,
+        edits: edits.to_vec(),
+        ..Leg::open(id, step.env.setting.here, Side::Uac, NO_SERVLET, addresses)
+    };
+    way.lead(&mut leg.dialogs[0]);
+    let branch = step.call.fresh_branch();
+    let (mut request, _) =
+        step.known().along_dialog(&leg, &leg.dialogs[0], Method::Invite, 1, branch)?;
+    step.call.crossing.legs.push(leg);
+    request.headers.set(HeaderName::MaxForwards, forwards.to_string());
+    step.known().propose_session(id, &Method::Invite, &mut request.headers);
+    let (outgoing, purpose) = (Outgoing { request, to: way.to.clone() }, Purpose::Own);
+    step.launch(Launch {
+        outgoing,
+        branch,
+        cseq: 1,
+        leg: id,
+        fork: 0,
+        purpose,
+        is_in_dialog: false,
+    });
+    Some(id)
+}
+
+/// Whether a leg can be sent a re-INVITE now.
+fn is_free(step: &Stepper<'_>, id: u16) -> bool {
+    let (local, leg) = (&step.call.local, step.call.crossing.leg(id));
+    leg.is_some_and(|leg| leg.state == LegState::Confirmed && leg.glare_until.is_none())
+        && local.open_invite_to(id).is_none()
+        && local.open_invite_from(id).is_none()
+}
+
+/// Brings each answered phone nearer to talking with the one that `wanted` names, or with nobody.
+pub(crate) fn connect(step: &mut Stepper<'_>, wanted: &[(u16, Option<u16>)]) {
+    for &(id, far) in wanted {
+        if step.call.crossing.leg_mut(id).is_some_and(|leg| leg.part(far, step.env.now)) {
+            step.refresh(id);
+        }
+    }
+    for &(id, far) in wanted {
+        pass_offer(step, id, far);
+    }
+    for &(id, far) in wanted {
+        if let Some(far) = far {
+            invite_for(step, id, far);
+        }
+    }
+}
+
+impl Leg {
+    /// Takes a phone away from one that it is not to talk with any more.
+    ///
+    /// Returns whether the leg was put on hold, and so needs a re-INVITE.
+    fn part(&mut self, far: Option<u16>, now: Instant) -> bool {
+        if self.state != LegState::Confirmed {
+            return false;
+        }
+        self.glare_until.take_if(|until| *until <= now);
+        if far.is_some() && self.peer == far {
+            return false;
+        }
+        (self.peer, self.keeps_origin) = (None, true);
+        if far.is_none() && std::mem::take(&mut self.has_sound) && !self.sdp.is_empty() {
+            self.sdp = sdp::continued(&self.sdp, &sdp::on_hold(&self.sdp), self.streams);
+            self.has_news = true;
+            return true;
+        }
+        false
+    }
+}
+
+/// The INVITE without an offer whose 2xx waits for the answer to the phone's own.
+fn unanswered_offer(step: &Stepper<'_>, id: u16) -> Option<usize> {
+    step.call.local.client_txs.iter().position(|client_tx| {
+        let is_own = client_tx.leg == id && client_tx.purpose == Purpose::Own;
+        is_own && client_tx.is_accepted() && !client_tx.is_acknowledged
+    })
+}
+
+fn pass_offer(step: &mut Stepper<'_>, id: u16, far: Option<u16>) -> Option<()> {
+    let index = unanswered_offer(step, id)?;
+    let (client_txs, purpose) = (&step.call.local.client_txs, Purpose::Offer { of: id });
+    if client_txs.iter().any(|client_tx| client_tx.purpose == purpose && client_tx.is_pending()) {
+        return None;
+    }
+    let offer = client_txs[index].sdp_before.clone().unwrap_or_default();
+    match far.filter(|far| is_free(step, *far)) {
+        Some(far) if !offer.is_empty() => reinvite(step, far, purpose, &offer),
+        // A phone that offers nothing has nothing to agree on.
+        Some(far) => {
+            step.acknowledge(index, None);
+            step.call.crossing.join(id, far);
+        }
+        None => acknowledge_offer(step, index, sdp::without_sound(&offer)),
+    }
+    Some(())
+}
+
+fn invite_for(step: &mut Stepper<'_>, id: u16, far: u16) -> Option<()> {
+    if step.call.crossing.leg(id)?.peer == Some(far) || !is_free(step, id) {
+        return None;
+    }
+    if step.call.crossing.leg(far)?.state == LegState::Opening {
+        // A caller that still waits has made the offer, and gets the response as its own.
+        let server_tx = step.call.local.open_invite_from(far)?;
+        let (server_tx, request) = (server_tx.id, kept_request(server_tx.request.as_ref()?)?);
+        if let Some(refusal) = extensions::unsupported(&request, step.env.setting) {
+            step.respond(server_tx, refusal);
+            return None;
+        }
+        step.call.crossing.join(id, far);
+        let offer = sdp::of(&request.headers, &request.body);
+        step.call.crossing.note_streams(far, &offer);
+        reinvite(step, id, Purpose::Relay { server_tx }, &offer);
+    } else if is_free(step, far) {
+        reinvite(step, id, Purpose::Own, &Bytes::new());
+    }
+    Some(())
+}
+
+impl Crossing {
+    fn join(&mut self, one: u16, other: u16) {
+        for (id, peer) in [(one, other), (other, one)] {
+            if let Some(leg) = self.leg_mut(id) {
+                (leg.peer, leg.has_news) = (Some(peer), false);
+                (leg.has_sound, leg.keeps_origin) = (true, true);
+                // Linked dialogs have the same number.
+                leg.dialogs[0].fork = 0;
+            }
+        }
+    }
+}
+
+fn reinvite(step: &mut Stepper<'_>, id: u16, purpose: Purpose, offer: &Bytes) {
+    let fork = step.call.crossing.confirmed_fork(id).unwrap_or_default();
+    let is_sent = step.ask_within(id, fork, &Method::Invite, purpose, |step, made| {
+        step.known().propose_session(id, &Method::Invite, &mut made.headers);
+        describe(&mut made.headers, offer);
+        made.body = step.call.crossing.pass_body(id, &made.headers, offer, &step.env);
+    });
+    if !is_sent {
+        step.end_leg(id, EndReason::Lost, None);
+    }
+}
+
+/// A response to a request of [`Purpose::Own`] or [`Purpose::Offer`] within a dialog.
+pub(crate) fn on_response(step: &mut Stepper<'_>, index: usize, response: &Response) {
+    let client_tx = &step.call.local.client_txs[index];
+    let (leg, fork, purpose, status) =
+        (client_tx.leg, client_tx.fork, client_tx.purpose, response.status);
+    if status.is_provisional() {
+        return;
+    }
+    if !client_tx.is_invite() || !status.is_success() {
+        return on_status(step, index, status);
+    }
+    step.call.crossing.refresh_target(
+        leg,
+        fork,
+        &Method::Invite,
+        step.heard,
+        &response.headers,
+        &step.env,
+    );
+    step.call.crossing.note_session(leg, &response.headers, &step.env);
+    let described = sdp::of(&response.headers, &response.body);
+    let Purpose::Offer { of } = purpose else {
+        step.call.local.client_txs[index].sdp_before = Some(described);
+        return;
+    };
+    step.acknowledge(index, None);
+    if let Some(offered) = unanswered_offer(step, of) {
+        acknowledge_offer(step, offered, described);
+        step.call.crossing.join(leg, of);
+    }
+}
+
+/// Such a request has failed or timed out, or was no INVITE.
+pub(crate) fn on_status(step: &mut Stepper<'_>, index: usize, status: StatusCode) {
+    let client_tx = &step.call.local.client_txs[index];
+    let (leg, method) = (client_tx.leg, client_tx.method().clone());
+    if method != Method::Invite {
+        step.news.push_back(News::Responded { leg, method, status });
+    } else if status != StatusCode::REQUEST_PENDING {
+        step.end_leg(leg, EndReason::Lost, None);
+    } else if let Some(leg) = step.call.crossing.leg_mut(leg) {
+        leg.glare_until = Some(step.env.now + AFTER_GLARE);
+    }
+}
+
+/// Passes a request within a dialog on to the linked phone. A phone that is alone is answered here.
+pub(crate) fn relay(step: &mut Stepper<'_>, server_tx: u16, request: &Request) {
+    let crossing = &step.call.crossing;
+    let Some(served) = step.call.local.server_tx(server_tx) else { return };
+    let Some(leg) = served.leg.and_then(|leg| crossing.leg(leg)) else { return };
+    let fork = step.call.crossing.confirmed_fork(leg.id).unwrap_or(served.fork);
+    // Of the callees that ring for a caller, the request is for the one that has its early dialog.
+    let mut legs = crossing.legs.iter();
+    let peer = legs.find(|other| other.peer == Some(leg.id) && other.dialog(fork).is_some());
+    let peer = peer.map(|peer| peer.id).or(leg.peer);
+    if peer.is_some() || leg.state != LegState::Confirmed {
+        return step.pass_on(server_tx, request, peer, fork);
+    }
+    let is_for_somebody =
+        matches!(request.method, Method::Refer | Method::Subscribe | Method::Message);
+    let status = if is_for_somebody { StatusCode::FORBIDDEN } else { StatusCode::OK };
+    answer_here(step, server_tx, request, Answer::new(status));
+}
+
+/// Answers the requests that were passed on to a leg which ends while their senders stay.
+pub(crate) fn refuse_relayed(step: &mut Stepper<'_>, leg: u16) {
+    for index in 0..step.call.local.client_txs.len() {
+        let client_tx = &step.call.local.client_txs[index];
+        let Purpose::Relay { server_tx } = client_tx.purpose else { continue };
+        if client_tx.leg == leg
+            && client_tx.is_in_dialog
+            && !matches!(client_tx.method(), Method::Bye | Method::Prack)
+        {
+            step.respond(server_tx, Answer::new(StatusCode::REQUEST_TERMINATED));
+        }
+    }
+}
+
+/// Answers a request of a leg in the place of a phone. A 2xx gets a session description if it needs
+/// one and has none.
+pub(crate) fn answer_here(
+    step: &mut Stepper<'_>,
+    server_tx: u16,
+    request: &Request,
+    mut answer: Answer,
+) {
+    let leg = step.call.local.server_tx(server_tx).and_then(|it| step.call.crossing.leg(it.leg?));
+    if let Some(leg) = leg.filter(|_| answer.status.is_success()) {
+        let (id, offer) = (leg.id, sdp::of(&request.headers, &request.body));
+        let is_invite = request.method == Method::Invite;
+        // What a waiting caller was sent last is the early media of a callee that has gone.
+        let is_first = leg.sdp.is_empty() || leg.state == LegState::Opening;
+        if answer.body.is_empty()
+            && (is_invite || request.method == Method::Update && !offer.is_empty())
+        {
+            answer.body = match (offer.is_empty(), is_first) {
+                (true, true) => sdp::offer_without_sound(),
+                (false, _) if is_first || sdp::is_on_hold(&leg.sdp) => sdp::without_sound(&offer),
+                (_, _) => leg.sdp.clone(),
+            };
+            describe(&mut answer.headers, &answer.body);
+        }
+        if is_invite && leg.state == LegState::Opening {
+            step.call.crossing.confirm_caller(id, 0, &step.env);
+        }
+        step.call.crossing.grant_session(id, request, &mut answer.headers, &step.env);
+        answer.body = step.call.crossing.pass_body(id, &answer.headers, &answer.body, &step.env);
+    }
+    step.respond_to(server_tx, request, answer);
+}

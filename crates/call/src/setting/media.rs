@@ -1,0 +1,39 @@
+//! What the configuration says about the sound of calls.
+
+use interface::Relay;
+use serde::{Deserialize, Serialize};
+
+use crate::message::destination::Destination;
+
+/// `[media]`, as far as calls see it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MediaSetting {
+    /// When sound is relayed, unless an application or a route says otherwise.
+    pub relay: Relay,
+    /// The routes of the B2BUA in their order, and last its default next hop.
+    pub routes: Vec<RouteSound>,
+}
+
+/// What a route says about sound.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RouteSound {
+    /// Its next hop.
+    pub to: Destination,
+    /// In place of [`MediaSetting::relay`].
+    pub relay: Option<Relay>,
+    /// What a relay offers to the next hop, in place of plain RTP.
+    pub profile: Option<Profile>,
+}
+
+/// How a phone wants its sound.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Profile {
+    /// Plain RTP.
+    #[default]
+    Rtp,
+    /// SRTP with keys in the session description (RFC 4568).
+    Srtp,
+    /// ICE and DTLS-SRTP.
+    WebRtc,
+}

@@ -1,0 +1,35 @@
+//! What the configuration says about registered phones and NAT.
+
+use std::time::Duration;
+
+/// How registered phones are reached.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PhoneSetting {
+    /// A REGISTER may require the extension `path`.
+    pub has_path: bool,
+    /// `None`: nothing is sent to phones between calls.
+    pub keep_alive: Option<KeepAlive>,
+}
+
+/// What keeps the way to a phone open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeepAlive {
+    /// Time between two pings.
+    pub every: Duration,
+    /// A ping is an OPTIONS request, which wants an answer. Otherwise it is an empty line.
+    pub asks: bool,
+    /// Phones that show no sign of a NAT are pinged, too.
+    pub is_for_all: bool,
+}
+
+/// When a peer is taken to be behind NAT.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Nat {
+    /// When its Contact names a private address, and not the one that it sends from.
+    #[default]
+    Auto,
+    /// Whenever its Contact is not where it sends from.
+    Always,
+    /// Never: the letter of RFC 3261 §12.2.1.1.
+    Never,
+}

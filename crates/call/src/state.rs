@@ -1,0 +1,26 @@
+//! What a call stores: the types of all its parts, and the changes that send nothing.
+//!
+//! `crossing` is what another site needs to resume the call. `local` is what only this site needs:
+//! transactions and the bytes they may send again.
+
+pub(crate) mod binding;
+pub(crate) mod call;
+pub(crate) mod chain;
+pub(crate) mod client_transaction;
+pub(crate) mod crossing;
+pub(crate) mod early;
+pub(crate) mod flow_recovery;
+pub(crate) mod legs;
+pub(crate) mod lingering;
+pub(crate) mod local;
+pub(crate) mod media;
+pub(crate) mod news;
+pub(crate) mod next_hop;
+pub(crate) mod prack;
+pub(crate) mod proxy;
+pub(crate) mod resource;
+pub(crate) mod server_transaction;
+pub(crate) mod servlet;
+pub(crate) mod session_timers;
+pub(crate) mod subscription;
+pub(crate) mod trunk;

@@ -1,0 +1,50 @@
+//! What a client transaction keeps while its connection may be lost (RFC 5626 §7).
+
+use vocab::{Instant, Peer};
+
+use crate::message::flow::{PeerFlow, number};
+use crate::setting::Setting;
+
+/// The longest pause between two questions to the registrar, in T1. It is also asked after this
+/// much silence, because a phone that changes its network closes nothing.
+pub(crate) const PAUSE_MAX: u32 = 4;
+
+/// What a request on a connection remembers until its final response. Its dialog may end earlier.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FlowRecovery {
+    /// The line that it was last sent on.
+    pub(crate) peer_flow: PeerFlow,
+    /// The peer's Contact, or its first route, may be followed wherever that leads.
+    pub(crate) is_believed: bool,
+    pub(crate) has_tried_contact: bool,
+    /// The connections that it has left, or that an edge has called gone.
+    pub(crate) gone: Vec<u64>,
+    pub(crate) sent_at: Instant,
+    /// When the registrar is asked next, or the request is given up.
+    pub(crate) due_at: Option<Instant>,
+}
+
+impl FlowRecovery {
+    pub(crate) fn on(peer_flow: PeerFlow, now: Instant, setting: &Setting) -> Box<Self> {
+        Box::new(Self {
+            due_at: (!peer_flow.user.is_empty()).then(|| now + setting.timers.t1 * PAUSE_MAX),
+            peer_flow,
+            is_believed: false,
+            has_tried_contact: false,
+            gone: Vec::new(),
+            sent_at: now,
+        })
+    }
+
+    pub(crate) fn has_left(&self, peer: Peer) -> bool {
+        number(peer).is_some_and(|connection| self.gone.contains(&connection))
+    }
+
+    pub(crate) fn leave(&mut self) {
+        self.gone.extend(number(self.peer_flow.peer).filter(|it| !self.gone.contains(it)));
+    }
+
+    pub(crate) fn is_of(&self, peer_flow: &PeerFlow) -> bool {
+        peer_flow.began_on == self.peer_flow.began_on && peer_flow.user == self.peer_flow.user
+    }
+}

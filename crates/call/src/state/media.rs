@@ -1,0 +1,252 @@
+//! What a call keeps about its sound. All of it crosses to the backup site.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use interface::Relay;
+use vocab::{CallKey, Instant};
+
+use crate::message::destination::Destination;
+use crate::message::sdp;
+use crate::setting::media::Profile;
+
+/// The sound of one record.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct MediaState {
+    /// What an application has said about relaying.
+    pub(crate) when: Option<Relay>,
+    pub(crate) phones: Vec<Phone>,
+    pub(crate) sessions: Vec<Session>,
+    /// Messages that wait for a relay, and those behind them, the oldest first.
+    pub(crate) held: Vec<Held>,
+    pub(crate) orders: Vec<Ordered>,
+    /// The verbs of applications, in the order in which they were asked for.
+    pub(crate) doings: Vec<Doing>,
+    /// Names sessions, orders and verbs. 0 is never given.
+    pub(crate) counter: u32,
+    /// No relay could be had; none is asked for until then.
+    pub(crate) without_until: Option<Instant>,
+    /// How often in a row no relay could be had.
+    pub(crate) misses: u8,
+    pub(crate) newer: Bytes,
+}
+
+/// The far end of a leg.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Phone {
+    pub(crate) leg: u16,
+    /// By its own session description, by its route, or by a guess.
+    pub(crate) profile: Option<Profile>,
+    /// It is the next hop of a route.
+    pub(crate) is_routed: bool,
+    /// What its route says about relaying.
+    pub(crate) when: Option<Relay>,
+    /// The IP address that its last session description came from.
+    pub(crate) from: String,
+    /// That description names a private address, and not that one.
+    pub(crate) is_behind_nat: bool,
+    /// There are users, and that address is neither a trusted peer nor the next hop of a route.
+    pub(crate) is_untrusted: bool,
+    /// The streams of that description.
+    pub(crate) streams: u8,
+    /// Its offer, until that is answered.
+    pub(crate) offer: Bytes,
+    /// The last INVITE on its leg had no offer, so the offer is in the response.
+    pub(crate) is_offer_late: bool,
+    /// The description that it was sent last; empty until it is sent one of a relay.
+    pub(crate) sent: Bytes,
+    /// The session of the last offer that it was sent; 0 for none.
+    pub(crate) offered: u32,
+    /// The session that it has agreed to send its sound to; 0 for none.
+    pub(crate) agreed: u32,
+    /// It is not offered its session again before then.
+    pub(crate) again_at: Option<Instant>,
+    /// How often it was offered its session in vain.
+    pub(crate) tries: u8,
+    /// Keys that nobody has collected yet, and when the last one came.
+    pub(crate) keys: String,
+    pub(crate) keys_at: Option<Instant>,
+    /// Stands for the last key that the relay of its session has reported.
+    pub(crate) cursor: u64,
+    pub(crate) newer: Bytes,
+}
+
+/// A session at a relay: of two phones, or of one phone and the relay itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Session {
+    pub(crate) id: u32,
+    /// Empty until a relay has taken it.
+    pub(crate) relay: String,
+    pub(crate) a: u16,
+    pub(crate) b: Option<u16>,
+    /// What the relay made of an answer, until that is passed on.
+    pub(crate) answer: Bytes,
+    pub(crate) newer: Bytes,
+}
+
+/// A message that has yet to leave, or an answer that the relay has yet to hear.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Held {
+    /// `None` for an answer that has come.
+    pub(crate) to: Option<Destination>,
+    /// The message, or the answer.
+    pub(crate) bytes: Bytes,
+    pub(crate) carries: Carries,
+    /// The leg that it leaves on, or has come on.
+    pub(crate) leg: u16,
+    /// The leg whose description it carries; `None` for one of Rehome's own.
+    pub(crate) of: Option<u16>,
+}
+
+/// What the body of a message is (RFC 3264).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Carries {
+    Nothing,
+    Offer,
+    Answer,
+}
+
+/// An order without a reply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Ordered {
+    pub(crate) id: CallKey,
+    pub(crate) aim: Aim,
+    pub(crate) session: u32,
+    /// The verb that it is for; 0 for none.
+    pub(crate) doing: u32,
+    /// An [`Order`](crate::media::order::Order) as JSON.
+    pub(crate) body: Bytes,
+    /// When it was sent first; `None` while it waits for an earlier one.
+    pub(crate) since: Option<Instant>,
+    pub(crate) again_at: Option<Instant>,
+}
+
+/// What an order is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Aim {
+    /// The first of the held messages.
+    Held,
+    Check,
+    Delete,
+    /// Deletes a session, or undoes an offer, while the held messages wait.
+    Silence,
+    /// Begins a verb, or stops one.
+    Verb,
+    Digits,
+    Keep,
+}
+
+/// A verb of an application.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Doing {
+    pub(crate) id: u32,
+    /// The member of the chain that asked for it, and its name for the leg.
+    pub(crate) member: u64,
+    pub(crate) name: String,
+    /// The phone behind that name, once there is one.
+    pub(crate) leg: Option<u16>,
+    pub(crate) kind: Kind,
+    /// The sound, the end keys, the key in the storage, the URL or the room.
+    pub(crate) what: String,
+    /// How many keys are wanted, and those that have come.
+    pub(crate) digits: u8,
+    pub(crate) got: String,
+    /// The wait for each key, or the longest recording.
+    pub(crate) time: Duration,
+    pub(crate) until: Option<Instant>,
+    /// The session in which it was begun.
+    pub(crate) place: Option<Session>,
+    pub(crate) mixer: String,
+    /// A relay has confirmed it once.
+    pub(crate) has_begun: bool,
+    pub(crate) is_stopped: bool,
+    pub(crate) newer: Bytes,
+}
+
+/// [`interface::Verb`] as a closed list.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Kind {
+    #[default]
+    Play,
+    Collect,
+    Record,
+    Copy,
+    Join,
+}
+
+impl Kind {
+    pub(crate) fn verb(self) -> interface::Verb {
+        match self {
+            Self::Play => interface::Verb::Play,
+            Self::Collect => interface::Verb::Collect,
+            Self::Record => interface::Verb::Record,
+            Self::Copy => interface::Verb::Copy,
+            Self::Join => interface::Verb::Join,
+        }
+    }
+}
+
+impl Session {
+    /// The leg that gets what the relay makes of this leg's SDP.
+    pub(crate) fn hearer(&self, speaker: u16) -> u16 {
+        self.b.filter(|_| speaker == self.a).unwrap_or(self.a)
+    }
+}
+
+impl MediaState {
+    pub(crate) fn fresh(&mut self) -> u32 {
+        self.counter = self.counter.wrapping_add(1).max(1);
+        self.counter
+    }
+
+    pub(crate) fn phone(&mut self, leg: u16) -> &mut Phone {
+        let at = self.phones.iter().position(|phone| phone.leg == leg).unwrap_or_else(|| {
+            self.phones.push(Phone { leg, ..Phone::default() });
+            self.phones.len() - 1
+        });
+        &mut self.phones[at]
+    }
+
+    /// The session of two legs, or of one alone.
+    pub(crate) fn between(&self, leg: u16, other: Option<u16>) -> Option<&Session> {
+        let mut sessions = self.sessions.iter();
+        sessions.find(|it| (it.a, it.b) == (leg, other) || (it.b, Some(it.a)) == (Some(leg), other))
+    }
+
+    pub(crate) fn session(&mut self, id: u32) -> Option<&mut Session> {
+        self.sessions.iter_mut().find(|session| session.id == id)
+    }
+
+    /// Whether a phone and the one that it talks with have both agreed to their session.
+    pub(crate) fn is_settled(&self, leg: u16, other: u16) -> bool {
+        self.between(leg, Some(other)).is_some_and(|session| {
+            self.phones.iter().filter(|phone| phone.agreed == session.id).count() == 2
+        })
+    }
+
+    pub(crate) fn has_verb(&self, leg: u16) -> bool {
+        self.doings.iter().any(|doing| doing.leg == Some(leg) && !doing.is_stopped)
+    }
+
+    /// Whether a relay has or had a part in the call. Until then, an engine that knows nothing of
+    /// sound can work it.
+    pub(crate) fn is_relayed(&self) -> bool {
+        !(self.sessions.is_empty() && self.orders.is_empty() && self.doings.is_empty())
+            || self.phones.iter().any(|phone| !phone.sent.is_empty())
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        let orders = self.orders.iter().filter_map(|order| order.again_at);
+        let phones = self.phones.iter().filter_map(|phone| phone.again_at);
+        let doings = self.doings.iter().filter_map(|doing| doing.until);
+        orders.chain(phones).chain(doings).chain(self.without_until).min()
+    }
+
+    /// Leaves out the names and versions that a dead site may have used after this state.
+    pub(crate) fn step_over(&mut self, versions: u32) {
+        self.counter = self.counter.wrapping_add(1 << 16);
+        for Phone { sent, .. } in &mut self.phones {
+            *sent = sdp::raised(sent, 0..sent.len(), versions.into());
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! A step under way: the call, and what the step has collected so far.
+//!
+//! A function that sends SIP or joins several parts takes the whole [`Stepper`]. Any other should
+//! be a method of the state that it changes, and is handed an [`Env`] and the [`Outbox`].
+//!
+//! No transaction is removed before the step is over, so that an index into one stays good.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use servlet::EndReason;
+use sip_message::StatusCode;
+use vocab::{Instant, Peer};
+
+use crate::io::cdr::Account;
+use crate::io::outbox::Outbox;
+use crate::message::destination::Destination;
+use crate::query::Known;
+use crate::setting::{Env, Setting};
+use crate::state::call::Call;
+use crate::state::news::News;
+
+/// A step under way.
+pub(crate) struct Stepper<'a> {
+    pub(crate) call: &'a mut Call,
+    pub(crate) env: Env<'a>,
+    /// The dialog that the request names was found, and its identifiers are those of who has it.
+    pub(crate) is_aimed: bool,
+    /// How the phone that has that dialog is reached.
+    pub(crate) aimed_at: Option<Destination>,
+    pub(crate) effects: Outbox,
+    /// A servlet has just named the next hop of the leg that is about to begin.
+    pub(crate) routed: Option<Routed>,
+    /// The media stage follows the SIP work of this step.
+    pub(crate) has_media: bool,
+    /// The step sends a request to a trunk once more, with credentials.
+    pub(crate) answers_challenge: bool,
+    /// Where the response that is worked came from.
+    pub(crate) heard: Option<Peer>,
+    /// Sessions that ended in this step, of which their applications have not heard.
+    pub(crate) ended: Vec<Ended>,
+    /// What is to be written down of them.
+    pub(crate) accounts: Vec<Account>,
+    /// Who has ended them; empty if that follows from the input.
+    pub(crate) ended_by: Bytes,
+    /// Callers whose first INVITE was refused in this step: their legs end, if they have not.
+    pub(crate) refused: Vec<(u16, StatusCode)>,
+    /// The request was refused because it met another offer. It has a transaction, but says nothing
+    /// about the session.
+    pub(crate) has_glared: bool,
+    /// [`Setting::may_be_replaced`], but for a trial of what the call would do without it.
+    pub(crate) may_be_replaced: bool,
+    /// What the applications of the chain have yet to hear.
+    pub(crate) news: VecDeque<News>,
+}
+
+/// A servlet's choice of a next hop.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Routed {
+    /// The place of the route among those of the B2BUA.
+    pub(crate) route: Option<usize>,
+}
+
+/// A session that ended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Ended {
+    pub(crate) leg: u16,
+    pub(crate) application: u16,
+    pub(crate) why: EndReason,
+}
+
+impl Stepper<'_> {
+    pub(crate) fn known(&self) -> Known<'_> {
+        let Self { call, env: Env { setting, .. }, is_aimed, heard, .. } = self;
+        Known { call, setting, is_aimed: *is_aimed, heard }
+    }
+}
+
+/// A step in which nothing has happened yet.
+pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting) -> Stepper<'a> {
+    Stepper {
+        env: Env { key: call.key, now, setting },
+        call,
+        is_aimed: false,
+        aimed_at: None,
+        effects: Outbox::default(),
+        routed: None,
+        has_media: false,
+        answers_challenge: false,
+        heard: None,
+        ended: Vec::new(),
+        accounts: Vec::new(),
+        ended_by: Bytes::new(),
+        refused: Vec::new(),
+        has_glared: false,
+        may_be_replaced: setting.may_be_replaced,
+        news: VecDeque::new(),
+    }
+}

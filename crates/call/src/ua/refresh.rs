@@ -1,0 +1,229 @@
+//! Proposes session intervals, sends our refreshes, and ends a leg that nobody refreshes (RFC 4028
+//! §7, §10).
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use servlet::{EndReason, Side};
+use sip_message::{HeaderName, Headers, Method, Request, Response, SessionExpires, StatusCode};
+
+use super::ending::end_for_silence;
+use crate::dialog::leg::{Leg, LegState};
+use crate::dialog::session_timer::{Refresher, SUPPORTED, SessionTimer, seconds};
+use crate::message::answer::Answer;
+use crate::message::fields::is_challenge;
+use crate::message::sdp::{continued, find, is_same_session, raised};
+use crate::query::Known;
+use crate::state::client_transaction::Purpose;
+use crate::state::crossing::Crossing;
+use crate::stepper::Stepper;
+
+/// A refresh that meets another request on its leg is put off by this.
+const PUT_OFF: Duration = Duration::from_secs(1);
+/// §14.1 of RFC 3261: after a 491, "if the UAC is the owner of the Call-ID …, T has a randomly
+/// chosen value between 2.1 and 4 seconds", and below 2 seconds if it is not.
+const AFTER_GLARE_OWNER: Duration = Duration::from_millis(2_600);
+const AFTER_GLARE_OTHER: Duration = Duration::from_millis(900);
+/// A failed refresh is not tried again when less than this remains.
+const WORTH_TRYING: Duration = Duration::from_secs(2);
+
+impl Known<'_> {
+    /// §9: "If the Session-Expires interval is shorter than the UAS's minimum, the UAS … MUST
+    /// respond with a 422", if the peer supports session timers and so understands it.
+    pub(crate) fn too_small_interval(&self, request: &Request) -> Option<Answer> {
+        let is_refresh = matches!(request.method, Method::Invite | Method::Update);
+        let min_se_s = seconds(self.setting.session.min_se);
+        let wanted = request.headers.session_expires().ok().flatten()?.seconds;
+        let is_understood = request.headers.has_option_tag(&HeaderName::Supported, SUPPORTED);
+        if !is_refresh || !is_understood || wanted >= min_se_s {
+            return None;
+        }
+        let mut answer = Answer::new(StatusCode::SESSION_INTERVAL_TOO_SMALL);
+        answer.headers.push(HeaderName::MinSe, min_se_s.to_string());
+        Some(answer)
+    }
+
+    /// Adds what a request of ours says about the session timer of its leg (§7.1).
+    pub(crate) fn propose_session(&self, leg: u16, method: &Method, headers: &mut Headers) {
+        if !matches!(method, Method::Invite | Method::Update) {
+            return;
+        }
+        if !headers.has_option_tag(&HeaderName::Supported, SUPPORTED) {
+            headers.push(HeaderName::Supported, SUPPORTED);
+        }
+        let Some(leg) = self.call.crossing.leg(leg) else { return };
+        let session = &self.setting.session;
+        let (min_se_s, ours_s) =
+            (leg.min_se_s.max(seconds(session.min_se)), seconds(session.session_expires));
+        let (refresher, interval_s) = match leg.timer {
+            None => (None, ours_s),
+            // §7.4: "If the UA is refreshing the session, the refresher parameter … uac", and the
+            // role does not change in a re-INVITE that only passes through us.
+            Some(timer) => {
+                let refresher = match timer.refresher {
+                    Refresher::Us => sip_message::Refresher::Uac,
+                    Refresher::Peer => sip_message::Refresher::Uas,
+                };
+                (Some(refresher), seconds(timer.interval))
+            }
+        };
+        let value = SessionExpires { seconds: interval_s.max(min_se_s), refresher };
+        headers.push(HeaderName::SessionExpires, value.to_string());
+        headers.push(HeaderName::MinSe, min_se_s.to_string());
+    }
+
+    /// Whether the refreshes of a leg come from the other one: only its peer has the password.
+    fn is_refreshed_from_beyond(&self, leg: &Leg) -> bool {
+        let beyond = leg.peer.and_then(|peer| self.call.crossing.leg(peer));
+        let is_peers = |timer: SessionTimer| timer.refresher == Refresher::Peer;
+        leg.is_challenging && beyond.and_then(|leg| leg.timer).is_some_and(is_peers)
+    }
+}
+
+impl Stepper<'_> {
+    /// Refreshes and expiries that are due.
+    pub(crate) fn fire_sessions(&mut self) {
+        let ids: Vec<u16> = self.call.crossing.legs.iter().map(|leg| leg.id).collect();
+        for id in ids {
+            let Some(timer) = self.call.crossing.leg(id).and_then(|leg| leg.timer) else {
+                continue;
+            };
+            if timer.expire_at <= self.env.now && timer.is_suspended() && !self.may_be_replaced {
+                self.call.crossing.restart_timer(id, self.env.now);
+                self.refresh(id);
+            } else if timer.expire_at <= self.env.now {
+                end_for_silence(self, id, EndReason::Expired);
+            } else if timer.refresh_at.is_some_and(|at| at <= self.env.now) {
+                self.refresh(id);
+            }
+        }
+    }
+
+    /// Refreshes a leg, once: the timer starts again with the answer.
+    pub(crate) fn refresh(&mut self, id: u16) {
+        let local = &self.call.local;
+        let is_busy = local.open_invite_to(id).is_some()
+            || local.open_invite_from(id).is_some()
+            || local.transactions() >= self.env.setting.limits.transactions_max;
+        let Some(leg) = self.call.crossing.leg(id) else { return };
+        if is_busy || leg.state != LegState::Confirmed {
+            return self.call.crossing.refresh_again(id, PUT_OFF, self.env.now);
+        }
+        // Many peers ask for a password only at the beginning, so a move to a relay is tried.
+        let is_moved = leg.has_news && self.env.setting.media.is_some();
+        if self.known().is_refreshed_from_beyond(leg) && !is_moved {
+            return self.call.crossing.leave_refresh(id);
+        }
+        let sdp = raised(&leg.sdp, 0..leg.sdp.len(), leg.sdp_offset);
+        let fork = leg.dialogs[0].fork;
+        // §7.4: "It is RECOMMENDED that the UPDATE request not contain an offer", but "a re-INVITE
+        // refresh … SHOULD contain an offer".
+        let is_update = sdp.is_empty() || (leg.is_update_allowed && !leg.has_news);
+        let method = if is_update { Method::Update } else { Method::Invite };
+        self.call.crossing.leave_refresh(id);
+        self.ask_within(id, fork, &method, Purpose::Refresh, |stepper, made| {
+            stepper.known().propose_session(id, &made.method.clone(), &mut made.headers);
+            if !is_update {
+                let kind = Bytes::from_static(b"application/sdp");
+                made.headers.push(HeaderName::ContentType, kind);
+                made.body = sdp;
+            }
+        });
+    }
+
+    /// The answer to a refresh of ours.
+    pub(crate) fn on_refreshed(&mut self, index: usize, response: &Response) {
+        let client_tx = &self.call.local.client_txs[index];
+        let (id, fork, method) = (client_tx.leg, client_tx.fork, client_tx.method().clone());
+        let status = response.status;
+        if status.is_provisional() {
+            return;
+        }
+        let Some(leg) = self.call.crossing.leg(id) else { return };
+        let (side, was_news) = (leg.side, leg.has_news);
+        if status.is_success() {
+            let headers = &response.headers;
+            self.call.crossing.refresh_target(id, fork, &method, self.heard, headers, &self.env);
+            self.call.crossing.note_session(id, headers, &self.env);
+            self.acknowledge(index, None);
+            if method == Method::Invite
+                && let Some(leg) = self.call.crossing.leg_mut(id)
+            {
+                leg.has_news = false;
+            }
+            if let Some(peer) = self.call.crossing.note_answer(id, response, was_news) {
+                self.refresh(peer);
+            }
+            return;
+        }
+        if is_challenge(status) {
+            // The peer is there, and wants a password that we do not have. Its own timer decides.
+            self.call.crossing.note_challenging(id);
+            return self.call.crossing.restart_timer(id, self.env.now);
+        }
+        if status == StatusCode::SESSION_INTERVAL_TOO_SMALL
+            && self.call.crossing.learn_min_se(id, response)
+        {
+            return self.refresh(id);
+        }
+        let is_unknown =
+            status == StatusCode::METHOD_NOT_ALLOWED || status == StatusCode::NOT_IMPLEMENTED;
+        if is_unknown && method == Method::Update {
+            let Some(leg) = self.call.crossing.leg_mut(id) else { return };
+            leg.is_update_allowed = false;
+            if !leg.sdp.is_empty() {
+                return self.refresh(id);
+            }
+            // Nothing that we could send refreshes this session, as when it was described in a
+            // form that is passed on unread. The peer answers, and a timer that it asked for is its
+            // own to end the session by: ours goes on.
+            if leg.timer.is_some() {
+                return self.call.crossing.restart_timer(id, self.env.now);
+            }
+        }
+        // §10: "if the response to the refresh is a 481 or a 408", the session is over.
+        if status == StatusCode::CALL_DOES_NOT_EXIST || status == StatusCode::REQUEST_TIMEOUT {
+            return self.end_pair(id, EndReason::Lost);
+        }
+        if status == StatusCode::REQUEST_PENDING {
+            let after = match side {
+                Side::Uac => AFTER_GLARE_OWNER,
+                Side::Uas => AFTER_GLARE_OTHER,
+            };
+            return self.call.crossing.refresh_again(id, after, self.env.now);
+        }
+        let expire_at = self.call.crossing.leg(id).and_then(|leg| leg.timer).map(|t| t.expire_at);
+        let left = expire_at.map_or(Duration::ZERO, |at| at.since(self.env.now));
+        if left > WORTH_TRYING {
+            self.call.crossing.refresh_again(id, left / 2, self.env.now);
+        }
+    }
+}
+
+impl Crossing {
+    /// RFC 3264 §8: the answer to an offer counts, a refresh's too. When the peer changed something
+    /// in it, the other leg's peer is offered what it says now.
+    ///
+    /// Returns the leg that has to be refreshed for it.
+    fn note_answer(&mut self, id: u16, response: &Response, was_news: bool) -> Option<u16> {
+        let at = find(&response.headers, &response.body)?;
+        let answer = response.body.slice(at);
+        let peer = self.leg(id).and_then(|leg| leg.peer);
+        let sound = self.sound.as_ref().zip(peer);
+        let is_at_relay = sound.is_some_and(|(sound, peer)| sound.is_settled(id, peer));
+        let peer = self.leg_mut(peer?)?;
+        let answer =
+            if peer.keeps_origin { continued(&peer.sdp, &answer, peer.streams) } else { answer };
+        if peer.sdp.is_empty() || is_same_session(&peer.sdp, &answer) {
+            return None;
+        }
+        let id = peer.id;
+        peer.sdp = answer;
+        // Phones that change each answer would be invited in turn for ever. The relay hears it.
+        if was_news && is_at_relay {
+            return None;
+        }
+        peer.has_news = true;
+        Some(id)
+    }
+}

@@ -1,0 +1,176 @@
+//! Answers a trunk's 401 or 407: the request is sent again with credentials, the same Call-ID and
+//! the next CSeq (RFC 3261 §22.2, §22.3). The rest of the call sees only the answer to that one.
+//!
+//! Deliberately absent: nonces that are kept for later requests.
+
+use sip_message::{CSeq, HeaderName, Method, Request, Response, StatusCode};
+
+use crate::io::outside::{Notice, NoticeKind};
+use crate::message::fields::{CSEQ_MAX, is_challenge, kept_request};
+use crate::message::routing::Outgoing;
+use crate::outgoing::Launch;
+use crate::outgoing::trunk::{leads_to, named, write_credentials};
+use crate::setting::Setting;
+use crate::setting::trunk::Trunk;
+use crate::state::call::Call;
+use crate::state::client_transaction::{Cancel, ClientTransaction, Purpose};
+use crate::state::crossing::Crossing;
+use crate::state::next_hop::Fallback;
+use crate::state::trunk::{Answered, Login};
+use crate::stepper::Stepper;
+
+/// How often one request is sent again: for a proxy, for the server, and for a stale nonce.
+const ROUNDS_MAX: u8 = 3;
+/// Challenges that one request answers.
+const ANSWERS_MAX: usize = 4;
+
+/// What becomes of a response.
+pub(crate) enum Verdict {
+    /// It is no challenge of a trunk.
+    Passes,
+    /// The request was sent again.
+    Answered,
+    /// The call sees this in its place, so that no phone is asked for the carrier's password.
+    Refused(Box<Response>),
+}
+
+/// Looks at a response to the request of this index.
+pub(crate) fn judge(step: &mut Stepper<'_>, index: usize, response: &Response) -> Verdict {
+    let client_tx = &step.call.local.client_txs[index];
+    let trunk = trunk_of(client_tx, &mut step.call.crossing, step.env.setting)
+        .filter(|it| it.has_password && is_challenge(response.status));
+    let Some(trunk) = trunk else { return Verdict::Passes };
+
+    let is_wanted = client_tx.cancel == Cancel::No
+        && (client_tx.purpose != Purpose::Ending
+            || !client_tx.is_invite() && step.call.crossing.leg(client_tx.leg).is_some()
+            || matches!(client_tx.method(), Method::Bye | Method::Register));
+    if !is_wanted {
+        return refused(response, StatusCode::REQUEST_TERMINATED, "Request Terminated");
+    }
+    let (kind, text, verdict) = match with_credentials(step, index, trunk, response) {
+        Ok((request, login)) => {
+            send_again(step, index, response, request, login);
+            (NoticeKind::TrunkChallenged, "", Verdict::Answered)
+        }
+        Err(why) => (NoticeKind::TrunkRefused, why, refused(response, StatusCode::FORBIDDEN, why)),
+    };
+    step.effects.push(Notice::effect(&trunk.name, step.call.key, kind, text.into()));
+    verdict
+}
+
+fn refused(challenge: &Response, status: StatusCode, reason: &'static str) -> Verdict {
+    let mut response = Box::new(challenge.clone());
+    (response.status, response.reason) = (status, reason.into());
+    response.headers.remove(&HeaderName::WwwAuthenticate);
+    response.headers.remove(&HeaderName::ProxyAuthenticate);
+    Verdict::Refused(response)
+}
+
+/// The trunk that a request was sent to. One that is found by its address is noted in the leg.
+fn trunk_of<'a>(
+    client_tx: &ClientTransaction,
+    crossing: &mut Crossing,
+    setting: &'a Setting,
+) -> Option<&'a Trunk> {
+    let login =
+        client_tx.login.as_ref().filter(|_| !matches!(client_tx.purpose, Purpose::Proxy { .. }))?;
+    if !login.trunk.is_empty() {
+        return named(setting, login.trunk.as_bytes());
+    }
+    let trunk = setting.trunks.iter().find(|trunk| leads_to(trunk, &client_tx.request().to))?;
+    if let Some(leg) = crossing.leg_mut(client_tx.leg) {
+        leg.trunk.clone_from(&trunk.name);
+    }
+    Some(trunk)
+}
+
+/// The request with its answers, or the reason phrase that says why there are none.
+fn with_credentials(
+    step: &Stepper<'_>,
+    index: usize,
+    trunk: &Trunk,
+    response: &Response,
+) -> Result<(Request, Login), &'static str> {
+    const UNUSABLE: &str = "Trunk Asks For Another Realm Or Algorithm";
+    let client_tx = &step.call.local.client_txs[index];
+    if !leads_to(trunk, &client_tx.request().to) {
+        return Err("Challenge Is Not From An Address Of The Trunk");
+    }
+    let mut request = kept_request(&client_tx.request().bytes).ok_or(UNUSABLE)?;
+    let before = client_tx.login.as_deref().ok_or(UNUSABLE)?;
+    let cnonce = step.env.setting.secret.authenticate(&[b"cnonce", &client_tx.request().bytes]);
+    let asked = response.headers.iter().filter_map(|(name, challenge)| {
+        let is_of_proxy = *name == HeaderName::ProxyAuthenticate;
+        (is_of_proxy || *name == HeaderName::WwwAuthenticate).then_some((is_of_proxy, challenge, 1))
+    });
+    let earlier = before.answers.iter().map(|it| (it.is_of_proxy, &it.challenge, it.count + 1));
+    let (mut answers, mut is_new) = (Vec::<Answered>::new(), false);
+    for (is_of_proxy, challenge, count) in asked.chain(earlier) {
+        let Some(proof) = trunk.carrier.prove(challenge, &request, count, cnonce) else { continue };
+        let is_same = |it: &Answered| it.is_of_proxy == is_of_proxy && it.realm == proof.realm;
+        // RFC 8760 §2.4: of the challenges of one realm, the topmost that is supported counts.
+        if answers.iter().any(is_same) || answers.len() >= ANSWERS_MAX {
+            continue;
+        }
+        is_new |= count == 1 && (proof.is_stale || !before.answers.iter().any(is_same));
+        let (challenge, credentials) = (challenge.clone(), proof.credentials.into());
+        answers.push(Answered { is_of_proxy, realm: proof.realm, challenge, count, credentials });
+    }
+    if answers.iter().all(|answer| answer.count > 1) {
+        return Err(UNUSABLE);
+    } else if !is_new || before.rounds >= ROUNDS_MAX {
+        return Err("Trunk Refuses The Password");
+    }
+    let login = Login { trunk: trunk.name.clone(), rounds: before.rounds + 1, answers };
+    write_credentials(&login, &mut request);
+    Ok((request, login))
+}
+
+/// Begins the transaction that takes the place of the one that was challenged.
+fn send_again(
+    step: &mut Stepper<'_>,
+    index: usize,
+    challenge: &Response,
+    mut request: Request,
+    login: Login,
+) {
+    let before = step.call.local.client_txs[index].clone();
+    let ClientTransaction { leg, fork, purpose, is_in_dialog, .. } = before;
+    if before.is_invite() && !is_in_dialog {
+        step.settles_next_hop(index, challenge);
+    }
+    let challenged = &mut step.call.local.client_txs[index];
+    (challenged.purpose, challenged.sdp_before, challenged.login) = (Purpose::Ending, None, None);
+    let (cseq, branch) = (next_cseq(step.call, &before), step.call.fresh_branch());
+    let via = [&step.known().via(branch)[..], b";rport"].concat();
+    request.headers.set(HeaderName::Via, via);
+    let method = request.method.clone();
+    request.headers.set(HeaderName::CSeq, CSeq { number: cseq, method }.print());
+    let outgoing = Outgoing { request, to: before.request().to.clone() };
+    step.answers_challenge = true;
+    step.launch(Launch { outgoing, branch, cseq, leg, fork, purpose, is_in_dialog });
+    let at = step.env.now + step.env.setting.timers.t1 * 2;
+    let fallback = before.fallback.clone().map(|fallback| Fallback { at, ..fallback });
+    let client_txs = &mut step.call.local.client_txs;
+    if let Some(ClientTransaction { machine, .. }) = client_txs.pop() {
+        let (login, reliable) = (Some(login.into()), Vec::new());
+        client_txs.push(ClientTransaction { machine, cseq, fallback, login, reliable, ..before });
+    }
+}
+
+fn next_cseq(call: &mut Call, before: &ClientTransaction) -> u32 {
+    let dialog = call.crossing.dialog_mut(before.leg, before.fork);
+    let last = dialog.as_ref().map_or(0, |dialog| dialog.local_cseq).max(before.cseq);
+    let cseq = last.saturating_add(1).min(CSEQ_MAX);
+    if let Some(dialog) = dialog {
+        dialog.local_cseq = cseq;
+        dialog.remote_tag.take_if(|_| !before.is_in_dialog);
+    }
+    let refers = call.crossing.leg_mut(before.leg).into_iter().flat_map(|leg| &mut leg.refers);
+    refers.filter(|refer| refer.sent == before.cseq).for_each(|refer| refer.sent = cseq);
+    if let Some(registration) = &mut call.crossing.registration {
+        registration.cseq = cseq;
+    }
+    cseq
+}
