@@ -51,14 +51,16 @@ mod transaction;
 mod ua;
 
 pub use codec::{DecodeError, Encoded};
-pub use io::cdr::Account;
+pub use io::cdr::Cdr;
 pub use io::input_output::{Changed, Effect, Input, Step};
 pub use io::outside::{
     Affinity, Heard, News, Notice, NoticeKind, Question, QuestionId, REPLY_BYTES_MAX, Replied,
     Told, Watch, Whom, record_of_call,
 };
 pub use message::contact::Edge;
-pub use message::destination::{Choice, Connection, Destination, Flow, Peer, Place, Transport};
+pub use message::destination::{
+    Choice, Connection, Destination, Flow, Peer, Transport, TransportAddress,
+};
 pub use message::sdp::reader as sdp;
 pub use outgoing::address::{Chosen, Resolver, Unsent, Wanted};
 pub use outgoing::stir_shaken::telephone_number;

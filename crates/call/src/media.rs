@@ -27,7 +27,7 @@ use crate::state::media::{Kind, MediaState};
 use crate::state::news::News;
 
 pub use crate::query::labels::label_of_unrelayed;
-pub use crate::setting::media::{MediaSetting, RouteSound};
+pub use crate::setting::media::{MediaSetting, RouteMedia};
 
 /// The service that carries out an [`order::Order`]. No application can ask it.
 pub const SERVICE: &str = "rehome.media";

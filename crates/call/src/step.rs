@@ -111,7 +111,7 @@ impl Call {
         chain::run(&mut stepper);
         let mut effects = stepper.effects.into_effects();
         let accounts = stepper.accounts.into_iter();
-        effects.extend(accounts.map(|account| Effect::Account(Box::new(account))));
+        effects.extend(accounts.map(|account| Effect::Cdr(Box::new(account))));
         self.local.prune();
         let changed = before.map_or(Changed::Crossing, |it| self.changed_since(it, setting));
         Step { effects, changed }

@@ -12,7 +12,7 @@ use servlet::EndReason;
 use sip_message::StatusCode;
 use vocab::{Instant, Peer};
 
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::io::outbox::Outbox;
 use crate::message::destination::Destination;
 use crate::query::Known;
@@ -40,7 +40,7 @@ pub(crate) struct Stepper<'a> {
     /// Sessions that ended in this step, of which their applications have not heard.
     pub(crate) ended: Vec<Ended>,
     /// What is to be written down of them.
-    pub(crate) accounts: Vec<Account>,
+    pub(crate) accounts: Vec<Cdr>,
     /// Who has ended them; empty if that follows from the input.
     pub(crate) ended_by: Bytes,
     /// Callers whose first INVITE was refused in this step: their legs end, if they have not.

@@ -317,7 +317,7 @@ impl From<Effect> for Sent {
 fn is_account(effect: &Effect) -> bool {
     match effect {
         Effect::Transmit { .. } => false,
-        Effect::Account(_) | Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => true,
+        Effect::Cdr(_) | Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => true,
     }
 }
 

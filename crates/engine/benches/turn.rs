@@ -10,9 +10,9 @@
 //! valgrind --tool=callgrind --toggle-collect='turn::carry*' BENCH two
 //! ```
 //!
-//! where `BENCH` is the binary that `cargo bench -p rehome-engine --no-run` names. Divide by [`CALLS`].
-//! `one`: one engine works all messages of a call and keeps it decoded; `two`: each message goes to
-//! the engine that did not work the one before, so every turn reads the record.
+//! where `BENCH` is the binary that `cargo bench -p rehome-engine --no-run` names. Divide by
+//! [`CALLS`]. `one`: one engine works all messages of a call and keeps it decoded; `two`: each
+//! message goes to the engine that did not work the one before, so every turn reads the record.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use admission::{Hashes, Name, User};
 use bytes::Bytes;
-use call::{Account, Heard, Notice, Peer, Question, Replied, Told};
+use call::{Cdr, Heard, Notice, Peer, Question, Replied, Told};
 use tier_protocol::{Command, EngineMessage, GateMessage, PartitionView, Reply};
 use vocab::{
     CallKey, Epoch, Instant, Label, Mark, PartitionId, ReplicaId, SiteId, ViewNumber, WallTime,
@@ -145,9 +145,9 @@ pub enum Output {
     /// The addresses of the groups of next hops, or what is known of them, have changed.
     NextHops(Box<Picture>),
     /// Write down that a call ended. The same record may come again, here or elsewhere.
-    Account {
+    Cdr {
         /// The record.
-        account: Box<Account>,
+        account: Box<Cdr>,
         /// The home epoch of the state that it was decided on: tells records with one id apart that
         /// were made at two sites which did not hear each other.
         epoch: Epoch,

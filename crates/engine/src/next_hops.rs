@@ -23,7 +23,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::Place;
+use call::TransportAddress;
 use vocab::{EngineId, Instant, Peer, SiteId, TokenSecret, Transport};
 
 use names::Names;
@@ -128,7 +128,7 @@ pub struct News {
     /// The next hop, as it stands in a URI.
     pub hop: String,
     /// Which of its addresses.
-    pub address: Place,
+    pub address: TransportAddress,
     /// The judgement.
     pub standing: Standing,
 }
@@ -154,10 +154,10 @@ pub(crate) struct Hops {
     /// The groups of trunks that are registered, each with the server that has the registration.
     registrars: BTreeMap<Bytes, Registrar>,
     names: Names,
-    watches: BTreeMap<Place, Watch>,
+    watches: BTreeMap<TransportAddress, Watch>,
     /// OPTIONS sent, repetitions aside.
     number: u64,
-    marks: BTreeMap<Place, Mark>,
+    marks: BTreeMap<TransportAddress, Mark>,
     look_up_at: Instant,
     wake_at: Instant,
     /// The last picture that was given out.
@@ -175,7 +175,7 @@ struct Known {
     is_looked_up: bool,
     /// The address that it has only because its trunk is registered there, while the DNS gives
     /// others. The next REGISTER goes to those.
-    withdrawn: Option<Place>,
+    withdrawn: Option<TransportAddress>,
 }
 
 impl Hops {
@@ -250,7 +250,7 @@ impl Hops {
     }
 
     /// The host name by which `place` was found, in `group` or in any group.
-    pub(crate) fn name_of(&self, group: Option<&Bytes>, place: Place) -> Option<Bytes> {
+    pub(crate) fn name_of(&self, group: Option<&Bytes>, place: TransportAddress) -> Option<Bytes> {
         let groups =
             self.groups.values().filter(|known| group.is_none_or(|name| known.group.name == name));
         let mut hops = groups.flat_map(|known| known.group.hops.iter().zip(&known.addresses));
@@ -259,7 +259,7 @@ impl Hops {
     }
 
     /// The host name that `place` has to prove over TLS, if it was chosen for `name`.
-    pub(crate) fn host_of(&self, name: Bytes, place: Place) -> Option<Bytes> {
+    pub(crate) fn host_of(&self, name: Bytes, place: TransportAddress) -> Option<Bytes> {
         if self.groups.contains_key(&name) {
             return self.name_of(Some(&name), place);
         }
@@ -268,7 +268,7 @@ impl Hops {
     }
 
     /// What is known of an address that is one of several; `None` when there is no room.
-    fn mark(&mut self, now: Instant, address: Place) -> Option<&mut Mark> {
+    fn mark(&mut self, now: Instant, address: TransportAddress) -> Option<&mut Mark> {
         if self.marks.len() >= MARKS_MAX && !self.marks.contains_key(&address) {
             self.marks.retain(|_, mark| now < mark.doubted_until);
             if self.marks.len() >= MARKS_MAX {
@@ -284,7 +284,7 @@ impl Hops {
         if self.marks.is_empty() && self.watches.is_empty() {
             return false;
         }
-        let place = Place::from(source);
+        let place = TransportAddress::from(source);
         // Only the answer of an edge that could open no connection comes without one. The edge
         // answers each request, so none is answered here.
         if source.transport.is_stream() && source.connection().is_none() {
@@ -314,7 +314,7 @@ impl Hops {
 
     /// Nobody listens at `address`. Returns the requests that can go elsewhere: their calls
     /// need not wait for an answer.
-    pub(crate) fn refuse(&mut self, now: Instant, address: Place) -> Vec<Bytes> {
+    pub(crate) fn refuse(&mut self, now: Instant, address: TransportAddress) -> Vec<Bytes> {
         if let Some(watch) = self.watches.get_mut(&address) {
             let was = watch.standing();
             watch.refused(now);
@@ -327,7 +327,7 @@ impl Hops {
     }
 
     /// Asks those whose turn it is; returns the OPTIONS to send.
-    pub(crate) fn wake(&mut self, now: Instant) -> Vec<(Place, Bytes)> {
+    pub(crate) fn wake(&mut self, now: Instant) -> Vec<(TransportAddress, Bytes)> {
         if now < self.wake_at {
             return Vec::new();
         }
@@ -383,7 +383,7 @@ impl Hops {
         self.retired.retain(|_, until| now < *until);
         self.registrars.retain(|name, _| self.groups.contains_key(name));
         let mut has_names = false;
-        let mut watched: BTreeMap<Place, (String, Duration)> = BTreeMap::new();
+        let mut watched: BTreeMap<TransportAddress, (String, Duration)> = BTreeMap::new();
         for Known { group, addresses, is_looked_up, withdrawn } in self.groups.values_mut() {
             (*is_looked_up, *withdrawn) = (false, None);
             let registrar = self.registrars.get(&group.name);
@@ -435,7 +435,7 @@ impl Hops {
             self.groups.values().filter(|it| !self.retired.contains_key(&it.group.name));
         for Known { group, addresses, .. } in configured {
             for (hop, addresses) in group.hops.iter().zip(addresses) {
-                let seen = |address: Option<Place>| {
+                let seen = |address: Option<TransportAddress>| {
                     let watch = address.and_then(|address| self.watches.get(&address));
                     Seen {
                         group: String::from_utf8_lossy(&group.name).into_owned(),

@@ -7,7 +7,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use bytes::Bytes;
-use call::{Chosen, Destination, Peer, Place, Resolver, Transport, Unsent, Wanted};
+use call::{Chosen, Destination, Peer, Resolver, Transport, TransportAddress, Unsent, Wanted};
 use vocab::{CallKey, Instant};
 
 use crate::arrival::{Arrival, Origin};
@@ -53,7 +53,7 @@ fn forgets(engine: &Engine, bytes: &[u8]) -> bool {
     engine.planted == Some(Planted::AddressForgotten) && bytes.starts_with(b"INVITE ")
 }
 
-fn send_to(engine: &mut Engine, name: Bytes, at: Place, bytes: Bytes) {
+fn send_to(engine: &mut Engine, name: Bytes, at: TransportAddress, bytes: Bytes) {
     let name = engine.hops.host_of(name, at);
     transmit(engine, at.into(), name, bytes);
 }

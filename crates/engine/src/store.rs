@@ -279,9 +279,9 @@ impl Engine {
                     }
                     self.tier.push(Output::Notice(notice));
                 }
-                Effect::Account(account) => {
+                Effect::Cdr(account) => {
                     self.stats.accounts += 1;
-                    self.tier.push(Output::Account { account, epoch });
+                    self.tier.push(Output::Cdr { account, epoch });
                 }
             }
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use admin_api::{TrunkState, TrunkStatus};
 use call::Heard;
-use call::trunk::{Standing, inquiry};
+use call::trunk::{RegistrationStatus, inquiry};
 use vocab::{Instant, Transport};
 
 use crate::pending::Pending;
@@ -50,7 +50,7 @@ struct Watched {
     trunk: Trunk,
     /// Inquiries that may still ask for a new registration.
     anew_left: u8,
-    standing: Option<(Standing, Instant)>,
+    standing: Option<(RegistrationStatus, Instant)>,
 }
 
 impl Trunks {
@@ -108,14 +108,17 @@ impl Trunks {
         let index = ticket.checked_sub(FIRST_TICKET + self.tickets_used);
         let index = index.and_then(|index| usize::try_from(index).ok());
         let Some(watched) = index.and_then(|index| self.all.get_mut(index)) else { return };
-        let standing: Standing = match heard {
+        let standing: RegistrationStatus = match heard {
             Heard::Taken { call, .. } => {
                 watched.anew_left = 0;
                 serde_json::from_str(call).unwrap_or_default()
             }
             Heard::Nobody => {
                 let problem = "an engine of some site is older, or lacks this trunk: update it";
-                Standing { problem: Some(problem.into()), ..Standing::default() }
+                RegistrationStatus {
+                    problem: Some(problem.into()),
+                    ..RegistrationStatus::default()
+                }
             }
             Heard::Invalid | Heard::Full | Heard::NotNow => return,
         };
@@ -136,10 +139,11 @@ impl Trunks {
 
 impl Watched {
     /// Keeps an answer, and logs what is new in it.
-    fn note(&mut self, now: Instant, standing: Standing) {
-        let gist = |it: &Standing| (it.site, it.registrar.clone(), it.problem.clone());
+    fn note(&mut self, now: Instant, standing: RegistrationStatus) {
+        let gist = |it: &RegistrationStatus| (it.site, it.registrar.clone(), it.problem.clone());
         if self.standing.as_ref().is_none_or(|(before, _)| gist(before) != gist(&standing)) {
-            let (trunk, Standing { site, registrar, problem, .. }) = (&self.trunk.name, &standing);
+            let (trunk, RegistrationStatus { site, registrar, problem, .. }) =
+                (&self.trunk.name, &standing);
             if let Some(problem) = problem {
                 tracing::warn!(
                     target: LOG, trunk, site, problem, "the registration of the trunk has failed"
@@ -154,7 +158,9 @@ impl Watched {
     fn status(&self, now: Instant) -> TrunkStatus {
         let fresh = self.standing.as_ref().filter(|(_, at)| now.since(*at) <= BELIEVED_FOR);
         let standing = fresh.map(|(standing, _)| standing.clone()).unwrap_or_default();
-        let Standing { site, expires_in_s, registrar, next_in_s, failures, problem, .. } = standing;
+        let RegistrationStatus {
+            site, expires_in_s, registrar, next_in_s, failures, problem, ..
+        } = standing;
         TrunkStatus {
             name: self.trunk.name.clone(),
             state: match (self.trunk.registers, fresh, expires_in_s) {

@@ -16,7 +16,7 @@ pub enum Report {
         replied: call::Replied,
     },
     /// Something has happened to what the calls with this label depend on.
-    Recheck(vocab::Label),
+    Nudge(vocab::Label),
 }
 
 /// The sending end of the main loop's channel, whose other events are unknown here.

@@ -12,7 +12,7 @@ use applications::b2bua::{B2bua, Domain, Match, Route};
 use applications::faulty::Faulty;
 use applications::registrar::Registrar;
 use bytes::Bytes;
-use call::media::{MediaSetting, RouteSound};
+use call::media::{MediaSetting, RouteMedia};
 use call::{Edge, Nat, SessionTimers, Setting, SipTimers};
 use engine::next_hops::{Group, Hop, Query};
 use host::{PARTITION, SiteConfig};
@@ -353,7 +353,7 @@ pub(crate) fn b2bua_config(b2bua: &crate::sections::b2bua::B2bua) -> application
 }
 
 pub(crate) fn media(config: &Config) -> Option<MediaSetting> {
-    let sound = |hop, relay: Option<_>, profile: Option<_>| RouteSound {
+    let sound = |hop, relay: Option<_>, profile: Option<_>| RouteMedia {
         to: match next_hop(hop) {
             NextHop::Addr(address) => address.into(),
             NextHop::Host { host, port } => call::Destination::host(host.to_string().into(), port),

@@ -6,7 +6,7 @@
 //! ```text
 //! Output::Ask ─► admitted? ─► a task ─► relays ─┬─ rtpengine ─┬─► Report::Replied
 //!                (flights)                      └─ its tap ───┘
-//! a watch for each relay ─► dead, back, restarted or a timeout ─► Report::Recheck
+//! a watch for each relay ─► dead, back, restarted or a timeout ─► Report::Nudge
 //! ```
 
 mod client;
@@ -102,7 +102,7 @@ impl Media {
                 relay.probes.send_replace(());
             }
             match nudged {
-                Some(label) if self.events.send(Report::Recheck(label)).await.is_err() => return,
+                Some(label) if self.events.send(Report::Nudge(label)).await.is_err() => return,
                 Some(_) => {}
                 None => tokio::time::sleep(PAUSE).await,
             }
@@ -119,7 +119,7 @@ impl Media {
                     is_told = false;
                     let nudged = relays.health().note_timeouts(relays.clock.now(), index, count);
                     if let Some(label) = nudged {
-                        self.events.send(Report::Recheck(label)).await.ok();
+                        self.events.send(Report::Nudge(label)).await.ok();
                     }
                 }
                 Err(_) if is_told || relays.health().is_dead(index) => {}

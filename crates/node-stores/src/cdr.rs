@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::time::Duration;
 
-use call::Account;
+use call::Cdr;
 use interface::identity::{ATTESTATION, VERSTAT};
 use node_base::clock::wall_time;
 use serde_json::json;
@@ -71,7 +71,7 @@ impl CdrWriter {
     }
 
     /// Takes the record of a call that ended, without waiting.
-    pub fn write(&self, account: &Account, epoch: Epoch, now: Instant) {
+    pub fn write(&self, account: &Cdr, epoch: Epoch, now: Instant) {
         let line = line(account, epoch, now, wall_time().0);
         let sent = self.lines.as_ref().map(|lines| lines.try_send(line));
         match sent {
@@ -206,7 +206,7 @@ fn open(path: &Path) -> io::Result<File> {
 }
 
 /// A record as a line. `wall` is the moment `now`, in ms since 1970.
-fn line(account: &Account, epoch: Epoch, now: Instant, wall: u64) -> String {
+fn line(account: &Cdr, epoch: Epoch, now: Instant, wall: u64) -> String {
     let ms = |at: Instant| {
         let before = u64::try_from(now.since(at).as_millis()).unwrap_or(u64::MAX);
         wall.saturating_sub(before)

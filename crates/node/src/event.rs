@@ -28,7 +28,7 @@ pub(crate) enum Event {
     /// A service or the server of an application has answered a question of this call.
     Replied { key: vocab::CallKey, replied: call::Replied },
     /// Something has happened to what the calls with this label depend on.
-    Recheck(vocab::Label),
+    Nudge(vocab::Label),
     /// A host name was looked up; nothing was found when the list is empty.
     Resolved { name: Query, found: Vec<Server>, is_partial: bool },
     /// What a site said to a balancer's order to wake the calls of `home`.
@@ -47,7 +47,7 @@ impl From<Report> for Event {
     fn from(report: Report) -> Self {
         match report {
             Report::Replied { key, replied } => Self::Replied { key, replied },
-            Report::Recheck(label) => Self::Recheck(label),
+            Report::Nudge(label) => Self::Nudge(label),
         }
     }
 }

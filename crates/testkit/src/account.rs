@@ -27,7 +27,7 @@ pub struct Account {
 }
 
 impl Account {
-    pub(crate) fn of(account: &call::Account) -> Self {
+    pub(crate) fn of(account: &call::Cdr) -> Self {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         Self {
             call: account.call.clone(),

@@ -98,7 +98,7 @@ pub(crate) struct World<'a> {
     pub(crate) ladder: Ladder,
     pub(crate) steps: Vec<Taken>,
     pub(crate) notices: Vec<Notice>,
-    pub(crate) accounts: Vec<call::Account>,
+    pub(crate) accounts: Vec<call::Cdr>,
     /// What became of each event that the scenario told. Its place is its ticket.
     pub(crate) heard: Vec<Option<Heard>>,
     /// The records that only an application keeps from crossing, and since when.
@@ -281,8 +281,8 @@ impl<'a> World<'a> {
                     Input::Found { servers: vec![query.at(NAMED)], query, is_partial: false };
                 self.plan(self.now, Arrival { from: "DNS".into(), what: None, input });
             }
-            Output::Account { account, .. } => {
-                let id = |it: &call::Account| (it.key, it.salt, it.leg);
+            Output::Cdr { account, .. } => {
+                let id = |it: &call::Cdr| (it.key, it.salt, it.leg);
                 if self.accounts.iter().all(|known| id(known) != id(&account)) {
                     self.accounts.push(*account);
                 }

@@ -11,7 +11,7 @@ use vocab::{CallKey, Instant};
 use wire::{DecodeError, Form, Reader, Rest, Value, Writer, choice, message};
 
 use crate::dialog::Dialog;
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::io::outside::Affinity;
 use crate::message::destination::Destination;
 use crate::message::header_rules::Edit;
@@ -148,7 +148,7 @@ message! {
         callees: Vec<Dialog> = 6,
         to_caller: Vec<Edit> = 7,
         to_callees: Vec<Edit> = 8,
-        account: Option<Account> = 9,
+        account: Option<Cdr> = 9,
         until: Instant = 10,
         duration_max_s: u32 = 11,
         newer: Bytes = 12 as Rest,

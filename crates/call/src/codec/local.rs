@@ -11,9 +11,9 @@ use wire::{
 };
 
 use super::outbox::{self, Address};
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::io::input_output::Effect;
-use crate::message::destination::{Destination, Place};
+use crate::message::destination::{Destination, TransportAddress};
 use crate::state::client_transaction::{Acked, Cancel, ClientMachine, ClientTransaction, Purpose};
 use crate::state::flow_recovery::FlowRecovery;
 use crate::state::local::{Local, Recent};
@@ -55,7 +55,7 @@ pub(super) fn read(from: &Reader<'_>) -> Result<(Local, Vec<Effect>), DecodeErro
         next_server_tx: u16 = 1, server_txs: Vec<ServerTransaction> = 2,
         client_txs: Vec<ClientTransaction> = 3,
         unreleased: Vec<outbox::Unreleased> = 4, last_at: Option<Instant> = 5, close: u8 = 6,
-        accounts: Vec<Account> = 7, is_unheard: bool = 8, newer: Bytes = 9 as Rest
+        accounts: Vec<Cdr> = 7, is_unheard: bool = 8, newer: Bytes = 9 as Rest
     );
     let recent = last_at.map(|last_at| Recent { last_at, close });
     let local = Local { next_server_tx, server_txs, client_txs, recent, is_unheard, newer };
@@ -114,7 +114,7 @@ message! {
 
 message! {
     impl struct Tried {
-        addresses: Vec<Place> = 1,
+        addresses: Vec<TransportAddress> = 1,
         since: Instant = 2,
         has_more: bool = 3,
         has_answered: bool = 4,

@@ -12,9 +12,9 @@ use wire::{
     write_each,
 };
 
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::io::input_output::Effect;
-use crate::message::destination::{Choice, Destination, Place};
+use crate::message::destination::{Choice, Destination, TransportAddress};
 use crate::message::flow;
 use crate::state::local::{Local, stored};
 
@@ -32,7 +32,7 @@ message! {
 }
 
 message! {
-    impl struct Account {
+    impl struct Cdr {
         key: CallKey = 1 as Sixteen,
         salt: u32 = 2,
         leg: u16 = 3,
@@ -80,7 +80,7 @@ pub(super) fn write_accounts(effects: &[Effect], number: u32, out: &mut Writer<'
         match effect {
             Effect::Transmit { .. } | Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) => {
             }
-            Effect::Account(account) => Plain::write(&**account, number, out),
+            Effect::Cdr(account) => Plain::write(&**account, number, out),
         }
     }
 }
@@ -88,7 +88,7 @@ pub(super) fn write_accounts(effects: &[Effect], number: u32, out: &mut Writer<'
 pub(super) fn read(
     local: &Local,
     unreleased: Vec<Unreleased>,
-    accounts: Vec<Account>,
+    accounts: Vec<Cdr>,
 ) -> Result<Vec<Effect>, DecodeError> {
     let held = stored(local);
     let messages = unreleased.into_iter().map(|Unreleased { to, bytes, stored }| {
@@ -97,7 +97,7 @@ pub(super) fn read(
         let bytes = bytes.ok_or(DecodeError::Missing { what: "message of an effect" })?;
         Ok(Effect::Transmit { to, bytes })
     });
-    let accounts = accounts.into_iter().map(|account| Ok(Effect::Account(Box::new(account))));
+    let accounts = accounts.into_iter().map(|account| Ok(Effect::Cdr(Box::new(account))));
     messages.chain(accounts).collect()
 }
 
@@ -187,7 +187,7 @@ impl Message for Destination {
                 write_each!(
                     base, out,
                     name: Bytes = 2, port: u16 = 3, attempt: u8 = 5,
-                    transport: Option<Transport> = 24, by_srv: bool = 26, at: Option<Place> = 27
+                    transport: Option<Transport> = 24, by_srv: bool = 26, at: Option<TransportAddress> = 27
                 );
             }
         }
@@ -199,7 +199,7 @@ impl Message for Destination {
             ip: Bytes = 1, name: Bytes = 2, port: u16 = 3, flow: Option<Flow> = 4 as ByEdge,
             attempt: u8 = 5,
             transport: Option<Transport> = 24, connection: u64 = 25, by_srv: bool = 26,
-            at: Option<Place> = 27
+            at: Option<TransportAddress> = 27
         );
         if ip.is_empty() {
             let choice = Choice { transport, by_srv };
@@ -214,7 +214,7 @@ impl Message for Destination {
 
 within!(Destination);
 
-impl Message for Place {
+impl Message for TransportAddress {
     const NAME: &'static str = "address of a name";
     const LAST: u32 = 2;
 
@@ -229,7 +229,7 @@ impl Message for Place {
     }
 }
 
-within!(Place);
+within!(TransportAddress);
 
 /// An address in one field: 4 or 16 bytes, and two of the port.
 pub(super) struct Address;

@@ -39,7 +39,7 @@ fn an_unreleased_record_of_an_end_comes_back_whole_and_ages() {
     let bye = world.within(Method::Bye, &ok);
     let source = Peer::from(SocketAddr::from(([192, 0, 2, 1], 5060)));
     let step = world.call.step(world.now, Input::Request { request: &bye, source }, &setting());
-    let Some(Effect::Account(account)) = step.effects.last() else { panic!("{step:?}") };
+    let Some(Effect::Cdr(account)) = step.effects.last() else { panic!("{step:?}") };
     assert_eq!(account.answered_at.map(|at| account.ended_at.since(at).as_secs()), Some(60));
     let encoded = world.call.encode(world.now, &step.effects);
     let decode = |age: u64, now: vocab::Instant| {
@@ -48,7 +48,7 @@ fn an_unreleased_record_of_an_end_comes_back_whole_and_ages() {
     };
     assert_eq!(decode(0, world.now), step.effects);
     let later = world.now + Duration::from_secs(1_000);
-    let Some(Effect::Account(aged)) = decode(5, later).pop() else { panic!("it is there") };
+    let Some(Effect::Cdr(aged)) = decode(5, later).pop() else { panic!("it is there") };
     assert_eq!(later.since(aged.ended_at), Duration::from_secs(5));
     assert_eq!(aged.answered_at.map(|at| aged.ended_at.since(at).as_secs()), Some(60));
     assert_eq!((aged.key, aged.salt, aged.leg), (account.key, account.salt, account.leg));

@@ -6,7 +6,7 @@ use vocab::{CallKey, Instant};
 
 /// An accounting record. `key`, `salt` and `leg` name it for ever.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Account {
+pub struct Cdr {
     /// The call.
     pub key: CallKey,
     /// Tells calls apart that reuse a key; 24 bits.

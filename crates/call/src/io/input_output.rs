@@ -6,7 +6,7 @@ use bytes::Bytes;
 use sip_message::{Request, Response};
 use vocab::Peer;
 
-use super::cdr::Account;
+use super::cdr::Cdr;
 use super::outside::{Heard, News, Notice, NoticeKind, Question, Replied, Told};
 use crate::message::destination::Destination;
 
@@ -63,7 +63,7 @@ pub enum Effect {
         bytes: Bytes,
     },
     /// Write this down. Behind all messages of the step.
-    Account(Box<Account>),
+    Cdr(Box<Cdr>),
     /// Ask this. Like the two below it is not stored with the state: the call asks again by itself.
     Ask(Box<Question>),
     /// Answer the program that told an event.

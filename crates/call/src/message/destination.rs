@@ -17,22 +17,22 @@ pub struct Choice {
 
 /// A transport and an address, without the connection that may lead there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct TransportAddress {
     /// The transport.
     pub transport: Transport,
     /// The address.
     pub addr: SocketAddr,
 }
 
-impl From<Peer> for Place {
+impl From<Peer> for TransportAddress {
     /// An IPv4 address that a dual-stack socket wrote as an IPv6 one is an IPv4 address.
     fn from(Peer { transport, addr, .. }: Peer) -> Self {
         Self { transport, addr: SocketAddr::new(addr.ip().to_canonical(), addr.port()) }
     }
 }
 
-impl From<Place> for Peer {
-    fn from(Place { transport, addr }: Place) -> Self {
+impl From<TransportAddress> for Peer {
+    fn from(TransportAddress { transport, addr }: TransportAddress) -> Self {
         Self { transport, addr, flow: None }
     }
 }
@@ -54,7 +54,7 @@ pub enum Destination {
         /// How transport and port are found.
         choice: Choice,
         /// The address that was chosen for it: [`crate::Call::choose_addresses`].
-        at: Option<Place>,
+        at: Option<TransportAddress>,
     },
 }
 

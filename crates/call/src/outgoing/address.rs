@@ -12,7 +12,7 @@ use sip_message::{HeaderName, Response, StatusCode};
 use vocab::Instant;
 
 use crate::io::input_output::{Changed, Effect};
-use crate::message::destination::{Choice, Destination, Place};
+use crate::message::destination::{Choice, Destination, TransportAddress};
 use crate::message::fields::kept_request;
 use crate::query::Known;
 use crate::setting::Setting;
@@ -31,10 +31,10 @@ pub trait Resolver {
     fn choose(&mut self, now: Instant, wanted: &Wanted<'_>) -> Chosen;
 
     /// The address of the name that is [`Wanted::wish`], if the name is known to have it.
-    fn confirm(&mut self, now: Instant, wanted: &Wanted<'_>) -> Option<Place>;
+    fn confirm(&mut self, now: Instant, wanted: &Wanted<'_>) -> Option<TransportAddress>;
 
     /// Whether anything has come from an address since then, for any call.
-    fn has_heard(&self, from: Place, since: Instant) -> bool;
+    fn has_heard(&self, from: TransportAddress, since: Instant) -> bool;
 }
 
 /// A message for a name.
@@ -51,11 +51,11 @@ pub struct Wanted<'a> {
     /// The message.
     pub bytes: &'a Bytes,
     /// Where it went before. Engines of older versions leave their attempts out.
-    pub tried: &'a [Place],
+    pub tried: &'a [TransportAddress],
     /// Since when the last of those has left the request without an answer.
     pub silent_since: Option<Instant>,
     /// The address that comes first, if the name has it.
-    pub wish: Option<Place>,
+    pub wish: Option<TransportAddress>,
     /// It is the REGISTER of a trunk, which decides where the trunk's other requests go.
     pub registers_trunk: bool,
 }
@@ -85,7 +85,7 @@ pub enum Chosen {
     /// The request goes there.
     At {
         /// The address.
-        place: Place,
+        place: TransportAddress,
         /// The name has another one that the request has not tried.
         has_more: bool,
     },
@@ -262,7 +262,7 @@ impl Call {
     }
 
     /// Where a request went that this module can take to a further address.
-    fn movable(&self, index: usize) -> Option<(Place, &Tried)> {
+    fn movable(&self, index: usize) -> Option<(TransportAddress, &Tried)> {
         let client_tx = &self.local.client_txs[index];
         let Destination::Host { at: Some(at), .. } = client_tx.request().to else { return None };
         let is_ours = !client_tx.is_invite() && self.crossing.registration.is_none();

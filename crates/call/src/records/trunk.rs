@@ -7,4 +7,4 @@ pub(crate) mod registration;
 
 pub use crate::setting::trunk::{CallerProfile, Carrier, Proof, Register, Trunk};
 pub use crate::state::trunk::APPLICATION;
-pub use registration::{Standing, inquiry};
+pub use registration::{RegistrationStatus, inquiry};

@@ -20,7 +20,7 @@ use vocab::{Peer, TokenKind};
 
 use crate::dialog::Dialog;
 use crate::dialog::duration::duration_max_s;
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::message::answer::Answer;
 use crate::message::destination::Destination;
 use crate::message::fields::remaining_forwards;
@@ -73,7 +73,7 @@ pub(crate) fn begin(step: &mut Stepper<'_>, server_tx: u16, request: &Request, o
         copy.headers.push_front(HeaderName::RecordRoute, record_route(&token, setting));
     }
     step.call.crossing.legs.retain(|other| leg.as_ref().is_none_or(|leg| leg.id != other.id));
-    let account = leg.as_ref().map(|leg| Account::of(step, leg, EndReason::Lost));
+    let account = leg.as_ref().map(|leg| Cdr::of(step, leg, EndReason::Lost));
     step.call.crossing.proxied.push(Proxied {
         application,
         route,
@@ -255,7 +255,7 @@ pub(crate) fn cancel(step: &mut Stepper<'_>, server_tx: u16, cause: Option<&Requ
 /// Forgets a call and writes it down. A proxy sends no BYE (RFC 4028 §8.3).
 fn end(
     all: &mut Vec<Proxied>,
-    accounts: &mut Vec<Account>,
+    accounts: &mut Vec<Cdr>,
     at: usize,
     why: EndReason,
     by: &'static str,
@@ -263,13 +263,13 @@ fn end(
 ) {
     let account = all.remove(at).account.filter(|_| env.setting.accounts);
     let (ended_at, ended_by) = (env.now, by.into());
-    accounts.extend(account.map(|account| Account { ended_at, why, ended_by, ..account }));
+    accounts.extend(account.map(|account| Cdr { ended_at, why, ended_by, ..account }));
 }
 
 /// Forgets the calls that `is_over` names.
 pub(crate) fn end_all(
     all: &mut Vec<Proxied>,
-    accounts: &mut Vec<Account>,
+    accounts: &mut Vec<Cdr>,
     why: EndReason,
     is_over: impl Fn(&Proxied) -> bool,
     env: &Env<'_>,

@@ -11,12 +11,12 @@ pub struct MediaSetting {
     /// When sound is relayed, unless an application or a route says otherwise.
     pub relay: Relay,
     /// The routes of the B2BUA in their order, and last its default next hop.
-    pub routes: Vec<RouteSound>,
+    pub routes: Vec<RouteMedia>,
 }
 
 /// What a route says about sound.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RouteSound {
+pub struct RouteMedia {
     /// Its next hop.
     pub to: Destination,
     /// In place of [`MediaSetting::relay`].

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use vocab::Instant;
 
-use crate::message::destination::{Choice, Destination, Place};
+use crate::message::destination::{Choice, Destination, TransportAddress};
 
 /// Addresses of one next hop that are tried for a call.
 pub(crate) const ATTEMPTS_MAX: u8 = 4;
@@ -27,7 +27,7 @@ pub(crate) struct Fallback {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tried {
     /// One address for each attempt. One for the present attempt, before that has left, is a wish.
-    pub(crate) addresses: Vec<Place>,
+    pub(crate) addresses: Vec<TransportAddress>,
     /// When the request was first sent to the last of them.
     pub(crate) since: Instant,
     /// The name had a further address then.

@@ -5,7 +5,7 @@ use vocab::Instant;
 
 use crate::dialog::Dialog;
 use crate::dialog::duration::deadline;
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::message::fields::{from_tag, to_tag};
 use crate::message::header_rules::Edit;
 
@@ -25,7 +25,7 @@ pub(crate) struct Proxied {
     pub(crate) callees: Vec<Dialog>,
     pub(crate) to_caller: Vec<Edit>,
     pub(crate) to_callees: Vec<Edit>,
-    pub(crate) account: Option<Account>,
+    pub(crate) account: Option<Cdr>,
     pub(crate) until: Instant,
     /// How long the call may last after its answer; 0 for no limit.
     pub(crate) duration_max_s: u32,

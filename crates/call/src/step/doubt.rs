@@ -111,6 +111,6 @@ impl Call {
             |_| true,
             &trial.env,
         );
-        Some(trial.accounts.into_iter().map(|it| Effect::Account(Box::new(it))).collect())
+        Some(trial.accounts.into_iter().map(|it| Effect::Cdr(Box::new(it))).collect())
     }
 }

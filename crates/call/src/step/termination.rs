@@ -11,7 +11,7 @@ use sip_message::{StatusCode, Uri};
 use vocab::{CallKey, Instant};
 
 use crate::dialog::leg::{Leg, LegState};
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::io::input_output::Effect;
 use crate::io::outside::{self, Heard, Told};
 use crate::message::answer::Answer;
@@ -172,7 +172,7 @@ fn end_calls(step: &mut Stepper<'_>, order: &Order) -> u64 {
 }
 
 /// Names who has ended the calls whose CDRs follow the first `written` of this step.
-fn blame(accounts: &mut [Account], written: usize, by: &'static str) {
+fn blame(accounts: &mut [Cdr], written: usize, by: &'static str) {
     accounts[written..].iter_mut().for_each(|account| account.ended_by = by.into());
 }
 

@@ -5,11 +5,11 @@ use sip_message::Method;
 use vocab::SiteId;
 
 use super::*;
-use crate::Account;
+use crate::Cdr;
 
-fn accounts(world: &World) -> Vec<Account> {
+fn accounts(world: &World) -> Vec<Cdr> {
     let each = world.accounts.iter().map(|effect| match effect {
-        Effect::Account(account) => (**account).clone(),
+        Effect::Cdr(account) => (**account).clone(),
         Effect::Ask(_) | Effect::Heard { .. } | Effect::Notice(_) | Effect::Transmit { .. } => {
             panic!("a message was kept as a record")
         }
@@ -92,10 +92,10 @@ fn d34_both_sites_write_a_call_down_under_one_id() {
     let ([here], [there]) = (&accounts(&world)[..], &accounts(&there)[..]) else {
         panic!("{:?} and {:?}", world.accounts, there.accounts)
     };
-    let id = |account: &Account| (account.key, account.salt, account.leg);
+    let id = |account: &Cdr| (account.key, account.salt, account.leg);
     assert_eq!(id(here), id(there));
     assert_eq!(there.why, EndReason::Expired);
-    let talked = |account: &Account| account.answered_at.map(|at| account.ended_at.since(at));
+    let talked = |account: &Cdr| account.answered_at.map(|at| account.ended_at.since(at));
     assert_eq!(talked(here), Some(Duration::ZERO));
     assert!(talked(there) > Some(age), "the answer is as old as the copy");
 }
@@ -105,6 +105,6 @@ fn a_torn_down_call_is_written_down() {
     let mut world = World::new();
     let _ = world.answered();
     let step = world.call.tear_down(world.now, &world.setting);
-    let ends = step.effects.iter().filter(|effect| matches!(effect, Effect::Account(_)));
+    let ends = step.effects.iter().filter(|effect| matches!(effect, Effect::Cdr(_)));
     assert_eq!(ends.count(), 1);
 }

@@ -12,7 +12,7 @@ use sip_message::Request;
 
 use crate::dialog::cdr::uri_of;
 use crate::dialog::leg::{Leg, LegState};
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::io::outside::CallId;
 use crate::query::Known;
 use crate::setting::{FIRST_NAMED, NO_SERVLET};
@@ -20,7 +20,7 @@ use crate::state::crossing::Crossing;
 use crate::state::news::News;
 use crate::stepper::{Ended, Stepper};
 
-impl Account {
+impl Cdr {
     pub(crate) fn of(step: &Stepper<'_>, leg: &Leg, why: EndReason) -> Self {
         let (key, crossing) = (step.call.key, &step.call.crossing);
         let cdr = leg.cdr.as_deref().cloned().unwrap_or_default();
@@ -133,7 +133,7 @@ impl Stepper<'_> {
             self.ended_by = Bytes::from_static(if is_callers { b"caller" } else { b"callee" });
         }
         if is_callers {
-            self.accounts.push(Account::of(self, leg, why));
+            self.accounts.push(Cdr::of(self, leg, why));
         } else if let Some(contact) = contact_of_callee(leg)
             && let Some(caller) = leg.peer.and_then(|peer| self.call.crossing.leg_mut(peer))
             && caller.side == Side::Uas

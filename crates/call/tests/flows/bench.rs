@@ -392,7 +392,7 @@ impl Bench {
         for effect in &step.effects {
             match effect {
                 Effect::Transmit { to, bytes } => self.transmit(to, bytes),
-                Effect::Account(account) => self.out.push(account_line(account)),
+                Effect::Cdr(account) => self.out.push(account_line(account)),
                 Effect::Notice(notice) => {
                     self.out.push(format!("notice {:?} {}", notice.kind, notice.text))
                 }
@@ -474,7 +474,7 @@ impl Bench {
 }
 
 /// A record of a call that ended: who, how long it was answered, and why it ended.
-fn account_line(account: &call::Account) -> String {
+fn account_line(account: &call::Cdr) -> String {
     let text = |bytes: &Bytes| String::from_utf8_lossy(bytes).into_owned();
     let answered = account.answered_at.map(|at| clock(account.ended_at.since(at)));
     let answered =

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use call::{Chosen, Place, Resolver, Wanted};
+use call::{Chosen, Resolver, TransportAddress, Wanted};
 use sip_message::{Limits, Message, parse_datagram};
 use vocab::{Instant, Transport};
 
@@ -12,9 +12,13 @@ use super::{DOUBTED_FOR, Hops, Query, Standing, UNHEARD_MAX, Waiting, Watch, ord
 
 impl Hops {
     /// The addresses for a message, best first; `None` while its name is being looked up.
-    pub(crate) fn order(&mut self, now: Instant, wanted: &Wanted<'_>) -> Option<Vec<Place>> {
+    pub(crate) fn order(
+        &mut self,
+        now: Instant,
+        wanted: &Wanted<'_>,
+    ) -> Option<Vec<TransportAddress>> {
         let secret = &self.asker.secret;
-        let mut all: Vec<Place> = Vec::new();
+        let mut all: Vec<TransportAddress> = Vec::new();
         if let Some(known) = self.groups.get(wanted.name) {
             let of_call = call_id(wanted.bytes);
             let weights: Vec<_> = known.group.hops.iter().map(|hop| hop.weight).collect();
@@ -65,7 +69,7 @@ impl Hops {
     }
 
     /// How late an address is tried: 0 for those that live.
-    fn doubts(&self, now: Instant, address: Place) -> u8 {
+    fn doubts(&self, now: Instant, address: TransportAddress) -> u8 {
         let standing = self.watches.get(&address).map(Watch::standing);
         let is_doubted = self.marks.get(&address).is_some_and(|mark| now < mark.doubted_until);
         match standing {
@@ -77,9 +81,14 @@ impl Hops {
 
     /// The first address that the request has not tried. Where an engine of an older version made
     /// some of its attempts, as many of those that live are left out.
-    fn untried(&self, now: Instant, order: &[Place], wanted: &Wanted<'_>) -> Option<Place> {
+    fn untried(
+        &self,
+        now: Instant,
+        order: &[TransportAddress],
+        wanted: &Wanted<'_>,
+    ) -> Option<TransportAddress> {
         let unknown = usize::from(wanted.attempt).saturating_sub(wanted.tried.len());
-        let left: Vec<Place> =
+        let left: Vec<TransportAddress> =
             order.iter().filter(|address| !wanted.tried.contains(address)).copied().collect();
         if unknown >= left.len() {
             return None;
@@ -113,12 +122,12 @@ impl Resolver for Hops {
         Chosen::At { place, has_more }
     }
 
-    fn confirm(&mut self, now: Instant, wanted: &Wanted<'_>) -> Option<Place> {
+    fn confirm(&mut self, now: Instant, wanted: &Wanted<'_>) -> Option<TransportAddress> {
         let order = self.order(now, wanted)?;
         position(&order, wanted.wish?.addr).map(|at| order[at])
     }
 
-    fn has_heard(&self, from: Place, since: Instant) -> bool {
+    fn has_heard(&self, from: TransportAddress, since: Instant) -> bool {
         self.marks.get(&from).is_some_and(|mark| mark.heard_at >= since)
     }
 }
@@ -136,8 +145,8 @@ fn call_id(bytes: &Bytes) -> Bytes {
 }
 
 /// Which of `all` has answered from `source`. A server may answer from another port.
-fn position(all: &[Place], source: SocketAddr) -> Option<usize> {
-    let is_host = |place: &Place| place.addr.ip() == source.ip().to_canonical();
+fn position(all: &[TransportAddress], source: SocketAddr) -> Option<usize> {
+    let is_host = |place: &TransportAddress| place.addr.ip() == source.ip().to_canonical();
     let exact = all.iter().position(|place| is_host(place) && place.addr.port() == source.port());
     exact.or_else(|| all.iter().position(is_host))
 }

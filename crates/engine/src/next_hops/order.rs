@@ -1,13 +1,17 @@
 //! The order in which one call tries the members of a group and the servers of a name. It is drawn
 //! from the Call-ID, so that all requests of a call and all engines agree.
 
-use call::Place;
+use call::TransportAddress;
 use vocab::TokenSecret;
 
 use super::Server;
 
 /// The places of a name: rank by rank, and within a rank by weight (RFC 2782).
-pub(super) fn of_servers(servers: &[Server], secret: &TokenSecret, of_call: &[u8]) -> Vec<Place> {
+pub(super) fn of_servers(
+    servers: &[Server],
+    secret: &TokenSecret,
+    of_call: &[u8],
+) -> Vec<TransportAddress> {
     // Another seed than that of the group, or a member would always meet the same servers.
     let seed = [b"srv", of_call].concat();
     let mut order = Vec::with_capacity(servers.len());

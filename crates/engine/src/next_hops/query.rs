@@ -5,14 +5,14 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use call::{Choice, Place, Transport};
+use call::{Choice, Transport, TransportAddress};
 use sip_message::{Host, Uri};
 
 /// One of the places behind a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Server {
     /// Its transport and address.
-    pub place: Place,
+    pub place: TransportAddress,
     /// The position of its transport and its SRV priority: lower ones are tried first.
     pub rank: (u16, u16),
     /// Its share among those of its rank; `None` without an SRV record.
@@ -62,7 +62,8 @@ impl Query {
     #[must_use]
     pub fn at(&self, ip: IpAddr) -> Server {
         let transport = self.choice.transport.unwrap_or_default();
-        let place = Place { transport, addr: SocketAddr::new(ip.to_canonical(), self.port) };
+        let place =
+            TransportAddress { transport, addr: SocketAddr::new(ip.to_canonical(), self.port) };
         Server { place, rank: (0, 0), weight: None }
     }
 }

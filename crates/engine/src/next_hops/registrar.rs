@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use call::Place;
+use call::TransportAddress;
 use vocab::Transport;
 
 use super::{Hop, Server};
@@ -30,7 +30,7 @@ impl Registrar {
             let of_host = all.filter(|(_, it)| it.place.addr.ip() == addr.ip());
             return of_host.min_by_key(|(_, it)| it.place.addr != addr);
         }
-        let place = Place { transport: self.by?, addr };
+        let place = TransportAddress { transport: self.by?, addr };
         let fits = |hop: &&Hop| {
             hop.at.ip().is_none() && hop.at.choice.transport.is_none_or(|it| it == place.transport)
         };

@@ -25,7 +25,7 @@ fn server(ip: [u8; 4]) -> Server {
     query("any").at(ip.into())
 }
 
-fn at(last: u8) -> Place {
+fn at(last: u8) -> TransportAddress {
     server([192, 0, 2, last]).place
 }
 
@@ -53,11 +53,11 @@ struct World {
     hops: Hops,
     now: Instant,
     /// Those that answer OPTIONS, and how.
-    answers: BTreeMap<Place, u16>,
+    answers: BTreeMap<TransportAddress, u16>,
     /// OPTIONS that were sent.
-    asked: Vec<Place>,
+    asked: Vec<TransportAddress>,
     /// What the transactions of each call would store: where they went, and when.
-    tried: BTreeMap<u32, Vec<(Place, Instant)>>,
+    tried: BTreeMap<u32, Vec<(TransportAddress, Instant)>>,
     /// The name that calls are sent to.
     to: Query,
 }
@@ -98,7 +98,7 @@ impl World {
         let (Query { name, port, choice }, bytes) = (self.to.clone(), message("INVITE", call, ""));
         let to = Destination::Host { name, port, attempt, choice, at: None };
         let before = self.tried.entry(call).or_default();
-        let tried: Vec<Place> = before.iter().map(|(place, _)| *place).collect();
+        let tried: Vec<TransportAddress> = before.iter().map(|(place, _)| *place).collect();
         let silent_since = before.last().map(|(_, since)| *since);
         let wanted = Wanted { tried: &tried, silent_since, ..Wanted::of(&to, &bytes).unwrap() };
         let chosen = self.hops.choose(self.now, &wanted);
@@ -109,7 +109,7 @@ impl World {
     }
 
     /// The address of one attempt of an INVITE.
-    fn invite(&mut self, call: u32, attempt: u8) -> Option<Place> {
+    fn invite(&mut self, call: u32, attempt: u8) -> Option<TransportAddress> {
         match self.choose(call, attempt) {
             Chosen::At { place, .. } => Some(place),
             Chosen::Nowhere => None,
@@ -327,8 +327,8 @@ fn memory_of_requests_and_addresses_is_bounded() {
     assert!(world.hops.marks.len() <= MARKS_MAX);
 }
 
-fn over(transport: Transport, last: u8) -> Place {
-    Place { transport, ..at(last) }
+fn over(transport: Transport, last: u8) -> TransportAddress {
+    TransportAddress { transport, ..at(last) }
 }
 
 fn of(texts: [&str; 2]) -> World {

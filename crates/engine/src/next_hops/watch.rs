@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::Place;
+use call::TransportAddress;
 use vocab::token::TOKEN_CHARS;
 use vocab::{CallKey, Instant, Token, TokenKind};
 
@@ -92,7 +92,7 @@ impl Watch {
         self.wake_at
     }
 
-    pub(super) fn news(&self, address: Place) -> News {
+    pub(super) fn news(&self, address: TransportAddress) -> News {
         News { hop: self.label.clone(), address, standing: self.standing }
     }
 

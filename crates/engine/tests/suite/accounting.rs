@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use call::Account;
+use call::Cdr;
 use tier_protocol::{Command, Entry, Refusal};
 use vocab::{CallKey, EngineId, Epoch, SiteId};
 
@@ -17,7 +17,7 @@ type Id = (CallKey, u32, u16);
 fn written(worlds: &[&World]) -> BTreeMap<Id, Vec<Epoch>> {
     let mut all: BTreeMap<Id, Vec<Epoch>> = BTreeMap::new();
     for (account, epoch) in worlds.iter().flat_map(|world| &world.accounts) {
-        let Account { key, salt, leg, .. } = account;
+        let Cdr { key, salt, leg, .. } = account;
         all.entry((*key, *salt, *leg)).or_default().push(*epoch);
     }
     all

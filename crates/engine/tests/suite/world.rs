@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use call::{Account, Setting};
+use call::{Cdr, Setting};
 use engine::{Config, Engine, Input, Limits, Stats};
 use joined_cores::{Output, Site, engine_config, replica_config};
 use replica::Replica;
@@ -45,7 +45,7 @@ pub(crate) struct World {
     pub(crate) messages: Vec<EngineMessage>,
     pub(crate) bounced: Vec<(SiteId, Bytes)>,
     /// What was written down of calls that ended.
-    pub(crate) accounts: Vec<(Account, Epoch)>,
+    pub(crate) accounts: Vec<(Cdr, Epoch)>,
     pub(crate) questions: Vec<call::Question>,
     pub(crate) logins: Vec<engine::Login>,
     /// The names that engines want looked up.
@@ -312,7 +312,7 @@ impl World {
             engine::Output::Gate(message) => self.messages.push(message),
             engine::Output::Taken { source, mark } => self.taken.push((source, mark)),
             engine::Output::Bounce { bytes, to, .. } => self.bounced.push((to, bytes)),
-            engine::Output::Account { account, epoch } => self.accounts.push((*account, epoch)),
+            engine::Output::Cdr { account, epoch } => self.accounts.push((*account, epoch)),
             engine::Output::Command { command, .. } => self.command(id, command),
             engine::Output::Ask(question) => self.questions.push(*question),
             engine::Output::Heard { ticket, heard } => self.heard.push((ticket, heard)),
@@ -414,7 +414,7 @@ pub(crate) fn drain(engine: &mut Engine) -> (Commands, Vec<(call::Peer, Bytes)>)
             engine::Output::WakeAt(..) => return (commands, sent),
             engine::Output::Transmit { to, bytes, .. } => sent.push((to, bytes)),
             engine::Output::Command { to, command, .. } => commands.push((to, command)),
-            engine::Output::Account { .. }
+            engine::Output::Cdr { .. }
             | engine::Output::Ask(_)
             | engine::Output::Heard { .. }
             | engine::Output::WhoIs(_)

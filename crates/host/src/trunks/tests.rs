@@ -21,7 +21,10 @@ fn ask(trunks: &mut Trunks, second: u32) -> (u64, bool) {
 
 /// What the engine is told of an answer that names this registrar.
 fn answer(trunks: &mut Trunks, ticket: u64, registrar: Option<&str>) -> Option<Option<String>> {
-    let standing = Standing { registrar: registrar.map(Into::into), ..Standing::default() };
+    let standing = RegistrationStatus {
+        registrar: registrar.map(Into::into),
+        ..RegistrationStatus::default()
+    };
     let heard =
         Heard::Taken { call: serde_json::to_string(&standing).unwrap(), is_repeated: false };
     let mut pending = Pending::default();

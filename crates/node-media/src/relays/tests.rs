@@ -79,7 +79,7 @@ impl Desk {
     async fn hear(&mut self) -> Option<Replied> {
         match tokio::time::timeout(Duration::from_millis(100), self.events.recv()).await {
             Ok(Some(Report::Replied { replied, .. })) => return Some(replied),
-            Ok(Some(Report::Recheck(label))) => self.nudged.extend([label]),
+            Ok(Some(Report::Nudge(label))) => self.nudged.extend([label]),
             _ => {}
         }
         None

@@ -18,7 +18,7 @@ const YOUNG_S: u64 = 60;
 pub(crate) async fn watch(client: Client, relay: String, events: Reports) {
     let nudge = |kind, name: &str| {
         // It fails only while the process ends.
-        events.send(Report::Recheck(Label::new(kind, name))).map(drop)
+        events.send(Report::Nudge(Label::new(kind, name))).map(drop)
     };
     let mut last: Option<Pulse> = None;
     let mut is_silent = false;

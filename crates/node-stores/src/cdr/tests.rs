@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
-use call::Account;
+use call::Cdr;
 use servlet::EndReason;
 use test_support::child::Child;
 use test_support::disk::Disk;
@@ -15,8 +15,8 @@ use super::{CdrWriter, line};
 const NOW: Instant = Instant(1_000_000_000_000);
 const EPOCH: Epoch = Epoch { n: 65_538, site: SiteId(2) };
 
-fn account(leg: u16) -> Account {
-    Account {
+fn account(leg: u16) -> Cdr {
+    Cdr {
         transport: vocab::Transport::Udp,
         key: CallKey([0xab; 16]),
         salt: 0x00_12_34,
@@ -63,7 +63,7 @@ fn a_line_says_who_when_and_why() {
     });
     assert_eq!(read, expect);
     let status = sip_message::StatusCode::BUSY_HERE;
-    let busy = Account { why: EndReason::Failed(status), answered_at: None, ..account(3) };
+    let busy = Cdr { why: EndReason::Failed(status), answered_at: None, ..account(3) };
     let read: serde_json::Value = serde_json::from_str(&line(&busy, EPOCH, NOW, 0)).expect("JSON");
     assert_eq!((&read["why"], &read["status"]), (&"failed".into(), &486.into()));
     assert!(read["answered_ms"].is_null());

@@ -237,7 +237,7 @@ impl BalancerShell {
             | Event::Database(_)
             | Event::Queue(_)
             | Event::Replied { .. }
-            | Event::Recheck(_)
+            | Event::Nudge(_)
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a balancer has no links, no store, no queue and no names");
             }

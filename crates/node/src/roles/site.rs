@@ -330,7 +330,7 @@ impl Site {
             engine::Output::Transmit { to, name, bytes } => {
                 shell.transmit(now, host.balancers(), to, name, bytes);
             }
-            engine::Output::Account { account, epoch } => {
+            engine::Output::Cdr { account, epoch } => {
                 if let Some(cdrs) = &shell.cdrs {
                     cdrs.write(&account, epoch, now);
                 }
@@ -394,7 +394,7 @@ impl Site {
             Event::Replied { key, replied } => {
                 give(host, now, [engine::Input::Replied { key, replied }]);
             }
-            Event::Recheck(label) => give(host, now, [engine::Input::Nudge(label)]),
+            Event::Nudge(label) => give(host, now, [engine::Input::Nudge(label)]),
             Event::Resolved { name: query, found: servers, is_partial } => {
                 give(host, now, [engine::Input::Found { query, servers, is_partial }]);
             }

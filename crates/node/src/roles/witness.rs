@@ -77,7 +77,7 @@ impl WitnessShell {
             | Event::Queue(_)
             | Event::Ordered { .. }
             | Event::Replied { .. }
-            | Event::Recheck(_)
+            | Event::Nudge(_)
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a witness has its probes, and nothing else");
             }

@@ -13,7 +13,7 @@ use applications::registrar::{self, Registrar};
 use applications::ring::Ring;
 use balancer::{FAILOVER_AFTER, Timers};
 use call::Setting;
-use call::media::{MediaSetting, RouteSound};
+use call::media::{MediaSetting, RouteMedia};
 use engine::Engine;
 use engine::next_hops::{Group, Query, Server};
 use interface::host::Deployed;
@@ -124,7 +124,7 @@ impl Setup {
 
     fn media(&self) -> MediaSetting {
         let relayed = self.routes.iter().filter(|(prefix, _)| prefix.starts_with(sound::PREFIX));
-        let routes = relayed.map(|(_, hop)| RouteSound {
+        let routes = relayed.map(|(_, hop)| RouteMedia {
             to: (*hop).into(),
             relay: Some(Relay::Always),
             profile: None,

@@ -11,7 +11,7 @@ use crate::state::flow_recovery::FlowRecovery;
 use crate::state::next_hop::Tried;
 use crate::state::prack::{ReliableReceiver, ReliableSender, Repeating, Series};
 use crate::tests::{World, key};
-use crate::{Call, Connection, Destination, Flow, Peer, Place, Transport};
+use crate::{Call, Connection, Destination, Flow, Peer, Transport, TransportAddress};
 
 fn read(schema: u32, name: &str, now: Instant) -> Call {
     let [crossing, local] = ["crossing", "local"].map(|section| {
@@ -78,7 +78,7 @@ fn golden_bytes_of_the_addresses_of_a_name_are_read() {
         bytes: bytes.concat().into(),
         clock: Clock { now, age: Duration::ZERO },
     };
-    let place = Place { transport: Transport::Udp, addr: ([192, 0, 2, 1], 5060).into() };
+    let place = TransportAddress { transport: Transport::Udp, addr: ([192, 0, 2, 1], 5060).into() };
     let written = b"\x08\x0a\x06\xc0\x00\x02\x01\x13\xc4";
 
     let to = frame(&[b"\x12\x01a\x18\xc4\x27\xda\x01", written]);

@@ -32,7 +32,7 @@ use sip_message::{HeaderName, Message, Method, Request, Response};
 use crate::state::chain::OpenKind;
 use crate::tests::{Sent, World, key, secs, setting, tagged};
 use crate::{
-    Account, Call, Destination, Effect, Heard, Input, NoticeKind, Question, QuestionId, Replied,
+    Call, Cdr, Destination, Effect, Heard, Input, NoticeKind, Question, QuestionId, Replied,
     Setting, Told,
 };
 
@@ -267,16 +267,15 @@ impl Stage {
         self.input(Input::Activate)
     }
 
-    fn accounts(&self) -> Vec<&Account> {
+    fn accounts(&self) -> Vec<&Cdr> {
         let all = self.world.accounts.iter();
-        all.filter_map(|it| if let Effect::Account(one) = it { Some(&**one) } else { None })
-            .collect()
+        all.filter_map(|it| if let Effect::Cdr(one) = it { Some(&**one) } else { None }).collect()
     }
 
     /// `payer dialled reached ended_by` of the only accounting record.
     #[track_caller]
     fn account(&self) -> String {
-        let [Account { payer, dialled, reached, ended_by, .. }] = self.accounts()[..] else {
+        let [Cdr { payer, dialled, reached, ended_by, .. }] = self.accounts()[..] else {
             panic!("{:?}", self.accounts());
         };
         [payer, dialled, reached, ended_by].map(|it| String::from_utf8_lossy(it)).join(" ")

@@ -17,7 +17,7 @@ use vocab::Peer;
 
 use crate::io::input_output::Effect;
 use crate::io::outside::{Heard, Told};
-use crate::message::destination::{Destination, Place};
+use crate::message::destination::{Destination, TransportAddress};
 use crate::message::routing::Outgoing;
 use crate::outgoing::Launch;
 use crate::outgoing::trunk::named;
@@ -48,7 +48,7 @@ const ANEW: &str = "true";
 /// How a registration stands: the answer to an [`inquiry`], as JSON in [`Heard::Taken`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Standing {
+pub struct RegistrationStatus {
     /// The site that keeps it.
     pub site: u16,
     /// For how much longer the carrier has it; `None` if it does not.
@@ -283,7 +283,7 @@ impl Registrant<'_> {
         self.register(0);
     }
 
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> RegistrationStatus {
         let (now, state) = (self.env.now, &self.state);
         // The registration of an earlier account must not lead calls to an earlier carrier.
         let is_same = state.account == self.trunk.account.as_bytes();
@@ -292,7 +292,7 @@ impl Registrant<'_> {
             Some(Destination::Peer(peer)) => Some(peer),
             Some(Destination::Host { .. }) | None => None,
         };
-        Standing {
+        RegistrationStatus {
             site: self.env.setting.here.0,
             expires_in_s: until.map(|until| until.since(now).as_secs()),
             registrar: registrar.map(|peer| peer.addr.to_string()),
@@ -309,7 +309,7 @@ enum Output {
     /// A REGISTER takes the place of the last one. It goes to `wish` if that is possible.
     Register {
         attempt: u8,
-        wish: Option<Place>,
+        wish: Option<TransportAddress>,
     },
     Ping(Destination),
     /// The REGISTER that is under way is given up.
@@ -320,7 +320,7 @@ fn send_register(
     step: &mut Stepper<'_>,
     registrant: &Registrant<'_>,
     attempt: u8,
-    wish: Option<Place>,
+    wish: Option<TransportAddress>,
 ) {
     let before = std::mem::take(&mut step.call.local.client_txs).pop();
     let (branch, cseq) = (step.call.fresh_branch(), registrant.state.cseq);

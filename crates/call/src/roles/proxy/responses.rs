@@ -8,7 +8,7 @@ use vocab::Peer;
 
 use super::{SILENCE_MAX, cancel, end, named_by, record_route, way_to};
 use crate::dialog::Dialog;
-use crate::io::cdr::Account;
+use crate::io::cdr::Cdr;
 use crate::io::outbox::Outbox;
 use crate::message::answer::rank;
 use crate::message::fields::{is_challenge, kept_message, kept_request, to_tag};
@@ -285,7 +285,7 @@ fn note_callee(
 /// A response within a dialog refreshes it, or ends it.
 fn note_within(
     all: &mut Vec<Proxied>,
-    accounts: &mut Vec<Account>,
+    accounts: &mut Vec<Cdr>,
     response: &mut Response,
     heard: Option<Peer>,
     env: &Env<'_>,

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use call::Place;
+use call::TransportAddress;
 use connector::staggered::first_success;
 use engine::next_hops::{Query, Server};
 use futures_util::future::join_all;
@@ -132,7 +132,7 @@ impl Dns {
                 for (srv, ips) in records.iter().zip(addresses) {
                     found.is_partial |= ips.is_partial;
                     found.all.extend(ips.all.into_iter().map(|ip| Server {
-                        place: Place { transport, addr: SocketAddr::new(ip, srv.port) },
+                        place: TransportAddress { transport, addr: SocketAddr::new(ip, srv.port) },
                         rank: (order, srv.priority),
                         weight: Some(srv.weight.into()),
                     }));

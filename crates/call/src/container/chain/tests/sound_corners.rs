@@ -103,7 +103,7 @@ fn a_caller_on_a_websocket_that_makes_no_offer_is_offered_webrtc() {
 fn a_next_hop_is_offered_only_what_its_route_says() {
     let mut stage = Stage::with_relay(Relay::Always, &[]);
     let to = address("bob").into();
-    let route = crate::setting::media::RouteSound { to, relay: None, profile: None };
+    let route = crate::setting::media::RouteMedia { to, relay: None, profile: None };
     stage.world.setting.media.as_mut().expect("[media]").routes.push(route);
     let mut invite = stage.world.invite();
     invite.body = secure(OFFER).into();
@@ -135,7 +135,7 @@ fn of_several_routes_to_one_next_hop_the_chosen_one_gives_the_profile() {
     {
         let mut stage = Stage::with_relay(Relay::Always, &[]);
         let routes = [None, Some(crate::setting::media::Profile::Srtp), None].map(|profile| {
-            crate::setting::media::RouteSound { to: address("bob").into(), relay: None, profile }
+            crate::setting::media::RouteMedia { to: address("bob").into(), relay: None, profile }
         });
         stage.world.setting.media.as_mut().expect("[media]").routes = routes.into();
         stage.world.setting.applications = vec![std::sync::Arc::new(ByRoute(chosen))];
@@ -150,7 +150,7 @@ fn to_secure_hop(applications: &[&str], offer: &str) -> Stage {
     let mut stage = Stage::with_relay(Relay::Nat, applications);
     let to = address("bob").into();
     let (relay, profile) = (Some(Relay::Always), Some(crate::setting::media::Profile::Srtp));
-    let route = crate::setting::media::RouteSound { to, relay, profile };
+    let route = crate::setting::media::RouteMedia { to, relay, profile };
     stage.world.setting.media.as_mut().expect("[media]").routes.push(route);
     let mut invite = stage.world.invite();
     invite.body = offer.to_owned().into();
