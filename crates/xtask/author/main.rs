@@ -1,6 +1,9 @@
 //! The program of an author, which the step `author` builds outside the workspace: one application
 //! that names only `rehome`, and one servlet as it was written for the first release.
 
+/// The crate that an author names has the very types of the server.
+const _: fn(vocab::CallKey) -> rehome::vocab::CallKey = |key| key;
+
 mod greeting {
     use rehome::serde::Deserialize;
     use rehome::{Application, Begin, Call, Refused, Reply, Request};

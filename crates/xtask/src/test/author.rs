@@ -1,9 +1,10 @@
 //! The step `author`: Rehome as someone gets it who has no checkout.
 //!
-//! The short form packs the crates, and checks a new crate that has a git dependency. The full form
-//! builds that crate, from git and from the packed crates, and calls it; then it installs the
-//! program from git. Both take the lock file, the profile and the build folder of the workspace, so
-//! that third-party crates are not compiled again for each.
+//! The short form packs the crates, for which cargo resolves each against a registry of the others,
+//! and checks a new crate that has git dependencies. The full form builds that crate, from git and
+//! from a registry with the packed crates, and calls it; then it installs the program from git.
+//! Both take the lock file, the profile and the build folder of the workspace, so that third-party
+//! crates are not compiled again for each.
 
 mod calls;
 mod workspace;
@@ -19,6 +20,8 @@ use workspace::Workspace;
 const MAIN: &str = include_str!("../../author/main.rs");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const IN_EACH_PACKAGE: [&str; 3] = ["LICENSE-APACHE", "LICENSE-MIT", "README.md"];
+/// The packages of `compat/`: names under which a git dependency finds `rehome-NAME`.
+const SHORT_NAMES: [&str; 3] = ["servlet", "sip-message", "vocab"];
 
 struct Author<'a> {
     root: &'a Path,
@@ -31,12 +34,14 @@ pub(super) fn step(root: &Path, full: bool) -> Result<(), String> {
     let folder = env::temp_dir().join(format!("rehome-author-{}", std::process::id()));
     let author = Author { root, workspace: Workspace::read(root)?, folder };
     let url = snapshot(root)?;
-    let from_git = format!("{{ git = {url:?} }}");
-    let patches = author.pack()?;
+    let from_git = SHORT_NAMES.map(|name| format!("{name} = {{ git = {url:?} }}\n")).concat()
+        + &format!("rehome = {{ git = {url:?} }}\n");
+    author.pack()?;
     if full {
-        author.build_and_call(&author.new_crate("from-git", &from_git, "")?)?;
-        let version = format!("\"={VERSION}\"");
-        author.build_and_call(&author.new_crate("from-packages", &version, &patches)?)?;
+        author.build_and_call(&author.new_crate("from-git", &from_git)?, &[])?;
+        let packed = SHORT_NAMES.map(|name| format!("rehome-{name} = \"={VERSION}\"\n")).concat()
+            + &format!("rehome = \"={VERSION}\"\n");
+        author.build_and_call(&author.new_crate("from-packages", &packed)?, &author.registry()?)?;
         author.install(&url)?;
     } else {
         author.check(&from_git)?;
@@ -45,36 +50,49 @@ pub(super) fn step(root: &Path, full: bool) -> Result<(), String> {
 }
 
 impl Author<'_> {
-    /// Packs and unpacks every crate that authors need; returns the `[patch]` that names them.
-    fn pack(&self) -> Result<String, String> {
+    /// Packs every crate that authors need, and unpacks it into the folder `registry`. The lock
+    /// file of a package can be made only if all that it depends on is published or packed too.
+    fn pack(&self) -> Result<(), String> {
         let mut package = cargo(self.root, "package");
-        package.args(["--no-verify", "--allow-dirty", "--exclude-lockfile", "--offline"]);
+        package.args(["--no-verify", "--allow-dirty", "--offline"]);
         package.args(self.workspace.packed.iter().flat_map(|name| ["--package", name]));
         package.arg("--target-dir").arg(&self.folder).env_remove("CARGO_BUILD_BUILD_DIR");
         run::finish(package)?;
-        let mut patches = String::from("[patch.crates-io]\n");
+        let registry = self.folder.join("registry");
+        fs::create_dir_all(&registry).map_err(at(&registry))?;
         for name in &self.workspace.packed {
             let mut tar = Command::new("tar");
-            tar.arg("xzf").arg(format!("package/{name}-{VERSION}.crate")).current_dir(&self.folder);
+            tar.arg("xzf").arg(format!("../package/{name}-{VERSION}.crate")).current_dir(&registry);
             run::finish(tar)?;
-            let unpacked = self.folder.join(format!("{name}-{VERSION}"));
+            let unpacked = registry.join(format!("{name}-{VERSION}"));
             if let Some(file) = IN_EACH_PACKAGE.iter().find(|file| !unpacked.join(file).is_file()) {
                 return Err(format!("the package `{name}` lacks {file}; see how `vocab` has it"));
             }
-            patches += &format!("{name} = {{ path = {unpacked:?} }}\n");
+            write(&unpacked.join(".cargo-checksum.json"), r#"{"files":{}}"#)?;
         }
         println!("{} crates are packed, with licences and README", self.workspace.packed.len());
-        Ok(patches)
+        Ok(())
     }
 
-    /// Writes the author's crate, whose dependencies come from `source`; returns its manifest.
-    fn new_crate(&self, name: &str, source: &str, more: &str) -> Result<PathBuf, String> {
+    /// Adds the third-party crates to the packed ones. Returns the settings with which that folder
+    /// takes the place of crates.io.
+    fn registry(&self) -> Result<[String; 2], String> {
+        let registry = self.folder.join("registry");
+        let mut vendor = cargo(self.root, "vendor");
+        vendor.args(["--locked", "--no-delete", "--respect-source-config"]).arg(&registry);
+        run::capture(vendor)?;
+        let replaced = "source.crates-io.replace-with='packed'".to_owned();
+        Ok([replaced, format!("source.packed.directory={registry:?}")])
+    }
+
+    /// Writes the author's crate with these lines of dependencies; returns its manifest.
+    fn new_crate(&self, name: &str, dependencies: &str) -> Result<PathBuf, String> {
         let folder = self.folder.join(name);
         write(&folder.join("src/main.rs"), MAIN)?;
         fs::copy(self.root.join("Cargo.lock"), folder.join("Cargo.lock")).map_err(at(&folder))?;
         let text = format!(
             "[package]\nname = \"author\"\nedition = \"2024\"\n[workspace]\n[dependencies]\n\
-             rehome = {source}\nservlet = {source}\nsip-message = {source}\n{more}{}",
+             {dependencies}{}",
             self.workspace.profiles
         );
         let manifest = folder.join("Cargo.toml");
@@ -83,7 +101,7 @@ impl Author<'_> {
 
     /// An empty crate asks for the features that the workspace's tests and tools ask for, so that
     /// all that clippy has checked is used as it is. The full form does without it.
-    fn check(&self, source: &str) -> Result<(), String> {
+    fn check(&self, from_git: &str) -> Result<(), String> {
         let text = format!(
             "[package]\nname = \"same-features\"\nedition = \"2024\"\n[dependencies]\n{}",
             self.workspace.third_parties
@@ -92,15 +110,18 @@ impl Author<'_> {
         write(&self.folder.join("same-features/src/lib.rs"), "")?;
         let more = "same-features = { path = \"../same-features\" }\n";
         let mut check = self.compile("check");
-        check.arg("--manifest-path").arg(self.new_crate("from-git", source, more)?);
+        check.arg("--manifest-path").arg(self.new_crate("from-git", &[from_git, more].concat())?);
         run::finish(check)?;
-        println!("a new crate with a git dependency passes `cargo check`");
+        println!(
+            "a new crate with git dependencies, also by the short names, passes `cargo check`"
+        );
         Ok(())
     }
 
-    fn build_and_call(&self, manifest: &Path) -> Result<(), String> {
+    fn build_and_call(&self, manifest: &Path, settings: &[String]) -> Result<(), String> {
         let mut build = self.compile("build");
         build.arg("--manifest-path").arg(manifest);
+        build.args(settings.iter().flat_map(|setting| ["--config", setting]));
         run::finish(build)?;
         let program = self.folder.join(PROFILE).join("author");
         calls::are_answered(&program, &manifest.with_file_name("site"))?;

@@ -1,0 +1,3 @@
+//! All of `rehome-servlet`, for git dependencies that name `servlet`.
+
+pub use published::*;

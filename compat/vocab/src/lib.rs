@@ -1,0 +1,3 @@
+//! All of `rehome-vocab`, for git dependencies that name `vocab`.
+
+pub use published::*;
