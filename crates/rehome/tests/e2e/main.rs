@@ -40,6 +40,7 @@ mod queue;
 mod regions;
 mod registrar;
 mod registrations;
+mod released;
 mod resources;
 mod routing;
 mod rust_guide;

@@ -82,7 +82,14 @@ impl Node {
         node
     }
 
-    fn new(host: Option<&Host>, stage: &Stage, name: &str, text: &str, admin: SocketAddr) -> Self {
+    /// Writes the configuration, and leaves the start to [`Self::start_again`].
+    pub(crate) fn new(
+        host: Option<&Host>,
+        stage: &Stage,
+        name: &str,
+        text: &str,
+        admin: SocketAddr,
+    ) -> Self {
         let text = text.to_owned() + &stage.more(name);
         let config = stage.write(&format!("{name}.toml"), &text);
         let log = stage.path(&format!("{name}.log"));

@@ -1,0 +1,85 @@
+//! Today's program is given what release 93111ba has really stored and sent.
+//!
+//! `released/record.py` has let that release work, and `released/93111ba` is what it left: never
+//! change a file there. Each process gets the wall clock of that day, so nothing expires. The other
+//! direction needs the older program, and is in `upgrade.rs`.
+
+mod office;
+mod sites;
+
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::process::Command;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use serde_json::Value;
+
+use crate::harness::process::Node;
+use crate::harness::stage::Stage;
+use crate::harness::{program, wait_for};
+
+const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/released/93111ba/.");
+const SOON: Duration = Duration::from_secs(30);
+
+/// The hosts of the recording, which its calls and configurations name.
+const SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 93, 1);
+const CALLER: Ipv4Addr = Ipv4Addr::new(127, 0, 93, 2);
+const CALLEE: Ipv4Addr = Ipv4Addr::new(127, 0, 93, 3);
+
+/// A stage whose folder is a copy of the recording.
+fn recorded(name: &'static str) -> Stage {
+    let mut stage = Stage::new(name);
+    program::run(Command::new("cp").args(["-R", RECORDED]).arg(stage.folder())).succeeded();
+    // Git keeps no modes but the executable one.
+    program::run(Command::new("chmod").args(["-R", "go="]).arg(stage.folder())).succeeded();
+    stage.give_clocks(&[""]);
+    stage
+}
+
+/// What the recorder saw from outside.
+fn facts(stage: &Stage) -> Value {
+    serde_json::from_str(&stage.read("facts.json")).expect("the recorder writes JSON")
+}
+
+/// Starts today's program with a recorded configuration, at the time when the recording ended.
+fn serve(stage: &Stage, name: &str, admin_port: u16) -> Node {
+    let text = stage.read(&format!("{name}.toml"));
+    let text = text.replace("./", &format!("{}/", stage.folder().display()));
+    // The harness sends no token to an address of loopback.
+    let text = text.replace(", token = \"the-token-of-the-recording\"", "");
+    let mut node = Node::new(None, stage, name, &text, (SERVER, admin_port).into());
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is after 1970");
+    node.clock().set(facts(stage)["ended_s"].as_f64().expect("a time") - now.as_secs_f64());
+    node.start_again();
+    node.serving()
+}
+
+fn sip_at(host: Ipv4Addr) -> SocketAddr {
+    (host, 5060).into()
+}
+
+/// The socket of a phone of the recording.
+fn phone(host: Ipv4Addr) -> UdpSocket {
+    let socket = UdpSocket::bind(sip_at(host)).expect("no other test has this address");
+    socket.set_nonblocking(true).expect("it is a socket");
+    socket
+}
+
+/// Waits for a message that has all these parts.
+fn hear(phone: &UdpSocket, parts: &[&str]) -> String {
+    let mut buffer = [0; 8192];
+    wait_for(&format!("a message with {parts:?}"), SOON, || {
+        let length = phone.recv(&mut buffer).ok()?;
+        let text = String::from_utf8_lossy(&buffer[..length]).into_owned();
+        parts.iter().all(|part| text.contains(part)).then_some(text)
+    })
+}
+
+/// Answers a request, with `more` header lines.
+fn respond(phone: &UdpSocket, request: &str, status: &str, more: &str) {
+    let is_copied = |line: &&str| {
+        ["Via:", "From:", "To:", "Call-ID:", "CSeq:"].iter().any(|name| line.starts_with(name))
+    };
+    let copied: String = request.split_inclusive('\n').filter(is_copied).collect();
+    let response = format!("SIP/2.0 {status}\r\n{copied}{more}Content-Length: 0\r\n\r\n");
+    phone.send_to(response.as_bytes(), sip_at(SERVER)).expect("the loopback takes it");
+}
