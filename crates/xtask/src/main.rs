@@ -22,6 +22,7 @@ use clap::{Parser, Subcommand};
 #[command(
     about = "Chores of the Rehome project",
     after_help = "Examples:\n  cargo xtask test\n  cargo xtask test --full\n  \
+                  cargo xtask test --quick\n  \
                   cargo xtask test --only tidy\n  cargo xtask sim --seeds 1000\n  \
                   cargo xtask sim --replay 42\n  cargo xtask bench call\n  \
                   cargo xtask bench crossing --short\n  \
@@ -43,6 +44,10 @@ enum Chore {
         /// The sizes that promises are measured at; writes a report under bench/results/.
         #[arg(long)]
         full: bool,
+        /// Only the unit tests that need no root and no server; installs nothing, and names what
+        /// it has left out.
+        #[arg(long, conflicts_with_all = ["full", "only"])]
+        quick: bool,
         /// Runs one step only; an unknown name lists the steps.
         #[arg(long)]
         only: Option<String>,
@@ -79,7 +84,14 @@ enum Chore {
 fn main() -> ExitCode {
     let root = root();
     let outcome = match Cli::parse().chore {
-        Chore::Test { full, only } => return test::run(&root, full, only.as_deref()),
+        Chore::Test { full, quick, only } => {
+            let form = match (full, quick) {
+                (true, _) => test::Form::Full,
+                (_, true) => test::Form::Quick,
+                _ => test::Form::Short,
+            };
+            return test::run(&root, form, only.as_deref());
+        }
         Chore::Tidy => tidy::run(&root),
         Chore::Sim { arguments } => run::cargo(
             &root,

@@ -1,6 +1,8 @@
 //! `cargo xtask test`: every kind of test, in order of cost, one line a step and a table at the
 //! end.
 
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
@@ -11,148 +13,167 @@ use nix::unistd::Uid;
 use crate::{bench, install, run, sdk, tidy};
 
 mod author;
+mod choice;
+mod idle;
+mod lists;
 mod programs;
+mod sim;
 pub(crate) mod soak;
 mod times;
 mod turns;
+mod unit;
 
+use choice::Case;
 use turns::Turns;
 
 /// What clippy, rustdoc and the tests are built with: of one profile, build scripts, C libraries
 /// and macros are compiled once for all of them.
 const PROFILE: &str = "quick";
-/// Seeds of the simulator in the short form: the same ones, so that a change is judged by itself.
-const SEEDS: &[&str] = &["--seeds", "1000", "--from", "10000"];
-/// Fresh ones in the full form.
-const SEEDS_FULL: &str = "5000";
-/// Of two sites of many replicas: the same ones in both forms.
-const WIDE_FROM: &str = "10000";
-const WIDE_SEEDS: &str = "100";
-const WIDE_SEEDS_FULL: &str = "1000";
-/// Of the mixed world, and of its hour of flapping links: the same ones in both forms.
-const MIXED_SEEDS: &[&str] = &["--world", "mixed", "--seeds", "100", "--from", "0"];
-const FLAPPING_SEEDS: &[&str] = &["--scenario", "flapping", "--seeds", "2", "--from", "0"];
-/// Property tests, too, draw the same cases in each short run, and fresh ones in the full form.
-const PROPERTY_SEED: &str = "10000";
-/// Storms of deliveries in the full form.
-const STORMS_FULL: &str = "1";
-/// Places of the machine for the end-to-end tests of the short form, by processor: most of them
-/// wait most of the time. The full form measures, one test at a time.
-const PLACES_BY_CPU: usize = 3;
-/// End-to-end tests that begin before the others, as they take longest or load the machine most, by
-/// the beginning of their names, and the places that each takes.
-const FIRST: &[(&str, usize)] = &[
-    // Two dozen phones.
-    ("real_phones", 3),
-    // It judges gaps in the sound, and a phone that waits for a processor makes one of its own.
-    ("relayed::", 8),
-    // A browser and ten phones make sound in real time.
-    ("connected::", 8),
-    // All its boxes must subscribe at site 1. On a busy machine, some end up at site 2.
-    ("boxes::", 8),
-    ("wan_returns::", 2),
-    // It judges how fast calls are set up while very many others wake.
-    ("bulk_wake::d32", 5),
-    // It judges what engines do within some milliseconds.
-    ("order::requests", 8),
-    ("wall_clocks::", 2),
-    ("state_tier::two_partitions", 2),
-    ("disaster::", 1),
-    ("sweep::", 1),
-    // A dozen processes each. An engine that waits for a processor loses calls to the other site.
-    ("many_sites::", 3),
-    ("soak::d55", 3),
-    ("upgrade::", 2),
-    ("state_tier::", 2),
-    ("tier_network::", 2),
-    ("wan_sites::d30", 3),
-    ("wan_sites::", 2),
-    ("night::the_shipped", 1),
-    // A browser.
-    ("console::", 2),
-    // It strips and packs the program.
-    ("package::the_", 2),
-];
-/// Tests that need a program which only the full form builds or installs, by the beginning of their
-/// names, and the variable that may name such a program for the short form.
-const FULL_ONLY: &[(&str, &str)] = &[
-    ("storage::tests::a_bucket_conforms", "REHOME_RCLONE"),
-    ("package::installed::", "REHOME_DEBIAN"),
-    ("sctp::in_a_guest", "REHOME_KERNEL"),
-    ("bounds::older_replicas", "REHOME_OLDER"),
-    ("upgrade::d44_sites_of_two_versions", "REHOME_OLDER"),
-];
 /// Where the full form leaves its figures.
 const REPORT: &str = "bench/results/test-full.txt";
+
+/// How much is tested. Each form has all that the one before it has.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Form {
+    /// Needs no root and installs nothing.
+    Quick,
+    Short,
+    /// The sizes at which the promises are measured.
+    Full,
+}
+
+/// What the steps of one run share.
+struct Run<'a> {
+    root: &'a Path,
+    form: Form,
+    /// All steps of the form run, not only one.
+    is_whole: bool,
+    simulator: sim::Background,
+    /// Steps and tests that did not run, by the reason.
+    left_out: RefCell<BTreeMap<String, BTreeSet<&'static str>>>,
+}
+
+impl Run<'_> {
+    fn is_full(&self) -> bool {
+        self.form == Form::Full
+    }
+
+    /// The size that tests run at, as `REHOME_TEST_SIZE` names it.
+    fn size(&self) -> &'static str {
+        if self.is_full() { "full" } else { "short" }
+    }
+
+    /// How long a test program may run before it counts as hung, and is killed.
+    fn limit(&self) -> Duration {
+        Duration::from_mins(if self.is_full() { 240 } else { 12 })
+    }
+
+    /// Whether the test runs. If it does not, the end of the run says so.
+    fn takes(&self, case: &Case) -> bool {
+        let is_set = |name: &str| std::env::var_os(name).is_some();
+        let Some((why, entry)) = case.left_out(self.form, is_set) else { return true };
+        self.leave_out(&why, entry.trim_end_matches('$'));
+        false
+    }
+
+    fn leave_out(&self, why: &str, what: &'static str) {
+        self.left_out.borrow_mut().entry(why.into()).or_default().insert(what);
+    }
+}
 
 struct Step {
     name: &'static str,
     what: &'static str,
-    /// Only with `--full`.
-    full_only: bool,
-    run: fn(&Path, bool) -> Result<(), String>,
+    /// The smallest form that has it.
+    from: Form,
+    run: fn(&Run) -> Result<(), String>,
 }
 
 const STEPS: &[Step] = &[
     Step {
         name: "install",
         what: "programs that tests drive",
-        full_only: false,
-        run: install_step,
+        from: Form::Short,
+        run: |run| install_step(run.root, run.is_full()),
     },
-    Step { name: "fmt", what: "formatting", full_only: false, run: fmt },
-    Step { name: "tidy", what: "edges, purity, sizes, words", full_only: false, run: tidy_step },
+    Step { name: "fmt", what: "formatting", from: Form::Quick, run: |run| fmt(run.root) },
+    Step {
+        name: "tidy",
+        what: "edges, purity, sizes, words",
+        from: Form::Quick,
+        run: |run| tidy::run(run.root),
+    },
     Step {
         name: "sdk",
         what: "the packages for Python and TypeScript",
-        full_only: false,
-        run: sdk_step,
+        from: Form::Short,
+        run: |run| sdk::check(run.root),
     },
-    Step { name: "clippy", what: "lints as errors", full_only: false, run: clippy },
-    Step { name: "deny", what: "bans, licences, sources", full_only: true, run: deny },
-    Step { name: "doc", what: "documentation without warnings", full_only: false, run: doc },
+    Step {
+        name: "clippy",
+        what: "lints as errors",
+        from: Form::Short,
+        run: |run| clippy(run.root),
+    },
+    Step {
+        name: "deny",
+        what: "bans, licences, sources",
+        from: Form::Full,
+        run: |run| deny(run.root),
+    },
+    Step {
+        name: "doc",
+        what: "documentation without warnings",
+        from: Form::Short,
+        run: |run| doc(run.root),
+    },
     Step {
         name: "author",
         what: "a git dependency and the packed crates, outside the checkout",
-        full_only: false,
-        run: author::step,
+        from: Form::Short,
+        run: |run| author::step(run.root, run.is_full()),
     },
     Step {
         name: "build",
         what: "everything that the next steps run, once",
-        full_only: false,
-        run: build,
+        from: Form::Quick,
+        run: |run| build(run.root, run.is_full()),
     },
-    Step { name: "unit", what: "unit, flow, corpus and model tests", full_only: false, run: unit },
+    Step {
+        name: "unit",
+        what: "unit, flow, corpus and model tests",
+        from: Form::Quick,
+        run: unit::step,
+    },
     Step {
         name: "relays",
         what: "media and taps with newer rtpengines",
-        full_only: true,
-        run: relays,
+        from: Form::Full,
+        run: |run| relays(run.root),
     },
     Step {
         name: "count",
-        what: "instructions of a call, beside the commit before",
-        full_only: false,
-        run: bench::instructions::step,
+        what: "instructions of a call, beside the committed figure",
+        from: Form::Short,
+        run: count,
     },
+    Step { name: "e2e", what: "real processes, SIPp on both ends", from: Form::Short, run: e2e },
     Step {
         name: "sim",
-        what: "two sites from fresh seeds, faults, planted bugs",
-        full_only: false,
-        run: sim,
+        what: "whole sites in virtual time, with faults and planted bugs",
+        from: Form::Short,
+        run: sim::step,
     },
-    Step { name: "e2e", what: "real processes, SIPp on both ends", full_only: false, run: e2e },
     Step {
         name: "demo",
         what: "`rehome demo`, and one broken promise",
-        full_only: false,
-        run: demo,
+        from: Form::Short,
+        run: |run| demo(run.root, run.is_full()),
     },
 ];
 
 /// Runs the steps, all of them even after a failure, and prints the table.
-pub(crate) fn run(root: &Path, full: bool, only: Option<&str>) -> ExitCode {
+pub(crate) fn run(root: &Path, form: Form, only: Option<&str>) -> ExitCode {
     if let Some(name) = only
         && !STEPS.iter().any(|step| step.name == name)
     {
@@ -160,25 +181,30 @@ pub(crate) fn run(root: &Path, full: bool, only: Option<&str>) -> ExitCode {
         eprintln!("error: no step `{name}`; the steps are {}", names.join(", "));
         return ExitCode::FAILURE;
     }
-    let is_report = full && only.is_none();
+    let is_report = form == Form::Full && only.is_none();
     if is_report && let Err(error) = std::fs::write(root.join(REPORT), "") {
         eprintln!("error: {REPORT}: {error}");
         return ExitCode::FAILURE;
     }
-    let chosen =
-        STEPS.iter().filter(|step| only.map_or(full || !step.full_only, |name| name == step.name));
+    let (simulator, left_out) = Default::default();
+    let run = Run { root, form, is_whole: only.is_none(), simulator, left_out };
     let mut outcomes = Vec::new();
-    for step in chosen {
+    for step in STEPS.iter().filter(|step| only.is_none_or(|name| name == step.name)) {
+        if run.is_whole && form < step.from {
+            let why = if step.from == Form::Full { "with --full" } else { "without --quick" };
+            run.leave_out(&format!("steps that run {why}"), step.name);
+            continue;
+        }
         println!("\n==> {}: {}", step.name, step.what);
         let started = Instant::now();
-        let outcome = (step.run)(root, full);
+        let outcome = (step.run)(&run);
         if let Err(problem) = &outcome {
             println!("error: {problem}");
         }
         outcomes.push((step.name, outcome.is_ok(), started.elapsed()));
     }
-    if !left_out(full).is_empty() {
-        println!("\nnot run without --full: {}", left_out(full).join(", "));
+    for (why, names) in run.left_out.take() {
+        println!("\nleft out ({why}):\n  {}", Vec::from_iter(names).join("\n  "));
     }
     report(root, is_report, &outcomes)
 }
@@ -217,24 +243,16 @@ fn install_step(root: &Path, full: bool) -> Result<(), String> {
     sdk::ensure_tools(root)
 }
 
-fn sdk_step(root: &Path, _: bool) -> Result<(), String> {
-    sdk::check(root)
-}
-
-fn fmt(root: &Path, _: bool) -> Result<(), String> {
+fn fmt(root: &Path) -> Result<(), String> {
     run::cargo(root, &["fmt", "--all", "--check"], &[])
 }
 
-fn tidy_step(root: &Path, _: bool) -> Result<(), String> {
-    tidy::run(root)
-}
-
-fn clippy(root: &Path, _: bool) -> Result<(), String> {
+fn clippy(root: &Path) -> Result<(), String> {
     let all = ["clippy", "--profile", PROFILE, "--quiet", "--workspace", "--all-targets"];
     run::cargo(root, &all, &["--locked", "--", "-D", "warnings"].map(str::to_owned))
 }
 
-fn deny(root: &Path, _: bool) -> Result<(), String> {
+fn deny(root: &Path) -> Result<(), String> {
     if run::cargo(root, &["deny", "--version"], &[]).is_err() {
         println!("installing: cargo install --locked cargo-deny");
         run::cargo(root, &["install", "--quiet", "--locked", "cargo-deny"], &[])?;
@@ -242,7 +260,7 @@ fn deny(root: &Path, _: bool) -> Result<(), String> {
     run::cargo(root, &["deny", "check", "bans", "licenses", "sources"], &[])
 }
 
-fn doc(root: &Path, _: bool) -> Result<(), String> {
+fn doc(root: &Path) -> Result<(), String> {
     let mut command = run::cargo_command();
     command
         .args([
@@ -271,94 +289,41 @@ fn build(root: &Path, full: bool) -> Result<(), String> {
     run::cargo(root, &programs, &["--examples".to_owned()])
 }
 
-/// Everything but the end-to-end tests, which want the machine for themselves.
-fn unit(root: &Path, full: bool) -> Result<(), String> {
-    let began = Instant::now();
-    let (mut all, mut failed) = (Vec::new(), Vec::new());
-    for test in programs::build(root)?.iter().filter(|test| !test.is_end_to_end()) {
-        let mut command = test.command();
-        command.env("REHOME_TEST_SIZE", size(full));
-        if !full {
-            command.env("PROPTEST_RNG_SEED", PROPERTY_SEED);
-            command.args(left_out(full).into_iter().flat_map(|name| ["--skip", name]));
-        }
-        let (took, status) = times::run(&test.name(), command, limit(full))?;
-        if !status.success() {
-            failed.push(format!("{} failed: {status}", took.name));
-        }
-        all.push(took);
-    }
-    print!("{}", times::table(all, began.elapsed()));
-    if !failed.is_empty() {
-        return Err(failed.join("\nerror: "));
-    }
-    let documented = ["test", "--profile", PROFILE, "--quiet", "--workspace", "--doc", "--locked"];
-    run::cargo(root, &documented, &[])
-}
-
-/// How long a test program may run before it counts as hung, and is killed.
-fn limit(full: bool) -> Duration {
-    Duration::from_mins(if full { 240 } else { 12 })
-}
-
-/// Runs the tests that drive a relay again, with the rtpengine of Debian 13 and of Debian unstable.
-fn relays(root: &Path, _: bool) -> Result<(), String> {
-    let tests = programs::build(root)?;
-    let test = tests.iter().find(|test| test.name() == "node-node");
-    for suite in ["trixie", "sid"] {
-        let mut path = install::ensure_rtpengine(root, suite)?.into_os_string();
-        path.push(":");
-        path.push(std::env::var_os("PATH").unwrap_or_default());
-        let mut command = test.ok_or("cargo has built no tests of `node`")?.command();
-        command.env("PATH", path).args(["media::tests::", "tap::tests::"]);
-        run::finish(command).map_err(|error| format!("with the rtpengine of {suite}: {error}"))?;
+fn count(run: &Run) -> Result<(), String> {
+    if !bench::instructions::step(run.root)? {
+        run.leave_out("no figure for this compiler, and no commit to compare with", "count");
     }
     Ok(())
 }
 
-/// The size that tests run at, as `REHOME_TEST_SIZE` names it.
-fn size(full: bool) -> &'static str {
-    if full { "full" } else { "short" }
+/// Runs the tests that drive a relay again, with the rtpengine of Debian 13 and of Debian unstable.
+fn relays(root: &Path) -> Result<(), String> {
+    const OF_RELAYS: [&str; 2] = ["relays::tests::", "tap::tests::"];
+    let mut tests = programs::build(root)?;
+    let drives = |case: &Case| OF_RELAYS.iter().any(|entry| case.is(entry));
+    tests.retain(|test| test.package().starts_with("node"));
+    tests.retain(|test| test.cases().is_ok_and(|cases| cases.iter().any(drives)));
+    if tests.is_empty() {
+        return Err(format!("no test begins with one of {OF_RELAYS:?}"));
+    }
+    for suite in ["trixie", "sid"] {
+        let mut path = install::ensure_rtpengine(root, suite)?.into_os_string();
+        path.push(":");
+        path.push(std::env::var_os("PATH").unwrap_or_default());
+        for test in &tests {
+            let mut command = test.command();
+            command.env("PATH", &path).args(OF_RELAYS);
+            run::finish(command).map_err(|why| format!("with the rtpengine of {suite}: {why}"))?;
+        }
+    }
+    Ok(())
 }
 
-/// The tests that would have nothing to run against.
-fn left_out(full: bool) -> Vec<&'static str> {
-    let lacking = FULL_ONLY.iter().filter(|(_, named)| !full && std::env::var_os(named).is_none());
-    lacking.map(|(name, _)| *name).collect()
-}
-
-fn sim(root: &Path, full: bool) -> Result<(), String> {
-    let mut fresh = programs::program(root, full, "sim");
-    if full {
-        fresh.args(["--seeds", SEEDS_FULL]);
-    } else {
-        fresh.args(SEEDS);
-    }
-    run::finish(fresh)?;
-    let mut wide = programs::program(root, full, "sim");
-    wide.args(["--world", "wide", "--from", WIDE_FROM]);
-    wide.args(["--seeds", if full { WIDE_SEEDS_FULL } else { WIDE_SEEDS }]);
-    run::finish(wide)?;
-    for seeds in [MIXED_SEEDS, FLAPPING_SEEDS] {
-        let mut mixed = programs::program(root, full, "sim");
-        mixed.args(seeds);
-        run::finish(mixed)?;
-    }
-    if full {
-        // Duplicated, reordered and stale deliveries, a million of each seed.
-        let mut storm = programs::program(root, full, "sim");
-        storm.args(["--scenario", "deliveries", "--seeds", STORMS_FULL, "--from", "0"]);
-        run::finish(storm)?;
-    }
-    let mut planted = programs::program(root, full, "sim");
-    planted.arg("--prove-the-tester");
-    run::finish(planted)
-}
-
-fn e2e(root: &Path, full: bool) -> Result<(), String> {
+fn e2e(run: &Run) -> Result<(), String> {
+    let (root, full) = (run.root, run.is_full());
     let mut tests = if full { programs::build_released(root)? } else { programs::build(root)? };
     tests.retain(programs::Test::is_end_to_end);
-    let mut environment = vec![("REHOME_TEST_SIZE", size(full).into())];
+    let mut environment = vec![("REHOME_TEST_SIZE", run.size().into())];
     if full {
         environment.push(("REHOME_TEST_REPORT", root.join(REPORT).into()));
     } else {
@@ -367,10 +332,9 @@ fn e2e(root: &Path, full: bool) -> Result<(), String> {
     let cpus = std::thread::available_parallelism().map_or(1, usize::from);
     // A network of its own takes root.
     let is_one_by_one = full || !Uid::effective().is_root();
-    let places = if is_one_by_one { 1 } else { PLACES_BY_CPU * cpus };
+    let places = if is_one_by_one { 1 } else { lists::PLACES_BY_CPU * cpus };
     let logs = root.join("target/e2e");
-    let (left_out, limit) = (left_out(full), limit(full));
-    Turns { places, first: FIRST, left_out, environment, logs, limit }.run(&tests)
+    Turns { places, environment, logs, limit: run.limit() }.run(run, &tests)
 }
 
 fn demo(root: &Path, full: bool) -> Result<(), String> {
@@ -393,9 +357,11 @@ fn demo(root: &Path, full: bool) -> Result<(), String> {
     })?;
     println!("and with a promise broken on purpose, which must be noticed:");
     print!("{}", String::from_utf8_lossy(&broken.stdout));
-    print!("{}", String::from_utf8_lossy(&broken.stderr));
-    if broken.status.success() {
-        return Err("`rehome demo --break-promise` exited 0".to_owned());
+    let said = String::from_utf8_lossy(&broken.stderr);
+    print!("{said}");
+    // A demo that cannot even start fails too, and has noticed nothing.
+    if broken.status.success() || !said.contains("promise broken:") {
+        return Err("`rehome demo --break-promise` has not failed over a broken promise".to_owned());
     }
     Ok(())
 }

@@ -120,7 +120,7 @@ fn three_applications_work_one_call_and_accounting_has_the_second_of_the_answer(
         "{calls} calls; answers written down within {off:.3} s of the callee's; {talked:.1} s \
          talked, {charged} s charged"
     ));
-    assert!(sized(true, off < 1.0));
+    assert!(off < sized(4.0, 1.0), "an answer was written down {off} s off");
     let rounding = f64::from(charged) - talked;
     assert!(
         (-1.0..f64::from(calls + 1)).contains(&rounding),

@@ -146,33 +146,24 @@ fn wait_for_refusal(site: &mut Many, pair: &mut Pair) {
 }
 
 #[test]
+#[ignore = "needs the first release: it builds that, unless REHOME_OLDEST names it"]
 fn older_replicas_count_nothing_and_keep_the_labels_for_their_successors() {
-    let programs = older::released();
-    if programs.is_empty() {
-        println!("nothing was tested: it needs the full size, or REHOME_OLDER");
+    // The replicas of later releases count calls.
+    let old = older::oldest();
+    let mut stage = Stage::new("bounds_older");
+    stage.run_as("s", &old);
+    let (callee, engines) = (stage.address(), "[admission]\nsource_calls_max = 1\n".into());
+    let shape = Shape { partitions: 1, engines, ..Shape::default() };
+    let mut site = Many::start(&stage, callee, shape);
+    let pair = &mut Pair::new(&stage, callee, site.edge, T1);
+    let _talks = [(); 2].map(|()| talk(pair, "alice", "030123456"));
+    assert_eq!(counters(&mut site, "engine_bound_uncounted"), [0, 0]);
+    for index in 0..site.states.len() {
+        site.states[index].node.replace(PROGRAM.as_ref(), "-TERM");
+        site.wait_whole(1);
     }
-    for (old, name) in programs {
-        // Labels came with users.
-        let help = std::process::Command::new(&old).args(["users", "--help"]).output();
-        if help.expect("it runs").status.success() {
-            println!("nothing was tested with {name}: its replicas count calls already");
-            continue;
-        }
-        let mut stage = Stage::new("bounds_older");
-        stage.run_as("s", &old);
-        let (callee, engines) = (stage.address(), "[admission]\nsource_calls_max = 1\n".into());
-        let shape = Shape { partitions: 1, engines, ..Shape::default() };
-        let mut site = Many::start(&stage, callee, shape);
-        let pair = &mut Pair::new(&stage, callee, site.edge, T1);
-        let _talks = [(); 2].map(|()| talk(pair, "alice", "030123456"));
-        assert_eq!(counters(&mut site, "engine_bound_uncounted"), [0, 0]);
-        for index in 0..site.states.len() {
-            site.states[index].node.replace(PROGRAM.as_ref(), "-TERM");
-            site.wait_whole(1);
-        }
-        wait_for_refusal(&mut site, pair);
-        stage.say(&format!("calls that {name} had stored count after its replacement"));
-    }
+    wait_for_refusal(&mut site, pair);
+    stage.say("calls that the first release had stored count after its replacement");
 }
 
 #[test]

@@ -11,9 +11,9 @@ use std::process::{Command, Stdio};
 
 use crate::harness::config;
 use crate::harness::process::PROGRAM;
+use crate::harness::program;
 use crate::harness::program::{assert_has, rehome};
 use crate::harness::stage::Stage;
-use crate::harness::{program, sized};
 
 const MISSING: &str = "this kernel has no SCTP";
 const REMEDY: &str = "modprobe sctp";
@@ -64,12 +64,12 @@ fn boot(stage: &Stage, repository: &Path, kernel: &Path) -> String {
 }
 
 #[test]
+#[ignore = "needs a kernel: from `cargo xtask test --full`, or in REHOME_KERNEL"]
 fn in_a_guest_calls_come_and_go_over_sctp() {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let unpacked = sized(None, Some(repository.join("target/tools/kernel")));
-    let Some(kernel) = std::env::var_os("REHOME_KERNEL").map(PathBuf::from).or(unpacked) else {
-        return println!("nothing was done: this needs the full form, or REHOME_KERNEL");
-    };
+    let installed = repository.join("target/tools/kernel");
+    let kernel = std::env::var_os("REHOME_KERNEL").map_or(installed, PathBuf::from);
+    assert!(kernel.is_dir(), "no {kernel:?}: run `cargo xtask test --full --only install`");
     let stage = Stage::new("sctp_guest");
     let printed = boot(&stage, &repository, &kernel);
     assert!(printed.contains("== end") && !printed.contains("in vain"), "{printed}");

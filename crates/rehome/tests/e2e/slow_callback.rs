@@ -87,12 +87,16 @@ fn a_site_of_one_process_outlives_an_invite_that_hangs_and_serves_a_slow_one() {
     block(&mut pair, &mut hanging, Method::Invite, FOR_EVER_MS);
     work_until(&mut pair, "it is named", || metric(&site, "slow_callbacks_total") >= 1.0);
     let named = began.elapsed();
-    assert!(named < sized(PATIENCE, Duration::from_secs(1)), "{named:?}");
+    assert!(named < Duration::from_secs(sized(5, 1)), "{named:?}");
     let mut heard_until = Duration::ZERO;
     work_until(&mut pair, "the engine is replaced", || {
         match is_heard() {
             true => heard_until = began.elapsed(),
-            false => assert!(sized(true, false), "the site is missed"),
+            // A busy machine may miss the site for a moment, but not for as long as it hangs.
+            false => {
+                let missed = began.elapsed() - heard_until.max(named);
+                assert!(missed < Duration::from_secs(sized(4, 0)), "it is missed for {missed:?}");
+            }
         }
         metric(&site, "stuck_callbacks_total") >= 1.0
     });

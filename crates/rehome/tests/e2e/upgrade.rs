@@ -1,8 +1,7 @@
 //! Versions side by side: D42 to D44 of the fault list.
 //!
-//! The other version is an earlier commit of this repository. It is built at full size, or named in
-//! `REHOME_OLDER`; without it, a site gets a rolling upgrade from this version to itself. That
-//! shows that the procedure loses no call, but not that two versions work together.
+//! The other versions are the releases, which only the full form builds. The short form shows that
+//! the procedures lose nothing, with this version alone; `released.rs` has what a release wrote.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -43,11 +42,21 @@ fn roll(many: &mut Many, to: &Path) -> Duration {
 }
 
 #[test]
+fn a_rolling_restart_loses_no_call() {
+    roll_there_and_back(PROGRAM.into(), "this version");
+}
+
+#[test]
+#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
 fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
+    for (old, name) in older::released() {
+        roll_there_and_back(old, &name);
+    }
+}
+
+fn roll_there_and_back(old: PathBuf, name: &str) {
     let mut stage = Stage::new("d42");
     let new = PathBuf::from(PROGRAM);
-    let older = older::program();
-    let (old, name) = older.unwrap_or_else(|| (new.clone(), "this version again".into()));
     ["e", "s"].into_iter().for_each(|names| stage.run_as(names, &old));
     // At the short size other tests keep the machine busy.
     let (calls, per_second) = sized((1_500, 50), (10_000, 100));
@@ -96,6 +105,10 @@ fn d42_d43_a_rolling_upgrade_and_the_way_back_lose_no_call() {
     assert_eq!(undecodable + newer, 0);
 }
 
+fn each_release_at_each_site() -> impl Iterator<Item = (&'static str, (PathBuf, String))> {
+    older::released().into_iter().flat_map(|it| [("site1", it.clone()), ("site2", it)])
+}
+
 /// Site 1 dies, returns, and dies for good: its calls cross, are refilled, cross again, and are
 /// hung up at site 2.
 fn lost_and_taken_over(stage: &Stage, calls: u32) -> [u64; 3] {
@@ -124,17 +137,11 @@ fn lost_and_taken_over(stage: &Stage, calls: u32) -> [u64; 3] {
 }
 
 #[test]
+#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
 fn d44_sites_of_two_versions_back_each_other_up() {
-    let name = "d44";
-    let Some((old, older)) = older::program() else {
-        println!(
-            "{name}: at full size only, or with REHOME_OLDER: another version has to be built"
-        );
-        return;
-    };
     let calls = sized(200, 1_000);
-    for old_site in ["site1", "site2"] {
-        let mut stage = Stage::new(name);
+    for (old_site, (old, older)) in each_release_at_each_site() {
+        let mut stage = Stage::new("d44");
         stage.run_as(old_site, &old);
         let told = lost_and_taken_over(&stage, calls);
         stage.say(&format!(
@@ -147,7 +154,9 @@ fn d44_sites_of_two_versions_back_each_other_up() {
 }
 
 /// Each site in turn changes what the other one wrote, and is killed.
-fn registered_to_and_fro(stage: &Stage, is_first_new: bool) {
+fn registered_to_and_fro(stage: &mut Stage, new_site: &'static str) {
+    stage.configure("site", registrar::section(""));
+    stage.configure(new_site, "keep_alive = \"crlf\"\n".into());
     let mut sites = TwoSites::start(stage, stage.address());
     let [mut desk, mut soft] = [(); 2].map(|()| Phone::new(stage, "al", sites.edge));
     desk.registers(&format!("<sip:desk@10.0.0.1>{INSTANCE}, <sip:gone@10.0.0.1>;q=0.1"));
@@ -161,7 +170,7 @@ fn registered_to_and_fro(stage: &Stage, is_first_new: bool) {
     sites.wait_crossed(1);
     sites.two.kill();
     assert_eq!(soft.finds("al"), ["desk@10.0.0.1", "soft@10.0.0.2"]);
-    if is_first_new {
+    if new_site == "site1" {
         let phones = registrar::listed(&sites.one);
         assert_eq!(phones[0].source, Some(desk.at.to_string()), "it was carried along");
         assert_ne!(phones[1].source, phones[0].source, "that of the slot's earlier contact");
@@ -171,21 +180,17 @@ fn registered_to_and_fro(stage: &Stage, is_first_new: bool) {
 }
 
 #[test]
+#[ignore = "needs the released programs: it builds them, unless REHOME_OLDER names one"]
 fn d44_registrations_are_read_and_changed_by_both_versions() {
-    let mut programs = older::released();
-    let old_sites = if programs.is_empty() { &["site2"][..] } else { &["site1", "site2"] };
-    if programs.is_empty() {
-        programs.push((PROGRAM.into(), "this version again".into()));
+    for (old_site, (old, name)) in each_release_at_each_site() {
+        let mut stage = Stage::new("d44_registrations");
+        stage.run_as(old_site, &old);
+        registered_to_and_fro(&mut stage, if old_site == "site1" { "site2" } else { "site1" });
+        stage.say(&format!("{old_site} runs {name}: registrations went there and back"));
     }
-    for (old, name) in &programs {
-        for &old_site in old_sites {
-            let mut stage = Stage::new("d44_registrations");
-            stage.run_as(old_site, old);
-            stage.configure("site", registrar::section(""));
-            let new_site = if old_site == "site1" { "site2" } else { "site1" };
-            stage.configure(new_site, "keep_alive = \"crlf\"\n".into());
-            registered_to_and_fro(&stage, new_site == "site1");
-            stage.say(&format!("{old_site} runs {name}: registrations went there and back"));
-        }
-    }
+}
+
+#[test]
+fn registrations_are_read_and_changed_by_each_site_in_turn() {
+    registered_to_and_fro(&mut Stage::new("registrations_in_turn"), "site1");
 }

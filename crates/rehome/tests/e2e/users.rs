@@ -95,5 +95,5 @@ fn users_are_added_changed_and_removed_while_the_server_runs() {
     assert!(node.admin().metrics().expect("it serves").contains(&down));
     stage
         .say(&format!("a new password counted after {changed:.1?}, a removal after {removed:.1?}"));
-    assert!(changed.max(removed) < sized(PATIENCE, Duration::from_secs(5)));
+    assert!(changed.max(removed) < Duration::from_secs(sized(20, 5)));
 }

@@ -131,7 +131,7 @@ fn killed_over_the_wan(name: &'static str, copies: Copies, calls: u32) {
     assert!(outcome.unexplained.is_empty(), "lost without a mark: {:?}", outcome.unexplained);
     assert!(outcome.answered * 10 > calls as usize * 9, "too few calls were answered");
     first.judge();
-    let lag_ms = sized(u64::MAX, LAG_MS);
+    let lag_ms = sized(20 * LAG_MS, LAG_MS);
     assert!(reached >= ended as u64, "a re-INVITE or a BYE did not reach the callee");
     assert!(lags[1] <= lag_ms, "over 1 of 100 took longer than {lag_ms} ms to cross: {lag:?}");
 }
@@ -160,14 +160,14 @@ impl FirstAnswers {
     /// be. What SIPp repeats because of the death are INVITEs of set-ups: no re-INVITE is sent
     /// before it (`asked` is 0 then), the first ones seconds later, by calls that have their ACK.
     /// So no wait in here is one for a site that was dying, and a wait beyond T1 is the fault of
-    /// the take-over: "never above T1" is judged at the full size.
+    /// the take-over: "never above T1" is judged at the full size, and 10 T1 at the short one.
     fn judge(&self) {
         let Self { most_ms, all_ms, .. } = *self;
         assert!(
             most_ms < sized(within_ms(T1_MS), FIRST_ANSWER_MS),
             "99 of 100 phones waited {most_ms} ms"
         );
-        assert!(all_ms <= sized(f64::INFINITY, T1_MS), "a phone had to repeat: {all_ms} ms");
+        assert!(all_ms <= sized(10.0 * T1_MS, T1_MS), "a phone waited {all_ms} ms");
     }
 }
 

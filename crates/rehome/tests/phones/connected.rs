@@ -62,7 +62,9 @@ fn site_dies(stage: &Stage) -> Outcome {
         for (place, (pair, time)) in pairs.iter().zip(times).enumerate() {
             let (side, act) = first(place);
             stage.say(&format!("{pair}: {act:?} by {side:?} done {time:.0?} after the new route"));
-            assert!(time <= T1 || !is_full(), "{pair} took longer than T1");
+            // The short size has a program that is hardly optimised, perhaps on a slow machine.
+            let limit = if is_full() { T1 } else { 4 * T1 };
+            assert!(time <= limit, "{pair} took longer than {limit:?}");
         }
         pair::each(&mut pairs, |place, pair| {
             if let (side, Act::Hold) = first(place) {

@@ -23,6 +23,8 @@ const GAP_MAX: Duration = Duration::from_secs(1);
 const NO_GAP: Duration = Duration::from_millis(100);
 /// At the short size a relay may be silent for this long: the machine may be busy.
 const PATIENCE: Duration = Duration::from_secs(4);
+/// The default of `media.dead_after_ms`, which the promise includes.
+const DEAD_AFTER: Duration = Duration::from_millis(400);
 /// The relays, by their places in the configuration.
 const EDGE: usize = 0;
 const AT_1: usize = 1;
@@ -81,7 +83,8 @@ impl<'a> Scene<'a> {
         self.measure("the relay is killed", AT_1, GAP_MAX)?;
         self.revive(EDGE);
         self.relays[AT_1].signal("-STOP");
-        let gap_max = if is_full() { GAP_MAX } else { PATIENCE + GAP_MAX };
+        // Once the relay counts as dead, both sizes leave the same time for the move.
+        let gap_max = GAP_MAX - DEAD_AFTER + if is_full() { DEAD_AFTER } else { PATIENCE };
         self.measure("the relay falls silent", EDGE, gap_max)?;
         self.relays[AT_1].kill();
         Ok(())

@@ -1,11 +1,12 @@
-//! Instructions of a call in the cores, beside those of an earlier commit.
+//! Instructions of a call in the cores, beside a committed figure or an earlier commit.
 //!
 //! Callgrind counts `crates/engine/benches/turn.rs`, so a busy machine changes nothing. Both trees
 //! are built here, by one compiler, with the profile of the tests, whose dependencies are built
 //! already. That profile optimises little and has assertions: the counts are for comparing, and
-//! are higher than those of a release. A rise is told, and is no failure.
+//! are higher than those of a release.
 
 mod counts;
+mod figure;
 mod trees;
 
 use std::path::Path;
@@ -22,10 +23,18 @@ pub(crate) struct Options {
     /// The commit to compare with; without it, HEAD if files are changed, else its parent.
     #[arg(long, value_name = "COMMIT")]
     against: Option<String>,
+    /// Makes the present count the figure that the step `count` of the tests holds a call to.
+    #[arg(long, conflicts_with = "against")]
+    accept: bool,
 }
 
 /// `cargo xtask bench instructions`, which always prints counts.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
+    if options.accept {
+        let now = count(root, root)?;
+        print!("{}", counts::table(&now, None));
+        return figure::write(root, now.whole());
+    }
     let earlier = match &options.against {
         Some(name) => Some(trees::commit(root, name).ok_or(format!("`{name}` is no commit here"))?),
         None => trees::commit_before(root),
@@ -34,13 +43,26 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
         print!("{}", counts::table(&count(root, root)?, None));
         return Ok(());
     }
-    compare(root, earlier.as_deref())
+    compare(root, earlier.as_deref()).map(drop)
 }
 
-/// The step `count` of the tests, which builds nothing unless there can be a difference.
-pub(crate) fn step(root: &Path, _: bool) -> Result<(), String> {
+/// The step `count` of the tests, which fails on a rise. `false` if it had nothing to judge by.
+pub(crate) fn step(root: &Path) -> Result<bool, String> {
+    if let Some(accepted) = figure::read(root)? {
+        let now = count(root, root)?;
+        print!("{}", counts::table(&now, None));
+        return figure::judge(now.whole(), accepted).map(|()| true);
+    }
+    println!("{} is of another toolchain, so the commit before is the measure", figure::FILE);
     let earlier = trees::commit_before(root);
-    if is_same(root, earlier.as_deref())? { Ok(()) } else { compare(root, earlier.as_deref()) }
+    if is_same(root, earlier.as_deref())? {
+        return Ok(true);
+    }
+    let Some(([now, before], commit)) = compare(root, earlier.as_deref())?.zip(earlier) else {
+        return Ok(false);
+    };
+    let is_accepted = trees::file_differs(root, &commit, figure::FILE)?;
+    if is_accepted { Ok(true) } else { figure::judge(now, before).map(|()| true) }
 }
 
 fn is_same(root: &Path, earlier: Option<&str>) -> Result<bool, String> {
@@ -52,22 +74,22 @@ fn is_same(root: &Path, earlier: Option<&str>) -> Result<bool, String> {
     Ok(is_same)
 }
 
-fn compare(root: &Path, earlier: Option<&str>) -> Result<(), String> {
+/// Prints both counts. Returns the whole call now and before, if both could be counted.
+fn compare(root: &Path, earlier: Option<&str>) -> Result<Option<[f64; 2]>, String> {
     let now = count(root, root)?;
     let Some(commit) = earlier else {
         println!("nothing to compare with: this clone lacks the commit before");
         print!("{}", counts::table(&now, None));
-        return Ok(());
+        return Ok(None);
     };
     println!("comparing with {commit}");
     // A commit that does not build must not fail the one that mends it.
     let before = trees::export(root, commit).and_then(|tree| count(root, &tree));
     let before = before.inspect_err(|why| println!("{commit} cannot be counted: {why}")).ok();
     print!("{}", counts::table(&now, before.as_ref()));
-    if let Some(before) = before {
-        print!("{}", counts::verdict(&now, &before));
-    }
-    Ok(())
+    let Some(before) = before else { return Ok(None) };
+    print!("{}", counts::verdict(&now, &before));
+    Ok(Some([now.whole(), before.whole()]))
 }
 
 fn count(root: &Path, tree: &Path) -> Result<Counts, String> {

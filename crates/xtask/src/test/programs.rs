@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use super::choice::Case;
 use crate::run;
 
 /// A test program.
@@ -31,6 +32,30 @@ impl Test {
     /// Its package, and what cargo calls it.
     pub(super) fn name(&self) -> String {
         format!("{}-{}", self.package, self.target)
+    }
+
+    /// The folder of its crate.
+    pub(super) fn package(&self) -> &str {
+        &self.package
+    }
+
+    /// Its tests, also those that are marked as ignored.
+    pub(super) fn cases(&self) -> Result<Vec<Case>, String> {
+        let list = |which: &str| {
+            let mut command = self.command();
+            command.args(["--list", "--format", "terse", which]);
+            run::capture(command)
+        };
+        let (all, ignored) = (list("--include-ignored")?, list("--ignored")?);
+        let case = |line: &str| {
+            let is_ignored = ignored.lines().any(|other| other == line);
+            Some(Case {
+                program: self.name(),
+                name: line.strip_suffix(": test")?.into(),
+                is_ignored,
+            })
+        };
+        Ok(all.lines().filter_map(case).collect())
     }
 
     /// Ready to run.

@@ -15,6 +15,7 @@ use nix::sched::{CloneFlags, unshare};
 
 use super::programs::Test;
 use super::times::{self, Took};
+use super::{Run, lists};
 use crate::{run, wan};
 
 /// What the test harness says of one test that passed.
@@ -24,11 +25,6 @@ const FRAME: &[&str] = &["running 1 test", "test result: ok."];
 pub(super) struct Turns {
     /// Places of the machine.
     pub(super) places: usize,
-    /// Tests whose names begin so begin before all others, in this order, and each takes so many
-    /// places; any other takes one.
-    pub(super) first: &'static [(&'static str, usize)],
-    /// Tests whose names begin so are not run.
-    pub(super) left_out: Vec<&'static str>,
     pub(super) environment: Vec<(&'static str, OsString)>,
     /// Where the output of a test is.
     pub(super) logs: PathBuf,
@@ -40,6 +36,15 @@ struct Job<'a> {
     program: &'a Test,
     name: String,
     places: usize,
+    turn: Turn,
+}
+
+/// When a test begins. The numbers are positions in the lists of these names.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Turn {
+    First(usize),
+    Between,
+    Last(usize),
 }
 
 /// The machine, and what has ended on it.
@@ -52,17 +57,23 @@ struct Board {
 impl Turns {
     /// Runs every test of these programs, all of them even after a failure; prints how long they
     /// took.
-    pub(super) fn run(&self, programs: &[Test]) -> Result<(), String> {
+    pub(super) fn run(&self, run: &Run, programs: &[Test]) -> Result<(), String> {
         std::fs::create_dir_all(&self.logs)
             .map_err(|error| format!("{}: {error}", self.logs.display()))?;
-        let mut jobs = self.jobs(programs)?;
+        let mut jobs = self.jobs(run, programs)?;
         let began = Instant::now();
         let board = Board { free: self.places, took: Vec::new(), failed: Vec::new() };
         let (board, ended) = (Mutex::new(board), Condvar::new());
         std::thread::scope(|scope| {
             while !jobs.is_empty() {
+                let mut due = jobs.partition_point(|job| job.turn <= Turn::Between);
+                if due == 0 {
+                    // The step `sim` reports the outcome.
+                    run.simulator.wait();
+                    due = jobs.len();
+                }
                 let mut now = lock(&board);
-                let Some(next) = jobs.iter().position(|job| job.places <= now.free) else {
+                let Some(next) = jobs[..due].iter().position(|job| job.places <= now.free) else {
                     drop(ended.wait(now));
                     continue;
                 };
@@ -91,26 +102,20 @@ impl Turns {
     }
 
     /// All tests, in the order in which they begin.
-    fn jobs<'a>(&self, programs: &'a [Test]) -> Result<Vec<Job<'a>>, String> {
+    fn jobs<'a>(&self, run: &Run, programs: &'a [Test]) -> Result<Vec<Job<'a>>, String> {
         let mut jobs = Vec::new();
         for program in programs {
-            let mut list = program.command();
-            list.args(["--list", "--format", "terse"]);
-            for name in run::capture(list)?.lines().filter_map(|line| line.strip_suffix(": test")) {
-                jobs.push(Job { program, name: name.to_owned(), places: 1 });
+            for case in program.cases()?.into_iter().filter(|case| run.takes(case)) {
+                let find = |list: &[(&str, usize)], turn: fn(usize) -> Turn| {
+                    let at = list.iter().position(|(entry, _)| case.is(entry))?;
+                    Some((turn(at), list[at].1.min(self.places)))
+                };
+                let listed = find(lists::LAST, Turn::Last).or(find(lists::FIRST, Turn::First));
+                let (turn, places) = listed.unwrap_or((Turn::Between, 1));
+                jobs.push(Job { program, name: case.name, places, turn });
             }
         }
-        jobs.retain(|job| !self.left_out.iter().any(|names| job.name.starts_with(names)));
-        let rank = |name: &str| self.first.iter().position(|(names, _)| name.starts_with(names));
-        for job in &mut jobs {
-            job.places = rank(&job.name).map_or(1, |rank| self.first[rank].1).min(self.places);
-        }
-        if let Some((names, _)) =
-            self.first.iter().find(|(names, _)| !jobs.iter().any(|job| job.name.starts_with(names)))
-        {
-            return Err(format!("no test begins with `{names}`, which is to begin early"));
-        }
-        jobs.sort_by_key(|job| rank(&job.name).unwrap_or(usize::MAX));
+        jobs.sort_by_key(|job| job.turn);
         Ok(jobs)
     }
 
@@ -126,7 +131,7 @@ impl Turns {
         let output = File::create(&log).map_err(told)?;
         let mut command = program.command();
         command
-            .args(["--exact", name, "--nocapture", "--quiet"])
+            .args(["--include-ignored", "--exact", name, "--nocapture", "--quiet"])
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
             .stdout(output.try_clone().map_err(told)?)

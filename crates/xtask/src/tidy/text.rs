@@ -12,12 +12,15 @@ const COLUMNS_MAX: usize = 100;
 const BANNED: &[(&str, &str)] = &[
     (concat!("todo", "!("), "unfinished"),
     (concat!("unimplemented", "!("), "unfinished"),
-    (concat!("#[ign", "ore"), "a test that does not run"),
+    (concat!("#[ign", "ore"), "a test that does not run; give the reason \"needs ...\""),
     (concat!("FIX", "ME"), "unfinished"),
     (concat!("TO", "DO"), "unfinished"),
     (concat!("/wo", "rk/"), "a path of one machine"),
     (concat!("/ro", "ot/"), "a path of one machine"),
 ];
+
+/// Marks a test that `cargo xtask test` runs where its prerequisite is.
+const NEEDS: &str = concat!("#[ign", "ore = \"needs ");
 
 /// What a core never names: the time is its argument, and effects are its results.
 const NEVER_IN_CORES: &[&str] = &[
@@ -60,7 +63,7 @@ pub(crate) fn check(file: &Path, source: &str) -> Vec<String> {
             findings.push(format!("{shown}:{at}: more than {COLUMNS_MAX} columns"));
         }
         for (word, why) in BANNED {
-            if line.contains(word) {
+            if line.trim_start().trim_start_matches(NEEDS).contains(word) {
                 findings.push(format!("{shown}:{at}: `{word}`: {why}"));
             }
         }
@@ -160,6 +163,13 @@ mod tests {
         check_one("crates/call/src/leg.rs", &long, &["a function of 72 lines"]);
         let wide = format!("//! X.\n// {}\n", "w".repeat(100));
         check_one("crates/call/src/leg.rs", &wide, &["100 columns"]);
+    }
+
+    #[test]
+    fn a_test_is_ignored_only_for_what_it_needs() {
+        let source = format!("//! X.\n    {NEEDS}rclone\"]\n");
+        check_one("crates/node/src/tests.rs", &source, &[]);
+        check_one("crates/node/src/tests.rs", &source.replace("needs", "slow"), &["does not run"]);
     }
 
     #[test]

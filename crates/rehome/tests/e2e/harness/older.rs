@@ -4,32 +4,32 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::process::PROGRAM;
-use super::sized;
 
-/// The commits that users may run, the oldest first.
-const RELEASED: [&str; 10] = [
-    "29182a7", "3e02caa", "903c653", "06f16a5", "73115d3", "038f40a", "71b0341", "bd049ab",
-    "d1b3ef5", "7cdd97d",
-];
+/// The commits that users may run, the oldest first, and the variables that name their programs.
+const RELEASED: [(&str, &str); 2] = [("29182a7", "REHOME_OLDEST"), ("93111ba", "REHOME_OLDER")];
 
-/// The same as [`program`], but at full size one for each released commit.
+/// The released programs and what to call them: those that the variables name, or else all, which
+/// are built here. That takes minutes.
 pub(crate) fn released() -> Vec<(PathBuf, String)> {
-    match sized(false, true) && std::env::var_os("REHOME_OLDER").is_none() {
-        true => RELEASED.map(|commit| (build(commit), format!("commit {commit}"))).into(),
-        false => program().into_iter().collect(),
+    let named = RELEASED.iter().filter_map(|(_, variable)| named(variable));
+    let named: Vec<_> = named.map(|it| (it.clone(), it.display().to_string())).collect();
+    if named.is_empty() {
+        return RELEASED.map(|(commit, _)| (build(commit), format!("commit {commit}"))).into();
     }
+    named
 }
 
-/// An earlier program and what to call it: the one that `REHOME_OLDER` names, else, at full size,
-/// the oldest released one, built here. `None` at the short size: to build takes minutes.
-pub(crate) fn program() -> Option<(PathBuf, String)> {
-    if let Some(told) = std::env::var_os("REHOME_OLDER") {
-        let program = PathBuf::from(told);
-        assert!(program.is_file(), "REHOME_OLDER names no program: {}", program.display());
-        let name = program.display().to_string();
-        return Some((program, name));
-    }
-    sized(false, true).then(|| (build(RELEASED[0]), format!("commit {}", RELEASED[0])))
+/// The program of the first release.
+pub(crate) fn oldest() -> PathBuf {
+    let (commit, variable) = RELEASED[0];
+    named(variable).unwrap_or_else(|| build(commit))
+}
+
+fn named(variable: &str) -> Option<PathBuf> {
+    let program = Path::new(&std::env::var_os(variable)?).canonicalize();
+    let program = program.unwrap_or_else(|error| panic!("{variable} names no program: {error}"));
+    assert_ne!(Path::new(PROGRAM).canonicalize().ok().as_ref(), Some(&program), "{variable}");
+    Some(program)
 }
 
 /// Beside the program under test, with the same profile and a target directory of its own: what

@@ -14,18 +14,18 @@ use super::{pack, repository};
 use crate::harness::process::PROGRAM;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::{sized, wait_for, wait_until};
+use crate::harness::{wait_for, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// All that is named after Rehome, or belongs to its user.
 const TRACES: &str = "find / -xdev '(' -name '*rehome*' -o -user rehome ')' -not -path '/run/*'";
 
 #[test]
+#[ignore = "needs a clean Debian: from `cargo xtask test --full`, or in REHOME_DEBIAN"]
 fn it_is_installed_serves_is_upgraded_under_load_and_is_removed() {
-    let made = sized(None, Some(repository().join("target/tools/debian")));
-    let Some(clean) = std::env::var_os("REHOME_DEBIAN").map(PathBuf::from).or(made) else {
-        return println!("nothing was done: this needs the full form, or REHOME_DEBIAN");
-    };
+    let installed = repository().join("target/tools/debian");
+    let clean = std::env::var_os("REHOME_DEBIAN").map_or(installed, PathBuf::from);
+    assert!(clean.is_dir(), "no {clean:?}: run `cargo xtask test --full --only install`");
     let stage = Stage::new("package_installed");
     let system = System::boot(&stage, &clean);
     let before = std::env::var_os("REHOME_PACKED_BEFORE").unwrap_or_else(|| PROGRAM.into());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// A part that costs so many times what it did is told.
-const TOLD_FROM: f64 = 1.05;
+pub(super) const TOLD_FROM: f64 = 1.03;
 /// Functions that are named as the place of a rise.
 const PLACES: usize = 8;
 const WHOLE: &str = "whole call";
@@ -71,7 +71,11 @@ impl Counts {
             entries.fold(0.0, |sum, (_, cost)| sum + cost)
         };
         let parts = PARTS.iter().map(|(name, functions)| (*name, cost(functions)));
-        parts.chain([(WHOLE, self.own.values().sum())]).collect()
+        parts.chain([(WHOLE, self.whole())]).collect()
+    }
+
+    pub(super) fn whole(&self) -> f64 {
+        self.own.values().sum()
     }
 }
 

@@ -47,16 +47,21 @@ pub(super) fn differs(root: &Path, commit: &str) -> Result<bool, String> {
     Ok(!run::capture(command)?.is_empty())
 }
 
-/// `engine`, and the crates of the workspace that it needs, also for its tests.
+/// Whether this file is different in `commit`.
+pub(super) fn file_differs(root: &Path, commit: &str, file: &str) -> Result<bool, String> {
+    Ok(!run::capture(git(root, &["diff", "--name-only", commit, "--", file]))?.is_empty())
+}
+
+/// The folders of `engine`, and of the crates of the workspace that it needs, also for its tests.
 fn crates_of_the_bench(metadata: &Value) -> BTreeSet<&str> {
     let packages = || metadata["packages"].as_array().into_iter().flatten();
     let (mut found, mut waiting) = (BTreeSet::from(["engine"]), vec!["engine"]);
     while let Some(name) = waiting.pop() {
-        let package = packages().find(|package| package["name"] == name);
+        let package = packages().find(|package| package["name"] == format!("rehome-{name}"));
         let needs = package.and_then(|it| it["dependencies"].as_array()).into_iter().flatten();
         let needs = needs.filter(|it| it["path"].is_string());
         let needs = needs.filter(|it| name == "engine" || it["kind"] != "dev");
-        let needs = needs.filter_map(|it| it["name"].as_str());
+        let needs = needs.filter_map(|it| it["name"].as_str()?.strip_prefix("rehome-"));
         waiting.extend(needs.filter(|name| found.insert(*name)));
     }
     found

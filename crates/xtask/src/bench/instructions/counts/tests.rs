@@ -28,8 +28,8 @@ fn a_part_counts_once_with_all_that_it_calls() {
 }
 
 #[test]
-fn five_percent_more_are_told_with_the_place() {
-    assert_eq!(verdict(&counts(1_098), &counts(1_000)), "no part costs 5 % more\n");
+fn three_percent_more_are_told_with_the_place() {
+    assert_eq!(verdict(&counts(1_058), &counts(1_000)), "no part costs 3 % more\n");
     let told = verdict(&counts(1_102), &counts(1_000));
     let told: Vec<&str> = told.lines().map(str::trim).collect();
     assert_eq!(told[0], "DEARER: step costs 5.1 % more");

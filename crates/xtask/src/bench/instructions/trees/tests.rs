@@ -22,8 +22,10 @@ fn only_a_change_of_what_the_bench_runs_is_compared() {
     let root = &folder.below("clone").unwrap();
     run::capture(git(root, &["init"])).unwrap();
     put(root, "Cargo.toml", "[workspace]\nmembers = ['crates/*']\nresolver = '3'\n");
-    for (name, needs) in [("engine", "call = { path = '../call' }"), ("call", ""), ("node", "")] {
-        let manifest = format!("[package]\nname = '{name}'\n[dependencies]\n{needs}\n");
+    for (name, needs) in
+        [("engine", "rehome-call = { path = '../call' }"), ("call", ""), ("node", "")]
+    {
+        let manifest = format!("[package]\nname = 'rehome-{name}'\n[dependencies]\n{needs}\n");
         put(root, &format!("crates/{name}/Cargo.toml"), &manifest);
         put(root, &format!("crates/{name}/src/lib.rs"), "");
     }

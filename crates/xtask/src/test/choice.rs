@@ -1,0 +1,67 @@
+//! Chooses the tests of a form by [`lists`], and says why each other one is left out.
+
+use super::{Form, lists};
+
+/// One test of a test program.
+pub(super) struct Case {
+    /// The folder of its crate and its target, such as `xtask-wan`.
+    pub(super) program: String,
+    pub(super) name: String,
+    pub(super) is_ignored: bool,
+}
+
+impl Case {
+    /// Whether this entry of a list names the test.
+    pub(super) fn is(&self, entry: &str) -> bool {
+        match entry.strip_suffix('$') {
+            Some(whole) => self.name == whole,
+            None => self.name.starts_with(entry) || self.program == entry,
+        }
+    }
+
+    fn find<'a>(&self, list: &[(&'a str, &'a str)]) -> Option<(&'a str, &'a str)> {
+        list.iter().copied().find(|(entry, _)| self.is(entry))
+    }
+
+    /// The reason for which `form` leaves the test out, and the entry that says so. `is_set` tells
+    /// whether the environment has a variable.
+    pub(super) fn left_out(
+        &self,
+        form: Form,
+        is_set: impl Fn(&str) -> bool,
+    ) -> Option<(String, &'static str)> {
+        if form == Form::Full {
+            return None;
+        }
+        if let Some((entry, name)) = self.find(lists::PREREQUISITES).filter(|it| !is_set(it.1)) {
+            return Some((format!("needs --full or {name}"), entry));
+        }
+        if let Some((entry, _)) = self.find(lists::SIMULATED) {
+            return Some(("simulated here, and real with --full".into(), entry));
+        }
+        let (entry, what) = self.find(lists::NOT_QUICK).filter(|_| form == Form::Quick)?;
+        Some((format!("needs {what}"), entry))
+    }
+}
+
+/// Where the lists and the tests of the whole workspace disagree.
+pub(super) fn mistakes(all: &[Case]) -> Vec<String> {
+    let placed = lists::FIRST.iter().chain(lists::LAST).map(|(entry, _)| *entry);
+    let others = [lists::SIMULATED, lists::PREREQUISITES, lists::NOT_QUICK].concat();
+    let entries = placed.chain(others.iter().map(|it| it.0)).chain(lists::UNIT_FIRST.to_vec());
+    let stale = entries.filter(|entry| !all.iter().any(|case| case.is(entry)));
+    let mut mistakes: Vec<_> = stale.map(|entry| format!("`{entry}` names no test")).collect();
+    for (moved, stays) in lists::SIMULATED {
+        let runs = |case: &Case| case.is(stays) && case.left_out(Form::Short, |_| false).is_none();
+        if !all.iter().any(runs) {
+            mistakes.push(format!("the short form runs no `{stays}` in place of `{moved}`"));
+        }
+    }
+    for case in all.iter().filter(|it| it.is_ignored != it.find(lists::PREREQUISITES).is_some()) {
+        mistakes.push(format!("`{}` must be ignored and in PREREQUISITES, or neither", case.name));
+    }
+    mistakes.iter().map(|it| format!("crates/xtask/src/test/lists.rs: {it}")).collect()
+}
+
+#[cfg(test)]
+mod tests;
