@@ -187,7 +187,8 @@ impl Message for Destination {
                 write_each!(
                     base, out,
                     name: Bytes = 2, port: u16 = 3, attempt: u8 = 5,
-                    transport: Option<Transport> = 24, by_srv: bool = 26, at: Option<TransportAddress> = 27
+                    transport: Option<Transport> = 24, by_srv: bool = 26,
+                    at: Option<TransportAddress> = 27
                 );
             }
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use call::Heard;
-use call::trunk::{Carrier, Proof, Register, Standing, Trunk, inquiry};
+use call::trunk::{Carrier, Proof, Register, RegistrationStatus, Trunk, inquiry};
 use engine::Input;
 use sip_message::{Method, Request};
 
@@ -49,7 +49,7 @@ fn registering() -> (World, Request) {
     (world, register)
 }
 
-fn standing(world: &mut World, engine: u64) -> Standing {
+fn standing(world: &mut World, engine: u64) -> RegistrationStatus {
     world.input(engine, Input::Told(Box::new(inquiry("carrier", 1, false))));
     let Some((_, Heard::Taken { call, .. })) = world.heard.pop() else { panic!("no answer") };
     serde_json::from_str(&call).expect("JSON")
@@ -82,7 +82,7 @@ fn each_server_gets_one_register_before_the_pause() {
     let second = only(&mut world, B);
     answer(&mut world, 1, B, &second, 503);
     assert_eq!(world.sent.len(), 0);
-    let Standing { failures, problem, .. } = standing(&mut world, 1);
+    let RegistrationStatus { failures, problem, .. } = standing(&mut world, 1);
     assert_eq!((failures, problem.as_deref()), (1, Some("503 Service Unavailable")));
 }
 
@@ -108,6 +108,6 @@ fn the_registration_of_an_earlier_account_counts_for_nothing() {
     assert!(standing(&mut world, 1).transport.is_some());
     world.config.setting.trunks[0].account = "sip:acme@other.example".parse().expect("a URI");
     world.input(1, Input::Changed(Box::new(world.config.clone())));
-    let Standing { registrar, expires_in_s, .. } = standing(&mut world, 1);
+    let RegistrationStatus { registrar, expires_in_s, .. } = standing(&mut world, 1);
     assert_eq!((registrar, expires_in_s), (None, None));
 }
