@@ -19,9 +19,6 @@ jobs:
       image: rust:1.95-bookworm
       # They make networks and mounts, wait until orphans are reaped, and start Chromium.
       options: --privileged --init --shm-size 1g
-    env:
-      # A fresh checkout is built once.
-      CARGO_INCREMENTAL: "0"
     steps:
       - uses: actions/checkout@v5
         with:

@@ -147,7 +147,7 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
     }
     install::ensure(install::BENCH)?;
     if !arguments.iter().any(|argument| argument.starts_with("--program")) {
-        run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
+        run::cargo(root, &["build", "--profile=dist", "--quiet", "-p", "rehome"], &[])?;
     }
     bench::run(root, arguments)
 }
@@ -156,7 +156,7 @@ fn bench(root: &Path, arguments: &[String]) -> Result<(), String> {
 fn dictionary(root: &Path, options: &dictionary::Options) -> Result<(), String> {
     if options.needs_servers() {
         install::ensure(install::TEST)?;
-        run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
+        run::cargo(root, &["build", "--profile=dist", "--quiet", "-p", "rehome"], &[])?;
     }
     if cfg!(debug_assertions) && options.measure {
         let again = ["run", "--release", "--quiet", "-p", "xtask", "--", "dictionary", "--measure"];

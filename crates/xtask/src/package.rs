@@ -60,7 +60,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
     let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     let target = root.join(target);
     if options.program.is_none() {
-        run::cargo(root, &["build", "--release", "--locked", "-p", "rehome"], &[])?;
+        run::cargo(root, &["build", "--profile=dist", "--locked", "-p", "rehome"], &[])?;
     }
     let program = options.program.clone().unwrap_or_else(|| target.join("release/rehome"));
     let out = options.out.clone().unwrap_or_else(|| target.join("package"));

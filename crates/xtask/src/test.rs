@@ -70,7 +70,11 @@ impl Run<'_> {
 
     /// Whether the test runs. If it does not, the end of the run says so.
     fn takes(&self, case: &Case) -> bool {
-        let is_set = |name: &str| std::env::var_os(name).is_some();
+        // Without the variable, tests look for the corpora beside the checkout.
+        let has_corpora = || self.root.with_file_name("shared").join("corpora").is_dir();
+        let is_set = |name: &str| {
+            std::env::var_os(name).is_some() || name == choice::CORPORA && has_corpora()
+        };
         let Some((why, entry)) = case.left_out(self.form, is_set) else { return true };
         self.leave_out(&why, entry.trim_end_matches('$'));
         false
@@ -285,7 +289,7 @@ fn build(root: &Path, full: bool) -> Result<(), String> {
     if !full {
         return Ok(());
     }
-    let programs = ["build", "--release", "--quiet", "--workspace", "--bins", "--locked"];
+    let programs = ["build", "--profile=dist", "--quiet", "--workspace", "--bins", "--locked"];
     run::cargo(root, &programs, &["--examples".to_owned()])
 }
 

@@ -98,10 +98,10 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
 fn build(root: &Path) -> Result<PathBuf, String> {
     run::cargo(
         root,
-        &["build", "--release", "--quiet", "-p", "rehome", "--example", "chain"],
+        &["build", "--profile=dist", "--quiet", "-p", "rehome", "--example", "chain"],
         &[],
     )?;
-    Ok(root.join("target/release/examples/chain"))
+    Ok(root.join("target/dist/examples/chain"))
 }
 
 fn python(root: &Path, address: SocketAddr) -> Result<Server, String> {

@@ -88,8 +88,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
 }
 
 pub(super) fn build(root: &Path) -> Result<PathBuf, String> {
-    run::cargo(root, &["build", "--release", "--quiet", "-p", "rehome"], &[])?;
-    Ok(root.join("target/release/rehome"))
+    run::cargo(root, &["build", "--profile=dist", "--quiet", "-p", "rehome"], &[])?;
+    Ok(root.join("target/dist/rehome"))
 }
 
 struct Load<'a> {

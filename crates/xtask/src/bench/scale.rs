@@ -72,7 +72,7 @@ enum Part {
 
 /// Runs the bench and prints its tables.
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
-    let program = options.program.clone().unwrap_or_else(|| root.join("target/release/rehome"));
+    let program = options.program.clone().unwrap_or_else(|| root.join("target/dist/rehome"));
     let program =
         program.canonicalize().map_err(|error| format!("{}: {error}", program.display()))?;
     let rig = Rig::new(root, program, Folder::new("bench-scale")?);

@@ -356,7 +356,7 @@ pub(crate) struct Originals {
 
 /// The program that is measured: the one that was given, or else the release build.
 pub(crate) fn program(root: &Path, given: Option<PathBuf>) -> PathBuf {
-    given.unwrap_or_else(|| root.join("target/release/rehome"))
+    given.unwrap_or_else(|| root.join("target/dist/rehome"))
 }
 
 fn serve(program: &Path, name: &'static str, config: &Path) -> Result<Server, String> {

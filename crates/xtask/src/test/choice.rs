@@ -2,6 +2,9 @@
 
 use super::{Form, lists};
 
+/// The variable that names the folder of the torture messages.
+pub(super) const CORPORA: &str = "REHOME_CORPORA";
+
 /// One test of a test program.
 pub(super) struct Case {
     /// The folder of its crate and its target, such as `xtask-wan`.
@@ -36,6 +39,9 @@ impl Case {
         if let Some((entry, name)) = self.find(lists::PREREQUISITES).filter(|it| !is_set(it.1)) {
             return Some((format!("needs --full or {name}"), entry));
         }
+        if let Some(entry) = lists::OF_CORPORA.iter().find(|it| self.is(it) && !is_set(CORPORA)) {
+            return Some((format!("needs {CORPORA}"), entry));
+        }
         if let Some((entry, _)) = self.find(lists::SIMULATED) {
             return Some(("simulated here, and real with --full".into(), entry));
         }
@@ -48,7 +54,9 @@ impl Case {
 pub(super) fn mistakes(all: &[Case]) -> Vec<String> {
     let placed = lists::FIRST.iter().chain(lists::LAST).map(|(entry, _)| *entry);
     let others = [lists::SIMULATED, lists::PREREQUISITES, lists::NOT_QUICK].concat();
-    let entries = placed.chain(others.iter().map(|it| it.0)).chain(lists::UNIT_FIRST.to_vec());
+    let entries = placed
+        .chain(others.iter().map(|it| it.0))
+        .chain([lists::UNIT_FIRST, lists::OF_CORPORA].concat());
     let stale = entries.filter(|entry| !all.iter().any(|case| case.is(entry)));
     let mut mistakes: Vec<_> = stale.map(|entry| format!("`{entry}` names no test")).collect();
     for (moved, stays) in lists::SIMULATED {

@@ -93,6 +93,11 @@ pub(super) const PREREQUISITES: &[(&str, &str)] = &[
     ("upgrade::d4", "REHOME_OLDER"),
 ];
 
+/// Tests that read the torture messages of RFC 4475 and RFC 5118, which the repository may not
+/// hold. Only the full form insists on them.
+pub(super) const OF_CORPORA: &[&str] =
+    &["sip-message-torture", "torture::", "transports::corpora::"];
+
 /// Unit tests that a busy machine can fail. They run before all others, with nothing beside them.
 pub(super) const UNIT_FIRST: &[&str] = &["database::"];
 
@@ -103,8 +108,6 @@ pub(super) const COMPUTING: &[&str] = &["balancer", "call", "engine", "replica",
 /// Unit tests that `--quick` leaves out, and what they need.
 pub(super) const NOT_QUICK: &[(&str, &str)] = &[
     ("xtask-wan", "root"),
-    ("sip-message-torture", "the messages of RFC 4475"),
-    ("torture::no_", "the messages of RFC 4475"),
     ("net::link::tests::silence::a_peer_whose_machine", "root"),
     ("admin::metrics::tests::promtool", "promtool"),
     ("admin::metrics::tests::rules_and", "promtool"),

@@ -73,7 +73,7 @@ pub(super) fn build(root: &Path) -> Result<Vec<Test>, String> {
 
 /// Builds the end-to-end tests of the full form, which measure what is released.
 pub(super) fn build_released(root: &Path) -> Result<Vec<Test>, String> {
-    build_some(root, &["--release", "--package", "rehome", "--test", "*"])
+    build_some(root, &["--profile=dist", "--package", "rehome", "--test", "*"])
 }
 
 fn build_some(root: &Path, which: &[&str]) -> Result<Vec<Test>, String> {
@@ -115,7 +115,7 @@ fn test_of(line: &str) -> Option<Test> {
 
 /// A program that the build step made.
 pub(super) fn program(root: &Path, full: bool, name: &str) -> Command {
-    let folder = if full { "target/release" } else { "target/quick" };
+    let folder = if full { "target/dist" } else { "target/quick" };
     let mut command = Command::new(root.join(folder).join(name));
     command.current_dir(root);
     command

@@ -22,7 +22,7 @@ const RESULT: &str = "bench/results/soak.json";
                   in runs of 6 minutes and more.\n\nExamples:\n  \
                   sudo -E cargo xtask soak --minutes 30\n  \
                   sudo -E cargo xtask soak --minutes 5 --every 10 --seed 42\n  \
-                  sudo -E cargo xtask soak --minutes 60 --program target/release/rehome")]
+                  sudo -E cargo xtask soak --minutes 60 --program target/dist/rehome")]
 pub(crate) struct Options {
     /// For how long calls are placed.
     #[arg(long, value_parser = value_parser!(u64).range(1..=10_080))]
