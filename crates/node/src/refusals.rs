@@ -1,6 +1,6 @@
 //! Logs each refusal that leaves, at level `debug`: who was refused, what, and why.
 //!
-//! `RUST_LOG=info,crate::refusals=debug` shows these lines beside the usual ones. Their number in
+//! `RUST_LOG=info,node::refusals=debug` shows these lines beside the usual ones. Their number in
 //! each second is limited, so that a flood of refusals cannot fill a disk. The next line tells how
 //! many were left out. Text from a peer is escaped and shortened.
 

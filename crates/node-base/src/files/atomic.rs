@@ -38,11 +38,7 @@ pub fn write_keeping_owner(path: &Path, text: &str) -> io::Result<bool> {
 /// Makes the name of `path`, or its removal, durable.
 pub fn sync_folder_of(path: &Path) -> io::Result<()> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    match File::open(folder.unwrap_or(Path::new("."))) {
-        // A folder that may be written but not read cannot be synced.
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
-        folder => folder?.sync_all(),
-    }
+    File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
 }
 
 /// The steps of [`write()`], for a writer that has work to do between them. A file has one writer

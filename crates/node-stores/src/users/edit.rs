@@ -52,9 +52,7 @@ pub(super) fn change(
     if old.contains("\r\n") {
         new = new.replace("\r\n", "\n").replace('\n', "\r\n");
     }
-    let was_public = node_base::files::atomic::write_keeping_owner(&path, &new).map_err(failed)?;
-    folder.sync_all().map_err(failed)?;
-    Ok(was_public)
+    node_base::files::atomic::write_keeping_owner(&path, &new).map_err(failed)
 }
 
 fn added(text: &str, change: &Change) -> Result<String, TomlError> {

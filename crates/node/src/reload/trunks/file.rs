@@ -159,8 +159,7 @@ impl TrunkFile {
             Some(copy) => copy.stage(text).and_then(|()| copy.keep()),
             None => node_base::files::atomic::write_keeping_owner(path, text).map(drop),
         };
-        let synced = written.and_then(|()| File::open(path.parent().unwrap_or(path))?.sync_all());
-        synced.map_err(|error| unwritable(path, &error))?;
+        written.map_err(|error| unwritable(path, &error))?;
         if plan.forgets_password {
             drop(fs::remove_file(password_file));
         }
