@@ -1,6 +1,6 @@
 //! Which keys change in a running process, and the configuration that results.
 //!
-//! [`is_live`] and [`merged`] must agree on which keys these are. Changing any other key needs a
+//! `is_live` and [`merged`] must agree on which keys these are. Changing any other key needs a
 //! restart.
 
 #[cfg(test)]

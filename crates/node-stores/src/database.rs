@@ -283,7 +283,7 @@ impl Database {
     }
 
     /// Takes an order, or refuses it at once; it never waits. An order alone that is larger than
-    /// [`WAITING_BYTES_MAX`] is always refused.
+    /// `WAITING_BYTES_MAX` is always refused.
     pub fn order(&self, order: Command) -> Result<(), Refusal> {
         let Some(taken) = self.room.take(order.bytes()) else {
             return Err(order.refused(Why::Full));

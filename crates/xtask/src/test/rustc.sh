@@ -1,9 +1,9 @@
 #!/bin/sh
-# Runs rustc for the build of the short form. These tests put no load on their own code, and
-# optimising them takes minutes. A profile of cargo cannot tell a library from its tests.
+# Runs rustc for the build of the short form. Optimising a test program takes longer than it saves,
+# except for those named here: they compute for long, or judge audio in real time. A profile of
+# cargo cannot tell a library from its tests.
 case "$CARGO_CRATE_NAME" in
-node* | tier_protocol | xtask | applications | interface | servlet | user_agent | processes | \
-    host | admission | edge | diameter_client | rehome)
-    case " $* " in *" --test "*) exec "$@" -C opt-level=0 ;; esac ;;
+balancer | replica | two_sites | spilled_ram | sim | phones) ;;
+*) case " $* " in *" --test "*) exec "$@" -C opt-level=0 ;; esac ;;
 esac
 exec "$@"

@@ -2,7 +2,7 @@
 //!
 //! A standby accepts connections too, and answers with the rows that it has received so far. A call
 //! whose row is not among them would be taken for lost. So a standby is never used for
-//! calls, and all their connections go to the same server. Users may be read with less [`Access`].
+//! calls, and all their connections go to the same server. Users may be read with less `Access`.
 //!
 //! All addresses are asked at once, also the several addresses of one name. So a server that is
 //! dead, or that accepts connections and never answers, does not delay the others.
