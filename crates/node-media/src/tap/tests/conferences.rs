@@ -102,10 +102,11 @@ async fn a_room_outlasts_a_rotation_of_the_secret_and_its_old_pin_does_not() {
     let janus = Janus::start(scratch.path(), "m1");
     let tap = Tapped::start(&scratch, "r1", &janus.section());
     let mixers = Mixers::of(&tap.config).unwrap();
-    let ((room, old_pin), old, new) = (mixers.id_and_pin("700"), [0x5a; 32], [9; 32]);
+    let (old, new) = (tap.config.secret_bytes().unwrap(), [9; 32]);
+    let ((room, old_pin), naming) = (mixers.id_and_pin("700"), *old.first_chunk().unwrap());
     let mut phones = Vec::new();
     for (who, current, second) in [("a", old, Some(new)), ("b", new, Some(old)), ("c", new, None)] {
-        tap.config.keyring().set(vocab::TokenSecret::rotated([0x5a; 16], current, second));
+        tap.config.keyring().set(vocab::TokenSecret::rotated(naming, current, second));
         phones.push(tap.alone(who, 500).await);
         tap.done(who, join("700", who)).await;
     }
