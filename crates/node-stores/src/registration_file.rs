@@ -64,6 +64,8 @@ impl RegistrationFile {
         }
         let restored = found.records.len() as u64;
         let file = to_append(path)?;
+        // A symbolic link may lead to the volume that lasts, so its target is what is replaced.
+        let path = &fs::canonicalize(path)?;
         let mut opened = Self {
             path: path.to_owned(),
             secret,

@@ -97,3 +97,15 @@ fn another_file_is_left_alone() {
     assert!(error.to_string().contains("no file of registrations"), "{error}");
     assert_eq!(fs::read_to_string(&path).unwrap(), "[[user]]\n");
 }
+
+#[test]
+fn a_symbolic_link_stays_and_its_target_has_the_registrations() {
+    let scratch = Scratch::new("keep-file-link");
+    let [link, target] = ["link", "target"].map(|name| scratch.path().join(name));
+    std::os::unix::fs::symlink(&target, &link).unwrap();
+    let (mut file, _) = RegistrationFile::open(&link, secret()).unwrap();
+    file.append(&registered(0));
+    file.flush();
+    assert!(link.is_symlink());
+    assert_eq!(RegistrationFile::open(&target, secret()).unwrap().1.len(), 1);
+}
