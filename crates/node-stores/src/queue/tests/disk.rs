@@ -1,6 +1,6 @@
 //! The file of the queue on a disk that is full, fails, or loses its power (D16 to D18).
 //!
-//! The queue runs in a process of its own, behind `tests/e2e/harness/disk/shim.c`.
+//! The queue runs in a process of its own, behind the shim of `test_support::disk`.
 
 use std::io::Write as _;
 use std::path::PathBuf;

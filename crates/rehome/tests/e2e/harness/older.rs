@@ -37,6 +37,8 @@ fn named(variable: &str) -> Option<PathBuf> {
 fn build(commit: &str) -> PathBuf {
     let ours = Path::new(PROGRAM).parent().expect("cargo puts programs into folders");
     let profile = ours.file_name().and_then(|name| name.to_str()).expect("cargo's own name");
+    // The released commits have no `dist`: their `release` is optimised as that is.
+    let profile = if profile == "dist" { "release" } else { profile };
     let target = ours.parent().expect("the target directory").join("older").join(&commit[..7]);
     let source = target.join("source");
     std::fs::create_dir_all(&source).expect("the target directory is writable");
