@@ -64,7 +64,7 @@ impl RegistrationFile {
         }
         let restored = found.records.len() as u64;
         let file = to_append(path)?;
-        // A symbolic link may lead to the volume that lasts, so its target is what is replaced.
+        // A symbolic link may point to a persistent volume, so a rewrite replaces its target.
         let path = &fs::canonicalize(path)?;
         let mut opened = Self {
             path: path.to_owned(),

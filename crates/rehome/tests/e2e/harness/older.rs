@@ -37,7 +37,7 @@ fn named(variable: &str) -> Option<PathBuf> {
 fn build(commit: &str) -> PathBuf {
     let ours = Path::new(PROGRAM).parent().expect("cargo puts programs into folders");
     let profile = ours.file_name().and_then(|name| name.to_str()).expect("cargo's own name");
-    // The released commits have no `dist`: their `release` is optimised as that is.
+    // The released commits have no profile `dist`; `release` is their fully optimised one.
     let profile = if profile == "dist" { "release" } else { profile };
     let target = ours.parent().expect("the target directory").join("older").join(&commit[..7]);
     let source = target.join("source");
