@@ -57,7 +57,7 @@ impl Media<'_> {
             self.note_message(leg, input);
         } else if let Input::Replied(replied) = input {
             return self.on_replied(replied);
-        } else if input == Input::Activate {
+        } else if matches!(input, Input::Activate | Input::Resume { .. }) {
             self.on_taken_over();
         } else if input == Input::Nudged {
             if self.sound.sessions.is_empty() {

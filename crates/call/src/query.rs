@@ -8,6 +8,7 @@ pub(crate) mod matching;
 pub(crate) mod named_dialog;
 pub(crate) mod prack;
 pub(crate) mod progress;
+pub(crate) mod protection;
 pub(crate) mod reordering;
 pub(crate) mod routes;
 pub(crate) mod schema;

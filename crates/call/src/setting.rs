@@ -41,7 +41,8 @@ const BYE_CHALLENGERS_MAX: usize = 64;
 
 /// The highest schema that this version writes and reads. A record's schema is
 /// the lowest version that can read it: fields that an older version may pass over do not raise it.
-pub const SCHEMA: u32 = SCHEMA_FLOWS;
+/// No record has schema 5: it announces [`Input::Resume`](crate::Input::Resume).
+pub const SCHEMA: u32 = 5;
 
 /// In place of the number of a servlet: no servlet hears of this leg or request.
 pub(crate) const NO_SERVLET: u16 = u16::MAX;
@@ -91,6 +92,8 @@ pub struct Setting {
     pub bye_challengers: Vec<String>,
     /// The applications, by [`number_of`] their names, whose calls cross while they ring.
     pub early: BTreeSet<u16>,
+    /// Which calls wait for the backup site.
+    pub protection: Protection,
     /// Calls that end are written down.
     pub accounts: bool,
     /// When peers are taken to be behind NAT.
@@ -113,6 +116,15 @@ pub struct Setting {
     pub media: Option<media::MediaSetting>,
     /// Bounds on one call.
     pub limits: CallLimits,
+}
+
+/// The levels of protection: `acknowledged`, or else `steady`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Protection {
+    /// The level of the site.
+    pub is_acknowledged: bool,
+    /// The applications, by [`number_of`] their names, that have the other level.
+    pub exceptions: BTreeSet<u16>,
 }
 
 /// Intervals of session timers (RFC 4028).
@@ -190,6 +202,7 @@ impl Setting {
             may_be_replaced: false,
             bye_challengers: Vec::new(),
             early: BTreeSet::new(),
+            protection: Protection::default(),
             accounts: false,
             nat: Nat::default(),
             rules: None,

@@ -7,6 +7,7 @@ mod doubt;
 mod ghost;
 mod media;
 mod prack;
+mod resumed;
 mod tear_down;
 pub mod termination;
 
@@ -84,6 +85,7 @@ impl Call {
             Input::Told(told) => stepper.news.push_back(News::Told(Box::new(told.clone()))),
             Input::Due => stepper.on_due(),
             Input::Activate => stepper.on_activate(),
+            Input::Resume { is_overdue } => activate::resume(stepper, is_overdue),
             Input::Nudged => {}
         };
         self.stepped(before, now, setting, |stepper| prack::around(stepper, input, sip))

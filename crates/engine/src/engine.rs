@@ -27,6 +27,7 @@ use crate::news::{self, Newsstand};
 use crate::next_hops::Hops;
 use crate::overload::{Overload, Verdict};
 use crate::planted::Planted;
+use crate::protection::Tryings;
 use crate::reader::Answer;
 use crate::registrations::Registrations;
 use crate::site_inbox::{SiteInbox, ToTier};
@@ -72,6 +73,7 @@ pub struct Engine {
     pub(crate) refusals: Refusals,
     pub(crate) turns: Turns,
     pub(crate) tellers: Tellers,
+    pub(crate) tryings: Tryings,
     pub(crate) terminations: Terminations,
     pub(crate) lookups: Lookups,
     pub(crate) registrations: Registrations,
@@ -107,6 +109,7 @@ impl Engine {
             refusals: Refusals::default(),
             turns: Turns::default(),
             tellers: Tellers::default(),
+            tryings: Tryings::default(),
             terminations: Terminations::default(),
             lookups: Lookups::default(),
             registrations: Registrations::new(config.limits.registrations_per_s),
@@ -542,7 +545,8 @@ impl Engine {
                 self.on_read(now, key, turn, Answer::Confirmed(from));
             }
             Reply::Confirmed { key, turn } => self.on_confirmed(now, from, key, turn),
-            Reply::Stored { key, stamp } => self.on_stored(now, from, key, stamp),
+            Reply::Stored { key, stamp } => self.on_stored(now, from, (key, stamp), false),
+            Reply::Unprotected { key, stamp } => self.on_stored(now, from, (key, stamp), true),
             Reply::Refused { key, stamp, why } => {
                 self.on_refused(now, key, stamp, why, is_primary);
             }

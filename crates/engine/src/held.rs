@@ -2,11 +2,13 @@
 //!
 //! Effects leave an engine only through [`Held::release`], which requires a proof. The proof is
 //! made from answers of replicas alone: either every replica of a view has stored the put, or the
-//! record that explains the effects was stored before this turn began.
+//! record that explains the effects was stored before this turn began. If the put
+//! awaits the backup site, the primary's answer also proves that it has crossed, or says that the
+//! link is unprotected.
 
 use std::collections::BTreeSet;
 
-use call::Effect;
+use call::{Effect, Heard};
 use tier_protocol::{Cause, Doubt};
 use vocab::{Epoch, LockToken, ReplicaId, Stamp};
 
@@ -73,6 +75,15 @@ impl Held {
     /// Keeps what a step decided that changed nothing.
     pub(crate) fn unchanged(effects: Vec<Effect>) -> Self {
         Self { stamp: None, effects, arrivals: Vec::new() }
+    }
+
+    /// The backup site lacks the put, which the answers to programs have to say.
+    pub(crate) fn note_unprotected(&mut self) {
+        for effect in &mut self.effects {
+            if let Effect::Heard { heard: Heard::Taken { is_unprotected, .. }, .. } = effect {
+                *is_unprotected = true;
+            }
+        }
     }
 
     /// Lets the effects out.

@@ -40,6 +40,7 @@ mod outside;
 mod overload;
 mod partition_map;
 mod planted;
+mod protection;
 mod quarantine;
 mod reader;
 mod reading;

@@ -189,8 +189,11 @@ impl Lookups {
         });
         if question.key == PROGRAM {
             let ticket = u64::from_le_bytes(std::array::from_fn(|at| question.id.0.0[at]));
-            let heard =
-                state.map_or(Heard::NotNow, |call| Heard::Taken { call, is_repeated: false });
+            let heard = state.map_or(Heard::NotNow, |call| Heard::Taken {
+                call,
+                is_repeated: false,
+                is_unprotected: false,
+            });
             return to.tier.push(Output::Heard { ticket, heard });
         }
         let replied = state.map(|state| Replied {

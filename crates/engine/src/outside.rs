@@ -53,10 +53,11 @@ impl Engine {
                 let told = Told { ticket, application, key, idempotency_key, body };
                 self.on_told(now, told, Some((from, engine)));
             }
-            Telling::Heard { engine, ticket, hearing, call } if engine == self.config.engine => {
-                self.tier
-                    .out
-                    .extend(self.tellers.answer_here(ticket, tellers::heard(hearing, call)));
+            Telling::Heard { engine, ticket, hearing, call, is_unprotected }
+                if engine == self.config.engine =>
+            {
+                let heard = tellers::heard(hearing, call, is_unprotected);
+                self.tier.out.extend(self.tellers.answer_here(ticket, heard));
             }
             Telling::Announce { editions } => news::pass_on(&mut self.tier, None, &editions, &[]),
             Telling::Heard { .. } | Telling::Send { .. } => self.stats.strays += 1,

@@ -131,17 +131,21 @@ impl Engine {
         self.turns.keep(key, turn);
     }
 
-    /// Whether the copy that sleeps here rings, while batches of its home wait on the queue: the
-    /// answered call may be in them, and woken now it would be lost. Not for ever: a queue that
+    /// Whether batches on the queue may hold what a waking of this copy would lose: a state that
+    /// was acknowledged to a peer, or the answer of a call that rings. Not for ever: a queue that
     /// does not drain keeps nobody from what is here.
-    pub(crate) fn may_be_answered(
+    pub(crate) fn may_be_outdated(
         &mut self,
         now: Instant,
         key: CallKey,
         turn: &mut Turn,
         record: &Record,
     ) -> bool {
-        if !self.sites.waits_from(record.header.home()) || !step::rings(key, record, now) {
+        let is_exact = self.config.setting.protection != call::Protection::default()
+            || record.header.is_whole();
+        if !self.sites.waits_from(record.header.home())
+            || !is_exact && !step::rings(key, record, now)
+        {
             return false;
         }
         let first = turn.seek.early_since.is_none();
@@ -153,7 +157,7 @@ impl Engine {
     }
 
     /// Asks for the call again in a moment.
-    pub(crate) fn await_answered(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
+    pub(crate) fn await_batches(&mut self, now: Instant, key: CallKey, mut turn: Turn) {
         turn.state = State::Pause;
         turn.until = now + self.config.limits.seek_every * EARLY_PAUSES;
         turn.wake_at = turn.until;

@@ -20,6 +20,7 @@ use vocab::{CallKey, Instant, Label, TokenSecret};
 use crate::arrival::{Arrival, Content};
 use crate::bounds::{Bounds, Hindrance};
 use crate::cache::{Cached, Lent};
+use crate::protection::{self, Outset, Plan};
 use crate::sites::Sites;
 
 /// A deadline is never nearer than this: a call that stays due cannot keep an engine busy without
@@ -124,6 +125,41 @@ pub(crate) struct Form {
     pub(crate) hints: Vec<(u16, Hint)>,
     /// The labels of the callers that came in this turn, with the identities of their INVITEs.
     pub(crate) gained: Vec<(Label, u64)>,
+    pub(crate) plan: Plan,
+}
+
+impl Form {
+    /// Adds a number of [`RecordHeader`] to the hints. Whether all hints are steady stays as it is,
+    /// also for replicas that do not know the number.
+    fn mark(&mut self, number: u16) {
+        let hint = self.hints.first().map_or(Hint::Busy, |(_, hint)| *hint);
+        self.hints.push((number, hint));
+    }
+
+    /// Says in the hints how the record crosses.
+    fn follow(&mut self, plan: Plan, start: Start<'_>) {
+        let had = |number| start.header().is_some_and(|it| it.has_hint_of(number));
+        // The other site's copy must lose the transactions that have ended here.
+        let is_news = plan.is_news || !plan.is_whole && had(RecordHeader::WHOLE);
+        self.plan = Plan { is_news, ..plan };
+        let is_under_way = !self.boundary || self.ended;
+        if plan.is_whole {
+            self.mark(RecordHeader::WHOLE);
+            if is_under_way {
+                self.mark(RecordHeader::UNDER_WAY);
+            }
+            if self.call.is_over() {
+                self.encoded.deadline = Some(DEADLINE_MIN);
+            }
+        }
+        let was_tentative = match start.header() {
+            None => plan.is_whole,
+            Some(_) => start.is_active() && had(RecordHeader::TENTATIVE),
+        };
+        if was_tentative && (is_under_way || self.call.only_settles()) {
+            self.mark(RecordHeader::TENTATIVE);
+        }
+    }
 }
 
 /// Why the work came to nothing.
@@ -189,7 +225,10 @@ pub(crate) fn form_at_rest(key: CallKey, record: &Record, now: Instant) -> Optio
         }
         Some(form(Box::new(call), now, &[], &mut BytesMut::new()))
     }));
-    let form = form.ok().flatten()?;
+    let mut form = form.ok().flatten()?;
+    if record.header.is_whole() {
+        form.mark(RecordHeader::WHOLE);
+    }
     let steady = !form.hints.is_empty() && form.hints.iter().all(|(_, hint)| *hint == Hint::Steady);
     (form.boundary && !form.ended && steady).then_some(form)
 }
@@ -336,6 +375,8 @@ impl Job<'_> {
                 Some(&kept)
             }
         };
+        let repeats = resume || matches!(self.start, Start::Wake(_));
+        let outset = Outset::of((&call, self.start.header()), repeats, self.arrivals, self.setting);
         self.outrank(&mut call, &mut take);
         let statuses = call.statuses();
         call.forget_spent(self.now);
@@ -361,20 +402,24 @@ impl Job<'_> {
         let step = (self.now, self.setting);
         let changed = changed.max(call.choose_addresses(step, hops, &mut effects, &mut unsent));
         let answered = call.answered_since(&statuses, self.now);
-        // Effects of a state that is already stored need no put, unless others have to leave with
-        // them: then both are kept until all have left.
-        let same = changed == Changed::Nothing
-            && self.start.is_active()
-            && !self.due
-            && !self.restores
-            && (!resume || self.arrivals.is_empty());
-        let next = match same && !call.is_over() {
-            true => Next::Same(call),
-            false => {
-                self.next(call, (&effects, &unsent), resume.then_some(&unreleased[..]), gained)
-            }
+        let resumed = resume.then_some(&unreleased[..]);
+        let all = resumed.unwrap_or_default().iter().chain(&effects);
+        let plan = outset.map(|it| it.plan((before, &call), changed, all)).unwrap_or_default();
+        let next = match self.needs_put(changed, resume) || plan.waits || call.is_over() {
+            true => self.next(call, (&effects, &unsent), resumed, gained, plan),
+            false => Next::Same(call),
         };
         Ok(Outcome { effects, unreleased, unsent, changed, next, ahead: left, answered })
+    }
+
+    /// Effects of a state that is already stored need no put, unless others have to leave with
+    /// them: then both are kept until all have left.
+    fn needs_put(&self, changed: Changed, resume: bool) -> bool {
+        changed != Changed::Nothing
+            || !self.start.is_active()
+            || self.due
+            || self.restores
+            || resume && !self.arrivals.is_empty()
     }
 
     /// Skips the numbers of a site that this one outranks: once for what that site has left out,
@@ -432,15 +477,30 @@ impl Job<'_> {
             Start::Cached(cached) => cached.call.clone(),
             Start::Lent(lent) => lent.call.take().ok_or(Failure::Spent)?,
             Start::Wake(record) => {
-                let (mut call, _) = decode(self.key, record, self.now)?;
-                if self.sites.may_wake_at_home(record.header.stamp.epoch) {
-                    call.step_over(self.setting);
-                }
-                take(call.step(self.now, call::Input::Activate, self.setting));
+                let (call, step) = self.wake(record)?;
+                take(step);
                 Box::new(call)
             }
         };
         Ok((call, Vec::new()))
+    }
+
+    /// Wakes a call. If it crossed whole, its outbox may not have left, and is sent again.
+    fn wake(&self, record: &Record) -> Result<(Call, call::Step), Failure> {
+        let (mut call, mut outbox) = decode(self.key, record, self.now)?;
+        if self.sites.may_wake_at_home(record.header.stamp.epoch) {
+            call.step_over(self.setting);
+        }
+        // An older release trims a record, and leaves the hint.
+        if !record.header.is_whole() || record.local.is_empty() {
+            let step = call.step(self.now, call::Input::Activate, self.setting);
+            return Ok((call, step));
+        }
+        let is_overdue = record.header.age >= self.setting.timers.patience();
+        let step = call.step(self.now, call::Input::Resume { is_overdue }, self.setting);
+        outbox.retain(|effect| protection::is_replayed(effect, &call, is_overdue));
+        outbox.extend(step.effects);
+        Ok((call, call::Step { effects: outbox, changed: step.changed }))
     }
 
     /// Steps one message. Only here is it known whether an INVITE is a new call or a repetition.
@@ -490,8 +550,10 @@ impl Job<'_> {
         (effects, unsent): (&[Effect], &[Unsent]),
         resumed: Option<&[Effect]>,
         gained: Vec<(Label, u64)>,
+        plan: Plan,
     ) -> Next {
-        if call.is_over() {
+        // Only a put can wait for the backup site, so the removal then follows in a turn of its own.
+        if call.is_over() && !plan.waits {
             return Next::Over;
         }
         // An engine that resumes the put has to look the names of the unsent up itself.
@@ -507,7 +569,9 @@ impl Job<'_> {
         let is_unknown =
             |it: &RecordHeader| self.sites.is_in_doubt() && !self.sites.may_be_replaced(it);
         let stays = self.start.header().is_some_and(is_unknown) && form.call.only_settles();
-        Next::Lives(Box::new(Form { gained, boundary: form.boundary && !stays, ..form }))
+        let mut form = Box::new(Form { gained, boundary: form.boundary && !stays, ..form });
+        form.follow(plan, self.start);
+        Next::Lives(form)
     }
 
     /// Whether this message can wait for one that its peer sent before it. What woke a call cannot:
@@ -548,13 +612,12 @@ fn form(call: Box<Call>, now: Instant, unreleased: &[Effect], room: &mut BytesMu
     let hints = call.hints_when(boundary).into_iter();
     let mut hints: Vec<_> = hints.map(|(number, hint)| (number, stored_hint(hint))).collect();
     hints.extend(call.keeps_alive().then_some((RecordHeader::KEEPS_ALIVE, Hint::Steady)));
-    if ended && call.only_lingers() {
-        // Whether all hints are steady stays as it is, also for replicas that do not know this one.
-        let hint = hints.first().map_or(Hint::Busy, |(_, hint)| *hint);
-        hints.push((RecordHeader::ONLY_LINGERS, hint));
+    let (veto, plan) = (veto.map(stored_veto), Plan::default());
+    let mut form = Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), plan, call };
+    if ended && form.call.only_lingers() {
+        form.mark(RecordHeader::ONLY_LINGERS);
     }
-    let veto = veto.map(stored_veto);
-    Form { encoded, boundary, veto, ended, hints, gained: Vec::new(), call }
+    form
 }
 
 /// What a call counts as for an operator.

@@ -62,9 +62,18 @@ impl Engine {
     }
 
     /// A member has the put. When all have it, its effects leave, and then the lock.
-    pub(crate) fn on_stored(&mut self, now: Instant, from: ReplicaId, key: CallKey, stamp: Stamp) {
+    pub(crate) fn on_stored(
+        &mut self,
+        now: Instant,
+        from: ReplicaId,
+        (key, stamp): (CallKey, Stamp),
+        is_unprotected: bool,
+    ) {
         let Some((mut turn, mut storing)) = self.take_storing(key, stamp) else { return };
         storing.stored_by.insert(from);
+        if is_unprotected {
+            storing.held.note_unprotected();
+        }
         let view = self.tier.map.view(key);
         let proof = match self.planted {
             Some(Planted::UnlockBeforeAllStored) => Some(Stored::forged()),

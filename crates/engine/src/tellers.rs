@@ -64,15 +64,16 @@ impl Tellers {
     pub(crate) fn answer(&mut self, ticket: u64, heard: Heard) -> Option<Output> {
         let Teller { key, ticket, forwarder } = self.waiting.remove(&ticket)?;
         let Some((site, engine)) = forwarder else { return self.answer_here(ticket, heard) };
+        let is_unprotected = matches!(heard, Heard::Taken { is_unprotected: true, .. });
         let (hearing, call) = match heard {
-            Heard::Taken { call, is_repeated: false } => (Hearing::Taken, call),
-            Heard::Taken { call, is_repeated: true } => (Hearing::Repeated, call),
+            Heard::Taken { call, is_repeated: false, .. } => (Hearing::Taken, call),
+            Heard::Taken { call, is_repeated: true, .. } => (Hearing::Repeated, call),
             Heard::Nobody => (Hearing::Nobody, String::new()),
             Heard::Invalid => (Hearing::Invalid, String::new()),
             Heard::Full => (Hearing::Full, String::new()),
             Heard::NotNow => (Hearing::NotNow, String::new()),
         };
-        Some(to_site(site, key, Telling::Heard { engine, ticket, hearing, call }))
+        Some(to_site(site, key, Telling::Heard { engine, ticket, hearing, call, is_unprotected }))
     }
 
     /// The answer to a program at this engine. One for a call waits for [`Self::take_reply`].
@@ -147,10 +148,10 @@ impl Tellers {
 }
 
 /// What another site's answer means.
-pub(crate) fn heard(hearing: Hearing, call: String) -> Heard {
+pub(crate) fn heard(hearing: Hearing, call: String, is_unprotected: bool) -> Heard {
     match hearing {
-        Hearing::Taken => Heard::Taken { call, is_repeated: false },
-        Hearing::Repeated => Heard::Taken { call, is_repeated: true },
+        Hearing::Taken => Heard::Taken { call, is_repeated: false, is_unprotected },
+        Hearing::Repeated => Heard::Taken { call, is_repeated: true, is_unprotected },
         Hearing::Nobody => Heard::Nobody,
         Hearing::Invalid => Heard::Invalid,
         Hearing::Full => Heard::Full,

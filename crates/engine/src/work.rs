@@ -148,9 +148,9 @@ impl Engine {
                 | Cause::Resume
                 | Cause::Quarantined => self.work_active(now, key, turn, grant, record),
             },
-            Homing::Wake if !idle && self.may_be_answered(now, key, &mut turn, record) => {
+            Homing::Wake if !idle && self.may_be_outdated(now, key, &mut turn, record) => {
                 self.unlock(key, grant.token);
-                self.await_answered(now, key, turn);
+                self.await_batches(now, key, turn);
             }
             Homing::Wake if idle && grant.cause != Cause::Activate && turn.inquiry.is_none() => {
                 self.unlock(key, grant.token);
@@ -272,7 +272,8 @@ impl Engine {
                 return self.unlock(key, grant.token);
             }
             let (setting, sites) = (&self.config.setting, &self.sites);
-            let restores = resume && !self.tier.map.is_alone(key);
+            let is_whole = || start.header().is_some_and(RecordHeader::is_whole);
+            let restores = resume && (!self.tier.map.is_alone(key) || is_whole());
             let (arrivals, bounds, room) = (&turn.arrivals, &self.bounds, &self.room);
             #[rustfmt::skip]
             let job = Job {
@@ -345,7 +346,7 @@ impl Engine {
     /// Decides what is stored before the effects may leave.
     ///
     /// Effects that are resumed leave at once where the record that explains them is the only one.
-    /// Where others have to hold it, they may not: it is put again first (`restores`).
+    /// Where other replicas or the backup site have to hold it, it is put again first (`restores`).
     fn conclude(
         &mut self,
         now: Instant,
@@ -391,8 +392,10 @@ impl Engine {
             }
             (Next::Lives(form), base) => {
                 let became = became_of(start);
+                let is_news = changed == Changed::Crossing || form.plan.is_news;
+                self.tryings.follow(key, form.plan, &mut effects);
                 let flags = PutFlags {
-                    crossing_unchanged: start.is_active() && changed < Changed::Crossing,
+                    crossing_unchanged: start.is_active() && !is_news,
                     unreleased: unsent,
                     wakes_unheard: became == Became::Activated
                         && !turn.arrivals.iter().any(Arrival::is_of_dialog),
@@ -508,7 +511,7 @@ impl Engine {
         before: Option<&RecordHeader>,
         form: Form,
     ) -> (Record, Box<Call>) {
-        let Form { call, encoded, boundary: _, veto: _, ended: _, hints, gained } = form;
+        let Form { call, encoded, boundary: _, veto: _, ended: _, hints, gained, plan: _ } = form;
         let mut header = RecordHeader {
             key,
             stamp,
@@ -586,7 +589,8 @@ fn flags_of(form: &Form, turn: &Turn, secret: &TokenSecret) -> PutFlags {
         false => step::phase(&form.call),
     };
     let Form { boundary, veto, ended, .. } = *form;
-    PutFlags { boundary, veto, ended, phase: Some(phase), ..PutFlags::default() }
+    let awaits_backup = form.plan.waits;
+    PutFlags { boundary, veto, ended, awaits_backup, phase: Some(phase), ..PutFlags::default() }
 }
 
 /// Takes out what must not wake a dormant call: the replies of services, and a request that is only

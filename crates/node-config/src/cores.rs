@@ -30,6 +30,7 @@ use crate::sections::balancer::{Balancer, BalancerSite};
 use crate::sections::crossing::{Crossing, Sender};
 use crate::sections::limits::Limits;
 use crate::sections::sites::Activation;
+use crate::sections::sites::Protection;
 use crate::sections::spill::{Never, Rest};
 use crate::sections::witness::{Target, Witness};
 
@@ -117,6 +118,7 @@ pub fn replica(config: &Config, start: u64, among: Option<ReplicaId>) -> replica
     let Crossing { settle_ms, batch_ms, batch_bytes_max, disregarded_max_ms, .. } = config.crossing;
     set(&mut limits.batch_bytes_max, batch_bytes_max);
     set(&mut pace.settle_for, settle_ms.map(Duration::from_millis));
+    pace.awaits_backup = protection(config) != call::Protection::default();
     set(&mut pace.batch_after, batch_ms.map(Duration::from_millis));
     set(&mut pace.disregarded_max, disregarded_max_ms.map(Duration::from_millis));
     let Crossing { activate_per_s, refill_per_s, hand_back_per_s, .. } = config.crossing;
@@ -203,6 +205,7 @@ pub fn engine(
     let mut setting = Setting::new(here(config), secret(config), edge, applications(config));
     let is_early = config.b2bua.as_ref().is_some_and(|b2bua| b2bua.early);
     setting.early = is_early.then(|| call::number_of("b2bua")).into_iter().collect();
+    setting.protection = protection(config);
     install(config, &mut setting);
     built_in::install(config, stir.verification, &mut setting);
     setting.accounts = config.accounting.is_some();
@@ -308,6 +311,20 @@ fn install(config: &Config, setting: &mut Setting) {
             },
         }
         setting.early.extend(entry.common.early.then(|| call::number_of(&entry.name)));
+    }
+}
+
+/// Which calls wait for the backup site. None do where there is no other site.
+#[must_use]
+pub fn protection(config: &Config) -> call::Protection {
+    let Some(level) = config.sites.as_ref().map(|sites| sites.protection) else {
+        return call::Protection::default();
+    };
+    let others =
+        config.installed.0.iter().filter(|it| it.common.protection.is_some_and(|it| it != level));
+    call::Protection {
+        is_acknowledged: level == Protection::Acknowledged,
+        exceptions: others.map(|entry| call::number_of(&entry.name)).collect(),
     }
 }
 

@@ -196,6 +196,8 @@ pub struct Pace {
     pub batch_after: Duration,
     /// A call that was at a boundary and keeps being busy crosses at the latest after this.
     pub disregarded_max: Duration,
+    /// Puts will await the backup site, so its link is judged even before the first of them.
+    pub awaits_backup: bool,
     /// A batch that is not acknowledged for this long is sent again.
     pub batch_ack_wait: Duration,
     /// Pause before anything refused or fruitless is tried again.
@@ -240,6 +242,7 @@ impl Default for Pace {
             settle_for: Duration::from_millis(100),
             batch_after: Duration::from_millis(50),
             disregarded_max: Duration::from_secs(30),
+            awaits_backup: false,
             batch_ack_wait: Duration::from_secs(15),
             retry_after: Duration::from_secs(1),
             dead_home_after: Duration::from_secs(60),

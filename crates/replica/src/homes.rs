@@ -194,9 +194,9 @@ impl Homes {
 
     /// Whether other sites may learn of a call after this put. A follower that becomes the primary
     /// does not know what its predecessor sent. So every member assumes that a call may have
-    /// crossed once it was at a boundary.
-    pub(crate) fn may_be_known(&self, cx: &Context, flags: PutFlags) -> bool {
-        let may_cross = flags.boundary && !flags.ended && cx.config.shared.is_some();
+    /// crossed once it was at a boundary, or whole.
+    pub(crate) fn may_be_known(&self, cx: &Context, flags: PutFlags, is_whole: bool) -> bool {
+        let may_cross = (is_whole || flags.boundary && !flags.ended) && cx.config.shared.is_some();
         may_cross && (cx.config.backup_to.is_some() || !self.starts.is_empty())
     }
 

@@ -4,6 +4,7 @@
 mod crossing;
 mod delegation;
 mod hints;
+mod protection;
 mod sweep;
 mod to_site;
 
@@ -21,6 +22,7 @@ use crate::stats::{MarkStory, OutboundStats};
 use crate::values::{Applied, Wake};
 
 use crossing::target;
+use protection::Waits;
 use sweep::Sweeps;
 use to_site::{Stage, ToSite};
 
@@ -40,6 +42,7 @@ pub(crate) struct Outbound {
     /// Until then the primary builds the batches itself, even if another member is configured to.
     delegates_again_at: Instant,
     sweeps: Sweeps,
+    waits: Waits,
 }
 
 impl Outbound {
@@ -49,6 +52,7 @@ impl Outbound {
             batches: 0,
             delegates_again_at: Instant(0),
             sweeps: Sweeps::default(),
+            waits: Waits::default(),
         }
     }
 
@@ -112,7 +116,8 @@ impl Outbound {
             return;
         };
         let (target, is_dormant) = (target(cx, call), call.is_dormant());
-        let (was_at_boundary, has_ended) = (call.was_at_boundary(), call.has_ended());
+        let (was_at_boundary, has_ended) = (call.may_cross(), call.is_over_for_others());
+        let is_hinted = is_hinted || call.is_whole();
         if applied.is_moved || has_ended {
             self.forget_record(key);
         }
@@ -257,7 +262,7 @@ impl Outbound {
         }
         let call = calls.get(key);
         let call = call.filter(|it| it.is_active() && !it.has_ended() && !it.is_set_aside());
-        let Some(was_at_boundary) = call.map(|call| call.was_at_boundary()) else {
+        let Some(was_at_boundary) = call.map(|call| call.may_cross()) else {
             return;
         };
         calls.forget_crossed(key, site);
@@ -385,7 +390,10 @@ impl Outbound {
     }
 
     pub(crate) fn stats(&self, now: Instant) -> BTreeMap<SiteId, OutboundStats> {
-        self.sites.iter().map(|(site, to)| (*site, to.stats(now))).collect()
+        let mut all: BTreeMap<_, _> =
+            self.sites.iter().map(|(site, to)| (*site, to.stats(now))).collect();
+        self.waits.report(now, &mut all);
+        all
     }
 
     /// Calls whose newest state has yet to cross to some site, by rising key.
@@ -415,6 +423,6 @@ impl Outbound {
                 .or(to.batch_at(pace.batch_after, bytes, flights), Reason::Batch)
                 .or(to.overdue_at(), Reason::Batch)
         });
-        sites.or(self.sweep_at(cx), Reason::Pace)
+        sites.or(self.sweep_at(cx), Reason::Pace).or(self.waits.wake_at(), Reason::Batch)
     }
 }

@@ -188,6 +188,7 @@ impl Partition {
         let Self { cx, calls, outbound, homes, .. } = self;
         outbound.settle(cx, calls);
         outbound.send_batches(cx, calls, youngest);
+        outbound.end_waits(cx, calls);
         homes.ask_refills(cx, calls);
         outbound.run_sweep(cx, calls);
     }

@@ -23,4 +23,6 @@ pub enum Planted {
     EveryWakingCounts,
     /// Engines are never told that a silent home may still run a call.
     NeverInDoubt,
+    /// A put that awaits the backup site is answered before it has crossed.
+    ReleasedBeforeCrossed,
 }

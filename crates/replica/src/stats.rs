@@ -184,6 +184,36 @@ pub struct OutboundStats {
     pub refused: u64,
     /// How long the states took that the site acknowledged.
     pub lags: Lags,
+    /// The puts that await the site.
+    pub protection: ProtectionStats,
+}
+
+/// Why the backup site lacks something that was acknowledged, or would.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unprotected {
+    /// It does not answer.
+    Away,
+    /// It acknowledges too late, refuses batches, or has a backlog.
+    Slow,
+    /// An operator has stopped the replication.
+    Stopped,
+    /// It has lost its copies, and they are crossing again.
+    Refill,
+}
+
+/// What became of the puts that were to await the backup site.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ProtectionStats {
+    /// For how long the link has been unprotected, and why it is now.
+    pub unprotected: Option<(Duration, Unprotected)>,
+    /// How often it has become so.
+    pub lapses: u64,
+    /// Puts that were answered after they had crossed.
+    pub protected_puts: u64,
+    /// The sum of their waits.
+    pub waited: Duration,
+    /// Puts that were answered before.
+    pub unprotected_puts: u64,
 }
 
 /// Records and removals that came from other sites, for the calls of one home. Each is counted in

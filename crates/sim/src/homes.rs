@@ -86,8 +86,11 @@ impl Homes {
                 }
                 Cause::Asked { .. } | Cause::Resume | Cause::Activate | Cause::HandBack { .. } => {}
             },
-            Reply::Stored { key, stamp } if leads => self.owned.stored(now, site, *key, *stamp),
+            Reply::Stored { key, stamp } | Reply::Unprotected { key, stamp } if leads => {
+                self.owned.stored(now, site, *key, *stamp)
+            }
             Reply::Stored { .. }
+            | Reply::Unprotected { .. }
             | Reply::Unchanged { .. }
             | Reply::Refused { .. }
             | Reply::Busy { .. }

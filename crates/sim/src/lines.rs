@@ -69,6 +69,9 @@ pub(crate) fn reply(reply: &Reply) -> String {
         Reply::Found { keys, .. } => format!("Found {keys:?}"),
         Reply::Counted { counts, .. } => format!("Counted {counts:?}"),
         Reply::Confirmed { key, .. } => format!("Confirmed {}", short(*key)),
+        Reply::Unprotected { key, stamp: of } => {
+            format!("Unprotected {} {}", short(*key), stamp(of))
+        }
         Reply::Stored { key, stamp: of } => format!("Stored {} {}", short(*key), stamp(of)),
         Reply::Refused { key, stamp: of, why } => {
             format!("Refused {} {} {why:?}", short(*key), stamp(of))

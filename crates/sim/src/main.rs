@@ -13,6 +13,7 @@ use sim::{Planted, Size, run};
 mod scenes;
 mod sweep;
 mod tally;
+mod trials;
 
 use tally::Tally;
 
@@ -59,11 +60,14 @@ struct Cli {
     #[arg(long, value_enum)]
     world: Option<World>,
     /// Plays a named scene with each seed; an unknown name lists them. `deliveries` is a million
-    /// deliveries of batches, and `all` is all of them but `flapping`, an hour of the mixed world.
+    /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`
+    /// is an hour of it, `steady` has that level of protection, and `every-message` kills and
+    /// freezes a site after each message of each flow.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
-    /// In the mixed world: runs only the seeds whose deployment or story has these words.
-    #[arg(long, value_name = "WORDS", conflicts_with = "replay")]
+    /// In the mixed world: runs only the seeds whose deployment or story has these words. In
+    /// `every-message`: only the runs with this in their name, such as `Fork/Killed`.
+    #[arg(long, value_name = "WORDS")]
     only: Option<String>,
     /// In a replay of the mixed world: shows each input of the sites' cores between these seconds.
     #[arg(long, value_name = "FROM-TO", requires = "replay", value_parser = seconds)]
@@ -86,9 +90,13 @@ enum World {
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
-    let is_flapping = cli.scenario.as_deref() == Some(sweep::FLAPPING);
-    if is_flapping || cli.world == Some(World::Mixed) {
-        let weather = if is_flapping { Weather::Flapping } else { Weather::Stories };
+    let weather = match cli.scenario.as_deref() {
+        Some(sweep::FLAPPING) => Some(Weather::Flapping),
+        Some(sweep::STEADY) => Some(Weather::SteadyStories),
+        Some(trials::NAME) => Some(Weather::Stories),
+        _ => (cli.world == Some(World::Mixed)).then_some(Weather::Stories),
+    };
+    if let Some(weather) = weather {
         return if mixed(&cli, weather) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     let planted = match cli.mutation.as_deref().map(|name| (name, Planted::by_name(name))) {
@@ -131,8 +139,14 @@ fn mixed(cli: &Cli, weather: Weather) -> bool {
         let names: Vec<&str> = Bug::ALL.iter().map(|(_, name, _)| *name).collect();
         eprintln!("error: no mutation `{name}` in this world; there are {}", names.join(", "));
         false
-    } else if cli.scenario.is_some() && weather != Weather::Flapping {
-        eprintln!("error: the only scene of this world is `{}`", sweep::FLAPPING);
+    } else if cli.scenario.as_deref() == Some(trials::NAME) {
+        let from = cli.replay.or(cli.from).unwrap_or(0);
+        let seeds = from..from + if cli.replay.is_some() { 1 } else { cli.seeds };
+        let shown = cli.replay.map(|_| cli.inputs.clone().unwrap_or_default());
+        trials::search(seeds, bug, cli.only.as_deref().unwrap_or_default(), shown.as_ref())
+    } else if cli.scenario.is_some() && weather == Weather::Stories {
+        let names = [sweep::FLAPPING, sweep::STEADY, trials::NAME];
+        eprintln!("error: the scenes of this world are {}", names.join(", "));
         false
     } else if cli.prove_the_tester {
         sweep::prove()

@@ -11,12 +11,14 @@
 //! | `gateways`, `trunk`, `sound` | are more of them: next hops, a trunk, relayed calls |
 //! | `relays` | are the media relays, and what sites know of them |
 //! | `truth`, `judge` | say which complaint is excused |
+//! | `every_message` | strikes a site after each message of a flow |
 //!
 //! Deliberately absent: an operator, sites of several processes, TLS, and phones behind NAT.
 
 mod actor;
 mod calls;
 mod charging;
+pub mod every_message;
 mod faults;
 mod fronts;
 mod gateways;
@@ -60,6 +62,8 @@ pub const FALSE_ALARMS: &str = "failovers of a living site";
 pub enum Weather {
     /// One sequence of faults of any kind.
     Stories,
+    /// The same for sites whose `protection` is `steady`.
+    SteadyStories,
     /// An hour of flapping links and busy machines.
     Flapping,
 }
@@ -73,16 +77,21 @@ pub struct Outcome {
     pub report: Report,
     /// The faults, and all SIP that phones sent and heard.
     pub trace: Trace,
+    /// How many messages phones, programs and the first site have sent.
+    pub messages: u64,
+    /// What each user has noticed, where a workload keeps that.
+    pub stories: Vec<String>,
 }
 
 fn draw(seed: u64, weather: Weather) -> (Rng, Layout, Script) {
     let mut rng = Rng::new(seed);
     let mut layout = Layout::draw(&mut rng);
+    layout.is_acknowledged = weather != Weather::SteadyStories;
     if weather == Weather::Flapping && layout.front == Front::Foreign {
         layout.front = Front::One;
     }
     let script = match weather {
-        Weather::Stories => Script::draw(&mut rng, &layout),
+        Weather::Stories | Weather::SteadyStories => Script::draw(&mut rng, &layout),
         Weather::Flapping => Script::flapping(&mut rng, &layout),
     };
     (rng, layout, script)

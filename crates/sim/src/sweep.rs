@@ -11,6 +11,8 @@ use crate::WORKERS;
 
 /// The name of the scenario with [`Weather::Flapping`].
 pub(crate) const FLAPPING: &str = "flapping";
+/// The name of the scenario with [`Weather::SteadyStories`].
+pub(crate) const STEADY: &str = "steady";
 /// Seeds in which a planted bug must show.
 const PROOF_SEEDS: u64 = 2_000;
 /// A long search says how far it is after so many seeds.
@@ -43,7 +45,7 @@ pub(crate) fn replay(
 }
 
 /// Runs seeds side by side, until `each` says `false`.
-fn run_all(seeds: Range<u64>, each: impl Fn(u64) -> bool + Sync) {
+pub(crate) fn run_all(seeds: Range<u64>, each: impl Fn(u64) -> bool + Sync) {
     let next = AtomicU64::new(seeds.start);
     let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|seed| *seed < seeds.end);
     std::thread::scope(|scope| {
@@ -63,6 +65,7 @@ pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>, only
     let started = Instant::now();
     let which = match weather {
         Weather::Stories => "--world mixed",
+        Weather::SteadyStories => "--scenario steady",
         Weather::Flapping => "--scenario flapping",
     };
     let sums = Mutex::new((Report::default(), 0, 0, 0_u64));

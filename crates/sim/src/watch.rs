@@ -232,7 +232,7 @@ impl Watch {
                 self.granted(now, (replica, *key), engine, *token);
                 self.grants[0] += 1;
             }
-            Reply::Stored { key, stamp } => {
+            Reply::Stored { key, stamp } | Reply::Unprotected { key, stamp } => {
                 self.holders.prolong(now, (replica, *key), stamp.token);
                 if leads {
                     self.stored_by_primary(now, (site, replica), *key, *stamp);
@@ -345,7 +345,7 @@ impl Watch {
         reply: &Reply,
     ) {
         match reply {
-            Reply::Stored { key, stamp } => {
+            Reply::Stored { key, stamp } | Reply::Unprotected { key, stamp } => {
                 let Some(putting) = self.putting.get_mut(&(engine, *key)) else { return };
                 if putting.stamp != *stamp {
                     return;

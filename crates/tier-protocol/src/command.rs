@@ -60,6 +60,9 @@ message! {
         /// The put wakes the record, and no phone's message of one of its dialogs is the cause. An
         /// older release never says so.
         pub wakes_unheard: bool = 11,
+        /// The effects promise something, so the primary answers only when the backup site has the
+        /// record, or with [`Reply::Unprotected`](crate::Reply::Unprotected).
+        pub awaits_backup: bool = 12,
     }
 }
 
@@ -208,7 +211,7 @@ message! {
         StoreDormant = 7 {
             /// View the engine believes in.
             view: ViewNumber = 2,
-            /// The record, trimmed. Its age includes the way here.
+            /// The record as it crosses. Its age includes the way here.
             record: Record = 7,
             /// The batch it came in; comes back in the reply.
             batch: u64 = 14,

@@ -12,6 +12,8 @@ use wire::{
 /// The schema of records that every version reads, also one that does not say what it reads. Calls
 /// of the B2BUA alone and registrations are written with it.
 pub const SCHEMA_FIRST: u32 = 1;
+/// No record has this schema. An engine that announces it can resume a record that crossed whole.
+pub const SCHEMA_WHOLE: u32 = 5;
 /// Said in place of the newest schema that is read, by one who has no reason to hold any back.
 pub const SCHEMA_ANY: u32 = u32::MAX;
 
@@ -157,6 +159,26 @@ impl RecordHeader {
     /// Another such number. Nothing is left of its record at `deadline`, so an engine removes it
     /// then without decoding it. Every put writes `hints` anew, so this is never out of date.
     pub const ONLY_LINGERS: u16 = 3;
+    /// Another such number. The record crosses with its transactions and its outbox, at once.
+    pub const WHOLE: u16 = 4;
+    /// Another one, of a whole record in which a peer waits for something. Its copy wakes as soon
+    /// as its silent home is routed to the site that keeps it.
+    pub const UNDER_WAY: u16 = 5;
+    /// Another one, of a call that crosses although it has never been at a boundary. A
+    /// retransmission may have begun the same call at another site, and this one must not end that.
+    pub const TENTATIVE: u16 = 6;
+
+    /// Whether [`Self::WHOLE`] is among `hints`.
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        self.has_hint_of(Self::WHOLE)
+    }
+
+    /// Whether [`Self::TENTATIVE`] is among `hints`.
+    #[must_use]
+    pub fn is_tentative(&self) -> bool {
+        self.has_hint_of(Self::TENTATIVE)
+    }
 
     /// Whether this number is among `hints`.
     #[must_use]
@@ -206,12 +228,33 @@ message! {
 }
 
 impl Record {
-    /// The record as it crosses to another site: without the local section.
+    /// The record as it crosses to another site: trimmed, unless it is to cross whole.
+    #[must_use]
+    pub fn for_crossing(&self) -> Self {
+        if !self.header.is_whole() {
+            return self.trimmed();
+        }
+        let mut whole = self.clone();
+        whole.header.crossed.clear();
+        if whole.header.has_hint_of(RecordHeader::UNDER_WAY) {
+            whole.header.crossing_deadline = whole.header.deadline;
+        }
+        whole
+    }
+
+    /// Bytes of the sections that cross.
+    #[must_use]
+    pub fn crossing_bytes(&self) -> usize {
+        if self.header.is_whole() { self.body_bytes() } else { self.crossing.len() }
+    }
+
+    /// The record without the local section.
     #[must_use]
     pub fn trimmed(&self) -> Self {
         let mut header = self.header.clone();
         header.deadline = header.crossing_deadline;
         header.crossed.clear();
+        header.hints.retain(|(it, _)| ![RecordHeader::WHOLE, RecordHeader::UNDER_WAY].contains(it));
         Self { header, crossing: self.crossing.clone(), local: Bytes::new() }
     }
 
@@ -252,6 +295,21 @@ impl Tombstone {
     #[must_use]
     pub fn stamp_of_copy(stamp: Stamp) -> Stamp {
         Stamp { version: Version(0), ..stamp }
+    }
+
+    /// The removal of a [tentative](RecordHeader::TENTATIVE) call, which ends only dormant copies
+    /// of its own epoch. Its stamp lies between this one and that of any later put.
+    #[must_use]
+    pub fn of_copies(self) -> Self {
+        let mut stamp = Self::stamp_of_copy(self.stamp);
+        stamp.token.counter += 1;
+        Self { stamp, ..self }
+    }
+
+    /// Whether a record with this stamp is over by it.
+    #[must_use]
+    pub fn forbids(&self, stamp: Stamp) -> bool {
+        self.stamp >= stamp && (!self.is_of_copy() || self.epoch() == stamp.epoch)
     }
 
     /// Whether its stamp was made by [`Self::stamp_of_copy`].

@@ -117,6 +117,7 @@ impl Reply {
             | Self::Announce { key, .. }
             | Self::Confirmed { key, .. }
             | Self::Stored { key, .. }
+            | Self::Unprotected { key, .. }
             | Self::Refused { key, .. }
             | Self::Dormant { key, .. } => *key,
         }
@@ -235,6 +236,13 @@ message! {
             key: CallKey = 2,
             /// The engine's number for the turn.
             turn: u64 = 8,
+        },
+        /// The put is held, but the backup site that it was to await is away or slow.
+        Unprotected = 15 {
+            /// The call.
+            key: CallKey = 2,
+            /// Stamp of the put.
+            stamp: Stamp = 9,
         },
         /// The put or delete with this stamp is held. A repeated stamp is answered alike.
         Stored = 8 {

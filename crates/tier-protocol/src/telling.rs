@@ -73,6 +73,8 @@ message! {
             hearing: Hearing = 4,
             /// The id of the call that took it; otherwise empty.
             call: String = 5,
+            /// The backup site was to have the event before this answer, and may not.
+            is_unprotected: bool = 6,
         },
     }
 }

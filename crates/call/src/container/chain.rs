@@ -126,7 +126,7 @@ impl Chain<'_, '_> {
                 self.all.on_change(&application, *change, &self.step.env, &mut self.step.effects)
             }
             News::Due => self.on_due(),
-            News::TakenOver => self.on_taken_over(),
+            News::TakenOver { has_transactions } => self.on_taken_over(has_transactions),
         }
         Some(())
     }
@@ -151,8 +151,8 @@ impl Chain<'_, '_> {
         }
     }
 
-    /// Transactions did not cross, so whatever names one is forgotten.
-    fn on_taken_over(&mut self) {
+    /// If the transactions did not cross, whatever names one is forgotten.
+    fn on_taken_over(&mut self, has_transactions: bool) {
         let now = self.step.env.now;
         // Nobody asked while the call slept, so that time does not count against a service.
         for open in &mut self.all.questions {
@@ -161,11 +161,13 @@ impl Chain<'_, '_> {
         self.fire_questions();
         for at in 0..self.all.members.len() {
             let member = self.all.member(at);
-            member.sent.clear();
             member.stalled_until = None;
-            member.waiting.iter_mut().for_each(|waiting| waiting.server_tx = None);
-            if member.end(CALLER).is_some_and(|end| end.to == To::Request) {
-                self.gone(at, CALLER, Why::Lost);
+            if !has_transactions {
+                member.sent.clear();
+                member.waiting.iter_mut().for_each(|waiting| waiting.server_tx = None);
+                if member.end(CALLER).is_some_and(|end| end.to == To::Request) {
+                    self.gone(at, CALLER, Why::Lost);
+                }
             }
             let mut waiting = self.all.member(at).waiting.iter();
             if !waiting.any(|waiting| waiting.event == Happened::TakenOver {}) {

@@ -46,6 +46,11 @@ pub enum Input<'a> {
     Due,
     /// The call's home is this site from this step on.
     Activate,
+    /// The same for a call that crossed with its transactions, which go on.
+    Resume {
+        /// Its state is older than 64 T1, so peers have given up what they retransmitted then.
+        is_overdue: bool,
+    },
     /// A relay or a mixer among [`Call::labels`](crate::Call::labels) may have died.
     Nudged,
     /// The state of the resource that the record is [`watching`](crate::Call::watching).

@@ -106,6 +106,8 @@ pub enum Heard {
         call: String,
         /// Its idempotency key was known, so that nothing was done again.
         is_repeated: bool,
+        /// The backup site was to have it before this answer, but is away or slow.
+        is_unprotected: bool,
     },
     /// The application is not configured, does not hear `told`, or takes no part in that call.
     Nobody,

@@ -169,7 +169,7 @@ fn take(
         let text = format!("{:?} is full, so its oldest publication is removed", told.key);
         effects.push(Notice::effect("", env.key, NoticeKind::PublicationEvicted, text));
     }
-    Heard::Taken { call, is_repeated }
+    Heard::Taken { call, is_repeated, is_unprotected: false }
 }
 
 /// Removes the parts whose time is over, and in the end the resource.

@@ -62,9 +62,10 @@ pub(crate) fn fire(step: &mut Stepper<'_>) {
     resource::fire(&mut step.call.crossing.resource, &step.env);
 }
 
-pub(crate) fn take_over(step: &mut Stepper<'_>) {
+pub(crate) fn take_over(step: &mut Stepper<'_>, has_transactions: bool) {
     notifying::take_over(step);
-    subscriber::take_over(&mut step.call.crossing.clients, &step.env, &mut step.news);
+    let clients = &mut step.call.crossing.clients;
+    subscriber::take_over(clients, has_transactions, &step.env, &mut step.news);
 }
 
 /// Ends what a record has that breaks its engines. A watcher may subscribe again later.

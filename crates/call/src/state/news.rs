@@ -68,7 +68,9 @@ pub(crate) enum News {
     Replied(Replied),
     Told(Box<Told>),
     Due,
-    TakenOver,
+    TakenOver {
+        has_transactions: bool,
+    },
 }
 
 /// What a servlet made of a caller.

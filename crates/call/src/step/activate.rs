@@ -1,14 +1,15 @@
 //! Wakes a call at this site. The numbers that its old home may have used since the copy was made
 //! (CSeq, ordinals of tokens, SDP versions) are skipped, and this site takes over its deadlines.
 //!
-//! Transactions do not cross, so a leg that was not answered is lost. The exception is a call that
-//! crosses while it rings (`early`).
+//! A call that crossed whole is *resumed*: its transactions go on. Of any other call, a leg that
+//! was not answered is lost, unless it crossed while it rang (`early`).
 
 use std::time::Duration;
 
 use servlet::EndReason;
 use vocab::{CallKey, Instant};
 
+use super::resumed;
 use crate::dialog::leg::LegState;
 use crate::dialog::session_timer::Refresher;
 use crate::message::fields::CSEQ_MAX;
@@ -52,19 +53,43 @@ impl Call {
     }
 }
 
+/// Wakes a call that has its transactions.
+pub(super) fn resume(step: &mut Stepper<'_>, is_overdue: bool) {
+    take_over(step, true);
+    if is_overdue {
+        resumed::give_up_overdue(step);
+    }
+    step.call.local.restart_timers(&step.env);
+    tell_applications(step, true);
+}
+
+fn take_over(step: &mut Stepper<'_>, has_transactions: bool) {
+    step.call.local.is_unheard = true;
+    step.call.step_over(step.env.setting);
+    step.call.local.doubt_rseqs(step.env.setting);
+    step.call.crossing.spread_deadlines(&step.env);
+    step.call.await_lost_answers(&step.env);
+    keep_alive::take_over(&mut step.call.crossing.applications, &step.env);
+    // The carrier may know only a way to the site that is gone.
+    registration::drive(step, |it| it.refresh());
+    if !step.call.crossing.chain.is_empty() {
+        step.news.push_back(News::TakenOver { has_transactions });
+    }
+}
+
+fn tell_applications(step: &mut Stepper<'_>, has_transactions: bool) {
+    subscription::take_over(step, has_transactions);
+    let states = &step.call.crossing.applications;
+    let applications: Vec<u16> = states.iter().map(|state| state.index).collect();
+    for index in applications {
+        step.consult_and_follow(index, None, |application, cx| application.on_activate(cx));
+    }
+}
+
 impl Stepper<'_> {
     pub(crate) fn on_activate(&mut self) {
         self.call.local = self.call.early_transactions().unwrap_or_default();
-        self.call.local.is_unheard = true;
-        self.call.step_over(self.env.setting);
-        self.call.local.doubt_rseqs(self.env.setting);
-        self.call.crossing.spread_deadlines(&self.env);
-        keep_alive::take_over(&mut self.call.crossing.applications, &self.env);
-        // The carrier may know only a way to the site that is gone.
-        registration::drive(self, |it| it.refresh());
-        if !self.call.crossing.chain.is_empty() {
-            self.news.push_back(News::TakenOver);
-        }
+        take_over(self, false);
         proxy::end_all(
             &mut self.call.crossing.proxied,
             &mut self.accounts,
@@ -73,12 +98,7 @@ impl Stepper<'_> {
             &self.env,
         );
         self.end_unanswered();
-        subscription::take_over(self);
-        let states = &self.call.crossing.applications;
-        let applications: Vec<u16> = states.iter().map(|state| state.index).collect();
-        for index in applications {
-            self.consult_and_follow(index, None, |application, cx| application.on_activate(cx));
-        }
+        tell_applications(self, false);
     }
 
     /// What was not answered when it crossed has lost its transactions, and what was linked with it

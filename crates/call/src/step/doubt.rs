@@ -53,7 +53,8 @@ impl Call {
         let subscription = self.crossing.subscription.as_ref().and_then(|it| it.expires_at());
         let has_lapsed = self.has_lapsed(now) || subscription.is_some_and(|at| at <= now);
         self.accounts_if(now, setting, |trial| {
-            // A refresh of ours may have had no answer.
+            // A refresh of ours may have had no answer, or a 2xx no ACK.
+            trial.fire_server_txs();
             trial.fire_client_txs();
             trial.fire_sessions();
             let is_missed = |why| matches!(why, EndReason::Expired | EndReason::Lost);

@@ -100,7 +100,11 @@ impl Tally {
     /// The answer to an order.
     #[must_use]
     pub fn heard(self) -> Heard {
-        Heard::Taken { call: serde_json::to_string(&self).unwrap_or_default(), is_repeated: false }
+        Heard::Taken {
+            call: serde_json::to_string(&self).unwrap_or_default(),
+            is_repeated: false,
+            is_unprotected: false,
+        }
     }
 
     /// Reads what [`Self::heard`] has written; `None` if the order was not carried out.

@@ -121,7 +121,7 @@ fn heard(world: &mut World) -> Heard {
 #[track_caller]
 fn taken(world: &mut World) -> (String, bool) {
     match heard(world) {
-        Heard::Taken { call, is_repeated } => (call, is_repeated),
+        Heard::Taken { call, is_repeated, .. } => (call, is_repeated),
         other => panic!("{other:?}"),
     }
 }
@@ -437,7 +437,7 @@ fn a_forwarded_event_is_passed_on_but_never_back_and_is_answered() {
         if named == 3 {
             carry(&mut second, &mut third);
             carry(&mut third, &mut second);
-            expected = Heard::Taken { call, is_repeated: false };
+            expected = Heard::Taken { call, is_repeated: false, is_unprotected: false };
         }
         carry(&mut second, &mut first);
         assert_eq!(heard(&mut first), expected);

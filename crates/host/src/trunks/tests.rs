@@ -25,8 +25,11 @@ fn answer(trunks: &mut Trunks, ticket: u64, registrar: Option<&str>) -> Option<O
         registrar: registrar.map(Into::into),
         ..RegistrationStatus::default()
     };
-    let heard =
-        Heard::Taken { call: serde_json::to_string(&standing).unwrap(), is_repeated: false };
+    let heard = Heard::Taken {
+        call: serde_json::to_string(&standing).unwrap(),
+        is_repeated: false,
+        is_unprotected: false,
+    };
     let mut pending = Pending::default();
     assert!(trunks.has_asked(ticket));
     trunks.hear(NOW, ticket, &heard, &mut pending);

@@ -17,6 +17,9 @@ pub struct Sites {
     pub listen: SocketAddr,
     /// The site that keeps this site's dormant copies.
     pub backup_to: Option<u16>,
+    /// What the death of this site may lose.
+    #[serde(default)]
+    pub protection: Protection,
     /// A returning site that hears nobody for this long serves.
     #[serde(default = "return_wait_s")]
     pub return_wait_s: u64,
@@ -31,6 +34,17 @@ pub struct Sites {
     /// The other sites.
     #[serde(default)]
     pub peer: Vec<Peer>,
+}
+
+/// When calls cross to the backup site.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Protection {
+    /// Between their transactions; no message waits.
+    #[default]
+    Steady,
+    /// Before each message that promises something.
+    Acknowledged,
 }
 
 fn return_wait_s() -> u64 {

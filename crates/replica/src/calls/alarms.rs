@@ -5,7 +5,7 @@
 //! a record is in the database. Whether a home is routed here is for `homes` to say.
 //!
 //! A call with a relay is due at once, because its sound may have died with its home. So is a
-//! registration that pings phones, because their NATs close.
+//! registration that pings phones, because their NATs close, and a call with an open transaction.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -65,8 +65,8 @@ impl Calls {
     pub(super) fn reset_alarm(&mut self, key: CallKey) {
         let Some(call) = self.get(key).filter(|call| !call.is_hollow()) else { return };
         let header = call.header().filter(|header| {
-            (call.has_application() || header.has_hint_of(RecordHeader::KEEPS_ALIVE))
-                && call.is_dormant()
+            call.is_dormant()
+                && (call.has_application() || is_urgent(header))
                 && header.home() != self.here
         });
         match header.and_then(|header| Some((header.home(), wakes_after(header)?))) {
@@ -82,6 +82,9 @@ impl Calls {
 /// The time from the put to the alarm; `None` if the call has no alarm.
 fn wakes_after(header: &RecordHeader) -> Option<Duration> {
     let has_relay = header.labels.iter().any(|label| label.is(LabelKind::Relay));
-    let is_urgent = has_relay || header.has_hint_of(RecordHeader::KEEPS_ALIVE);
-    if is_urgent { Some(Duration::ZERO) } else { header.crossing_deadline }
+    if has_relay || is_urgent(header) { Some(Duration::ZERO) } else { header.crossing_deadline }
+}
+
+fn is_urgent(header: &RecordHeader) -> bool {
+    header.has_hint_of(RecordHeader::KEEPS_ALIVE) || header.has_hint_of(RecordHeader::UNDER_WAY)
 }

@@ -247,6 +247,29 @@ impl Call {
         self.boundary != Boundary::Never
     }
 
+    /// Whether the record crosses with its transactions and its outbox.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.header().is_some_and(RecordHeader::is_whole)
+    }
+
+    /// Whether another site could go on with the call, so that it is at risk until it has crossed.
+    pub(crate) fn may_cross(&self) -> bool {
+        self.was_at_boundary() || self.is_whole()
+    }
+
+    /// Whether only its removal is left to cross. A whole record first crosses with its last
+    /// responses.
+    pub(crate) fn is_over_for_others(&self) -> bool {
+        self.life == Life::EndReported || self.life == Life::Ended && !self.is_whole()
+    }
+
+    /// The tombstone that other sites get for this removal of the call.
+    pub(crate) fn tombstone(&self, removal: Tombstone) -> Tombstone {
+        let is_tentative =
+            self.is_active() && self.header().is_some_and(RecordHeader::is_tentative);
+        if is_tentative { removal.of_copies() } else { removal }
+    }
+
     pub(crate) fn veto(&self) -> Option<Veto> {
         self.veto
     }

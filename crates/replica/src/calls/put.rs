@@ -153,7 +153,7 @@ impl Calls {
         call.life = Life::EndReported;
         // A call that was refused or cancelled is nobody's business.
         let stamp = call.stamp().filter(|_| call.known_elsewhere)?;
-        Some(Tombstone { key, stamp })
+        Some(call.tombstone(Tombstone { key, stamp }))
     }
 
     /// Notes that another site learns where the call lives, and may remember that. Returns whether

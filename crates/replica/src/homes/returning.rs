@@ -57,7 +57,7 @@ pub(crate) fn pull(now: Instant, site: SiteId, call: &Call) -> PullAnswer {
     } else if stamp.epoch.site != site {
         PullAnswer::Lives(stamp.epoch)
     } else if call.is_dormant() && !call.is_stub() {
-        PullAnswer::Yours(aged.trimmed())
+        PullAnswer::Yours(aged.for_crossing())
     } else {
         PullAnswer::NoSuch
     }

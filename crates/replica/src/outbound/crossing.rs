@@ -5,7 +5,8 @@
 //! a time limit. A call whose requests follow each other closely must settle for longer, up to a
 //! limit of its own. A call that never was at a boundary does not cross, because no other site
 //! could go on with it. A record crosses only when it is unlocked and its effects have left,
-//! because the other site assumes that they were sent.
+//! because the other site assumes that they were sent. None of this holds for a record that
+//! crosses whole: see `protection`.
 
 use tier_protocol::batch::{self, Entry};
 use tier_protocol::{PeerMessage, Record, Veto};
@@ -77,6 +78,11 @@ fn verdict(cx: &Context, call: &Call, mark: &Mark) -> Verdict {
     if call.is_dormant() {
         return Verdict::Settled;
     }
+    if call.is_whole() {
+        // Nothing waits for this put, so the next one may come in time to replace it.
+        let at = mark.since + pace.batch_after;
+        return if at <= now { Verdict::Settled } else { Verdict::Settling(at) };
+    }
     let is_close = call.is_at_boundary() && call.veto() == Some(Veto::CloseRequests);
     let settles = if is_close { CLOSE_SETTLES } else { 1 };
     let settled_at = call.touched_at() + pace.settle_for * settles;
@@ -110,7 +116,7 @@ fn judge(cx: &mut Context, calls: &mut Calls, to: &mut ToSite, key: CallKey) {
         (None, _) | (_, None) => Verdict::Vetoed(None),
     };
     let record = call.and_then(Call::record);
-    let bytes = record.map_or(0, |record| record.crossing.len()) + ENTRY_BYTES;
+    let bytes = record.map_or(0, Record::crossing_bytes) + ENTRY_BYTES;
     let stage = match verdict {
         Verdict::CheckedOut | Verdict::InDoubt | Verdict::Vetoed(None) => Stage::Busy,
         Verdict::Settled | Verdict::Forced => Stage::Ready { at: cx.now, bytes },
@@ -123,7 +129,7 @@ fn judge(cx: &mut Context, calls: &mut Calls, to: &mut ToSite, key: CallKey) {
 /// A record in the form in which it crosses. Its header names the actual backup site in place of
 /// the configured one, so that a site that is given the call voids the right copy.
 pub(super) fn outgoing(cx: &Context, call: &Call, record: &Record) -> Record {
-    let mut outgoing = record.trimmed();
+    let mut outgoing = record.for_crossing();
     outgoing.header.age = call.age(cx.now);
     outgoing.header.backup = cx.config.backup_to;
     outgoing
@@ -156,7 +162,7 @@ fn entry(
         to.note_away(key);
         return None;
     }
-    if call.is_some_and(|call| !call.is_released()) {
+    if call.is_some_and(|call| !call.is_released() && !call.is_whole()) {
         to.set_stage(key, Stage::Busy);
         calls.decide(cx, key, Decision::CheckedOut);
         return None;
@@ -228,7 +234,7 @@ impl Outbound {
         calls: &mut Calls,
         youngest: Option<ReplicaId>,
     ) {
-        let Self { sites, batches, delegates_again_at, sweeps: _ } = self;
+        let Self { sites, batches, delegates_again_at, sweeps: _, waits: _ } = self;
         let (now, limits, pace) = (cx.now, cx.config.limits, cx.config.pace);
         for (site, to) in sites {
             while let Some((id, is_delegated)) = to.first_overdue(now) {
@@ -240,7 +246,7 @@ impl Outbound {
             }
             let (bytes, flights) = (limits.batch_bytes_max, limits.batches_in_flight_max);
             while to.batch_at(pace.batch_after, bytes, flights).is_some_and(|at| at <= now) {
-                let delegate = youngest.filter(|_| *delegates_again_at <= now);
+                let delegate = youngest.filter(|_| *delegates_again_at <= now && !to.is_awaited);
                 let id = cx.view_number().0 << 32 | (*batches + 1);
                 *batches += u64::from(send_batch(cx, calls, (*site, to), id, delegate));
             }
@@ -270,6 +276,7 @@ impl Outbound {
         let Some(flight) = to.flights.remove(&id) else {
             return;
         };
+        to.round_trip = Some((cx.now, cx.now.since(flight.sent_at)));
         to.stats.stored += 1;
         for boundary in flight.boundaries {
             to.stats.lags.add(cx.now.since(boundary));
@@ -333,7 +340,7 @@ fn send_batch(
             continue;
         };
         let bytes = match &entry {
-            Entry::Record(record) => record.crossing.len() + ENTRY_BYTES,
+            Entry::Record(record) => record.crossing_bytes() + ENTRY_BYTES,
             Entry::Tombstone(_) => ENTRY_BYTES,
         };
         if raw > 0 && raw + bytes > cx.config.limits.batch_bytes_max {
@@ -352,8 +359,15 @@ fn send_batch(
     to.stats.batches += 1;
     to.stats.entries += entries.len() as u64;
     let due_at = cx.now + cx.config.pace.batch_ack_wait;
-    let mut flight =
-        Flight { due_at, sent_at: cx.now, entries: sent, boundaries, delegation: None };
+    let mut flight = Flight {
+        due_at,
+        sent_at: cx.now,
+        entries: sent,
+        boundaries,
+        delegation: None,
+        offset: to.sent_bytes,
+    };
+    to.note_sent(cx.now, raw);
     if let Some(delegate) = delegate {
         flight.delegate_to(cx, delegate, (site, id), &entries);
     } else {

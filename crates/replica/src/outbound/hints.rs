@@ -59,7 +59,7 @@ fn mark_reason(
         return (HintReason::InDoubt, None);
     }
     if matches!(mark.stage, Stage::Ready { .. }) {
-        let is_full = to.flights.len() >= cx.config.limits.batches_in_flight_max;
+        let is_full = to.is_full(cx.config.limits.batches_in_flight_max);
         let reason = if to.is_stopped {
             HintReason::Stopped
         } else if !to.is_alive {

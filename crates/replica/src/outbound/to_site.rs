@@ -24,6 +24,13 @@ use vocab::{CallKey, Instant, ReplicaId, Stamp};
 
 use crate::stats::{MarkStage, OutboundStats};
 
+/// Batches for which puts wait leave at most this often, because each costs the other site a sync
+/// of its disk.
+const HURRIED_EVERY: Duration = Duration::from_millis(4);
+/// Where puts wait, so many batches and bytes may be unacknowledged, so that the rate of calls does
+/// not depend on the round trip.
+const WINDOW: (usize, u64) = (256, 16 << 20);
+
 /// What is to cross.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum What {
@@ -71,6 +78,8 @@ pub(super) struct Mark {
 #[derive(Debug)]
 pub(super) struct Flight {
     pub(super) sent_at: Instant,
+    /// The bytes of all batches before it.
+    pub(super) offset: u64,
     /// When it is given up.
     pub(super) due_at: Instant,
     /// Another member builds the batch, and has yet to say what is in it.
@@ -104,6 +113,14 @@ pub(super) struct ToSite {
     pub(super) is_stopped: bool,
     /// After a refusal nothing is sent before this.
     pub(super) not_before: Instant,
+    /// Puts have waited for this site.
+    pub(super) is_awaited: bool,
+    /// A put waits for one of the marks that are ready.
+    is_hurried: bool,
+    sent_at: Instant,
+    pub(super) sent_bytes: u64,
+    /// When the last batch was acknowledged, and how long that took.
+    pub(super) round_trip: Option<(Instant, Duration)>,
     pub(super) stats: OutboundStats,
 }
 
@@ -314,23 +331,64 @@ impl ToSite {
         bytes_max: usize,
         flights_max: usize,
     ) -> Option<Instant> {
-        if !self.is_alive || self.is_stopped || self.flights.len() >= flights_max {
+        if !self.is_alive || self.is_stopped || self.is_full(flights_max) {
             return None;
         }
         let (oldest, _) = self.first_ready()?;
         let at = if self.ready_bytes >= bytes_max { oldest } else { oldest + batch_after };
+        let at = if self.is_hurried { at.min(self.sent_at + HURRIED_EVERY) } else { at };
         Some(at.max(self.not_before))
+    }
+
+    /// Whether no further batch may be unacknowledged.
+    pub(super) fn is_full(&self, flights_max: usize) -> bool {
+        let fills_window = |(_, first): (&u64, &Flight)| {
+            self.flights.len() >= WINDOW.0 || self.sent_bytes - first.offset >= WINDOW.1
+        };
+        self.flights.len() >= flights_max
+            && (!self.is_awaited || self.flights.first_key_value().is_some_and(fills_window))
+    }
+
+    /// Has the record leave with the next batch, and that batch soon.
+    pub(super) fn hurry(&mut self, now: Instant, key: CallKey, bytes: usize) {
+        if self.mark(key).is_some_and(|mark| !matches!(mark.stage, Stage::InFlight { .. })) {
+            self.set_stage(key, Stage::Ready { at: now, bytes });
+            self.is_hurried = true;
+        }
+    }
+
+    pub(super) fn note_sent(&mut self, now: Instant, bytes: usize) {
+        self.sent_at = now;
+        self.sent_bytes += bytes as u64;
+        self.is_hurried &= !self.ready.is_empty();
+    }
+
+    /// Since when the oldest batch has been unacknowledged, or the oldest mark has been ready.
+    pub(super) fn backlog_since(&self, batch_after: Duration) -> Option<Instant> {
+        let sent_at = self.flights.first_key_value().map(|(_, flight)| flight.sent_at);
+        sent_at.into_iter().chain(self.first_ready().map(|(at, _)| at + batch_after)).min()
+    }
+
+    /// Whether the site has lost calls that have yet to cross again.
+    pub(super) fn lacks_calls(&self) -> bool {
+        !self.behind.is_empty() || !self.away.is_empty()
+    }
+
+    /// The batches of which one is given up first. Where puts wait, there are many, and all have
+    /// the same time.
+    fn oldest_flights(&self) -> impl Iterator<Item = (&u64, &Flight)> {
+        self.flights.iter().take(if self.is_awaited { 1 } else { usize::MAX })
     }
 
     /// A batch whose time is over, and whether its sender never said what is in it.
     pub(super) fn first_overdue(&self, now: Instant) -> Option<(u64, bool)> {
-        let overdue = self.flights.iter().find(|(_, flight)| flight.due_at <= now);
+        let overdue = self.oldest_flights().find(|(_, flight)| flight.due_at <= now);
         overdue.map(|(id, flight)| (*id, flight.delegation.is_some()))
     }
 
     /// When the first batch is given up.
     pub(super) fn overdue_at(&self) -> Option<Instant> {
-        self.flights.values().map(|flight| flight.due_at).min()
+        self.oldest_flights().map(|(_, flight)| flight.due_at).min()
     }
 
     pub(super) fn note_bytes(&mut self, bytes: u64, raw_bytes: u64) {

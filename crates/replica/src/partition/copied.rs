@@ -221,17 +221,20 @@ impl Partition {
         self.forget(key);
         self.calls.install(self.cx.now, record, state, activated_from);
         self.cx.counts.copied_in += 1;
-        if state.has_ended && !marks.is_empty() {
-            self.bury(Tombstone { key, stamp });
+        let Some(call) = self.calls.get(key) else { return };
+        let (is_over, may_cross) = (call.is_over_for_others(), call.may_cross());
+        let tombstone = call.tombstone(Tombstone { key, stamp });
+        if is_over && !marks.is_empty() {
+            self.bury(tombstone);
         }
         for site in marks {
-            if state.has_ended {
+            if is_over {
                 // What the site misses of a call that is over is its end.
                 if !self.outbound.is_removal_marked(site, key) {
-                    self.outbound.note_removal(&self.cx, site, Tombstone { key, stamp });
+                    self.outbound.note_removal(&self.cx, site, tombstone);
                 }
             } else {
-                let boundaries = (state.at_boundary, state.was_at_boundary);
+                let boundaries = (state.at_boundary, may_cross);
                 self.outbound.note_copied(&self.cx, site, key, boundaries, false);
             }
         }

@@ -27,7 +27,7 @@ impl Partition {
         if self.calls.stamp(key) == Some(stamp) {
             // Its engine waits for another member, and does not renew beside that.
             self.calls.prolong(&self.cx, key, stamp.token);
-            return self.cx.reply(engine, Reply::Stored { key, stamp });
+            return self.answer_put(engine, (key, stamp), flags);
         }
         let refusal = match self.cx.leads() {
             true => self.why_refused(&record, base),
@@ -44,7 +44,14 @@ impl Partition {
         }
         self.cx.counts.puts += 1;
         self.apply_put(record, base, flags);
-        self.cx.reply(engine, Reply::Stored { key, stamp });
+        self.answer_put(engine, (key, stamp), flags);
+    }
+
+    fn answer_put(&mut self, engine: EngineId, (key, stamp): (CallKey, Stamp), flags: PutFlags) {
+        match flags.awaits_backup && self.cx.leads() {
+            true => self.outbound.await_backup(&mut self.cx, &self.calls, engine, (key, stamp)),
+            false => self.cx.reply(engine, Reply::Stored { key, stamp }),
+        }
     }
 
     fn why_refused(&self, record: &Record, base: Option<Stamp>) -> Option<Refusal> {
@@ -63,7 +70,8 @@ impl Partition {
         self.quarantine.note_put(key, stamp.token);
         self.editions.note_put(self.cx.now, &self.calls, &record);
         let Self { cx, calls, outbound, homes, .. } = self;
-        let known = (outbound.is_removal(key), homes.may_be_known(cx, flags));
+        let may_be_known = homes.may_be_known(cx, flags, record.header.is_whole());
+        let known = (outbound.is_removal(key), may_be_known);
         let is_call = calls.get(key).is_some_and(Call::is_call);
         let Some(applied) = calls.apply_put(cx, record, base, flags, known) else { return };
         if let Some(base) = base.filter(|_| applied.is_woken) {
@@ -146,20 +154,23 @@ impl Partition {
     }
 
     /// Removes the record and leaves its tombstone, marked for every site that may know the call.
-    pub(super) fn remove_for_good(&mut self, tombstone: Tombstone) {
-        let key = tombstone.key;
-        if self.calls.get(key).is_none() {
+    pub(super) fn remove_for_good(&mut self, removal: Tombstone) {
+        let key = removal.key;
+        let Some(tombstone) = self.calls.get(key).map(|call| call.tombstone(removal)) else {
             return;
-        }
-        if tombstone.is_of_copy() {
+        };
+        if tombstone == removal && tombstone.is_of_copy() {
             return forget_copy(self, tombstone);
         }
         let (is_known, is_reported) =
             (self.calls.is_known_elsewhere(key), self.calls.is_end_reported(key));
         let knowers = self.calls.knowers(&self.cx, key);
         self.drop_record(key);
+        if !is_known || tombstone != removal {
+            self.calls.removals_mut().keep(removal);
+        }
         if !is_known {
-            return self.calls.removals_mut().keep(tombstone);
+            return;
         }
         self.bury(tombstone);
         // The tombstone of its end is marked until it is acknowledged, and none came to know the

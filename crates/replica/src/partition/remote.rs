@@ -46,9 +46,8 @@ impl Partition {
 
     fn store_newer(&mut self, record: Record) -> DormantOutcome {
         let (key, stamp, backup) = (record.header.key, record.header.stamp, record.header.backup);
-        let removed = self.calls.removals().tombstone(key);
-        if removed.is_some_and(|removed| removed >= stamp) || self.quarantine.has_as_new(key, stamp)
-        {
+        let removed = self.calls.removals().tombstone(key).map(|stamp| Tombstone { key, stamp });
+        if removed.is_some_and(|it| it.forbids(stamp)) || self.quarantine.has_as_new(key, stamp) {
             return DormantOutcome::Stale;
         }
         let Some(call) = self.calls.get(key) else {
@@ -62,6 +61,9 @@ impl Partition {
         // Without a record there is only the lock of a call that begins. Its holder's put is then
         // refused as not made from the newest.
         if let Some(held) = call.stamp() {
+            if may_be_false_start(call, &record) {
+                return DormantOutcome::Stale;
+            }
             if held.epoch > stamp.epoch && !is_false_start(call, &record) {
                 self.note_known(key);
                 return DormantOutcome::Superseded { held: held.epoch };
@@ -105,6 +107,9 @@ impl Partition {
             self.bury(tombstone);
             return DormantOutcome::Stored;
         };
+        if tombstone.is_of_copy() && (call.is_active() || call.home() != Some(epoch.site)) {
+            return DormantOutcome::Stale;
+        }
         let (is_active, activated_from) = (call.is_active(), call.unproven_from());
         if is_active && epoch.site == self.cx.config.here {
             // This site ended the call before it restarted. The key may have begun anew since,
@@ -195,12 +200,24 @@ impl Partition {
 /// That happens when a site hears the INVITE but cannot send, so that its repetition goes to the
 /// other one. The epochs of such calls say nothing about which of them the phones have.
 fn is_false_start(held: &Call, copy: &Record) -> bool {
+    if held.header().is_some_and(|it| it.is_tentative() && it.origin != copy.header.origin) {
+        return true;
+    }
     let has_stayed = |it: &RecordHeader| it.origin == it.home() && it.stamp.epoch.is_first();
     let is_unanswered = !held.was_at_boundary() || held.has_ended() && !held.is_known_elsewhere();
     held.is_active()
         && is_unanswered
         && held.header().is_some_and(|it| has_stayed(it) && it.origin != copy.header.origin)
         && has_stayed(&copy.header)
+}
+
+/// Whether `copy` is the twin of `held`, and has yet to show that the phones have it.
+fn may_be_false_start(held: &Call, copy: &Record) -> bool {
+    let is_twin = |it: &RecordHeader| it.origin != copy.header.origin;
+    copy.header.is_tentative()
+        && held.header().is_some_and(is_twin)
+        && held.home() != Some(copy.header.home())
+        && !held.has_ended()
 }
 
 /// Has a call removed as soon as it is unlocked, without a message to its parties.

@@ -36,6 +36,11 @@ pub(super) trait Actor {
 
     /// The answer to [`Deed::Tell`].
     fn answered(&mut self, _stage: &mut Stage<'_>, _ticket: u64, _heard: &Heard) {}
+
+    /// What each of its users has noticed, which a fault must not change.
+    fn stories(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// What an actor does to the world.

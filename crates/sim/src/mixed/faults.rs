@@ -9,7 +9,7 @@ use crate::rng::Rng;
 /// The sites have found each other, and phones begin.
 pub(super) const OPENING: Duration = Duration::from_secs(6);
 /// A fault of this length is never mended.
-const FOR_GOOD: Duration = Duration::from_secs(1 << 30);
+pub(super) const FOR_GOOD: Duration = Duration::from_secs(1 << 30);
 
 #[derive(Clone, Debug)]
 pub(super) enum Fault {

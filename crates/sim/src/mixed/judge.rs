@@ -53,7 +53,7 @@ pub enum Rule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Excuse {
     /// Its site died or was given up while it was in set-up, while a request was under way, or
-    /// within a quarter of a second after that.
+    /// within a quarter of a second after that, and no message had to wait for the backup site.
     UnderWay,
     /// Its site died or was given up while an earlier fault had left it with one current copy. Or
     /// it began behind a cut, and a foreign load balancer has forgotten which site has it.
@@ -225,8 +225,14 @@ impl Cover {
         (self.copies, self.changed_at) = (Copies::At(site), now);
         self.has_spoken[site] = true;
         self.was_copying = truth.copies_since(now).is_some();
-        // Its last words were on their way when it died.
-        if truth.is_dead(Place::Site(site)) {
+        let is_dead = truth.is_dead(Place::Site(site));
+        if truth.had_to_wait(now, site) && is_dead {
+            self.copies = Copies::Two;
+            self.lose(now, truth, site);
+        } else if truth.had_to_wait(now, site) {
+            (self.copies, self.was_copying) = (Copies::Two, true);
+        } else if is_dead {
+            // Its last words were on their way when it died.
             self.excuses[Excuse::UnderWay as usize] = Some(now);
         } else if truth.may_be_given_up(now, site, self.side) {
             self.expose(now);

@@ -77,6 +77,8 @@ pub(super) struct Layout {
     pub(super) buffer: usize,
     /// Only processes die, so their machines reset connections and refuse datagrams.
     pub(super) machines_live: bool,
+    /// `sites.protection` is `acknowledged`, as in the example files.
+    pub(super) is_acknowledged: bool,
 }
 
 impl Layout {
@@ -91,6 +93,7 @@ impl Layout {
             loss: rng.pick(&[0, 0, 10]),
             buffer: rng.pick(&[256, 4_096]),
             machines_live: rng.chance(400),
+            is_acknowledged: true,
         }
     }
 

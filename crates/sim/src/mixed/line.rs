@@ -87,7 +87,7 @@ pub(super) struct Line {
     pub(super) manner: Manner,
     pub(super) state: State,
     pub(super) news: Vec<News>,
-    dialog: Option<Dialog>,
+    pub(super) dialog: Option<Dialog>,
     /// The INVITE that rings here, and when it is answered.
     ringing: Option<(Request, Option<Duration>)>,
     /// Its reliable 180, and when that is repeated. It answers only after the PRACK.
@@ -127,9 +127,18 @@ impl Line {
     }
 
     pub(super) fn call(&mut self, now: Duration, from: &str, to: &str) {
+        self.call_with(now, (from, to), Vec::new());
+    }
+
+    pub(super) fn call_with(
+        &mut self,
+        now: Duration,
+        (from, to): (&str, &str),
+        extra: Vec<(HeaderName, String)>,
+    ) {
         self.dialog = Some(Dialog::outgoing(&mut self.agent, from, to));
         self.state = State::Calling;
-        self.ask(now, Method::Invite, Vec::new());
+        self.ask(now, Method::Invite, extra);
     }
 
     /// Sends a request in its call, in place of one that may still wait.
@@ -351,6 +360,10 @@ impl Line {
         let mut response = self.agent.answer(request, status);
         let headers = &mut response.headers;
         headers.push(HeaderName::Allow, self.agent.allow);
+        if headers.get(&HeaderName::RecordRoute).is_none() {
+            let routes = request.headers.values(&HeaderName::RecordRoute);
+            routes.for_each(|route| headers.push(HeaderName::RecordRoute, route));
+        }
         let is_refreshed = status.is_success() && is_refresh(&request.method);
         if let Some(interval) = self.manner.interval_s.filter(|_| is_refreshed) {
             let asked = text(&request.headers, "Session-Expires").unwrap_or_default();

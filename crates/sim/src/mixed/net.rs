@@ -11,6 +11,7 @@ use call::{Heard, Question};
 use sip_message::Bytes;
 use vocab::{Instant, SiteId, TokenSecret};
 
+use super::faults::Episode;
 use super::layout::{Layout, PLACES, Place};
 use super::planted::Bug;
 use super::report::Report;
@@ -102,6 +103,10 @@ pub(super) struct Net {
     pub(super) wakes: [Option<Duration>; PLACES],
     /// When which process is given another secret, in the order of the steps.
     pub(super) secrets: Vec<(Duration, Place, TokenSecret)>,
+    /// The messages that phones, programs and the first site have sent.
+    pub(super) messages: u64,
+    /// A fault that begins after so many of them.
+    pub(super) blow: Option<(u64, Episode)>,
     agenda: BinaryHeap<Due>,
     added: u64,
 }
@@ -125,6 +130,8 @@ impl Net {
             lives: [0; PLACES],
             wakes: [None; PLACES],
             secrets: Vec::new(),
+            messages: 0,
+            blow: None,
             agenda: BinaryHeap::new(),
             added: 0,
         }
@@ -134,6 +141,10 @@ impl Net {
     pub(super) fn secret(&self, place: Place) -> TokenSecret {
         let given = self.secrets.iter().rfind(|(at, whom, _)| *whom == place && *at <= self.now);
         given.map_or_else(|| TokenSecret::new([38; 32]), |(.., secret)| secret.clone())
+    }
+
+    pub(super) fn is_blow_due(&self) -> bool {
+        self.blow.as_ref().is_some_and(|(after, _)| *after <= self.messages)
     }
 
     pub(super) fn at(&mut self, at: Duration, event: Event) {

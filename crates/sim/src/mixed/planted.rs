@@ -48,6 +48,8 @@ pub enum Bug {
     RegisterStays,
     /// The calls of a dead relay are not nudged.
     NoNudge,
+    /// A message leaves before the backup site has the state that explains it.
+    ReleasedBeforeCrossed,
 }
 
 impl Bug {
@@ -73,6 +75,7 @@ impl Bug {
         (Self::RegistrarIgnored, "registrar-ignored", 4),
         (Self::RegisterStays, "register-stays", 7),
         (Self::NoNudge, "no-nudge", 4),
+        (Self::ReleasedBeforeCrossed, "released-before-crossed", 0),
     ];
 
     pub(super) fn in_setting(self, site: usize, setting: &mut Setting) {
@@ -101,6 +104,9 @@ impl Bug {
         let Some(tier) = host.tier_mut() else { return };
         match self {
             Self::CutLinkWakesCalls => tier.replica.plant(replica::Planted::EveryWakingCounts),
+            Self::ReleasedBeforeCrossed => {
+                tier.replica.plant(replica::Planted::ReleasedBeforeCrossed)
+            }
             Self::SurvivorAwaitsKeyset => tier.gate.plant(site_gate::Planted::SurvivorAwaitsKeyset),
             _ => {}
         }

@@ -65,6 +65,7 @@ impl Setup {
         let (id, core) = (engine.engine, Engine::new(engine));
         let engine = host::EngineConfig { core, id, name, connect: Vec::new(), edge };
         let mut tier = config.lone_tier(start);
+        tier.replica.pace.awaits_backup = layout.is_acknowledged;
         let timers = Timers::of(FAILOVER_AFTER);
         tier.gate.heartbeat_every = timers.heartbeat_every;
         tier.gate.silent_after = timers.silent_after;
@@ -75,7 +76,8 @@ impl Setup {
         let (start, config) =
             (net.lives[Place::Site(site).index()], site_config(&net.layout, site));
         let id = EngineId(start << 8 | site as u64);
-        let setting = self.setting(site, net.secret(Place::Site(site)), net.bug);
+        let mut setting = self.setting(site, net.secret(Place::Site(site)), net.bug);
+        setting.protection.is_acknowledged = net.layout.is_acknowledged;
         engine::Config {
             start,
             backup: config.backup_to,

@@ -104,12 +104,14 @@ impl Sites {
         let Machine { host: Some(host), relays, queue, opening } = &mut self.machines[site] else {
             return;
         };
-        loop {
+        // A process that is frozen here has the rest of its outputs left when it goes on.
+        while !net.is_blow_due() {
             let mut author = site;
             let output = host.poll_output_seen(|input| {
                 net.note_input(here, input);
                 author = sent_for(input).unwrap_or(site);
             });
+            net.messages += u64::from(site == 0 && is_message(&output));
             match output {
                 Output::Engine(engine::Output::Transmit { to, bytes, .. }) => {
                     transmit(net, (site, author), host, to, bytes);
@@ -139,6 +141,17 @@ impl Sites {
                 output => unreachable!("a site of one process without a database said {output:?}"),
             }
         }
+    }
+}
+
+/// Whether it is a message of a call, unlike heartbeats and the answers to probes.
+fn is_message(output: &Output) -> bool {
+    match output {
+        Output::Engine(engine::Output::Transmit { to, .. }) => {
+            place_at(to.addr) == Some(Place::Outside)
+        }
+        Output::Engine(engine::Output::Ask(_) | engine::Output::Heard { .. }) => true,
+        output => matches!(output, Output::Site(_, tier_protocol::SiteMessage::Batch { .. })),
     }
 }
 

@@ -27,7 +27,7 @@ fn rare_sequences_of_faults_harm_no_call() {
         (203_753, "a site dies just after it has woken a call that was given back"),
         (204_520, "a false start has a charge to settle"),
     ] {
-        let complaints = run(seed, Weather::Stories, None, None).complaints;
+        let complaints = run(seed, Weather::SteadyStories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");
     }
 }

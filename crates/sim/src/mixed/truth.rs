@@ -33,6 +33,8 @@ const RETURNS_WITHIN: Duration = Duration::from_secs(7);
 const PINGED_WITHIN: Duration = Duration::from_millis(300);
 /// It has dialled its backup again, and has merged, within this one.
 const RELINKS_WITHIN: Duration = Duration::from_millis(1_700);
+/// A link that was slow is protected again within this time.
+const PROTECTS_WITHIN: Duration = Duration::from_millis(1_200);
 
 #[derive(Debug)]
 pub(super) struct Truth {
@@ -369,6 +371,15 @@ impl Truth {
     /// For how long the phones of a side have not been served by a site.
     pub(super) fn out_for(&self, now: Duration, site: usize, side: usize) -> Option<Duration> {
         self.sites[site].out_since[side].map(|since| now - since)
+    }
+
+    /// Whether what a site says now can only have left after its backup had the state.
+    pub(super) fn had_to_wait(&self, now: Duration, site: usize) -> bool {
+        let (since, wait) = (self.apart_since.unwrap_or(now), Duration::from_millis(250));
+        self.layout.is_acknowledged
+            && self.copies_from + PROTECTS_WITHIN <= since
+            && now < since + wait
+            && !self.is_dead(Place::Site(self.layout.backup_of(site)))
     }
 
     /// Since when changes have been copied without delay.

@@ -116,7 +116,7 @@ impl Actor for Users {
 }
 
 /// The registration of one phone, which it refreshes in time.
-struct Binding {
+pub(super) struct Binding {
     agent: UserAgent,
     dialog: Dialog,
     cover: Cover,
@@ -124,12 +124,17 @@ struct Binding {
     next_at: Option<Duration>,
     asked_at: Duration,
     tries: u8,
-    is_bound: bool,
+    pub(super) is_bound: bool,
     has_failed: bool,
 }
 
 impl Binding {
-    fn new(user: &str, local: SocketAddr, seat: Seat, (at, expires): (Duration, Duration)) -> Self {
+    pub(super) fn new(
+        user: &str,
+        local: SocketAddr,
+        seat: Seat,
+        (at, expires): (Duration, Duration),
+    ) -> Self {
         let mut agent = UserAgent::new(user, local, EDGE);
         agent.seed = format!("binding{}", local.port());
         let address = format!("sip:{user}@{DOMAIN}");
@@ -156,7 +161,7 @@ impl Binding {
         self.agent.ask(now, &request);
     }
 
-    fn hear(&mut self, stage: &mut Stage<'_>, bytes: &Bytes) {
+    pub(super) fn hear(&mut self, stage: &mut Stage<'_>, bytes: &Bytes) {
         let Received::Response { response, is_awaited: true } =
             self.agent.receive(stage.now, bytes)
         else {
@@ -183,7 +188,7 @@ impl Binding {
         self.has_failed = true;
     }
 
-    fn act(&mut self, stage: &mut Stage<'_>) {
+    pub(super) fn act(&mut self, stage: &mut Stage<'_>) {
         if !self.agent.wake(stage.now).is_empty() {
             self.fail(stage, 408);
         }
@@ -195,7 +200,7 @@ impl Binding {
         stage.send_all(&mut self.agent);
     }
 
-    fn wake_at(&self) -> Option<Duration> {
+    pub(super) fn wake_at(&self) -> Option<Duration> {
         self.next_at.into_iter().chain(self.agent.wake_at()).min()
     }
 }

@@ -12,7 +12,7 @@ use sip_message::{Bytes, HeaderName, Method, StatusCode};
 use user_agent::{Dialog, Received, UserAgent};
 
 use super::actor::{Actor, Cast, Deed, Seat, Stage};
-use super::faults::Script;
+use super::faults::{OPENING, Script};
 use super::judge::{Activity, Cover, Rule};
 use super::layout::{DOMAIN, EDGE, Place};
 
@@ -22,10 +22,25 @@ const AGAIN_AFTER: Duration = Duration::from_secs(2);
 const WITHIN: Duration = Duration::from_secs(40);
 
 pub(super) fn cast(cast: &mut Cast<'_>) {
+    install(cast);
+    cast.add(|cast, seat| {
+        let mut puts = vec![cast.moment(), cast.moment(), cast.moment(), cast.script.closing];
+        puts.sort_by(|a, b| b.cmp(a));
+        let at = if cast.rng.chance(700) { Script::early(cast.rng) } else { cast.moment() };
+        Watched::new(cast, seat, at, puts)
+    });
+}
+
+/// A box that subscribes at once, and PUTs at these times, the latest first.
+pub(super) fn cast_at(cast: &mut Cast<'_>, puts: Vec<Duration>) {
+    install(cast);
+    cast.add(|cast, seat| Watched { site: 0, ..Watched::new(cast, seat, OPENING, puts) });
+}
+
+fn install(cast: &mut Cast<'_>) {
     let (packages, domains) = (vec![UPDATE.to_owned()], vec![DOMAIN.to_owned()]);
     let notifier = Notifier { open: packages.clone(), packages, domains, ..Notifier::default() };
     cast.setup.chain.push(Deployed::of(notifier));
-    cast.add(Watched::new);
 }
 
 struct Watched {
@@ -53,13 +68,10 @@ struct Watched {
 }
 
 impl Watched {
-    fn new(cast: &mut Cast<'_>, seat: Seat) -> Self {
+    fn new(cast: &mut Cast<'_>, seat: Seat, at: Duration, puts: Vec<Duration>) -> Self {
         let mut agent = UserAgent::new("box", seat.phone(0), EDGE);
         let (from, to) = (format!("sip:box@{}", seat.phone(0)), format!("sip:firmware@{DOMAIN}"));
         cast.setup.peers.push(seat.phone(0).ip());
-        let mut puts = vec![cast.moment(), cast.moment(), cast.moment(), cast.script.closing];
-        puts.sort_by(|a, b| b.cmp(a));
-        let at = if cast.rng.chance(700) { Script::early(cast.rng) } else { cast.moment() };
         Self {
             seat,
             dialog: Dialog::outgoing(&mut agent, &from, &to),

@@ -79,10 +79,24 @@ impl Simulation {
                 Event::Survey if self.actors.iter().all(|(.., at)| at.is_none()) => break,
                 Event::Survey => self.survey(),
             }
+            if self.net.is_blow_due() {
+                self.strike();
+            }
         }
-        let Net { mut report, trace, now, .. } = self.net;
+        let stories = self.actors.iter().flat_map(|(actor, ..)| actor.stories()).collect();
+        let Net { mut report, trace, now, messages, .. } = self.net;
         report.lasted = now;
-        Outcome { complaints: self.complaints, report, trace }
+        Outcome { complaints: self.complaints, report, trace, messages, stories }
+    }
+
+    /// Begins the fault that was to follow the message which has just been sent.
+    fn strike(&mut self) {
+        let Some((_, episode)) = self.net.blow.take() else { return };
+        let (number, from) = (self.episodes.len(), self.net.now);
+        let until = from + episode.until;
+        self.episodes.push(Episode { from, until, ..episode });
+        self.net.at(until, Event::Fault(number, false));
+        self.fault(number, true);
     }
 
     fn survey(&mut self) {
@@ -255,6 +269,7 @@ impl Simulation {
 }
 
 fn carry_out(net: &mut Net, (actor, edge): (usize, Place), deed: Deed) {
+    net.messages += 1;
     match deed {
         Deed::Send { from, to, bytes, is_stream } => {
             let phone = phone_at(from).map_or(0, |(_, phone)| phone);

@@ -130,7 +130,9 @@ impl Turns<'_> {
                     self.client.give_back(from, key, token, resume);
                 }
             }
-            Reply::Stored { key, stamp } => self.note_stored(from, key, stamp, work),
+            Reply::Stored { key, stamp } | Reply::Unprotected { key, stamp } => {
+                self.note_stored(from, key, stamp, work)
+            }
             Reply::Refused { why: Refusal::Full, .. } | Reply::Busy { .. } => {
                 return Err("the state tier is full: raise `calls_max` or `record_bytes_max` in \
                             [limits] of its processes"

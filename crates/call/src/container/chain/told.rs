@@ -26,7 +26,11 @@ impl Applications {
         let hash = setting.secret.authenticate(&parts);
         self.remembered.retain(|remembered| remembered.until > now);
         if let Some(known) = self.remembered.iter().find(|it| it.hash == hash) {
-            return Heard::Taken { call: CallId(key, known.origin).to_string(), is_repeated: true };
+            return Heard::Taken {
+                call: CallId(key, known.origin).to_string(),
+                is_repeated: true,
+                is_unprotected: false,
+            };
         }
         let Ok(body) = valid::json(&told.body) else { return Heard::Invalid };
         let found = self.members.iter().position(|member| {
@@ -72,6 +76,10 @@ impl Applications {
         self.queue(at, event, env);
         let (origin, until) = (self.member(at).origin, now + REMEMBERED_FOR);
         self.remembered.push(Remembered { hash, origin, application: number_of(name), until });
-        Heard::Taken { call: self.call_id(at, env).to_string(), is_repeated: false }
+        Heard::Taken {
+            call: self.call_id(at, env).to_string(),
+            is_repeated: false,
+            is_unprotected: false,
+        }
     }
 }

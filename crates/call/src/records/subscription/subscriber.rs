@@ -327,11 +327,19 @@ pub(super) fn fire(step: &mut Stepper<'_>) {
 }
 
 /// A refresh brings the state that the old home may have been told last.
-pub(super) fn take_over(clients: &mut Vec<Client>, env: &Env<'_>, news: &mut VecDeque<News>) {
+pub(super) fn take_over(
+    clients: &mut Vec<Client>,
+    has_transactions: bool,
+    env: &Env<'_>,
+    news: &mut VecDeque<News>,
+) {
     let spread = env.setting.limits.activation_spread;
     let soon = env.now + spread * u32::from(env.key.0[15]) / 256;
     for at in (0..clients.len()).rev() {
         let it = &mut clients[at];
+        if has_transactions && it.leg.state == LegState::Opening {
+            continue;
+        }
         (it.again_at, it.until, it.notified_by) = (Some(soon), it.until.max(soon), None);
         if it.leg.state == LegState::Opening {
             forget(clients, at, Notable::Ended(Why::Lost), news);

@@ -135,7 +135,7 @@ pub(crate) fn on_told(step: &mut Stepper<'_>, told: &Told) {
         registrant.standing()
     });
     let heard = match standing.and_then(|standing| serde_json::to_string(&standing).ok()) {
-        Some(call) => Heard::Taken { call, is_repeated: false },
+        Some(call) => Heard::Taken { call, is_repeated: false, is_unprotected: false },
         None => Heard::Nobody,
     };
     step.effects.push(Effect::Heard { ticket: told.ticket, heard });

@@ -11,6 +11,7 @@ use toml::de::{DeTable, Deserializer};
 use crate::Resolved;
 use crate::check::Findings;
 use crate::secrets::Secret;
+use crate::sections::sites::Protection;
 
 /// The keys of [`Common`], which no application gets as its settings.
 pub(super) const COMMON_KEYS: [&str; 4] = ["early", "token", "token_file", "told_per_s"];
@@ -21,6 +22,9 @@ pub(super) const COMMON_KEYS: [&str; 4] = ["early", "token", "token_file", "told
 pub struct Common {
     /// The application's calls cross to the other site while they ring.
     pub early: bool,
+    /// The level of its calls, in place of `sites.protection`.
+    #[serde(skip)]
+    pub protection: Option<Protection>,
     /// Lets a program tell events to this application, and do nothing else.
     pub token: Option<Secret>,
     token_file: Option<PathBuf>,
@@ -30,7 +34,7 @@ pub struct Common {
 
 impl Default for Common {
     fn default() -> Self {
-        Self { early: false, token: None, token_file: None, told_per_s: 100 }
+        Self { early: false, protection: None, token: None, token_file: None, told_per_s: 100 }
     }
 }
 
@@ -83,6 +87,16 @@ impl<'a> Section<'a> {
         let mut common: Common = self.read(findings).unwrap_or_default();
         for key in COMMON_KEYS {
             self.table.get_mut().remove(key);
+        }
+        // Any other value is left to the application, which may have a setting of this name.
+        let level = self.table.get_ref().get("protection").and_then(|it| it.get_ref().as_str());
+        common.protection = match level {
+            Some("steady") => Some(Protection::Steady),
+            Some("acknowledged") => Some(Protection::Acknowledged),
+            Some(_) | None => None,
+        };
+        if common.protection.is_some() {
+            self.table.get_mut().remove("protection");
         }
         let key = if common.token.is_some() { "token" } else { "token_file" };
         common.token = self.secret("token", common.token, common.token_file.take(), findings);

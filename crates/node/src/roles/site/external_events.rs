@@ -209,7 +209,7 @@ impl ExternalEvents {
 
 fn answer_of(heard: Heard) -> Answer {
     let (status, error) = match heard {
-        Heard::Taken { call, is_repeated } => {
+        Heard::Taken { call, is_repeated, .. } => {
             return Body::json(&ToldReply { call, repeated: is_repeated });
         }
         Heard::Nobody => (404, "the application has no such call, or does not hear `told`"),

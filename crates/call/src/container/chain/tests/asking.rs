@@ -106,14 +106,17 @@ fn beyond_sixteen_waiting_events_a_request_gets_503_and_a_bye_never() {
 #[test]
 fn an_idempotency_key_is_remembered_for_an_hour() {
     let mut stage = Stage::new(&["a"]);
-    let Heard::Taken { call, is_repeated: false } = stage.tell("a", "order", "1") else {
+    let Heard::Taken { call, is_repeated: false, .. } = stage.tell("a", "order", "1") else {
         panic!("it is new")
     };
     stage.hears("a", "told", &[]);
     stage.after(3_599);
     stage.take_over();
     assert_eq!(stage.tell("a", &call, "2"), Heard::Nobody, "the id of a call begins none");
-    assert_eq!(stage.tell("a", "order", "1"), Heard::Taken { call, is_repeated: true });
+    assert_eq!(
+        stage.tell("a", "order", "1"),
+        Heard::Taken { call, is_repeated: true, is_unprotected: false }
+    );
     stage.after(1);
     assert!(stage.world.call.is_over());
 }
