@@ -523,7 +523,8 @@ impl Balancer {
         let healthy = |engines: &Engines, sites: &[SiteId]| {
             sites.iter().copied().find(|&site| engines.takes(site, over))
         };
-        let chosen = healthy(&self.engines, &sites).or_else(|| {
+        let heir = self.heir_of(&message, scan.kind, sites.first().copied());
+        let chosen = heir.or_else(|| healthy(&self.engines, &sites)).or_else(|| {
             // A policy that gives new calls to nobody, or only to the dead, still serves: any
             // living site is better than silence.
             self.engines.sites().find(|&site| self.engines.takes(site, over))

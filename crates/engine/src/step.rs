@@ -14,7 +14,7 @@ use call::{
 use interface::host::said;
 use sip_message::{Message, Request};
 use tier_protocol::quarantine::shortened;
-use tier_protocol::{Hint, Phase, Record, RecordHeader, Veto};
+use tier_protocol::{Hint, Phase, Record, RecordHeader, SCHEMA_WHOLE, Veto};
 use vocab::{CallKey, Instant, Label, TokenSecret};
 
 use crate::arrival::{Arrival, Content};
@@ -137,8 +137,8 @@ impl Form {
     }
 
     /// Says in the hints how the record crosses.
-    fn follow(&mut self, plan: Plan, start: Start<'_>) {
-        let had = |number| start.header().is_some_and(|it| it.has_hint_of(number));
+    fn follow(&mut self, plan: Plan, job: &Job<'_>) {
+        let had = |number| job.start.header().is_some_and(|it| it.has_hint_of(number));
         // The other site's copy must lose the transactions that have ended here.
         let is_news = plan.is_news || !plan.is_whole && had(RecordHeader::WHOLE);
         self.plan = Plan { is_news, ..plan };
@@ -152,12 +152,19 @@ impl Form {
                 self.encoded.deadline = Some(DEADLINE_MIN);
             }
         }
-        let was_tentative = match start.header() {
-            None => plan.is_whole,
-            Some(_) => start.is_active() && had(RecordHeader::TENTATIVE),
+        let was_tentative = match job.start.header() {
+            None => plan.is_whole || job.arrivals.iter().any(Arrival::subscribes),
+            Some(_) => job.start.is_active() && had(RecordHeader::TENTATIVE),
         };
-        if was_tentative && (is_under_way || self.call.only_settles()) {
-            self.mark(RecordHeader::TENTATIVE);
+        if !was_tentative || job.setting.schema_max < SCHEMA_WHOLE {
+            return;
+        }
+        // A subscription also comes to a boundary when its first NOTIFY has timed out.
+        let is_unheard =
+            self.call.watching().is_some() && !job.arrivals.iter().any(Arrival::is_of_dialog);
+        match is_under_way || is_unheard || self.call.only_settles() {
+            true => self.mark(RecordHeader::TENTATIVE),
+            false => self.plan.is_news = true,
         }
     }
 }
@@ -307,8 +314,14 @@ pub(crate) fn expiry_in_doubt(
     })
 }
 
-/// [`Call::may_be_false_start`] of a call that is active here.
+/// [`Call::may_be_false_start`] of a call that is active here. A subscription may be one until its
+/// watcher has answered.
 pub(crate) fn may_be_false_start(key: CallKey, start: Start<'_>, now: Instant) -> bool {
+    if start.is_active()
+        && start.header().is_some_and(|it| it.is_tentative() && it.topic().is_some())
+    {
+        return true;
+    }
     let may_be = catch_unwind(AssertUnwindSafe(|| match start {
         Start::Active(it) => decode(key, it, now).is_ok_and(|(call, _)| call.may_be_false_start()),
         Start::Cached(cached) => cached.call.may_be_false_start(),
@@ -570,7 +583,7 @@ impl Job<'_> {
             |it: &RecordHeader| self.sites.is_in_doubt() && !self.sites.may_be_replaced(it);
         let stays = self.start.header().is_some_and(is_unknown) && form.call.only_settles();
         let mut form = Box::new(Form { gained, boundary: form.boundary && !stays, ..form });
-        form.follow(plan, self.start);
+        form.follow(plan, self);
         Next::Lives(form)
     }
 

@@ -129,7 +129,13 @@ impl Engine {
     ) {
         let Some((mut turn, storing)) = self.take_storing(key, stamp) else { return };
         self.stats.refused_puts += 1;
-        let later = std::mem::replace(&mut turn.arrivals, storing.held.into_arrivals());
+        let mut worked = storing.held.into_arrivals();
+        // Another site may have served their retransmissions meanwhile, to the end of the call.
+        let waited = (now + self.config.limits.store_wait).since(turn.until);
+        if storing.what.awaits_backup() && waited >= self.config.setting.timers.t1 {
+            self.drop_late(&std::mem::take(&mut worked));
+        }
+        let later = std::mem::replace(&mut turn.arrivals, worked);
         turn.arrivals.extend(later);
         turn.refusals += 1;
         match why {

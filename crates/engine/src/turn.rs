@@ -267,6 +267,10 @@ impl What {
         }
     }
 
+    pub(crate) fn awaits_backup(&self) -> bool {
+        matches!(self, Self::Put { flags, .. } if flags.awaits_backup)
+    }
+
     /// The home epoch under which it is decided.
     pub(crate) fn epoch(&self) -> Epoch {
         match self {

@@ -183,6 +183,7 @@ impl World {
             copy_per_s: sizes.copy_per_s,
             compare_every: Duration::from_secs(5),
             sweep_every: sizes.sweep_every,
+            awaits_backup: sizes.is_acknowledged,
             ..replica::Pace::default()
         };
         let spill = sizes.spill.map(SpillSizes::config);
@@ -197,6 +198,7 @@ impl World {
     pub(crate) fn new_engine(&self, here: SiteId, clock: Clock) -> Process {
         let (id, sizes) = (EngineId(self.lives), &self.sizes);
         let mut setting = setting(here, sizes.session);
+        setting.protection.is_acknowledged = sizes.is_acknowledged;
         if sizes.is_early && id.0.is_multiple_of(2) {
             setting.early.insert(0);
         }

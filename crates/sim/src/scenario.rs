@@ -163,6 +163,8 @@ pub(crate) struct Sizes {
     pub(crate) queue_batches_max: usize,
     /// Half of the engines let calls cross while they ring.
     pub(crate) is_early: bool,
+    /// `sites.protection` is `acknowledged`.
+    pub(crate) is_acknowledged: bool,
     /// Time between two comparisons of the copies at the other site.
     pub(crate) sweep_every: Duration,
     /// Each process has a clock of its own, and this one's runs twice too fast.
@@ -259,6 +261,7 @@ impl Scenario {
             inbox_batches_max: 100_000,
             queue_batches_max: 100_000,
             is_early: false,
+            is_acknowledged: false,
             sweep_every: SWEEPS_LATE,
             is_skewed: false,
             fast: None,

@@ -212,7 +212,10 @@ impl Seen<'_> {
                 survey.over_bound.push((self.now, seen));
             }
             let in_flight = stats.outbound.values().map(|outbound| outbound.in_flight).max();
-            if stats.waiters > WAITERS_MAX || in_flight > Some(BATCHES_IN_FLIGHT_MAX) {
+            // Puts that wait have a wider window.
+            let is_awaited = self.sizes.is_acknowledged || self.sizes.is_early;
+            let in_flight_max = if is_awaited { 256 } else { BATCHES_IN_FLIGHT_MAX };
+            if stats.waiters > WAITERS_MAX || in_flight > Some(in_flight_max) {
                 let (id, waiters) = (process.replica().id(), stats.waiters);
                 let seen = format!("r{id} has {waiters} waiters, {in_flight:?} batches in flight");
                 survey.over_bound.push((self.now, seen));

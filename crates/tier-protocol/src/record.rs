@@ -164,7 +164,7 @@ impl RecordHeader {
     /// Another one, of a whole record in which a peer waits for something. Its copy wakes as soon
     /// as its silent home is routed to the site that keeps it.
     pub const UNDER_WAY: u16 = 5;
-    /// Another one, of a call that crosses although it has never been at a boundary. A
+    /// Another one, of a call or a subscription whose peers have yet to confirm it. A
     /// retransmission may have begun the same call at another site, and this one must not end that.
     pub const TENTATIVE: u16 = 6;
 

@@ -154,6 +154,22 @@ impl Balancer {
         may_be_stalled.then_some(pin)
     }
 
+    /// The backup of the silent site that may have begun what this retransmission or CANCEL belongs
+    /// to. A third site has no copy, and would begin it again. `first` is as for [`Self::pin_of`].
+    pub(super) fn heir_of(
+        &self,
+        message: &Message,
+        kind: Kind<'_>,
+        first: Option<SiteId>,
+    ) -> Option<SiteId> {
+        if message.copy == 0 && !matches!(kind, Kind::Request { method: b"CANCEL", .. }) {
+            return None;
+        }
+        let site = self.pins.get(message.call).map(|pin| pin.site).or(first)?;
+        let takes = |site: &SiteId| self.engines.takes(*site, message.source.transport);
+        self.config.health.backups.get(&site).copied().filter(|it| !takes(&site) && takes(it))
+    }
+
     /// A silent site gets the request all the same: it may be stalled, or hear without being heard.
     pub(super) fn send_pinned(&mut self, pin: Pin, message: Message) {
         if self.engines.takes(pin.site, message.source.transport) {

@@ -167,7 +167,9 @@ fn entry(
         calls.decide(cx, key, Decision::CheckedOut);
         return None;
     }
-    let ours = call.filter(|call| !call.is_stub() && !call.is_set_aside()).and_then(|call| {
+    // No removal would follow the record of a call that ended before any site knew of it.
+    let may_cross = |it: &&Call| !it.is_stub() && !it.is_set_aside() && !it.is_over_for_others();
+    let ours = call.filter(may_cross).and_then(|call| {
         let record = call.record()?;
         let is_his = record.header.home() == site;
         (call.is_active() || is_his).then(|| outgoing(cx, call, record))
@@ -197,6 +199,9 @@ impl Outbound {
         let Some(stage) = to.mark(key).map(|mark| mark.stage) else {
             return;
         };
+        if call.is_over_for_others() {
+            return to.remove_record(key);
+        }
         let settled_at = call.touched_at() + cx.config.pace.settle_for;
         let at_boundary = call.is_at_boundary() && call.veto().is_none();
         let is_to_look_at = match stage {

@@ -107,6 +107,9 @@ impl Waits {
         if held != Some(stamp) {
             return Some(Reply::Refused { key, stamp, why: Refusal::NotTheBase { held } });
         }
+        if calls.get(key).and_then(Call::lock).is_some_and(|lock| lock.token != stamp.token) {
+            return Some(Reply::Refused { key, stamp, why: Refusal::OldToken });
+        }
         // The backup acknowledges a batch before it looks at it, so it may have woken the call.
         let asks_until = cx.held_until.min(since.max(self.awake_at) + ASKS_MAX);
         if cx.now < asks_until {
@@ -149,7 +152,7 @@ impl Outbound {
     }
 
     /// Answers the puts that have crossed, and all others if the link has become unprotected.
-    pub(crate) fn end_waits(&mut self, cx: &mut Context, calls: &Calls) {
+    pub(crate) fn end_waits(&mut self, cx: &mut Context, calls: &mut Calls) {
         let Some(site) = cx.config.backup_to else { return };
         if !cx.config.pace.awaits_backup && self.waits.site.is_none() {
             return;
@@ -162,6 +165,7 @@ impl Outbound {
             && let Some(reply) = waits.answer(cx, calls, to, wait)
         {
             waits.puts.pop_front();
+            calls.prolong(cx, wait.key, wait.stamp.token);
             cx.reply(wait.engine, reply);
         }
     }

@@ -14,6 +14,7 @@ use sip_message::Bytes;
 use super::actor::{Actor, Cast, Stage};
 use super::calls::between_peers;
 use super::judge::{Activity, Cover, Excuse, Rule};
+use super::sites::EPOCH_MS;
 use super::talk::{Phase, Talk};
 
 const SERVICE: &str = "books";
@@ -104,6 +105,10 @@ impl Actor for Charged {
         // A site that was cut off may have run the call beside the one that its phones heard.
         let was_cut_off =
             stage.speaker.is_some_and(|site| stage.truth.was_cut_off_lately(stage.now, site));
+        // A question that was decided then may get through only now.
+        let decided_at = Duration::from_millis(body["at"].as_u64().unwrap_or(EPOCH_MS) - EPOCH_MS);
+        let is_from_cut =
+            stage.speaker.is_some_and(|site| stage.truth.was_cut_off_at(decided_at, site));
         match self.books.get(what) {
             None => {
                 self.books.insert(what.into(), (question.id, body["at"].clone(), was_cut_off));
@@ -115,7 +120,10 @@ impl Actor for Charged {
                     "other charges"
                 });
             }
-            Some((id, at, true)) if *id != question.id || is_unit && *at != body["at"] => {
+            Some((id, at, first_was))
+                if (*first_was || is_from_cut)
+                    && (*id != question.id || is_unit && *at != body["at"]) =>
+            {
                 *stage.report.excused.entry(Excuse::Alone).or_default() += 1;
                 self.due_at = None;
             }

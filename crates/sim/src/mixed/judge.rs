@@ -166,6 +166,8 @@ pub(super) struct Cover {
     is_shared: bool,
     /// One of its phones speaks TCP.
     pub(super) has_connection: bool,
+    /// Its phones wait for the final answer to its first request.
+    is_beginning: bool,
     copies: Copies,
     /// The site that spoke last.
     pub(super) speaker: Option<usize>,
@@ -199,6 +201,7 @@ impl Cover {
             needs_services: false,
             is_shared: false,
             has_connection: false,
+            is_beginning: false,
             copies: Copies::Unborn,
             speaker: None,
             has_spoken: [false; 3],
@@ -252,7 +255,7 @@ impl Cover {
         self.note(now, Excuse::Starting, is_starting && self.copies == Copies::Unborn);
         self.excuses[Excuse::Unaware as usize] = truth.was_alone_lately(now, site).then_some(now);
         if truth.is_just_back(now, site) {
-            let is_new = self.copies == Copies::Unborn;
+            let is_new = self.copies == Copies::Unborn || self.is_beginning;
             self.note(now, if is_new { Excuse::UnderWay } else { Excuse::Split }, true);
         }
     }
@@ -303,6 +306,7 @@ impl Cover {
     /// Takes note of the time that has passed.
     pub(super) fn survey(&mut self, now: Duration, truth: &Truth, activity: Activity) {
         let passed = now - std::mem::replace(&mut self.surveyed_at, now);
+        self.is_beginning = activity == Activity::Beginning;
         if activity != Activity::Steady {
             self.changed_at = now;
         }

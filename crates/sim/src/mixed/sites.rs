@@ -21,7 +21,7 @@ const SYNC: Duration = Duration::from_millis(2);
 /// How long the DNS takes.
 const LOOK_UP: Duration = Duration::from_millis(20);
 /// What the wall clock shows when a run begins, in milliseconds.
-const EPOCH_MS: u64 = 1_800_000_000_000;
+pub(super) const EPOCH_MS: u64 = 1_800_000_000_000;
 
 #[derive(Default)]
 struct Machine {

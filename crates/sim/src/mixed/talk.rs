@@ -207,6 +207,13 @@ impl Talk {
                 self.cover.begin(now, stage.truth);
                 self.lines[0].call(now, &self.from, &self.to);
             }
+            // A forward, or a question that is asked again, needs a timer.
+            Phase::SetUp
+                if self.cover.excuse(Rule::TimerLost) == Some(Excuse::NobodyWakes)
+                    && (self.cover.needs_services || !self.detour.is_zero()) =>
+            {
+                self.complain(stage, Rule::TimerLost, "it is not connected");
+            }
             Phase::SetUp => self.complain(stage, Rule::NoService, "it is not connected"),
             Phase::Talking => self.hold_or_hang_up(stage),
             Phase::HangingUp(_) => self.complain(stage, Rule::CallIsDeaf, "a phone got no BYE"),

@@ -71,6 +71,8 @@ struct SiteTruth {
     asks_until: Duration,
     /// When [`Truth::is_alone`] last held.
     alone_at: Option<Duration>,
+    /// Since when it had held then.
+    alone_since: Duration,
     killed_at: Option<Duration>,
     /// Nothing else was wrong when it was killed.
     was_killed_alone: bool,
@@ -141,7 +143,10 @@ impl Truth {
         }
         for site in all {
             if self.is_alone(site) {
-                self.sites[site].alone_at = Some(now);
+                let it = &mut self.sites[site];
+                if it.alone_at.replace(now).is_none_or(|at| at + PINGED_WITHIN < now) {
+                    it.alone_since = now;
+                }
             }
             let is_ready = self.note_life(now, site);
             let is_asking = self.note_pause(now, site);
@@ -322,6 +327,11 @@ impl Truth {
         self.was_alone_lately(now, site)
             && self.had_cut_lately(now)
             && self.sites[site].away_at.is_some()
+    }
+
+    /// Whether that was so at an earlier time, during its last cut.
+    pub(super) fn was_cut_off_at(&self, then: Duration, site: usize) -> bool {
+        self.sites[site].alone_since <= then && self.was_cut_off_lately(then, site)
     }
 
     /// Whether phones have just got the way back to a site that was cut off, and may be replaced.

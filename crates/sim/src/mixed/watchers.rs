@@ -61,6 +61,8 @@ struct Watched {
     /// The site that the program asks next, and when it repeats its PUT.
     site: usize,
     again_at: Option<Duration>,
+    /// It got 503, and so tries the sites that serve other phones than the box, too.
+    is_turned_away: bool,
     /// When the PUT has to be taken, or the box told.
     due_at: Option<Duration>,
     /// The box has complained, and expects nothing any more.
@@ -86,6 +88,7 @@ impl Watched {
             sent_at: Duration::ZERO,
             site: cast.rng.below(2) as usize,
             again_at: None,
+            is_turned_away: false,
             due_at: None,
             has_failed: false,
         }
@@ -111,7 +114,9 @@ impl Watched {
         // each answer, so no old PUT is left behind at a paused site.
         let (truth, sites) = (stage.truth, stage.truth.layout.sites);
         let serves = |site: &usize| {
-            truth.out_for(stage.now, *site, self.seat.side).is_none()
+            let serves = |side| truth.out_for(stage.now, *site, side).is_none();
+            (serves(self.seat.side)
+                || self.is_turned_away && (0..truth.layout.balancers()).any(serves))
                 && truth.are_joined(Place::Outside, Place::Site(*site))
         };
         match (0..sites).map(|step| (self.site + step) % sites).find(serves) {
@@ -152,6 +157,7 @@ impl Actor for Watched {
     }
 
     fn answered(&mut self, stage: &mut Stage<'_>, ticket: u64, heard: &Heard) {
+        self.is_turned_away = *heard == Heard::NotNow;
         if matches!(heard, Heard::Taken { .. }) && u64::from(ticket as u32) == self.sent {
             stage.report.count("PUTs taken");
             self.resource.prove(stage.now);

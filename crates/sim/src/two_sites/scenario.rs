@@ -138,6 +138,7 @@ impl Scenario {
             inbox_batches_max: if rng.chance(150) { 1 } else { 100_000 },
             queue_batches_max: if rng.chance(150) { 2 } else { 100_000 },
             is_early: rng.chance(300),
+            is_acknowledged: rng.clone().fork().chance(500),
             sweep_every: SWEEPS_LATE,
             is_skewed: true,
             fast: None,

@@ -55,6 +55,7 @@ fn sizes() -> Sizes {
         inbox_batches_max: 100_000,
         queue_batches_max: 100_000,
         is_early: false,
+        is_acknowledged: false,
         sweep_every: SWEEPS_LATE,
         is_skewed: true,
         fast: None,
