@@ -13,6 +13,7 @@ mod labels;
 mod lock;
 mod many;
 mod ordered;
+mod protection;
 mod quarantine;
 mod random;
 mod rng;
@@ -150,6 +151,7 @@ const BOUNDARY: PutFlags = PutFlags {
     veto: None,
     phase: None,
     wakes_unheard: false,
+    awaits_backup: false,
 };
 const BUSY: PutFlags = PutFlags { boundary: false, ..BOUNDARY };
 const UNRELEASED: PutFlags = PutFlags { unreleased: true, ..BOUNDARY };

@@ -22,6 +22,7 @@ mod outside;
 mod overload;
 mod poison;
 mod policy;
+mod protection;
 mod quarantine;
 mod refused;
 mod registrations;

@@ -213,11 +213,17 @@ fn is_false_start(held: &Call, copy: &Record) -> bool {
 
 /// Whether `copy` is the twin of `held`, and has yet to show that the phones have it.
 fn may_be_false_start(held: &Call, copy: &Record) -> bool {
+    // An INVITE that was refused, as with 422, comes again under the same key.
+    let is_earlier_try = || {
+        held.has_ended()
+            && held.is_known_elsewhere()
+            && held.header().is_some_and(RecordHeader::is_tentative)
+    };
     let is_twin = |it: &RecordHeader| it.origin != copy.header.origin;
     copy.header.is_tentative()
         && held.header().is_some_and(is_twin)
         && held.home() != Some(copy.header.home())
-        && !held.has_ended()
+        && !is_earlier_try()
 }
 
 /// Has a call removed as soon as it is unlocked, without a message to its parties.

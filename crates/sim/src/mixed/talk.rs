@@ -207,11 +207,8 @@ impl Talk {
                 self.cover.begin(now, stage.truth);
                 self.lines[0].call(now, &self.from, &self.to);
             }
-            // A forward, or a question that is asked again, needs a timer.
-            Phase::SetUp
-                if self.cover.excuse(Rule::TimerLost) == Some(Excuse::NobodyWakes)
-                    && (self.cover.needs_services || !self.detour.is_zero()) =>
-            {
+            // A forward, the next gateway or a retransmission needs a timer.
+            Phase::SetUp if self.cover.excuse(Rule::TimerLost) == Some(Excuse::NobodyWakes) => {
                 self.complain(stage, Rule::TimerLost, "it is not connected");
             }
             Phase::SetUp => self.complain(stage, Rule::NoService, "it is not connected"),

@@ -3,7 +3,8 @@
 mod access;
 mod rotation;
 
-use super::{Weather, run};
+use super::every_message::{Blow, Flow, Trial, difference};
+use super::{Bug, Weather, run};
 
 #[test]
 fn two_runs_of_one_seed_are_the_same() {
@@ -26,6 +27,8 @@ fn rare_sequences_of_faults_harm_no_call() {
         (101_549, "two of three sites have lost the balancer"),
         (203_753, "a site dies just after it has woken a call that was given back"),
         (204_520, "a false start has a charge to settle"),
+        (812_939, "a site takes a SUBSCRIBE while no balancer hears it"),
+        (816_851, "such a subscription meets its twin after minutes"),
     ] {
         let complaints = run(seed, Weather::SteadyStories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");
@@ -35,5 +38,21 @@ fn rare_sequences_of_faults_harm_no_call() {
 #[test]
 fn a_call_that_wakes_again_and_again_is_refreshed_in_time() {
     let complaints = run(5_134, Weather::Flapping, None, None).complaints;
+    assert!(complaints.is_empty(), "{complaints:?}");
+}
+
+#[test]
+fn a_message_that_leaves_before_it_has_crossed_is_found() {
+    for flow in [Flow::Plain, Flow::Post] {
+        let run = |blow| Trial { seed: 0, flow, blow }.run(Some(Bug::ReleasedBeforeCrossed), None);
+        let calm = run(None);
+        let is_found = |after| difference(&calm, &run(Some((Blow::Killed, after)))).is_some();
+        assert!(calm.complaints.is_empty() && (1..=calm.messages).any(is_found), "{flow:?}");
+    }
+}
+
+#[test]
+fn a_false_start_that_crosses_does_not_hide_its_twin_that_has_ended() {
+    let complaints = run(900_519, Weather::Stories, None, None).complaints;
     assert!(complaints.is_empty(), "{complaints:?}");
 }

@@ -12,12 +12,15 @@ use crate::run;
 const SHORT: &[&str] = &["--seeds 1000 --from 10000", "--world wide --seeds 100 --from 10000"];
 const FULL: &[&str] = &[
     "--seeds 5000",
+    "--scenario every-message --seeds 10 --from 1",
     "--world wide --seeds 1000 --from 10000",
     // Duplicated, reordered and stale deliveries, a million of each seed.
     "--scenario deliveries --seeds 1 --from 0",
 ];
 const BOTH: &[&str] = &[
-    "--world mixed --seeds 100 --from 0",
+    "--world mixed --seeds 60 --from 0",
+    "--scenario steady --seeds 40 --from 60",
+    "--scenario every-message --seeds 1",
     "--scenario flapping --seeds 2 --from 0",
     "--prove-the-tester",
 ];

@@ -182,6 +182,20 @@ fn a_hunt_that_crosses_early_goes_on_at_the_other_site() {
 }
 
 #[test]
+fn a_phone_that_may_have_answered_a_dead_site_has_time_to_say_so_again() {
+    let mut stage = Stage::called(&["a"]);
+    stage.world.setting.early = [crate::number_of("a")].into();
+    stage.hears("a", "begin", &ring(&["desk"]));
+    stage.responds("desk", Invite, 180);
+    stage.hears("a", "ringing desk", &[]);
+    stage.after(9);
+    stage.take_over();
+    stage.hears("a", "taken_over", &[]);
+    assert_eq!(stage.after(3), "", "it has rung for longer than its 10 s");
+    assert_eq!(stage.responds("desk", Invite, 200), "200>alice");
+}
+
+#[test]
 fn a_cancelled_invite_without_its_487_keeps_no_answered_call_from_crossing() {
     let mut stage = Stage::called(&["a"]);
     stage.world.setting.chain[0].events.remove(&EventKind::Request);
