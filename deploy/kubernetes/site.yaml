@@ -31,6 +31,7 @@ data:
     [sites]
     listen = "192.0.2.1:9100"
     backup_to = 2
+    protection = "acknowledged"
     peer = [{ id = 2, address = "192.0.2.2:9100" }]
 ---
 apiVersion: apps/v1

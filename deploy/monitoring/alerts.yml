@@ -42,6 +42,36 @@ groups:
           description: >-
             They would be lost with this site. `rehome calls --marked --admin http://{{
             $labels.instance }}` lists them.
+      - alert: RehomeUnprotected
+        expr: >-
+          rehome_unprotected{reason!~"refill|older_release"} == 1
+          and ignoring (reason) rehome_unprotected_seconds > 15
+        labels: {severity: page}
+        annotations:
+          summary: 'Calls of {{ $labels.instance }} go on unprotected: {{ $labels.reason }}'
+          description: >-
+            The death of this site would lose some. `rehome status --admin http://{{
+            $labels.instance }}` says why, and since when.
+      - alert: RehomeProtectionIncomplete
+        expr: rehome_unprotected{reason=~"refill|older_release"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Some calls of {{ $labels.instance }} are unprotected: {{ $labels.reason }}'
+          description: A refill of the backup site, or an upgrade, has not ended.
+      - alert: RehomeProtectionLapses
+        expr: increase(rehome_protection_lapses_total[15m]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} loses its protection again and again'
+          description: The link, or the disk of the backup site, is too slow at times.
+      - alert: RehomeProtectionDiffers
+        expr: count by (own_site) (count by (own_site, level) (rehome_protection_level)) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The processes of site {{ $labels.own_site }} differ in `sites.protection`
+          description: Each engine follows its own file.
       - alert: RehomeTakeoverWouldNotFit
         expr: rehome_takeover_fits == 0
         for: 5m

@@ -88,4 +88,7 @@ pub struct ToldReply {
     pub call: String,
     /// Its `Idempotency-Key` was known, so that nothing was done again.
     pub repeated: bool,
+    /// The backup site was to have it before this answer, but is away or slow.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unprotected: bool,
 }

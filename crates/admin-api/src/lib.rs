@@ -19,6 +19,7 @@ mod numbers;
 pub mod overview;
 pub mod partitions;
 pub mod port;
+mod protection;
 pub mod quarantine;
 mod region;
 pub mod registration;
@@ -54,6 +55,7 @@ pub use partitions::{
     CancelOrder, Move, MoveOrder, Partition, PartitionsReply, Replica, ViewStatus,
 };
 pub use port::{PortAddress, PortStatus};
+pub use protection::{ProtectedLink, ProtectionStatus, Unprotected};
 pub use quarantine::{QuarantineLine, QuarantineReply, QuarantineStory, StrikeLine};
 pub use region::RegionStatus;
 pub use registration::{RegisteredPhone, RegistrationsReply};

@@ -85,6 +85,8 @@ pub struct SiteOverview {
     pub level: Level,
     /// Sums over the primaries that answer; absent when none does.
     pub numbers: Option<SiteNumbers>,
+    /// The protection of the partition that is worst off.
+    pub protection: Option<crate::ProtectionStatus>,
     /// Its engines as the balancer sees them.
     pub engines: Vec<EdgeEngine>,
     /// One for each admin address, in the order of the configuration.
@@ -115,6 +117,8 @@ pub struct SiteNumbers {
     pub at_risk: u64,
     /// How long the oldest of them has waited to cross.
     pub at_risk_oldest_ms: u64,
+    /// Calls in set-up that would be lost with this site, beside those of `at_risk`.
+    pub in_set_up: u64,
     /// Batches of other sites that wait in the queue.
     pub queue_batches: u64,
     /// States that have crossed since the processes started.

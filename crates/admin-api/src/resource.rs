@@ -62,6 +62,9 @@ pub struct StateReply {
     pub version: String,
     /// Whether the state differs from the one before. If not, nobody is told.
     pub changed: bool,
+    /// The backup site was to have it before this answer, but is away or slow.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unprotected: bool,
     /// Why the request, which was carried out, is probably not what its sender meant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

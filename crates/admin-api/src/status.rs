@@ -12,6 +12,7 @@ use crate::next_hop::NextHop;
 use crate::numbers::{Census, Process, Takeover};
 use crate::partitions::ViewStatus;
 use crate::port::PortStatus;
+use crate::protection::ProtectionStatus;
 use crate::relay::RelayStatus;
 use crate::route::Health;
 use crate::secret::SecretStatus;
@@ -63,6 +64,8 @@ pub struct StatusReply {
     pub waiters: u64,
     /// By backing site: calls whose newest steady state is not there yet. They would be lost now.
     pub at_risk: BTreeMap<u16, AtRisk>,
+    /// The level of protection; absent from a lone node, and from an older release.
+    pub protection: Option<ProtectionStatus>,
     /// Batches of other sites that wait on the queue or are with an engine.
     pub inbox_batches: u64,
     /// Bytes of those batches.
@@ -371,6 +374,9 @@ pub struct SitesReply {
     pub peers: BTreeMap<u16, Peer>,
     /// By backing site: calls not there yet.
     pub at_risk: BTreeMap<u16, AtRisk>,
+    /// The level of protection, and whether it holds for the first partition.
+    #[serde(default)]
+    pub protection: Option<ProtectionStatus>,
     /// By site: the records that live there, as far as the site tells them.
     #[serde(default)]
     pub census: BTreeMap<u16, Census>,

@@ -39,6 +39,13 @@ fn check<T: Serialize>(name: &str, value: &T) {
 }
 
 #[test]
+fn the_schemas_of_protection_have_the_fields_of_the_types() {
+    check("ProtectionStatus", &ProtectionStatus::default());
+    check("ProtectedLink", &ProtectedLink::default());
+    check("Unprotected", &Unprotected::default());
+}
+
+#[test]
 fn the_schemas_have_the_fields_of_the_types() {
     check("StatusReply", &StatusReply::default());
     check("ConnectionsStatus", &ConnectionsStatus::default());
@@ -59,7 +66,7 @@ fn the_schemas_have_the_fields_of_the_types() {
     check("Application", &Application::default());
     check("ApplicationsReply", &ApplicationsReply::default());
     check("Callbacks", &Callbacks::default());
-    check("ToldReply", &ToldReply::default());
+    check("ToldReply", &ToldReply { unprotected: true, ..Default::default() });
     check("PortStatus", &PortStatus::default());
     check("PortAddress", &PortAddress::default());
     check("NextHop", &NextHop::default());
@@ -121,7 +128,10 @@ fn the_schemas_of_orders_have_the_fields_of_the_types() {
     check("SubscriptionStatus", &SubscriptionStatus::default());
     check("ResourcesReply", &ResourcesReply::default());
     check("ResourceLine", &ResourceLine::default());
-    check("StateReply", &StateReply { warning: Some(String::new()), ..Default::default() });
+    check(
+        "StateReply",
+        &StateReply { warning: Some(String::new()), unprotected: true, ..Default::default() },
+    );
     check("OrderReply", &OrderReply::default());
     check("PartitionsReply", &PartitionsReply::default());
     check("Partition", &Partition::default());

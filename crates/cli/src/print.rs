@@ -7,6 +7,7 @@ mod next_hops;
 pub(crate) mod numbers;
 pub(crate) mod overview;
 pub(crate) mod partitions;
+mod protection;
 mod regions;
 pub(crate) mod registered;
 mod relays;
@@ -60,15 +61,16 @@ fn joined(parts: impl Iterator<Item = String>) -> String {
 
 fn at_risk(risks: &BTreeMap<u16, AtRisk>) -> String {
     joined(risks.iter().map(|(site, risk)| {
-        let answered = match risk.calls {
+        let all = match risk.calls + risk.in_set_up {
             0 => format!("none to site {site}"),
+            calls if risk.calls == 0 => format!("{calls} to site {site}"),
             calls => format!("{calls} to site {site}, oldest {}", span(risk.oldest_ms)),
         };
         let in_set_up = (risk.in_set_up > 0).then(|| format!("{} in set-up", risk.in_set_up));
         let stopped = risk.stopped.then(|| "sending is OFF".to_owned());
         let refill = (risk.to_refill > 0).then(|| format!("{} to refill it", risk.to_refill));
         let more: Vec<String> = refill.into_iter().chain(in_set_up).chain(stopped).collect();
-        if more.is_empty() { answered } else { format!("{answered} ({})", more.join("; ")) }
+        if more.is_empty() { all } else { format!("{all} ({})", more.join("; ")) }
     }))
 }
 
@@ -104,6 +106,7 @@ pub(crate) fn status(status: &StatusReply) -> String {
     }
     lines.add("up for", span(status.uptime_ms));
     numbers::of_status(&mut lines, status);
+    protection::add(&mut lines, status.protection.as_ref());
     if has_tier {
         tier(&mut lines, status);
     }
@@ -243,6 +246,7 @@ pub(crate) fn sites(sites: &SitesReply) -> String {
     }
     lines.add("this site", format!("{} ({})", sites.here, sites.state));
     lines.add("backed up at", sites.backup_to.map_or("-".into(), |site| format!("site {site}")));
+    protection::add(&mut lines, sites.protection.as_ref());
     lines.add("at risk", at_risk(&sites.at_risk));
     for (site, seen) in &sites.peers {
         let (state, wakes) = (peer((site, seen)), &seen.activation);
@@ -473,14 +477,14 @@ mod tests {
     fn calls_in_set_up_and_a_stopped_sending_are_told() {
         let mut reply = SitesReply { here: 1, state: "serving".into(), ..Default::default() };
         for (risk, told) in [
-            (AtRisk { in_set_up: 3, ..AtRisk::default() }, "none to site 2 (3 in set-up)\n"),
+            (AtRisk { in_set_up: 3, ..AtRisk::default() }, "3 to site 2 (3 in set-up)\n"),
             (
                 AtRisk { calls: 5, oldest_ms: 1_900, stopped: true, ..AtRisk::default() },
                 "5 to site 2, oldest 1.9 s (sending is OFF)\n",
             ),
             (
                 AtRisk { in_set_up: 1, stopped: true, ..AtRisk::default() },
-                "none to site 2 (1 in set-up; sending is OFF)\n",
+                "1 to site 2 (1 in set-up; sending is OFF)\n",
             ),
         ] {
             reply.at_risk.insert(2, risk);

@@ -317,14 +317,9 @@ fn install(config: &Config, setting: &mut Setting) {
 /// Which calls wait for the backup site. None do where there is no other site.
 #[must_use]
 pub fn protection(config: &Config) -> call::Protection {
-    let Some(level) = config.sites.as_ref().map(|sites| sites.protection) else {
-        return call::Protection::default();
-    };
-    let others =
-        config.installed.0.iter().filter(|it| it.common.protection.is_some_and(|it| it != level));
     call::Protection {
-        is_acknowledged: level == Protection::Acknowledged,
-        exceptions: others.map(|entry| call::number_of(&entry.name)).collect(),
+        is_acknowledged: config.protection() == Protection::Acknowledged,
+        exceptions: config.protection_exceptions().map(call::number_of).collect(),
     }
 }
 

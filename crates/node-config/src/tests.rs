@@ -6,6 +6,7 @@ mod closed;
 mod listeners;
 mod media;
 mod next_hops;
+mod protection;
 mod reading;
 mod regions;
 mod trunk;

@@ -69,13 +69,25 @@ fn log_changes(before: &Schemas, after: &Schemas) {
             (false, true) => tracing::warn!(
                 site = site.0,
                 schema,
-                "a site runs an older version: until all its processes are upgraded, no sound is \
-                 relayed, and at schema 1 new calls of applications and of [users] get 503"
+                "a site runs an older version: until all its processes are upgraded, {}",
+                held_back(*schema)
             ),
             (true, false) => tracing::info!(site = site.0, schema, "a site is upgraded"),
             (true, true) | (false, false) => {}
         }
     }
+}
+
+/// What no site does while one of them reads no more than `schema`.
+fn held_back(schema: u32) -> String {
+    let needs = [
+        (2, "new calls of applications and of [users] get 503"),
+        (3, "no sound is relayed"),
+        (4, "connections, PRACK, trunks and subscriptions are held back"),
+        (5, "calls have the protection `steady` at most"),
+    ];
+    let lacking = needs.iter().filter(|(needed, _)| schema < *needed).map(|(_, what)| *what);
+    lacking.collect::<Vec<_>>().join("; ")
 }
 
 fn read(path: &Path) -> io::Result<Schemas> {

@@ -61,6 +61,7 @@ function cells({ site, line, story }) {
   let copy = null;
   if (line.dormant) copy = badge("warning", `asleep at site ${site}`);
   else if (line.at_risk) copy = badge("alarm", "at risk");
+  else if (line.in_set_up) copy = badge("warning", "at risk");
   else if (story?.crossed.some((it) => it.newest)) copy = badge("good", "copied");
   return [
     h("a", { href: `#calls/${line.key}` }, h("code", {}, line.key.slice(0, 10))),
@@ -81,7 +82,7 @@ function filterOf(overview, text, onlyAtRisk) {
   const wanted = (line) => {
     // An older process knows no search and sends all its calls, none of which has `from`.
     if (text && typeof line.from !== "string") return false;
-    if (onlyAtRisk) return line.at_risk;
+    if (onlyAtRisk) return line.at_risk || line.in_set_up;
     // A copy stands for its call only while the call's home cannot be asked.
     if (line.dormant) return !answering.has(line.home);
     return line.phase === undefined || line.phase === "talking" || line.phase === "ringing";

@@ -92,7 +92,7 @@ export function charts(overview) {
       : chart("Talking", sites, (it) => it.talking, count),
     crosses
       ? [
-          chart("Calls at risk", sites, (it) => it.at_risk, count),
+          chart("Calls at risk", sites, (it) => it.at_risk + it.in_set_up, count),
           chart("Time until a call is copied", sites, lag, span),
           chart("Batches in the queue", sites, (it) => it.queue_batches, count),
         ]

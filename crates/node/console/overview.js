@@ -92,6 +92,26 @@ function traffic(route, { site }, all) {
   return by === site ? fresh : `${fresh}; its own go to site ${by}`;
 }
 
+/** @param {Site} of */
+function risk({ numbers }) {
+  if (!numbers) return undefined;
+  const all = numbers.at_risk + numbers.in_set_up;
+  if (all === 0) return "none";
+  const parts = [counted(all, "call")];
+  if (numbers.at_risk) parts.push(`oldest ${span(numbers.at_risk_oldest_ms)}`);
+  if (numbers.in_set_up) parts.push(`${count(numbers.in_set_up)} in set-up`);
+  return h("a", { href: "#calls/at-risk" }, parts.join(", "));
+}
+
+/** @param {Site} of */
+function protection(of) {
+  if (!of.protection) return undefined;
+  const { level, exceptions, link } = of.protection;
+  const words = exceptions.length > 0 ? `${level}, except for ${exceptions.join(", ")}` : level;
+  const lapse = link?.unprotected;
+  return lapse ? `${words}; unprotected for ${span(lapse.for_ms)}: ${lapse.why}` : words;
+}
+
 /** @type {(overview: Overview, of: Site) => HTMLElement[]} */
 function facts({ route, sites: all }, of) {
   const { site, numbers, engines, sites } = of;
@@ -101,15 +121,9 @@ function facts({ route, sites: all }, of) {
     return kept ? [`${count(kept)} asleep at site ${it.site}`] : [];
   });
   const elsewhere = !route && sites?.backup_to && `are sent to site ${sites.backup_to}`;
-  const risk = numbers?.at_risk
-    ? h(
-        "a",
-        { href: "#calls/at-risk" },
-        `${counted(numbers.at_risk, "call")}, oldest ${span(numbers.at_risk_oldest_ms)}`,
-      )
-    : numbers && "none";
   const rows = {
-    "At risk": sites?.backup_to ? risk : undefined,
+    Protection: protection(of),
+    "At risk": sites?.backup_to ? risk(of) : undefined,
     Copies: copies.join(", ") || elsewhere,
     Keeps: !route && numbers?.dormant && `${counted(numbers.dormant, "copy", "copies")} for others`,
     Traffic: route && traffic(route, of, all),

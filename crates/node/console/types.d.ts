@@ -62,6 +62,11 @@ export interface Site {
   state: string;
   level: Level;
   numbers: Numbers | null;
+  protection: {
+    level: string;
+    exceptions: string[];
+    link: { unprotected: { why: string; for_ms: number } | null } | null;
+  } | null;
   engines: { address: string; health: string; datagrams_to: number; datagrams_from: number }[];
   processes: Process[];
   sites: {
@@ -93,6 +98,7 @@ export interface Numbers {
   dormant: number;
   at_risk: number;
   at_risk_oldest_ms: number;
+  in_set_up: number;
   queue_batches: number;
   crossed: number;
   crossed_ms: number;

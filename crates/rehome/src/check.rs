@@ -1,5 +1,6 @@
 //! `rehome check`: what it prints of a configuration, and its exit status.
 
+mod protection;
 mod site;
 
 use std::path::Path;
@@ -10,6 +11,8 @@ use node_config::sections::applications::Compiled;
 use node_config::source::Source;
 use node_config::{Checked, Mistake, Role, Warning};
 use serde_json::json;
+
+use protection::Summary;
 
 /// What to do beyond reading the file.
 #[derive(Debug, clap::Args)]
@@ -68,6 +71,7 @@ fn print(file: &Path, config: &node_config::Config, warnings: &[Warning], probed
     if !names.is_empty() {
         println!("applications, in their order: {}", names.join(", "));
     }
+    Summary::of(config).iter().for_each(Summary::print);
     let (file, role) = (file.display(), config.role.as_str());
     if probed.obstacles.is_empty() {
         println!("{file}: role `{role}` can start");
@@ -76,7 +80,7 @@ fn print(file: &Path, config: &node_config::Config, warnings: &[Warning], probed
     }
 }
 
-/// `{"can_start", "role", "applications": [..], "warnings": [..], "reached": [..],
+/// `{"can_start", "role", "protection", "applications": [..], "warnings": [..], "reached": [..],
 /// "mistakes": [{"file", "line", "what", "remedy"}], "obstacles": [the same]}`.
 fn json_of(checked: &Checked, probed: &Probed) -> serde_json::Value {
     let (role, warnings, mistakes) = match checked {
@@ -87,6 +91,7 @@ fn json_of(checked: &Checked, probed: &Probed) -> serde_json::Value {
     json!({
         "can_start": checked.is_ok(),
         "role": role,
+        "protection": checked.as_ref().ok().and_then(|(config, _)| Summary::of(config)),
         "applications": applications.collect::<Vec<_>>(),
         "warnings": warnings.iter().map(ToString::to_string).collect::<Vec<_>>(),
         "mistakes": list(mistakes),

@@ -422,6 +422,12 @@ impl Replica {
         self.partition.inspect().stats(now, ViewStats { copy: self.copies.stats(), ..view })
     }
 
+    /// The site that puts wait for, and its link. Unlike [`Self::stats`], this looks at no call.
+    #[must_use]
+    pub fn protection(&self, now: Instant) -> Option<(vocab::SiteId, stats::ProtectionStats)> {
+        self.partition.inspect().protection(now)
+    }
+
     /// How much work the operators' orders have left.
     #[must_use]
     pub fn progress(&self) -> Progress {

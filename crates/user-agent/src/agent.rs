@@ -77,6 +77,8 @@ pub struct UserAgent {
     pub allow: &'static str,
     /// The port that its session descriptions name.
     pub media_port: u16,
+    /// The direction in its SDP, such as `sendonly` for a call that it holds.
+    pub direction: &'static str,
     /// The first pause between two repetitions, 500 ms if nothing else is set (§17.1.1.1).
     pub t1: Duration,
     /// Where its requests go: to these addresses in turn, as if a name had several.
@@ -103,6 +105,7 @@ impl UserAgent {
             local,
             transport: "udp",
             allow: "",
+            direction: "sendrecv",
             media_port: 30_000,
             t1: Duration::from_millis(500),
             edges: vec![edge],
@@ -143,10 +146,10 @@ impl UserAgent {
 
     /// A session description, of the size that real ones have.
     pub(crate) fn session(&self, version: u32) -> Bytes {
-        let (ip, port) = (self.local.ip(), self.media_port);
+        let (ip, port, direction) = (self.local.ip(), self.media_port, self.direction);
         format!(
             "v=0\r\no=- {port} {version} IN IP4 {ip}\r\ns=-\r\nc=IN IP4 {ip}\r\nt=0 0\r\n\
-             m=audio {port} RTP/AVP 8 101\r\na=rtpmap:101 telephone-event/8000\r\na=sendrecv\r\n"
+             m=audio {port} RTP/AVP 8 101\r\na=rtpmap:101 telephone-event/8000\r\na={direction}\r\n"
         )
         .into()
     }

@@ -65,13 +65,13 @@ enum What {
     #[command(after_help = "Examples:\n  cargo xtask bench connections --json\n  \
                   cargo xtask bench connections --idle 1000 --rate 100 --rounds 1")]
     Connections(connections::Options),
-    /// Lag, bytes, CPU against the delay, take-over and bulk activation between two sites; root.
+    /// Lag, bytes, levels of protection, take-over and bulk activation between two sites; root.
     ///
     /// Two sites of 2 engines and 2 x 2 replicas in network namespaces, each with its etcd and
-    /// NATS, SIPp on both ends, 40 ms between the sites. Whole, it takes about 15 minutes and
+    /// NATS, SIPp on both ends, 40 ms between the sites. Whole, it takes about 6 minutes and
     /// fails above a bound.
     #[command(after_help = "Examples:\n  cargo xtask bench crossing --short\n  \
-                  cargo xtask bench crossing --part rate\n  \
+                  cargo xtask bench crossing --part levels --one-process\n  \
                   sudo -E cargo xtask bench crossing --json")]
     Crossing(crossing::Options),
     /// Instructions of parse, step, put and print in a call, beside those of an earlier commit.

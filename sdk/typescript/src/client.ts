@@ -9,6 +9,8 @@ export interface Taken {
   call: string;
   /** The idempotency key was known, so that nothing was done again. */
   repeated: boolean;
+  /** The backup site was to have the event before this answer, but is away or slow. */
+  unprotected?: boolean;
 }
 
 /**

@@ -42,8 +42,11 @@ pub(super) fn run(arguments: &TellArguments) -> Result<String, ClientError> {
     let [name, key] = [name, key].map(|text| utf8_percent_encode(text, NON_ALPHANUMERIC));
     let client = target.client()?.with_idempotency_key(idempotency_key.clone());
     let told = client.post(&format!("/v1/applications/{name}/{key}"), event)?;
-    target.print(&told, |ToldReply { call, repeated }| match repeated {
-        true => format!("call {call} had this event already; nothing was done again\n"),
-        false => format!("call {call} has the event\n"),
+    target.print(&told, |ToldReply { call, repeated, unprotected }| {
+        let risk = if *unprotected { "; UNPROTECTED: the backup site may lack it" } else { "" };
+        match repeated {
+            true => format!("call {call} had this event already; nothing was done again{risk}\n"),
+            false => format!("call {call} has the event{risk}\n"),
+        }
     })
 }

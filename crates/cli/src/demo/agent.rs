@@ -75,6 +75,15 @@ pub(super) struct Outcome {
     pub(super) took: Duration,
 }
 
+/// How an end of a call stops in the middle of a transaction, until [`Agent::go_on`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stall {
+    /// Its time stands still, so it rings on.
+    Rings,
+    /// What it sends is still on its way.
+    Delayed,
+}
+
 /// One end of one call.
 struct Call {
     phone: Phone,
@@ -85,6 +94,7 @@ struct Call {
     wanted: Option<(Method, Instant)>,
     /// How long it waits after it met another request.
     pause: Duration,
+    stall: Option<Stall>,
 }
 
 /// All calls of one end.
@@ -97,6 +107,8 @@ pub(super) struct Agent {
     began: Instant,
     calls: BTreeMap<u32, Call>,
     by_call_id: BTreeMap<Bytes, u32>,
+    /// The stalls of calls that have yet to arrive.
+    stalls: BTreeMap<u32, Stall>,
     outputs: Vec<(SocketAddr, Bytes)>,
     /// Messages that belong to no call of this agent, or are not SIP.
     strays: u64,
@@ -112,6 +124,7 @@ impl Agent {
             began: Instant::now(),
             calls: BTreeMap::new(),
             by_call_id: BTreeMap::new(),
+            stalls: BTreeMap::new(),
             outputs: Vec::new(),
             strays: 0,
         }
@@ -132,6 +145,26 @@ impl Agent {
     /// Changes the session: a re-INVITE with a new body.
     pub(super) fn reinvite(&mut self, now: Instant, call: u32) {
         self.act(now, call, |call, _| call.wanted = Some((Method::Invite, now)));
+    }
+
+    /// Lets its next SDP be that of a call which the caller holds (RFC 3264 §8.4).
+    pub(super) fn hold(&mut self, now: Instant, call: u32) {
+        let direction = if self.side == Side::Caller { "sendonly" } else { "recvonly" };
+        self.act(now, call, |call, _| call.phone.agent.direction = direction);
+    }
+
+    pub(super) fn stall(&mut self, call: u32, stall: Stall) {
+        match self.calls.get_mut(&call) {
+            Some(call) => call.stall = Some(stall),
+            None => self.stalls.extend([(call, stall)]),
+        }
+    }
+
+    /// Ends all stalls.
+    pub(super) fn go_on(&mut self, now: Instant) {
+        self.stalls.clear();
+        self.calls.values_mut().for_each(|call| call.stall = None);
+        self.tick(now);
     }
 
     /// Hangs up.
@@ -185,14 +218,14 @@ impl Agent {
         phone.agent.media_port = u16::try_from(20_000 + 2 * (call % 10_000)).unwrap_or_default();
         // §14.1: the owner of the Call-ID waits 2.1 to 4 seconds, the other one up to 2.
         let pause = Duration::from_millis(if self.side == Side::Caller { 2_100 } else { 500 });
-        let (facts, asked) = (Facts::default(), Vec::new());
-        self.calls.insert(call, Call { phone, facts, asked, wanted: None, pause });
+        let (facts, asked, stall) = (Facts::default(), Vec::new(), self.stalls.remove(&call));
+        self.calls.insert(call, Call { phone, facts, asked, wanted: None, pause, stall });
     }
 
     /// Does what is due.
     pub(super) fn tick(&mut self, now: Instant) {
         let at = now.saturating_duration_since(self.began);
-        for call in self.calls.values_mut() {
+        for call in self.calls.values_mut().filter(|call| call.stall != Some(Stall::Rings)) {
             call.phone.wake(at);
             call.settle(now, at, &mut self.outputs);
         }
@@ -243,7 +276,9 @@ impl Call {
         for fact in self.phone.take_facts() {
             self.note(now, fact);
         }
-        outputs.extend(self.phone.agent.take_outputs());
+        if self.stall != Some(Stall::Delayed) {
+            outputs.extend(self.phone.agent.take_outputs());
+        }
     }
 
     fn note(&mut self, now: Instant, fact: Fact) {

@@ -228,7 +228,8 @@ impl Ports {
         format!(
             "role = \"balancer\"\n\n[site]\nsecret = \"{secret}\"\n\n\
              [admin]\nlisten = \"{}\"\n\n\
-             [balancer]\nlisten = \"{}\"\ninner = \"{}\"\n\n\
+             [balancer]\nlisten = \"{}\"\ninner = \"{}\"\n\
+             # On a busy machine, new calls are still to go to site 1.\ndown_after_ms = 4000\n\n\
              [[balancer.site]]\nid = 1\nengines = [\"{}\"]\nweight = 1\n\n\
              [[balancer.site]]\nid = 2\nengines = [\"{}\"]\nweight = 0\n",
             self.balancer_admin, self.edge, self.inner, one.edge, two.edge
@@ -258,7 +259,7 @@ impl Ports {
              # A program's own applications may need settings and services that are not here.\n\
              [applications]\norder = []\nservlets = []\n\n\
              [sites]\nlisten = \"{}\"\nbackup_to = {other}\nreturn_wait_s = 10\n\
-             heartbeat_ms = 200\nsilent_after_ms = 800\n\n\
+             protection = \"acknowledged\"\nheartbeat_ms = 200\nsilent_after_ms = 800\n\n\
              [[sites.peer]]\nid = {other}\naddress = \"{}\"\nactivation = \"on_message\"\n\n\
              [admin]\nlisten = \"{}\"\n\n\
              [test]\nallow_forget = {allow_forget}\n",

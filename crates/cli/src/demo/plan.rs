@@ -1,5 +1,6 @@
 //! Which of the demo's calls is changed, ended and held, from which end, and how fast.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use super::agent::Side;
@@ -25,6 +26,12 @@ impl Plan {
     /// Requests a second: all calls within three seconds.
     pub(super) fn pace(calls: u32) -> u32 {
         PER_SECOND.max(calls / 3)
+    }
+
+    /// The further calls that ring, are being answered, and are being put on hold at the kill.
+    pub(super) fn under_way(self) -> [Range<u32>; 3] {
+        let each = (self.calls / 10).clamp(2, 20);
+        [0, 1, 2].map(|kind| self.calls + kind * each..self.calls + (kind + 1) * each)
     }
 
     /// Time between two refreshes of a session (RFC 4028 §10: half of the interval).

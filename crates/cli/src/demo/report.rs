@@ -8,7 +8,7 @@ use super::problem::Problem;
 
 /// The limits that the promises name.
 const TAKEOVER_MS_MAX: f64 = 500.0;
-const CROSSING_BYTES_MAX: u64 = 1_024;
+const CROSSING_BYTES_MAX: u64 = 4_096;
 
 /// The numbers of a demo: its last line with `--json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -23,6 +23,12 @@ pub(super) struct Report {
     pub(super) survived: u32,
     /// Of these, calls that could not.
     pub(super) lost: u32,
+    /// Further calls that rang when site 1 was killed.
+    pub(super) ringing: UnderWay,
+    /// Further calls whose caller had the 200, and whose ACK was on its way.
+    pub(super) being_answered: UnderWay,
+    /// Further calls whose callee had a re-INVITE with `sendonly`, and whose 200 was on its way.
+    pub(super) being_held: UnderWay,
     /// From the first sending of the first in-dialog request after the route changed to its final
     /// response, repetitions included: median.
     pub(super) takeover_ms_p50: f64,
@@ -64,6 +70,14 @@ pub(super) struct Report {
     pub(super) broken: Vec<String>,
 }
 
+/// Calls that were at one point of a transaction when site 1 was killed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+pub(super) struct UnderWay {
+    pub(super) calls: u32,
+    /// Of these, calls that finished the transaction at site 2, and ended at both ends.
+    pub(super) survived: u32,
+}
+
 /// One promise, and whether it was kept.
 struct Promise {
     text: &'static str,
@@ -90,6 +104,8 @@ impl Report {
     fn promises(&self) -> Vec<Promise> {
         let promise = |text, kept, evidence| Promise { text, kept, evidence };
         let of = |part: u32, whole: u32| format!("{part} of {whole}");
+        let all =
+            |text, it: UnderWay| promise(text, it.survived == it.calls, of(it.survived, it.calls));
         vec![
             promise(
                 "every call is answered",
@@ -106,6 +122,9 @@ impl Report {
                 self.survived == self.crossed && self.crossed > 0,
                 of(self.survived, self.crossed),
             ),
+            all("every call that was ringing survives", self.ringing),
+            all("every call that was being answered survives", self.being_answered),
+            all("every call that was being put on hold survives", self.being_held),
             promise(
                 "99 of 100 find their call at site 2 within 500 ms",
                 self.takeover_ms_p99 < TAKEOVER_MS_MAX && self.changed_at_site_2 > 0,
@@ -126,7 +145,7 @@ impl Report {
                 of(self.returned, self.held),
             ),
             promise(
-                "at most 1 KiB crosses per call",
+                "at most 4 KiB crosses per call",
                 (1..=CROSSING_BYTES_MAX).contains(&self.crossing_bytes_per_call),
                 format!("{} bytes", self.crossing_bytes_per_call),
             ),

@@ -1,5 +1,6 @@
 //! The demo's story, step by step: calls, a crossing, a kill, a takeover, a return, an end.
 
+mod under_way;
 mod updates;
 
 use std::net::{Ipv4Addr, UdpSocket};
@@ -77,8 +78,11 @@ impl<'a> Story<'a> {
         let bytes_of_boxes = self.subscribe_boxes()?;
         self.place_calls()?;
         self.let_them_cross(bytes_of_boxes)?;
+        self.begin_transactions()?;
         let away_at = self.lose_site_1()?;
+        let went_on = self.finish_transactions()?;
         self.change_and_end_some(away_at)?;
+        self.end_and_count(went_on)?;
         self.push_update(1, 2)?;
         self.let_timers_run("at site 2", away_at, |call| {
             Plan::is_changed_away(call) && !Plan::is_ended_away(call)

@@ -4,8 +4,18 @@ use admin_api::{Health, Level, Overview, SiteOverview};
 
 use super::span;
 
-const COLUMNS: [&str; 9] =
-    ["site", "state", "engines", "talking", "ringing", "registered", "copies", "queue", "at risk"];
+const COLUMNS: [&str; 10] = [
+    "site",
+    "state",
+    "engines",
+    "talking",
+    "ringing",
+    "registered",
+    "copies",
+    "queue",
+    "at risk",
+    "protection",
+];
 
 /// Text without the characters by which a peer could steer the terminal.
 pub(crate) fn plain(text: &str) -> String {
@@ -69,8 +79,13 @@ fn row(site: &SiteOverview) -> [String; COLUMNS.len()] {
         shown(numbers.map(|it| it.dormant)),
         shown(numbers.map(|it| it.queue_batches)),
         match numbers.filter(|it| it.at_risk > 0) {
-            Some(it) => format!("{} ({})", it.at_risk, span(it.at_risk_oldest_ms)),
-            None => shown(numbers.map(|it| it.at_risk)),
+            Some(it) => format!("{} ({})", it.at_risk + it.in_set_up, span(it.at_risk_oldest_ms)),
+            None => shown(numbers.map(|it| it.in_set_up)),
+        },
+        match &site.protection {
+            Some(it) if it.unprotected().is_some() => "UNPROTECTED".into(),
+            Some(it) => it.level.clone(),
+            None => "-".into(),
         },
     ]
 }
@@ -95,7 +110,8 @@ mod tests {
         let (title, detail) = ("Site 1 is dead".into(), "403 \x1b[2Jgone".into());
         let numbers = SiteNumbers {
             talking: Some(7),
-            at_risk: 7,
+            at_risk: 5,
+            in_set_up: 2,
             at_risk_oldest_ms: 2_500,
             ..Default::default()
         };
@@ -114,9 +130,10 @@ mod tests {
             "ALARM    Site 1 is dead",
             "         403  [2Jgone",
             "",
-            "site  state    engines  talking  ringing  registered  copies  queue  at risk",
-            "1     dead     -        -        -        -           -       -      -",
-            "2     healthy  -        7        -        -           0       0      7 (2.5 s)",
+            "site  state    engines  talking  ringing  registered  copies  queue  at risk    \
+             protection",
+            "1     dead     -        -        -        -           -       -      -          -",
+            "2     healthy  -        7        -        -           0       0      7 (2.5 s)  -",
         ];
         assert_eq!(screen(&overview, false).lines().skip(2).collect::<Vec<_>>(), expected);
     }

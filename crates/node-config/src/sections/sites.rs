@@ -8,6 +8,8 @@ use node_tls::TlsFiles;
 use serde::Deserialize;
 
 use super::tier::Addresses;
+use crate::Resolved;
+use crate::file::File;
 
 /// `[sites]`.
 #[derive(Clone, Debug, Deserialize)]
@@ -17,9 +19,8 @@ pub struct Sites {
     pub listen: SocketAddr,
     /// The site that keeps this site's dormant copies.
     pub backup_to: Option<u16>,
-    /// What the death of this site may lose.
-    #[serde(default)]
-    pub protection: Protection,
+    /// What the death of this site may lose; see [`File::protection`].
+    pub protection: Option<Protection>,
     /// A returning site that hears nobody for this long serves.
     #[serde(default = "return_wait_s")]
     pub return_wait_s: u64,
@@ -45,6 +46,34 @@ pub enum Protection {
     Steady,
     /// Before each message that promises something.
     Acknowledged,
+}
+
+impl Protection {
+    /// The word in the file.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Steady => "steady",
+            Self::Acknowledged => "acknowledged",
+        }
+    }
+}
+
+impl File {
+    /// The level of the site.
+    #[must_use]
+    pub fn protection(&self) -> Protection {
+        self.sites.as_ref().and_then(|sites| sites.protection).unwrap_or_default()
+    }
+}
+
+impl Resolved {
+    /// The applications whose level is not that of the site. Without `[sites]` there are none.
+    pub fn protection_exceptions(&self) -> impl Iterator<Item = &str> {
+        let differs = |level| self.sites.is_some() && level != self.protection();
+        let all = self.installed.0.iter();
+        all.filter(move |it| it.common.protection.is_some_and(differs)).map(|it| it.name.as_str())
+    }
 }
 
 fn return_wait_s() -> u64 {

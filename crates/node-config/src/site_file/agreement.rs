@@ -14,7 +14,7 @@ type Part<'a> = (Process, Lines<'a>);
 type Key<T> = (&'static str, fn(&File) -> Option<T>);
 
 /// What all processes have alike.
-const ALIKE: [Key<String>; 7] = [
+const ALIKE: [Key<String>; 8] = [
     ("country", |it| Some(format!("{:?}", it.country.as_deref().and_then(telephone::Plan::of)))),
     ("site.id", |it| it.role.is_of_site().then(|| it.site.id.to_string())),
     ("site.secret", |it| Some(it.site.secret.as_ref()?.0.to_lowercase())),
@@ -22,6 +22,7 @@ const ALIKE: [Key<String>; 7] = [
         let backup_to = it.sites.as_ref().and_then(|sites| sites.backup_to);
         it.role.is_of_site().then(|| format!("{backup_to:?}"))
     }),
+    ("sites.protection", |it| it.role.is_of_site().then(|| it.protection().as_str().into())),
     ("tier.partitions", |it| Some(of_state(it)?.tier.as_ref()?.partitions.to_string())),
     ("tier.replicas", |it| Some(of_state(it)?.tier.as_ref()?.replicas.to_string())),
     ("coordination.prefix", |it| Some(of_state(it)?.coordination.as_ref()?.prefix_of(it.site.id))),

@@ -111,3 +111,14 @@ fn a_process_is_asked_over_tls_where_it_takes_nothing_else() {
         assert_eq!(url, format!("{scheme}://{listen}"));
     }
 }
+
+#[test]
+fn engines_have_the_level_of_protection_of_their_state_process() {
+    let sites = "[sites]\nlisten = '127.0.1.1:9100'\nbackup_to = 2\nprotection = 'acknowledged'\n\
+                 peer = [{ id = 2, address = '127.0.2.1:9100' }]\n[process.s1]";
+    let parts = example(&[("[process.s1]", sites)]).examine_site(None).unwrap();
+    assert!(crate::cores::replica(&parts[0].0.config, 1, None).pace.awaits_backup);
+    assert!(parts[1..3].iter().all(|(it, _)| crate::cores::protection(&it.config).is_acknowledged));
+    let own = ("[process.e2]", "[process.e2]\nsites.protection = 'steady'");
+    refuses(&[("[process.s1]", sites), own], "'steady'", "differ in `sites.protection`");
+}

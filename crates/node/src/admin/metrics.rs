@@ -7,6 +7,7 @@ mod directory;
 pub(super) mod forms;
 mod numbers;
 mod ports;
+mod protection;
 mod regions;
 mod relays;
 mod storage;
@@ -71,6 +72,7 @@ pub(crate) fn print(status: &StatusReply, crossing: Option<&StatisticsReply>) ->
         page.gauge("certificate_ends_in_seconds", what, left);
     }
     numbers::print(&mut page, status);
+    protection::print(&mut page, status.protection.as_ref());
     connections::print(&mut page, status.connections.as_ref());
     ports::print(&mut page, &status.ports);
     next_hops(&mut page, status);

@@ -191,6 +191,7 @@ async fn gather(site: u16, sources: &[Source<'_>]) -> SiteOverview {
     let gatekeeper = processes.iter().position(|process| process.keeps_gate);
     let mut site = SiteOverview { site, processes, ..SiteOverview::default() };
     site.numbers = sum(&primaries(&site));
+    site.protection = numbers::least_protection(&primaries(&site));
     if let Some(gatekeeper) = gatekeeper.map(|place| sources[place]) {
         let (sites, backup, partitions) = tokio::join!(
             gatekeeper.get("/v1/sites", Ask::Sites),

@@ -168,8 +168,9 @@ pub(super) async fn set_part(
 }
 
 async fn store(owner: &Owner, name: &str, change: Change) -> Result<StateReply, Refusal> {
-    let ToldReply { call: version, repeated } = access(owner, name, Some(change)).await?;
-    Ok(StateReply { version, changed: !repeated, warning: None })
+    let ToldReply { call: version, repeated, unprotected } =
+        access(owner, name, Some(change)).await?;
+    Ok(StateReply { version, changed: !repeated, unprotected, warning: None })
 }
 
 async fn read(owner: &Owner, name: &str) -> Result<Read, Refusal> {

@@ -14,6 +14,7 @@ mod external_events;
 mod load;
 pub(crate) mod notices;
 mod open_links;
+mod protection;
 mod quarantine;
 mod registrations;
 mod reload;
@@ -140,6 +141,7 @@ pub(crate) struct Site {
     pub(crate) way_in: external_events::ExternalEvents,
     pub(crate) notices: Notices,
     meter: load::Meter,
+    watch: protection::Watch,
     rotation: rotation::Count,
     backlog: backlog::Backlog,
     /// What the backlog has given to this turn.
@@ -161,6 +163,7 @@ impl Site {
             notices: Notices::default(),
             rotation: rotation::Count::of(&config),
             meter: load::Meter::default(),
+            watch: protection::Watch::default(),
             backlog: backlog::Backlog::default(),
             config,
             clock,

@@ -52,6 +52,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         uptime_ms: ms(site.clock.uptime()),
         process: node_base::usage::status(),
         storage: node_stores::objects::status(&site.config),
+        protection: site.protection(now),
         ..StatusReply::default()
     };
     if let Some((shell, core)) = site.engine.as_ref().zip(site.core()) {

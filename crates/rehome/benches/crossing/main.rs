@@ -9,6 +9,7 @@ mod e2e {
     pub(crate) mod harness;
 }
 mod held;
+mod levels;
 mod rate;
 mod table;
 
@@ -29,6 +30,9 @@ struct Options {
     /// Small sizes; figures are not judged.
     #[arg(long)]
     short: bool,
+    /// The part `levels` has sites of one process; such a run is not stored.
+    #[arg(long)]
+    one_process: bool,
     /// One part alone.
     #[arg(long)]
     part: Option<Part>,
@@ -50,7 +54,9 @@ enum Part {
     Held,
     /// The same bytes, of calls that cross while they ring.
     Early,
-    /// CPU of a call against the WAN's delay.
+    /// Both levels of protection at three distances.
+    Levels,
+    /// CPU of a call against the WAN's delay. It runs only when it is named.
     Rate,
     /// Bulk activation.
     Bulk,
@@ -58,7 +64,7 @@ enum Part {
 
 impl Options {
     fn wants(&self, part: Part) -> bool {
-        self.part.is_none_or(|wanted| wanted == part)
+        self.part.map_or(part != Part::Rate, |wanted| wanted == part)
     }
 
     fn sized<T>(&self, short: T, whole: T) -> T {
@@ -77,6 +83,10 @@ fn main() -> ExitCode {
         tell("calls cross while they ring");
         figures.early = Some(held::run(options.sized(200, 500), true));
     }
+    if options.wants(Part::Levels) {
+        tell("both levels of protection at three distances");
+        figures.levels = levels::run(options.short, options.one_process);
+    }
     if options.wants(Part::Rate) {
         tell("calls a second against the delay of the WAN");
         figures.rate = Some(rate::run(options.short));
@@ -86,7 +96,7 @@ fn main() -> ExitCode {
         figures.bulk = Some(wake(&options));
     }
     figures.print();
-    let is_whole = options.part.is_none() && !options.short;
+    let is_whole = options.part.is_none() && !options.short && !options.one_process;
     if options.json {
         let json = figures.to_json();
         println!("{json}");

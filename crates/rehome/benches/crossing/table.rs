@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use crate::harness::bulk::Woken;
 use crate::held::Held;
+use crate::levels::{RATE, Row, step_below};
 use crate::rate::{DELAYS_MS, Rate};
 
 /// Both ways, and the settle time and the window of a batch.
@@ -12,6 +13,8 @@ const BYTES_MAX: f64 = 1_024.0;
 /// T1 of RFC 3261; on a machine that is not saturated it is to be below 200.
 const FIRST_ANSWER_MS_MAX: f64 = 500.0;
 const CPU_PERCENT_MAX: f64 = 10.0;
+/// What `acknowledged` may add to a set-up, beside two round trips.
+const ADDED_MS_MAX: u32 = 20;
 const WAKE_S_MAX: f64 = 10.0;
 const SET_UP_MS_MAX: f64 = 500.0;
 
@@ -20,6 +23,7 @@ const SET_UP_MS_MAX: f64 = 500.0;
 pub(crate) struct Figures {
     pub(crate) held: Option<Held>,
     pub(crate) early: Option<Held>,
+    pub(crate) levels: Vec<[Row; 2]>,
     pub(crate) rate: Option<Rate>,
     pub(crate) bulk: Option<Woken>,
 }
@@ -35,6 +39,7 @@ struct Line {
 impl Figures {
     /// Prints the table.
     pub(crate) fn print(&self) {
+        print_levels(self.levels.as_flattened());
         println!("\nBetween two sites, 40 ms each way unless it says otherwise");
         println!("{:<42} {:>32}   {:<12}", "", "figure", "bound");
         for line in self.lines() {
@@ -55,6 +60,7 @@ impl Figures {
         for (held, kind) in [(&self.held, ""), (&self.early, ", early")] {
             lines.extend(held.iter().flat_map(|held| of_held(held, kind)));
         }
+        lines.extend(of_levels(&self.levels));
         lines.extend(self.rate.iter().flat_map(of_rate));
         lines.extend(self.bulk.iter().flat_map(of_bulk));
         lines
@@ -109,6 +115,7 @@ impl Figures {
             "bench": "crossing",
             "held": self.held.as_ref().map(held),
             "early": self.early.as_ref().map(held),
+            "levels": self.levels.iter().flatten().map(level_as_json).collect::<Vec<_>>(),
             "rate": self.rate.as_ref().map(rate),
             "bulk": self.bulk.as_ref().map(bulk),
         })
@@ -140,6 +147,60 @@ fn of_held(held: &Held, kind: &str) -> Vec<Line> {
         });
     }
     lines
+}
+
+fn print_levels(rows: &[Row]) {
+    let Some(first) = rows.first() else { return };
+    let size = if first.case.is_one_process { "one process" } else { "many processes" };
+    println!("\nSites of {size}; set-up, CPU and bytes of a call at {RATE} calls/s");
+    println!("protection    round trip  set-up p50 / p99       CPU   bytes   highest rate");
+    for Row { case, cost, highest } in rows {
+        let (level, away, [p50, p99]) = (case.level(), case.round_trip_ms, cost.set_up_ms);
+        println!(
+            "{level:<12} {away:>8} ms {p50:>8.0} / {p99:>3.0} ms {:>6.0} us {:>7.0} \
+             {highest:>12}/s",
+            cost.cpu_us, cost.bytes
+        );
+    }
+}
+
+fn level_as_json(Row { case, cost, highest }: &Row) -> Value {
+    json!({
+        "protection": case.level(),
+        "round_trip_ms": case.round_trip_ms,
+        "calls_per_s": RATE,
+        "is_sustained": cost.is_sustained,
+        "set_up_ms_p50": short(cost.set_up_ms[0]),
+        "set_up_ms_p99": short(cost.set_up_ms[1]),
+        "cpu_us_per_call": short(cost.cpu_us),
+        "bytes_per_call": short(cost.bytes),
+        "highest_calls_per_s": highest,
+    })
+}
+
+fn of_levels(levels: &[[Row; 2]]) -> Vec<Line> {
+    let Some([_, nearest]) = levels.first() else { return Vec::new() };
+    let set_ups = levels.iter().map(|[steady, acknowledged]| {
+        let away = steady.case.round_trip_ms;
+        let added = acknowledged.cost.set_up_ms[0] - steady.cost.set_up_ms[0];
+        let is_sustained = steady.cost.is_sustained && acknowledged.cost.is_sustained;
+        let bound = 2 * away + ADDED_MS_MAX;
+        Line {
+            what: format!("added to a set-up, round trip {away} ms"),
+            figures: format!("{added:.0} ms{}", if is_sustained { "" } else { ", not sustained" }),
+            bound: format!("{bound} ms"),
+            is_kept: is_sustained && added <= f64::from(bound),
+        }
+    });
+    let least = levels.iter().map(|[_, acknowledged]| acknowledged.highest).min().unwrap_or(0);
+    let bound = step_below(nearest.highest);
+    let rate = Line {
+        what: "rate of acknowledged at any distance".to_owned(),
+        figures: format!("{least} calls/s"),
+        bound: format!("{bound} calls/s"),
+        is_kept: least >= bound,
+    };
+    set_ups.chain([rate]).collect()
 }
 
 fn of_rate(rate: &Rate) -> Vec<Line> {

@@ -8,10 +8,10 @@ use node_config::site_file::{Process, told_once};
 use node_config::source::Source;
 use serde_json::json;
 
-use super::{Options, complain, list};
+use super::{Options, Summary, complain, list};
 
 /// With `--json`: `{"can_start", "processes": [{"name", "role", "host", "applications"}],
-/// "warnings", "reached", "mistakes", "obstacles"}`.
+/// "protection", "warnings", "reached", "mistakes", "obstacles"}`.
 pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
     let (parts, mistakes) = match source.examine_site(source.process()) {
         Ok(parts) => (parts, Vec::new()),
@@ -34,6 +34,9 @@ pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
     let warnings = warned.iter().map(|((_, what), names)| format!("{what} ({})", names.join(", ")));
     let warnings: Vec<_> = warnings.collect();
     let processes = parts.iter().map(|(process, _)| process);
+    // All parts have the same level, and engines also know the applications.
+    let configs = processes.clone().map(|it| &it.config).filter(|it| it.role.is_of_site());
+    let protection = configs.max_by_key(|it| it.role.has_engine()).and_then(Summary::of);
     if options.json {
         let one = |Process { name, host, config }: &Process<node_config::Config>| {
             let (role, applications) = (config.role.as_str(), config.installed.taking_calls());
@@ -42,6 +45,7 @@ pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
         let said = json!({
             "can_start": mistakes.is_empty(),
             "processes": processes.map(one).collect::<Vec<_>>(),
+            "protection": protection,
             "warnings": warnings,
             "mistakes": list(&mistakes),
             "obstacles": list(&obstacles),
@@ -52,6 +56,7 @@ pub(super) fn run(file: &str, source: &Source, options: &Options) -> ExitCode {
         warnings.iter().for_each(|warning| println!("warning: {warning}"));
         obstacles.iter().for_each(|obstacle| println!("warning: {obstacle}"));
         reached.iter().for_each(|server| println!("reached: {server}"));
+        protection.iter().for_each(Summary::print);
         for Process { name, host, config } in processes {
             let host = host.as_ref().map(|host| format!(" on {host}")).unwrap_or_default();
             println!("{file}: {name}, role `{}`, can start{host}", config.role.as_str());

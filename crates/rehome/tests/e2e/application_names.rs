@@ -73,7 +73,7 @@ fn a_call_keeps_its_application_when_that_is_missing_renamed_or_no_longer_first(
     wait_linked(&mut mended);
     assert_eq!(tell(admin, &format!("consent/{call}"), "", r#"{"consent": false}"#).0, 404);
     let again = told(admin, "click/order-1", "Idempotency-Key: 1\r\n", &click(&pair));
-    assert_eq!(again, ToldReply { call: call.clone(), repeated: true });
+    assert_eq!(again, ToldReply { call: call.clone(), repeated: true, unprotected: false });
     pair.turn();
     assert!(pair.callee.take_request(&Method::Bye).is_none());
     assert_eq!(told(admin, "click/order-1", "Idempotency-Key: 2\r\n", HANG_UP).call, call);
@@ -151,9 +151,12 @@ fn an_event_needs_a_token_and_is_taken_once_and_at_a_bounded_rate() {
         serde_json::from_str(&rehome(&[&to, more].concat()).succeeded()).unwrap()
     };
     let again = [&order, "--idempotency-key", "first", "--token", "for-click"];
-    let repeated = ToldReply { call: call.clone(), repeated: true };
+    let repeated = ToldReply { call: call.clone(), repeated: true, unprotected: false };
     assert_eq!(command(&again), repeated);
-    assert_eq!(command(&[HANG_UP, "--token", "operator"]), ToldReply { call, repeated: false });
+    assert_eq!(
+        command(&[HANG_UP, "--token", "operator"]),
+        ToldReply { call, repeated: false, unprotected: false }
+    );
     both_hear_bye(&mut pair);
     assert_eq!(command(&again), repeated, "the key outlives the call");
 

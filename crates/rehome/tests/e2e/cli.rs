@@ -10,7 +10,7 @@ use admin_api::{
 };
 
 use crate::harness::admin::Admin;
-use crate::harness::config::SECRET;
+use crate::harness::config::{self, SECRET};
 use crate::harness::pair::{End, Pair, T1};
 use crate::harness::program::{Ran, ask, assert_has, rehome, rehome_at};
 use crate::harness::stage::Stage;
@@ -59,6 +59,26 @@ fn mistakes_are_told_with_line_and_remedy() {
         "no warning about one copy: {out}"
     );
     stage.say(&format!("{} mistakes told with line and remedy", cases.len()));
+}
+
+#[test]
+fn check_says_what_each_level_loses_and_advises_only_who_has_not_chosen() {
+    let stage = Stage::new("cli_protection");
+    let [admin, sip, link, far] = stage.addresses();
+    let text = config::lone(stage.folder(), admin, sip, far) + &config::sites(link, 2, far);
+    for (key, level, loses) in [
+        ("", "steady", "calls that ring"),
+        ("protection = 'steady'", "steady", "calls that ring"),
+        ("protection = 'acknowledged'", "acknowledged", "nothing"),
+    ] {
+        let file = stage.write("site.toml", &text.replace("[sites]", &format!("[sites]\n{key}")));
+        let file = file.display().to_string();
+        let out = rehome(&["check", "--config", &file]).succeeded();
+        assert_has(&out, &[&format!("`{level}`: the death of this site loses {loses}")]);
+        assert_eq!(out.contains("write `protection"), key.is_empty(), "{out}");
+        let json = rehome(&["check", "--config", &file, "--json"]).succeeded();
+        assert_has(&json, &[&format!(r#""level":"{level}""#)]);
+    }
 }
 
 /// Every command, and every one of its own.

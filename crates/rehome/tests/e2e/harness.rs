@@ -9,6 +9,7 @@ pub(crate) mod bulk;
 pub(crate) mod charging;
 pub(crate) mod child;
 pub(crate) mod config;
+pub(crate) mod deployment;
 pub(crate) mod direct_site;
 pub(crate) mod example;
 pub(crate) mod figures;

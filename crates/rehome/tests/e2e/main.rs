@@ -7,6 +7,7 @@
 //! messages to put a crash at an exact step.
 
 mod accounting;
+mod acknowledged;
 mod activation;
 mod admission;
 mod any_site;

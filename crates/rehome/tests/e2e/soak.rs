@@ -19,6 +19,7 @@ mod watch;
 
 use std::time::Duration;
 
+use crate::harness::deployment::Deployment;
 use crate::harness::let_pass;
 use crate::harness::sipp::clock;
 use callee::Callee;
@@ -27,7 +28,6 @@ use office::Office;
 use plan::Plan;
 use records::Records;
 use report::Report;
-use sites::Ground;
 use watch::Watch;
 
 /// Time between two looks at the memory of the processes.
@@ -37,7 +37,7 @@ const LOOK_EVERY_S: f64 = 5.0;
 fn d55_faults_in_a_seeded_order_lose_no_protected_call_and_leave_nothing_behind() {
     let plan = Plan::from_environment();
     println!("{plan}");
-    let mut ground = Ground::start(&plan);
+    let mut ground = sites::start(&plan);
     let callee = Callee::start(&ground);
     let mut watch = Watch::begin(&ground);
     let office = Office::start(&ground, &plan);
@@ -78,7 +78,7 @@ fn d55_faults_in_a_seeded_order_lose_no_protected_call_and_leave_nothing_behind(
     assert!(report.problems.is_empty(), "{}", report.problems.join("\n"));
 }
 
-fn pass_until(time: f64, watch: &mut Watch, ground: &Ground) {
+fn pass_until(time: f64, watch: &mut Watch, ground: &Deployment) {
     while clock() < time {
         let_pass(Duration::from_secs_f64((time - clock()).clamp(0.0, LOOK_EVERY_S)));
         watch.look(ground);

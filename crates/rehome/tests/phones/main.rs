@@ -77,6 +77,12 @@ fn run(stage: &Stage) {
     trio::each(&mut trios, Trio::consult);
     sites::lose_site_1(&mut two);
     table.add("site 1 has died", trio::each(&mut trios, Trio::connect));
+    drop(two);
+
+    let mut two = sites::acknowledged(stage);
+    trio::each(&mut trios, Trio::ring);
+    sites::lose_site_1(&mut two);
+    table.add("site 1 has died", trio::each(&mut trios, Trio::pick_up));
 
     stage.say(&table.summary());
     println!("{table}");

@@ -44,6 +44,18 @@ pub(crate) fn ring(caller: &mut Phone, callee: &mut Phone) -> Outcome<(Call, Cal
     Ok((ours, theirs))
 }
 
+/// `b` answers a call of `a` that rings. Then `a` holds it, and `b` hangs up.
+pub(crate) fn pick_up(
+    People { a, b, .. }: &mut People<'_>,
+    (ours, theirs): (Call, Call),
+) -> Outcome {
+    b.tell("answer", theirs)?;
+    a.wait(Talking, ours)?;
+    b.wait(Talking, theirs)?;
+    hold_and_resume((a, ours), (b, theirs))?;
+    hang_up((b, theirs), (a, ours))
+}
+
 /// One end hangs up, and both show it.
 pub(crate) fn hang_up(who: (&mut Phone, Call), other: (&mut Phone, Call)) -> Outcome {
     who.0.tell("hang up", who.1)?;

@@ -40,11 +40,28 @@ pub(crate) fn two(stage: &Stage) -> TwoSites {
 
 /// The same, where `sip` gives the sections of a site from `[sip]` on.
 pub(crate) fn two_with(stage: &Stage, sip: impl Fn(u16, &Intake) -> String) -> TwoSites {
+    start(stage, sip, str::to_owned)
+}
+
+/// Two new sites at the level `acknowledged`, at which a phone may ring for long.
+pub(crate) fn acknowledged(stage: &Stage) -> TwoSites {
+    for data in ["data1", "data2"] {
+        std::fs::remove_dir_all(stage.subfolder(data)).expect("the earlier sites have ended");
+    }
+    let short = format!("ring_max_s = {RINGS_S}\n");
+    start(stage, |_, intake| sip(intake).replace(&short, ""), config::acknowledged)
+}
+
+fn start(
+    stage: &Stage,
+    sip: impl Fn(u16, &Intake) -> String,
+    level: fn(&str) -> String,
+) -> TwoSites {
     let at = Addresses { edge: EDGE, ..Addresses::new(stage, NOBODY) };
     let balancer = Node::start(stage, "balancer", &at.balancer(0), at.balancer_admin);
     let [one, two] = [(1, at.engines[0]), (2, at.engines[1])].map(|(id, listen)| {
         let sip = sip(id, &Intake::Edge { listen, balancer: at.inner });
-        whole_site(stage, id, at.admin(id), &sip, &at.sites(id, "on_message"))
+        whole_site(stage, id, at.admin(id), &sip, &level(&at.sites(id, "on_message")))
     });
     let mut sites = TwoSites { edge: EDGE, balancer, one, two };
     sites.wait_ready();

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::harness::stage::Stage;
 use crate::network::Line;
 use crate::phone::Kind::{Baresip, Linphone, Pjsip};
-use crate::phone::{Kind, Outcome, Phone};
+use crate::phone::{Call, Kind, Outcome, Phone};
 use crate::scenarios::{self, Consultation, DAILY_LIFE, People};
 
 const ORDERS: [[Kind; 3]; 6] = [
@@ -64,6 +64,7 @@ pub(crate) struct Trio {
     c: Phone,
     behind_nat: Option<Phone>,
     consultation: Outcome<Consultation>,
+    ringing: Outcome<(Call, Call)>,
 }
 
 impl Trio {
@@ -82,6 +83,7 @@ impl Trio {
             // One of each kind.
             behind_nat: (trio % 2 == 0).then(|| start(trio, 3, kinds[0])),
             consultation: Err("there was none".into()),
+            ringing: Err("no phone rang".into()),
         };
         let mut trios: Vec<Self> = ORDERS.iter().enumerate().map(trio).collect();
         for phone in trios.iter_mut().flat_map(Self::phones) {
@@ -141,13 +143,33 @@ impl Trio {
 
     /// The second half.
     pub(crate) fn connect(&mut self) -> Vec<Played> {
-        let (caller, calls) = (self.survivor(), self.consultation.clone());
+        self.go_on("attended transfer", self.consultation.clone(), scenarios::connect)
+    }
+
+    /// The first half of a call that rings while its site dies.
+    pub(crate) fn ring(&mut self) -> Vec<Played> {
+        self.ringing = self.play(self.survivor(), |people| scenarios::ring(people.a, people.b));
+        Vec::new()
+    }
+
+    /// The second half.
+    pub(crate) fn pick_up(&mut self) -> Vec<Played> {
+        self.go_on("ringing call is answered", self.ringing.clone(), scenarios::pick_up)
+    }
+
+    fn go_on<T: Copy>(
+        &mut self,
+        scenario: &'static str,
+        calls: Outcome<T>,
+        act: fn(&mut People<'_>, T) -> Outcome,
+    ) -> Vec<Played> {
+        let caller = self.survivor();
         let outcome = match calls {
-            Ok(calls) => self.play(caller, |people| scenarios::connect(people, calls)),
+            Ok(calls) => self.play(caller, |people| act(people, calls)),
             Err(error) => Err(format!("before the site died: {error}")),
         };
         let cast = Cast { kinds: self.kinds.into(), caller };
-        vec![Played { scenario: "attended transfer", cast, outcome }]
+        vec![Played { scenario, cast, outcome }]
     }
 }
 

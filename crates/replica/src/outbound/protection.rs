@@ -59,10 +59,13 @@ impl Waits {
         self.wake_at
     }
 
+    fn stats(&self, now: Instant) -> Option<(SiteId, ProtectionStats)> {
+        let unprotected = self.unprotected.map(|(since, why)| (now.since(since), why));
+        Some((self.site?, ProtectionStats { unprotected, ..self.stats }))
+    }
+
     pub(super) fn report(&self, now: Instant, all: &mut BTreeMap<SiteId, OutboundStats>) {
-        if let Some(site) = self.site {
-            let unprotected = self.unprotected.map(|(since, why)| (now.since(since), why));
-            let stats = ProtectionStats { unprotected, ..self.stats };
+        if let Some((site, stats)) = self.stats(now) {
             all.entry(site).and_modify(|it| it.protection = stats);
         }
     }
@@ -128,6 +131,10 @@ impl Waits {
 }
 
 impl Outbound {
+    pub(crate) fn protection(&self, now: Instant) -> Option<(SiteId, ProtectionStats)> {
+        self.waits.stats(now)
+    }
+
     /// Answers a stored put as soon as the backup site has it, or the link is unprotected.
     pub(crate) fn await_backup(
         &mut self,

@@ -1,14 +1,14 @@
 //! What a replica reports about its calls: numbers, lists, and the details of one call.
 
 use tier_protocol::{Load, Record, SetAside, Share};
-use vocab::{CallKey, Instant};
+use vocab::{CallKey, Instant, SiteId};
 
 use crate::calls::agenda::Kind;
 use crate::calls::call::Call;
 use crate::calls::census;
 use crate::calls::watchers::Watchers;
 use crate::partition::Partition;
-use crate::stats::{CallStory, CallSummary, LockStory, Stats, ViewStats};
+use crate::stats::{CallStory, CallSummary, LockStory, ProtectionStats, Stats, ViewStats};
 
 /// Read-only access to a partition, for reports and for copies to other replicas.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +50,10 @@ impl<'a> Inspector<'a> {
             pushes: pushes.len() as u64,
             counts: cx.counts,
         }
+    }
+
+    pub(crate) fn protection(&self, now: Instant) -> Option<(SiteId, ProtectionStats)> {
+        self.0.outbound.protection(now)
     }
 
     /// What the partition holds, without a look at any call.

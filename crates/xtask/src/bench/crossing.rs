@@ -15,6 +15,9 @@ pub(crate) struct Options {
     /// Small sizes, in two or three minutes; figures are shown and not judged.
     #[arg(long)]
     short: bool,
+    /// The part `levels` has sites of one process; such a run is not stored.
+    #[arg(long)]
+    one_process: bool,
     /// One part alone.
     #[arg(long)]
     part: Option<Part>,
@@ -32,7 +35,9 @@ enum Part {
     Held,
     /// Lag and bytes of calls that cross while they ring.
     Early,
-    /// CPU of a call with 0, 40 and 200 ms between the sites.
+    /// Set-up time, CPU, bytes and highest rate of both levels, at round trips of 0, 40 and 200 ms.
+    Levels,
+    /// CPU of a call at `steady` with three delays, in long rounds. It runs only when it is named.
     Rate,
     /// 100,000 calls of a dead site are woken by an order while new ones are placed.
     Bulk,
@@ -55,6 +60,7 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), String> {
         .env("REHOME_PROGRAM", program)
         .env("REHOME_XTASK", own)
         .args(options.short.then_some("--short"))
+        .args(options.one_process.then_some("--one-process"))
         .args(options.json.then_some("--json"));
     if let Some(part) = options.part.and_then(|part| part.to_possible_value()) {
         command.arg("--part").arg(part.get_name());

@@ -39,6 +39,8 @@ pub(super) const LAST: &[(&str, usize)] = &[
     ("soak::d55", 3),
     ("many_sites::", 3),
     ("wan_sites::d30", 3),
+    // A backup site that waits 300 ms for a processor protects no call.
+    ("acknowledged::no_call", 3),
     // It judges gaps in the sound, and a phone that waits for a processor makes one of its own.
     ("relayed::", 8),
     // A browser and ten phones make sound in real time.
@@ -76,6 +78,11 @@ pub(super) const SIMULATED: &[(&str, &str)] = &[
     ("many_sites::many_site_evacuated", "topologies::evacuated"),
     // `mixed`: each kill of a site, since no operator gives an order there.
     ("site_health::a_dead_site_is_given_up", "site_health::a_dead_site_of_many"),
+    // `mixed`: the kill after each message of a flow.
+    (
+        "acknowledged::no_call_is_lost_with_a_site_of_many",
+        "acknowledged::no_call_is_lost_with_a_site_of_one",
+    ),
     // `mixed`: the workload `charging`, which finds the planted bug `never-rearms`.
     ("disaster::silent_prepaid", "disaster::so_do_those"),
 ];

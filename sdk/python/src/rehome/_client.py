@@ -18,6 +18,8 @@ class Taken:
     """The id of the call, which is a key for further events."""
     repeated: bool
     """The idempotency key was known, so that nothing was done again."""
+    unprotected: bool = False
+    """The backup site was to have the event before this answer, but is away or slow."""
 
 
 class NotTaken(Exception):
@@ -68,7 +70,7 @@ class Client:
             else:
                 if status == 202:
                     taken = json.loads(answer)
-                    return Taken(taken["call"], taken["repeated"])
+                    return Taken(taken["call"], taken["repeated"], taken.get("unprotected", False))
                 reason = f"{url.netloc} answered {status}: {answer}"
                 if status < 500 and status not in (408, 429):
                     raise NotTaken(reason, status, once)

@@ -44,13 +44,16 @@ fn every_promise_can_be_broken() {
     check("is answered", |report| report.answered = 7);
     check("crosses", |report| report.crossed = 7);
     check("survives", |report| report.survived = 7);
+    check("was ringing", |report| report.ringing.calls = 1);
+    check("being answered", |report| report.being_answered.calls = 1);
+    check("on hold", |report| report.being_held.calls = 1);
     check("500 ms", |report| report.takeover_ms_p99 = 500.0);
     check("timers go on", |report| report.timers_missed = 1);
     check("set-top box", |report| report.boxes = 1);
     check("twice", |report| report.timers_twice = 1);
     check("comes home", |report| report.returned = 4);
-    check("1 KiB", |report| report.crossing_bytes_per_call = 1_025);
-    check("1 KiB", |report| report.crossing_bytes_per_call = 0);
+    check("4 KiB", |report| report.crossing_bytes_per_call = 4_097);
+    check("4 KiB", |report| report.crossing_bytes_per_call = 0);
     check("out of order", |report| report.disorder = 1);
 }
 

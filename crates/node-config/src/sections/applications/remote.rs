@@ -67,6 +67,12 @@ pub(super) fn read(
         report_unknown(name, compiled, findings);
         return None;
     }
+    // A known level has been taken out of the section.
+    if section.table.get_ref().contains_key("protection") {
+        let what = "this is no level of protection".into();
+        findings.mistake(&section.path("protection"), what, "write `steady` or `acknowledged`");
+        return None;
+    }
     let keys: Keys = section.read(findings)?;
     let remote = patience(section, &keys, findings);
     let secret = section.secret("secret", keys.secret, keys.secret_file.clone(), findings);

@@ -40,6 +40,7 @@ fn whole_page() -> String {
         takeovers: vec![admin_api::Takeover { by: 1, needs: one(), ..Default::default() }],
         calls_dormant: by(),
         at_risk: by(),
+        protection: Some(admin_api::ProtectionStatus { link: one().pop(), ..Default::default() }),
         peers: by(),
         crossing_lag: [(2, CrossingLag { ranges, sum_ms: 3 })].into(),
         view: one().pop(),

@@ -8,7 +8,7 @@ use admin_api::{
     TrunkState,
 };
 
-use super::numbers::{Last, primaries};
+use super::numbers::{Last, least_protection, primaries};
 
 /// A call that waits longer than this for its copy is an alarm, as in the rules for Prometheus.
 const AT_RISK_FOR_MS: u64 = 5_000;
@@ -28,6 +28,7 @@ pub(super) fn add(overview: &mut Overview, last: &Last) {
         // Of a dead site, everything else is missing, too.
         if site.state != "dead" {
             found.reach(site);
+            found.level(site);
             found.protection(site, &dead);
             found.orders(site);
             let statuses = site.processes.iter().filter_map(|process| process.status.as_ref());
@@ -83,7 +84,8 @@ impl Found {
             (HealthState::Dead, routed) => {
                 let routed = routed.unwrap_or_else(|| "Its calls get no answers.".into());
                 let risk = last.get(&site.site).map_or_else(String::new, |(numbers, age)| {
-                    let (age, at_risk) = (age.as_secs(), calls(numbers.at_risk));
+                    let (age, at_risk) =
+                        (age.as_secs(), calls(numbers.at_risk + numbers.in_set_up));
                     format!(" When it was last seen here, {age} s ago, {at_risk} had no copy.")
                 });
                 self.say(Level::Alarm, "is dead", format!("{missed} {routed}{risk}"));
@@ -133,6 +135,36 @@ impl Found {
         }
     }
 
+    /// Whether the level `acknowledged` holds where it is configured.
+    fn level(&mut self, site: &SiteOverview) {
+        let mut started = primaries(site);
+        started.retain(|status| {
+            let link = status.protection.as_ref().and_then(|it| it.link.as_ref());
+            link.is_some_and(|link| !link.is_starting(status.uptime_ms))
+        });
+        if let Some(lapse) = least_protection(&started).as_ref().and_then(|it| it.unprotected()) {
+            let detail = format!(
+                "For {} s: {}. Calls go on, but the death of site {} would lose some.",
+                lapse.for_ms / 1_000,
+                lapse.why,
+                site.site
+            );
+            let level = if lapse.is_mild() { Level::Warning } else { Level::Alarm };
+            self.say(level, "is unprotected", detail);
+        }
+        let levels = site.processes.iter().filter_map(|process| {
+            Some((&process.address, &process.status.as_ref()?.protection.as_ref()?.level))
+        });
+        let at = |wanted: &str| levels.clone().find(|(_, level)| *level == wanted);
+        if let (Some((steady, _)), Some((other, _))) = (at("steady"), at("acknowledged")) {
+            let detail = format!(
+                "`sites.protection` is `steady` at {steady}, and `acknowledged` at {other}. Each \
+                 engine follows its own file."
+            );
+            self.say(Level::Warning, "has two levels of protection", detail);
+        }
+    }
+
     fn protection(&mut self, site: &SiteOverview, dead: &[u16]) {
         if let Some(numbers) = site.numbers
             && numbers.at_risk > 0
@@ -140,7 +172,7 @@ impl Found {
         {
             let detail = format!(
                 "{} would be lost if site {} died now. The oldest has waited {} s for its copy.",
-                calls(numbers.at_risk),
+                calls(numbers.at_risk + numbers.in_set_up),
                 site.site,
                 numbers.at_risk_oldest_ms / 1_000
             );

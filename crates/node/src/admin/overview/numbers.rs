@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use admin_api::{SiteNumbers, SiteOverview, StatusReply};
+use admin_api::{ProtectionStatus, SiteNumbers, SiteOverview, StatusReply};
 
 /// The last numbers of each site, with their age.
 pub(super) type Last = BTreeMap<u16, (SiteNumbers, Duration)>;
@@ -16,6 +16,12 @@ pub(super) fn primaries(site: &SiteOverview) -> Vec<&StatusReply> {
     claims.sort_by_key(|(view, _)| (view.partition, std::cmp::Reverse(view.number)));
     claims.dedup_by_key(|(view, _)| view.partition);
     claims.into_iter().map(|(_, status)| status).collect()
+}
+
+/// The protection of the partition that is worst off.
+pub(super) fn least_protection(primaries: &[&StatusReply]) -> Option<ProtectionStatus> {
+    let all = primaries.iter().filter_map(|status| status.protection.as_ref());
+    all.max_by_key(|it| it.unprotected().map(|it| (!it.is_mild(), it.for_ms))).cloned()
 }
 
 pub(super) fn sum(primaries: &[&StatusReply]) -> Option<SiteNumbers> {
@@ -31,6 +37,7 @@ pub(super) fn sum(primaries: &[&StatusReply]) -> Option<SiteNumbers> {
         dormant: all().flat_map(|status| status.calls_dormant.values()).sum(),
         at_risk: risks().map(|risk| risk.calls).sum(),
         at_risk_oldest_ms: risks().map(|risk| risk.oldest_ms).max().unwrap_or(0),
+        in_set_up: risks().map(|risk| risk.in_set_up).sum(),
         queue_batches: all().map(|status| status.inbox_batches).sum(),
         crossed: lags().flat_map(|lag| &lag.ranges).map(|range| range.calls).sum(),
         crossed_ms: lags().map(|lag| lag.sum_ms).sum(),

@@ -1,6 +1,9 @@
 //! Sums and findings in the cases that the test in a browser does not reach.
 
-use admin_api::{AtRisk, BackupReply, DormantOfSite, Level, SitesReply, ViewStatus, Work};
+use admin_api::{
+    AtRisk, BackupReply, DormantOfSite, Level, ProtectedLink, ProtectionStatus, SitesReply,
+    Unprotected, ViewStatus, Work,
+};
 
 use super::*;
 
@@ -58,4 +61,38 @@ fn copies_are_work_only_while_they_are_being_woken() {
     let site = SiteOverview { site: 2, backup, ..Default::default() };
     let title = "Site 2 wakes the calls of site 1".into();
     assert_eq!(work::of(&site), [Work { title, left: 7 }]);
+}
+
+/// A primary that has been unprotected for 3 s, if there is a reason.
+fn protecting(partition: u16, level: &str, reason: Option<&str>, age_s: u64) -> ProcessOverview {
+    let unprotected =
+        reason.map(|it| Unprotected { reason: it.into(), why: it.into(), for_ms: 3_000 });
+    let link = Some(ProtectedLink { unprotected, ..Default::default() });
+    let mut process = process(partition, 1, "primary", 0);
+    let status = process.status.as_mut().unwrap();
+    status.protection = Some(ProtectionStatus { level: level.into(), link, ..Default::default() });
+    status.uptime_ms = age_s * 1_000;
+    process
+}
+
+#[test]
+fn the_worst_partition_raises_the_alarm_unless_it_has_just_started() {
+    for (first, second, age_s, level) in [
+        (None, None, 60, Level::Good),
+        (None, Some("away"), 3, Level::Good),
+        (None, Some("older_release"), 60, Level::Warning),
+        (Some("slow"), Some("refill"), 60, Level::Alarm),
+    ] {
+        let both = [(0, first), (1, second)];
+        let both = both.map(|(id, reason)| protecting(id, "acknowledged", reason, age_s));
+        let overview = judged(both.into(), 2);
+        assert_eq!(overview.level, level, "{:?}", overview.findings);
+        assert!(overview.findings.iter().all(|it| it.detail.starts_with("For 3 s: ")));
+    }
+}
+
+#[test]
+fn a_process_with_another_level_is_found() {
+    let both = vec![protecting(0, "acknowledged", None, 60), protecting(1, "steady", None, 60)];
+    assert_eq!(judged(both, 2).headline, "Site 1 has two levels of protection");
 }

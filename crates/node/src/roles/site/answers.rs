@@ -107,6 +107,7 @@ impl Site {
             backup_to: self.backup_to(now),
             peers: status.peers,
             at_risk: status.at_risk,
+            protection: status.protection,
             led_by: match told.led_by.is_empty() {
                 true => vec![status.start],
                 false => told.led_by,

@@ -209,8 +209,8 @@ impl ExternalEvents {
 
 fn answer_of(heard: Heard) -> Answer {
     let (status, error) = match heard {
-        Heard::Taken { call, is_repeated, .. } => {
-            return Body::json(&ToldReply { call, repeated: is_repeated });
+        Heard::Taken { call, is_repeated: repeated, is_unprotected: unprotected } => {
+            return Body::json(&ToldReply { call, repeated, unprotected });
         }
         Heard::Nobody => (404, "the application has no such call, or does not hear `told`"),
         Heard::Invalid => (400, "the body is not JSON, or too large"),

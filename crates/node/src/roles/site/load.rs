@@ -61,6 +61,7 @@ impl Site {
             return;
         }
         self.meter.wake_at = now + MEASURE_EVERY;
+        self.watch_protection(now);
         let answers = self.core().map(|core| core.stats().answers);
         let calls = answers.map(|answers| answers.by_time().map(|(_, calls)| calls).sum());
         let load = self.meter.measure(now, calls.unwrap_or(0));

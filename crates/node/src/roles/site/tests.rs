@@ -1,5 +1,6 @@
 //! What the owner of a site answers to an operator's orders.
 
+mod protection;
 mod shared;
 
 use host::{LinkEvent, LinkId, TierConfig};
@@ -53,6 +54,10 @@ fn greet(site: &mut Site) -> Instant {
 }
 
 fn greet_of(site: &mut Site, peer: SiteId) -> Instant {
+    greet_with(site, peer, call::SCHEMA)
+}
+
+fn greet_with(site: &mut Site, peer: SiteId, schema: u32) -> Instant {
     let now = site.clock.now();
     let message = SiteMessage::Hello {
         site: peer,
@@ -60,7 +65,7 @@ fn greet_of(site: &mut Site, peer: SiteId) -> Instant {
         state: SiteState::Serving,
         dictionary: 1,
         course: Course::default(),
-        schema: call::SCHEMA,
+        schema,
         refills: None,
     };
     let (to, from) = (LinkId::ToSite(peer, 0), LinkId::FromSite(peer.0.into()));

@@ -139,6 +139,11 @@ pub(crate) fn sites_among(
     text + &certificates.map(sites_tls).unwrap_or_default()
 }
 
+/// Gives the section `[sites]` of `text` the level `acknowledged`.
+pub(crate) fn acknowledged(text: &str) -> String {
+    text.replace("[sites]\n", "[sites]\nprotection = \"acknowledged\"\n")
+}
+
 /// `[sites.tls]`.
 pub(crate) fn sites_tls(
     CertificateFiles { cert_file, key_file, ca_file }: &CertificateFiles,

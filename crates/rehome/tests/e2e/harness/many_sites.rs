@@ -46,6 +46,8 @@ pub(crate) struct Layout {
     pub(crate) t1_ms: Option<u64>,
     /// Calls cross while they ring.
     pub(crate) is_early: bool,
+    /// `sites.protection` is `acknowledged`.
+    pub(crate) is_acknowledged: bool,
     /// The balancer judges the sites, and acts upon a death.
     pub(crate) auto_failover: bool,
     /// After how long it finds a site dead, and then healthy again, where that is not the usual.
@@ -73,11 +75,17 @@ impl Layout {
         if self.is_early { config::early(&sip) } else { sip }
     }
 
+    pub(super) fn with_level(&self, sites: String) -> String {
+        if self.is_acknowledged { config::acknowledged(&sites) } else { sites }
+    }
+
     /// `[sites]` of a process of site `id`.
     fn sites(&self, listen: SocketAddr, id: u16, front: &Front, peers: &[SocketAddr]) -> String {
         let text = config::sites_of(listen, 3 - id, peers, self.return_wait_s.unwrap_or(5));
         let redirect = front.redirect.map(|edge| format!("redirect = \"{edge}\"\n\n"));
-        text.trim_end().to_owned() + "\n" + &redirect.unwrap_or_else(|| "\n".into())
+        self.with_level(text).trim_end().to_owned()
+            + "\n"
+            + &redirect.unwrap_or_else(|| "\n".into())
     }
 }
 

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use sip_message::{Bytes, Method, Request, StatusCode};
 use user_agent::{Received, UserAgent};
 
-use super::sites::Ground;
+use crate::harness::deployment::Deployment;
 use crate::harness::netns;
 use crate::harness::sipp::{clock, key_of};
 
@@ -41,7 +41,7 @@ type Legs = Mutex<BTreeMap<Bytes, Leg>>;
 pub(super) struct Callee(Arc<Legs>, Receiver<f64>);
 
 impl Callee {
-    pub(super) fn start(ground: &Ground) -> Self {
+    pub(super) fn start(ground: &Deployment) -> Self {
         let socket = netns::on(ground.stage.host(), || UdpSocket::bind(ground.callee));
         let socket = socket.expect("the port is free");
         socket.set_read_timeout(Some(TICK)).expect("the time is not zero");

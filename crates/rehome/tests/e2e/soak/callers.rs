@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::plan::Plan;
-use super::sites::Ground;
 use crate::harness::child::Owned;
+use crate::harness::deployment::Deployment;
 use crate::harness::ground::phone;
 use crate::harness::sipp::{Sipp, Steps, clock};
 use crate::harness::stage::Stage;
@@ -47,7 +47,7 @@ pub(super) struct Callers {
 }
 
 impl Callers {
-    pub(super) fn start(ground: &Ground, plan: &Plan) -> Self {
+    pub(super) fn start(ground: &Deployment, plan: &Plan) -> Self {
         let (stage, edge) = (&ground.stage, ground.edge);
         let (hold, patience) = (plan.hold(), plan.patience());
         let is_over = Arc::new(AtomicBool::new(false));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use admin_api::StatusReply;
 
-use super::sites::{Ground, HOSTS};
+use crate::harness::deployment::{Deployment, HOSTS};
 use crate::harness::many_sites::ManySite;
 use crate::harness::process::Node;
 use crate::harness::sipp::clock;
@@ -98,7 +98,7 @@ pub(super) struct Struck {
 }
 
 /// Makes the fault, lets it last for `outage`, mends it, and waits until all is as before.
-pub(super) fn strike(ground: &mut Ground, fault: Fault, outage: Duration) -> Struck {
+pub(super) fn strike(ground: &mut Deployment, fault: Fault, outage: Duration) -> Struck {
     // On a busy machine a replica may have left its view since: its primary must not die then.
     wait_whole(ground);
     let began = clock();
@@ -165,7 +165,7 @@ fn pause(node: &Node, outage: Duration) {
 
 /// Loses or freezes a site, until `outage` after the balancer has failed over. Nobody gives any
 /// order. Returns the keys of what was at risk.
-fn fail_site(ground: &mut Ground, fault: Fault, outage: Duration) -> BTreeSet<String> {
+fn fail_site(ground: &mut Deployment, fault: Fault, outage: Duration) -> BTreeSet<String> {
     let (id, is_lost) = ([1, 2][fault.site], fault.kind == Kind::SiteLost);
     // The world stops hearing it at one moment, so that its marks can be read.
     ground.wan.say(&format!("isolate {}", HOSTS[fault.site]));
@@ -187,7 +187,7 @@ fn fail_site(ground: &mut Ground, fault: Fault, outage: Duration) -> BTreeSet<St
     marked.into_iter().map(|call| call.key).collect()
 }
 
-fn wait_whole(ground: &mut Ground) {
+fn wait_whole(ground: &mut Deployment) {
     ground.wait_ready();
     wait_until("the balancer to route both sites home", SETTLED_WITHIN, || {
         [1, 2].into_iter().all(|id| ground.is_routed_home(id) == Some(true))
@@ -195,7 +195,7 @@ fn wait_whole(ground: &mut Ground) {
 }
 
 /// Waits until nothing is left to be fetched or copied again.
-fn wait_settled(ground: &mut Ground) {
+fn wait_settled(ground: &mut Deployment) {
     let is_settled = |status: &StatusReply| {
         status.refill_pending == 0 && status.at_risk.values().all(|risk| risk.to_refill == 0)
     };

@@ -15,7 +15,7 @@ use user_agent::{Dialog, Received, UserAgent};
 
 use super::callers::Call;
 use super::plan::Plan;
-use super::sites::Ground;
+use crate::harness::deployment::Deployment;
 use crate::harness::ground::phone;
 use crate::harness::netns;
 use crate::harness::sipp::clock;
@@ -68,7 +68,7 @@ pub(super) struct Office {
 
 impl Office {
     /// Returns when every user is registered.
-    pub(super) fn start(ground: &Ground, plan: &Plan) -> Self {
+    pub(super) fn start(ground: &Deployment, plan: &Plan) -> Self {
         let local = phone(&ground.stage);
         let socket = netns::on(ground.stage.host(), || UdpSocket::bind(local));
         let socket = socket.expect("the port is free");

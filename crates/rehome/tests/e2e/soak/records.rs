@@ -9,7 +9,7 @@ use admin_api::{CallsReply, StatusReply};
 use super::callee::Callee;
 use super::faults::Struck;
 use super::plan::Plan;
-use super::sites::{Ground, Site};
+use crate::harness::deployment::{Deployment, Site};
 use crate::harness::{let_pass, try_wait_for};
 
 /// The copy of a call whose end was lost with its site talks until its session is refreshed, which
@@ -73,7 +73,7 @@ impl Records {
     }
 
     /// Waits until only the trunk's registration is left. Returns all that was wrong in the run.
-    pub(super) fn wait_for_none(mut self, ground: &Ground, plan: &Plan) -> Vec<String> {
+    pub(super) fn wait_for_none(mut self, ground: &Deployment, plan: &Plan) -> Vec<String> {
         // The copy of a call whose end was lost is refreshed in vain, is ended, and lingers.
         let patience = Duration::from_secs(plan.session_s().into()) + 3 * plan.patience();
         let mut left = Vec::new();

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::sites::Ground;
+use crate::harness::deployment::Deployment;
 use crate::harness::process::Node;
 use crate::harness::sipp::clock;
 use crate::harness::try_wait_for;
@@ -48,14 +48,14 @@ pub(super) struct Files {
 }
 
 impl Watch {
-    pub(super) fn begin(ground: &Ground) -> Self {
+    pub(super) fn begin(ground: &Deployment) -> Self {
         let mut watch = Self { lives: BTreeMap::new(), files_at_start: most_files(ground) };
         watch.look(ground);
         watch
     }
 
     /// Notes the memory of each process; returns the sum, in KiB.
-    pub(super) fn look(&mut self, ground: &Ground) -> u64 {
+    pub(super) fn look(&mut self, ground: &Deployment) -> u64 {
         let mut sum = 0;
         for (_, node) in ground.processes() {
             let (name, id) = identity(node);
@@ -70,7 +70,7 @@ impl Watch {
 
     /// Waits until no process has more files than at the start. Roles are compared, not processes,
     /// because the links of a gatekeeper move with its task.
-    pub(super) fn files(&self, ground: &Ground, problems: &mut Vec<String>) -> Vec<Files> {
+    pub(super) fn files(&self, ground: &Deployment, problems: &mut Vec<String>) -> Vec<Files> {
         let has_grown = |files: &Files| files.at_end > files.at_start + FILES_MORE;
         let mut all = Vec::new();
         try_wait_for(CLOSED_WITHIN, || {
@@ -131,7 +131,7 @@ fn own_kib(id: u32) -> Option<u64> {
     status.split_whitespace().skip_while(|word| *word != "RssAnon:").nth(1)?.parse().ok()
 }
 
-fn most_files(ground: &Ground) -> BTreeMap<&'static str, usize> {
+fn most_files(ground: &Deployment) -> BTreeMap<&'static str, usize> {
     let mut most = BTreeMap::new();
     for (role, node) in ground.processes() {
         let (_, id) = identity(node);

@@ -1,0 +1,65 @@
+//! What a state process says of its protection.
+
+use std::time::Duration;
+
+use admin_api::{ProtectedLink, Unprotected};
+
+use super::*;
+use crate::roles::site::protection::{Change, Watch};
+
+fn acknowledged(scratch: &Scratch, backup: &str) -> Site {
+    let sites = format!(
+        "[sites]\nlisten = '127.0.0.1:9100'\nprotection = 'acknowledged'\n{backup}\n\
+         [[sites.peer]]\nid = 2\naddress = '127.0.0.1:9200'\n"
+    );
+    started(state_config(1, scratch.path(), &sites), None)
+}
+
+fn reason(site: &Site) -> Option<String> {
+    let link = site.protection(site.clock.now()).unwrap().link.unwrap();
+    link.unprotected.map(|it| it.reason)
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn the_level_holds_once_the_backup_answers_and_is_upgraded() {
+    let scratch = Scratch::new("protection-holds");
+    let mut site = acknowledged(&scratch, "backup_to = 2");
+    assert_eq!(reason(&site).as_deref(), Some("away"));
+    let now = greet_with(&mut site, PEER, tier_protocol::SCHEMA_WHOLE - 1);
+    assert_eq!(reason(&site).as_deref(), Some("older_release"));
+    site.watch_protection(now);
+    let later = site.protection(now + Duration::from_secs(7)).unwrap();
+    assert_eq!(later.unprotected().unwrap().for_ms, 7_000);
+    greet(&mut site);
+    assert_eq!(reason(&site), None);
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn a_site_without_a_backup_is_unprotected_and_a_steady_one_never_is() {
+    let scratch = Scratch::new("protection-alone");
+    assert_eq!(reason(&acknowledged(&scratch, "")).as_deref(), Some("no_backup"));
+    let scratch = Scratch::new("protection-steady");
+    let site = site(&scratch, "");
+    let status = site.protection(site.clock.now()).unwrap();
+    assert_eq!((status.level.as_str(), status.link), ("steady", None));
+}
+
+#[test]
+fn each_change_is_logged_once() {
+    let [slow, away] =
+        ["slow", "away"].map(|it| Unprotected { reason: it.into(), ..Default::default() });
+    let mut watch = Watch::default();
+    for (unprotected, lapses, change) in [
+        (None, 0, None),
+        (Some(&slow), 1, Some(Change::Unprotected(&slow))),
+        (Some(&slow), 1, None),
+        (Some(&away), 1, Some(Change::Unprotected(&away))),
+        (None, 1, Some(Change::Protected)),
+        (None, 3, Some(Change::Lapsed(2))),
+        (None, 3, None),
+    ] {
+        let link =
+            ProtectedLink { unprotected: unprotected.cloned(), lapses, ..Default::default() };
+        assert_eq!(watch.look(&link), change);
+    }
+}
