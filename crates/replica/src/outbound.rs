@@ -117,7 +117,8 @@ impl Outbound {
         };
         let (target, is_dormant) = (target(cx, call), call.is_dormant());
         let (was_at_boundary, has_ended) = (call.may_cross(), call.is_over_for_others());
-        let is_hinted = is_hinted || call.is_whole();
+        let is_whole = call.is_whole();
+        let is_hinted = is_hinted || is_whole;
         if applied.is_moved || has_ended {
             self.forget_record(key);
         }
@@ -132,7 +133,17 @@ impl Outbound {
             if self.to(cx, site).is_about_to_cross(key) && cx.leads() {
                 calls.decide(cx, key, Decision::CheckedOut);
             }
-            self.to(cx, site).note_record(cx.now, key, may_go, was_at_boundary);
+            let to = self.to(cx, site);
+            to.note_record(cx.now, key, may_go, was_at_boundary);
+            // A busy engine may keep the lock for long, and the record's effects may have left.
+            if is_whole
+                && !is_dormant
+                && cx.leads()
+                && let Some(mark) = to.mark(key)
+            {
+                let at = mark.since + cx.config.pace.batch_after;
+                to.set_stage(key, Stage::Settling { at });
+            }
             return;
         }
         // Without a mark the site has this version in all but its stamp: what crossed is still what

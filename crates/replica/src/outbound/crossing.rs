@@ -69,6 +69,11 @@ pub(super) fn target(cx: &Context, call: &Call) -> Option<SiteId> {
 
 fn verdict(cx: &Context, call: &Call, mark: &Mark) -> Verdict {
     let (now, pace) = (cx.now, &cx.config.pace);
+    if call.is_whole() && !call.is_dormant() {
+        // Nothing waits for this put, so the next one may come in time to replace it.
+        let at = mark.since + pace.batch_after;
+        return if at <= now { Verdict::Settled } else { Verdict::Settling(at) };
+    }
     if call.is_locked() {
         return Verdict::CheckedOut;
     }
@@ -77,11 +82,6 @@ fn verdict(cx: &Context, call: &Call, mark: &Mark) -> Verdict {
     }
     if call.is_dormant() {
         return Verdict::Settled;
-    }
-    if call.is_whole() {
-        // Nothing waits for this put, so the next one may come in time to replace it.
-        let at = mark.since + pace.batch_after;
-        return if at <= now { Verdict::Settled } else { Verdict::Settling(at) };
     }
     let is_close = call.is_at_boundary() && call.veto() == Some(Veto::CloseRequests);
     let settles = if is_close { CLOSE_SETTLES } else { 1 };

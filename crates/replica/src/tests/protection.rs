@@ -61,6 +61,9 @@ fn a_slow_link_costs_one_wait_and_protects_again_when_its_backlog_has_crossed() 
     assert_eq!(answers(&promise(&mut bench, 2)), ["unprotected"]);
     bench.acknowledge(&first);
     assert_eq!(link(&bench), Some((ms(2_000), Unprotected::Slow)));
+    let second = bench.pass(ms(1_000)).to_vec();
+    assert!(link(&bench).is_some(), "the second put is still locked, and has not crossed");
+    assert_eq!(bench.acknowledge(&second).len(), 1);
     bench.pass(ms(1_000));
     assert_eq!(link(&bench), None);
     assert!(answers(&promise(&mut bench, 3)).is_empty());
