@@ -180,6 +180,17 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot write down calls that ended'
           description: Look at its disk.
+      - alert: RehomeRecordsNotSaved
+        expr: >-
+          increase(rehome_events_total{name="replica_disk_failed"}[10m]) > 0
+          or increase(rehome_events_total{name="replica_disk_dropped"}[10m]) > 0
+          or (min_over_time(rehome_unsaved[5m]) > 0
+          and on (instance) increase(rehome_events_total{name="replica_disk_saved"}[5m]) == 0)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot save registrations, subscriptions and resources'
+          description: Look at its disk.
       - alert: RehomeRegistrationsNotKept
         expr: increase(rehome_events_total{name="keep_file_failed"}[10m]) > 0
         labels: {severity: warning}

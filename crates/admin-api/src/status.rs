@@ -98,6 +98,8 @@ pub struct StatusReply {
     pub quarantined_by_cause: BTreeMap<String, u64>,
     /// Own calls that other sites hold dormant and that are still to be fetched.
     pub refill_pending: u64,
+    /// Changes of lasting records that are not on the disk yet.
+    pub unsaved: u64,
     /// Due timers that were handed to an engine.
     pub timers_handed: u64,
     /// Calls handed to another engine because their effects may not have left.

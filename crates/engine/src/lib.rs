@@ -46,6 +46,7 @@ mod reader;
 mod reading;
 mod receipt;
 mod registrations;
+mod restored;
 mod seek;
 mod sending;
 mod site_inbox;

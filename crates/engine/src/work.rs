@@ -355,7 +355,8 @@ impl Engine {
         outcome: Outcome,
         restores: bool,
     ) {
-        let Outcome { mut effects, mut unreleased, unsent, changed, next, answered, .. } = outcome;
+        let Outcome { mut effects, mut unreleased, unsent, changed, mut next, answered, .. } =
+            outcome;
         let Work { key, grant, start, due, resume } = *work;
         if matches!((&next, grant.base), (Next::Same(_), _) | (Next::Over, None)) {
             let says = !effects.is_empty() || receipt::all(&turn.arrivals).next().is_some();
@@ -375,7 +376,7 @@ impl Engine {
         self.stats.due += u64::from(due);
         self.stats.nudged += u64::from(grant.cause == Cause::Nudged);
         let unsent = !effects.is_empty() || !unsent.is_empty();
-        let stamp = stamp_of(self.next_stamp(work), &next);
+        let stamp = stamp_of(stamp_after_disk(self, work, &turn, &mut next), &next);
         let (what, call, became) = match (next, grant.base) {
             (Next::Over | Next::Forgotten, None) => {
                 return self.release_unchanged(key, grant, effects);
@@ -530,6 +531,15 @@ impl Engine {
         let header = Box::new(header);
         (Record { header, crossing: encoded.crossing, local: encoded.local }, call)
     }
+}
+
+/// The next stamp, which is another one for a record that has come back from the disk.
+fn stamp_after_disk(engine: &Engine, work: &Work<'_>, turn: &Turn, next: &mut Next) -> Stamp {
+    let stamp = engine.next_stamp(work);
+    let before = work.start.header().filter(|it| it.is_restored());
+    let Some(before) = before.filter(|it| work.grant.base == Some(it.stamp)) else { return stamp };
+    let is_silent = engine.config.backup.is_some_and(|site| !engine.sites.is_alive(site));
+    crate::restored::stamp(before, stamp, &turn.arrivals, is_silent, next)
 }
 
 /// What a turn is worked from.

@@ -122,6 +122,7 @@ impl SiteConfig {
             limits: replica::Limits::default(),
             pace: replica::Pace::default(),
             spill: None,
+            saves: replica::Saves::Nothing,
         };
         TierConfig { replica, gate }
     }

@@ -13,6 +13,7 @@ use crate::LOG;
 use crate::balancers::Balancers;
 use crate::config::{Config, SiteConfig};
 use crate::engine_side::{EngineCore, EngineSide};
+use crate::expiry::without_expired;
 use crate::input_output::{Input, LinkEvent, LinkId, Output};
 use crate::pending::{CoreInput, Pending};
 use crate::planted::Planted;
@@ -104,6 +105,13 @@ impl<E: EngineCore> Host<E> {
             (Input::Database(message), _, Some(_)) => {
                 pending.for_replica(replica::Input::Database(message));
             }
+            (Input::Disk(message), _, Some(_)) => {
+                pending.for_replica(replica::Input::Disk(without_expired(
+                    now,
+                    self.site.here,
+                    message,
+                )));
+            }
             (Input::Reborn(replica), _, Some(tier)) => tier.begin_again(now, replica, pending),
             (Input::Measured(load), ..) => self.take_load(now, *load),
             (Input::Wake, ..) => self.wake(now),
@@ -122,6 +130,7 @@ impl<E: EngineCore> Host<E> {
                 | Input::Queue { .. }
                 | Input::Store(_)
                 | Input::Database(_)
+                | Input::Disk(_)
                 | Input::Reborn(_)
                 | Input::Trunks(_)
                 | Input::Drain,

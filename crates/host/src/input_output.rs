@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use replica::{DatabaseAsk, DatabaseMessage, StoreAsk, StoreMessage};
+use replica::{DatabaseAsk, DatabaseMessage, DiskAsk, DiskMessage, StoreAsk, StoreMessage};
 use site_gate::QueuedBatch;
 use tier_protocol::frame::TierFrame;
 use tier_protocol::{Load, SiteMessage};
@@ -73,6 +73,8 @@ pub enum Input {
     Store(StoreMessage),
     /// From the database of calls.
     Database(DatabaseMessage),
+    /// From the file of lasting records.
+    Disk(DiskMessage),
     /// The answer to [`Output::Expelled`]: an id that no replica of the site has had.
     Reborn(ReplicaId),
     /// What the process uses of its machine, once a second. Without it no takeover is judged.
@@ -115,6 +117,8 @@ pub enum Output {
     Store(StoreAsk),
     /// For the database of calls.
     Database(DatabaseAsk),
+    /// For the file of lasting records.
+    Disk(DiskAsk),
     /// The other replicas went on without this one. The driver answers with [`Input::Reborn`]
     /// before it takes the next output.
     Expelled,

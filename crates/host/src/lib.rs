@@ -24,6 +24,7 @@ mod config;
 mod detour;
 mod doubt;
 mod engine_side;
+mod expiry;
 mod host;
 mod input_output;
 mod loads;

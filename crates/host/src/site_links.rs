@@ -195,6 +195,7 @@ impl SiteLinks {
                 course: Course::default(),
                 schema: 0,
                 refills: None,
+                boot: 0,
             };
             pending.say(Output::Site(LinkId::FromSite(link), message));
         }

@@ -271,6 +271,7 @@ impl Tier {
                     return pending.say(Output::Expelled);
                 }
                 replica::Output::Database(ask) => pending.say(Output::Database(ask)),
+                replica::Output::Disk(ask) => pending.say(Output::Disk(ask)),
                 replica::Output::Gate(output) => self.tell_gate(output, pending),
                 replica::Output::WakeAt(at, _) => {
                     self.replica_wake_at = at;

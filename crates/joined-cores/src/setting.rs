@@ -76,5 +76,6 @@ pub fn replica_config(here: SiteId, view: PartitionView) -> replica::Config {
         limits: replica::Limits::default(),
         pace: replica::Pace::default(),
         spill: None,
+        saves: replica::Saves::Nothing,
     }
 }

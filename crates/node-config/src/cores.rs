@@ -129,7 +129,11 @@ pub fn replica(config: &Config, start: u64, among: Option<ReplicaId>) -> replica
     let Crossing { sweep_every_s, sweep_per_s, .. } = config.crossing;
     set(&mut pace.sweep_every, sweep_every_s.map(Duration::from_secs));
     set(&mut pace.sweep_per_s, sweep_per_s);
-    replica::Config { limits, pace, spill: spill(config), ..shipped }
+    let saves = match config.stands_alone() {
+        true => replica::Saves::AllButRegistrations,
+        false => replica::Saves::All,
+    };
+    replica::Config { limits, pace, spill: spill(config), saves, ..shipped }
 }
 
 /// `None` without a database.

@@ -22,7 +22,7 @@
 //!   its tombstones.
 
 pub mod postgres;
-mod row;
+pub(crate) mod row;
 mod sqlite;
 mod work;
 

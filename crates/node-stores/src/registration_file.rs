@@ -187,4 +187,4 @@ fn write_anew(
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -40,6 +40,12 @@ enum Found {
     Spoilt(String),
 }
 
+/// The count of the last start; 0 if none is known.
+pub(crate) fn last(data_dir: &Path) -> u64 {
+    let count = |name| parse(&fs::read(data_dir.join(name)).ok()?);
+    FILES.into_iter().filter_map(count).max().unwrap_or(0)
+}
+
 /// Counts this start and returns the new number, from 1.
 pub fn count(data_dir: &Path) -> io::Result<u64> {
     make_folder(data_dir)?;

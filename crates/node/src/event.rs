@@ -23,6 +23,8 @@ pub(crate) enum Event {
     Coordination(Told),
     /// From the database of calls.
     Database(node_stores::database::Answer),
+    /// From the file of lasting records.
+    Disk(replica::DiskMessage),
     /// From the queue of other sites' batches.
     Queue(node_stores::queue::Told),
     /// A service or the server of an application has answered a question of this call.
@@ -61,6 +63,12 @@ impl From<Told> for Event {
 impl From<node_stores::database::Answer> for Event {
     fn from(answer: node_stores::database::Answer) -> Self {
         Self::Database(answer)
+    }
+}
+
+impl From<replica::DiskMessage> for Event {
+    fn from(message: replica::DiskMessage) -> Self {
+        Self::Disk(message)
     }
 }
 

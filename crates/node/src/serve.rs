@@ -20,6 +20,7 @@ use node_config::{Config, Role};
 use node_stores::cdr::CdrWriter;
 use node_stores::coordination::{Coordination, EtcdSetting};
 use node_stores::database::Database;
+use node_stores::lasting::{self, LastingFile};
 use node_stores::registration_file::RegistrationFile;
 use node_stores::route_file::RouteFile;
 use node_stores::schema_file::SchemaFile;
@@ -553,6 +554,7 @@ impl Disk {
     fn open(data_dir: &Path) -> Result<Self, StartError> {
         let named = |what: &str| format!("`data_dir` {}: {what}", data_dir.display());
         let lock = node_stores::start_count::lock(data_dir).named(|| named("it cannot be used"))?;
+        lasting::note_start(data_dir).named(|| named("the start is not counted"))?;
         let start = node_stores::start_count::count(data_dir)
             .named(|| named("the start is not counted"))?;
         Ok(Self { lock, start })
@@ -571,7 +573,12 @@ fn tier(
     stores.coordination = etcd.map(|etcd| Store::new(Coordination::start(etcd, sender.clone())));
     stores.database = database(config, sender)?;
     stores.schema_file = config.site.data_dir.as_deref().map(SchemaFile::open);
+    if let Some(folder) = &config.site.data_dir {
+        let file = LastingFile::start(folder, node_config::cores::secret(config), sender.clone());
+        stores.lasting = Some(file.named(|| "the thread for `data_dir` cannot be started".into())?);
+    }
     let mut gate = node_config::cores::gate(config, start);
+    gate.boot = node_base::clock::wall_time().0;
     gate.schemas = stores.schema_file.iter().flat_map(SchemaFile::known).collect();
     let among = stores.coordination.is_some().then(new_replica_id);
     Ok((stores, TierConfig { replica: node_config::cores::replica(config, start, among), gate }))

@@ -13,6 +13,7 @@ mod labels;
 mod lock;
 mod put;
 mod removals;
+pub(crate) mod saved;
 mod table;
 mod tombs;
 pub(crate) mod watchers;

@@ -30,6 +30,19 @@ pub struct Config {
     pub pace: Pace,
     /// How long-lived records leave memory; `None` without a database.
     pub spill: Option<Spill>,
+    /// Which lasting records it saves on its disk.
+    pub saves: Saves,
+}
+
+/// Which lasting records a replica saves on its disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Saves {
+    /// It has no disk.
+    Nothing,
+    /// It stands alone, and its registrations have a file of their own.
+    AllButRegistrations,
+    /// Registrations, subscriptions, resources, and whatever has been in the database.
+    All,
 }
 
 /// The configuration of a replica in a site of several state processes.

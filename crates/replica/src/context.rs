@@ -7,11 +7,13 @@ use std::time::Duration;
 use tier_protocol::{Command, PartitionView, PeerMessage, Reply};
 use vocab::{CallKey, EngineId, Instant, LockToken, ReplicaId, SiteId, ViewNumber};
 
-use crate::config::Config;
+use crate::config::{Config, Saves};
 use crate::database::DatabaseAsk;
+use crate::disk::Saved;
 use crate::input_output::{GateBound, Output, SiteStatus};
 use crate::planted::Planted;
 use crate::stats::Counts;
+use crate::unsaved::Unsaved;
 
 /// A home counts as heard for so long after a ping that said so, unless a later one routes it here.
 pub(crate) const HEARD_FOR: Duration = Duration::from_secs(1);
@@ -32,6 +34,7 @@ pub(crate) struct Context {
     /// Until then no call is handed by time alone.
     pub(crate) held_until: Instant,
     pub(crate) counts: Counts,
+    pub(crate) unsaved: Unsaved,
     pub(crate) planted: Option<Planted>,
     pub(crate) out: VecDeque<Output>,
 }
@@ -47,6 +50,7 @@ impl Context {
             heard_at: BTreeMap::new(),
             held_until: Instant(0),
             counts: Counts::default(),
+            unsaved: Unsaved::default(),
             planted: None,
             out: VecDeque::new(),
         }
@@ -171,6 +175,14 @@ impl Context {
     pub(crate) fn tell_others(&mut self, message: &PeerMessage) {
         for other in self.others_in_view() {
             self.tell_peer(other, message.clone());
+        }
+    }
+
+    /// Has a change written to the replica's disk.
+    pub(crate) fn save(&mut self, change: Saved) {
+        if self.config.saves != Saves::Nothing {
+            let has_room = self.unsaved.note(self.now, change, self.config.limits.calls_max);
+            self.counts.disk_dropped += u64::from(!has_room);
         }
     }
 

@@ -9,6 +9,7 @@ pub use tier_protocol::{GateBound, Progress, SiteInput, SiteOrder, SiteStatus, S
 use vocab::{CallKey, EngineId, Instant, PartitionId, ReplicaId, SiteId, ViewNumber};
 
 use crate::database::{DatabaseAsk, DatabaseMessage};
+use crate::disk::{DiskAsk, DiskMessage};
 
 /// What happens to a replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +67,8 @@ pub enum Input {
     Store(StoreMessage),
     /// The database's message.
     Database(DatabaseMessage),
+    /// The answer of the replica's disk.
+    Disk(DiskMessage),
     /// An operator's order.
     Order(Order),
     /// The instant of the last [`Output::WakeAt`] has come.
@@ -184,6 +187,8 @@ pub enum Output {
     Store(StoreAsk),
     /// A request to the database.
     Database(DatabaseAsk),
+    /// A request to the replica's disk.
+    Disk(DiskAsk),
     /// The site map has changed. Engines must get it before any later output.
     Map(SiteMap),
     /// An order about the map that waited is not going to be carried out.
@@ -223,4 +228,6 @@ pub enum Reason {
     Copy,
     /// A record may leave memory, or is due to come back, or the database takes too long.
     Spill,
+    /// Records are being restored, or saving them has unfinished work.
+    Disk,
 }

@@ -16,6 +16,7 @@
 //! | `Outbound` | what has yet to cross to other sites; sweeps |
 //! | `Homes` | which site a call belongs to: orders, waking, giving back |
 //! | `Spilling` (`spill`) | calls that move between memory and the database |
+//! | `Lasting` | what is saved on the replica's disk, and read back |
 //! | `Quarantine` | calls that broke their engines |
 //! | `Pushes` | which watchers have yet to be notified |
 
@@ -28,11 +29,13 @@ mod context;
 mod copies;
 pub mod database;
 mod digest;
+pub mod disk;
 mod editions;
 pub mod hint;
 mod homes;
 pub mod input_output;
 pub mod lag;
+mod lasting;
 mod oldest_out;
 mod outbound;
 mod pace;
@@ -42,14 +45,16 @@ mod pushes;
 mod quarantine;
 mod spill;
 pub mod stats;
+mod unsaved;
 mod values;
 mod view;
 
 use tier_protocol::{Command, PartitionView, PeerMessage, Progress, Record, SetAside, SiteMap};
 use vocab::{CallKey, Instant, ReplicaId};
 
-pub use config::{Config, Limits, Pace, Sender, Shared, Spill, SpillAfter};
+pub use config::{Config, Limits, Pace, Saves, Sender, Shared, Spill, SpillAfter};
 pub use database::{DatabaseAsk, DatabaseMessage, FoundRow, Refused, SpillRow};
+pub use disk::{DiskAsk, DiskMessage, Saved};
 pub use input_output::{
     GateBound, Input, Lapse, Order, Output, PeerNews, Reason, SiteInput, SiteOrder, SiteStatus,
     StoreAsk, StoreMessage,
@@ -171,9 +176,13 @@ impl Replica {
             }
             Input::Store(message) => self.hear_store(message),
             Input::Database(message) => self.hear(Deferred::Database(message)),
+            Input::Disk(message) => self.partition.hear_disk(message),
             Input::Wake => {}
         }
         self.run();
+        while let Some(ask) = self.partition.postponed_keyset() {
+            self.hear_gate(ask);
+        }
     }
 
     /// Does the work that has become due by time or by the last inputs.

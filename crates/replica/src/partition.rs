@@ -15,6 +15,7 @@ mod nudges;
 mod peers;
 mod put;
 mod remote;
+mod restore;
 mod spilled;
 
 use tier_protocol::{Command, PartitionView, Reply};
@@ -26,6 +27,7 @@ use crate::context::Context;
 use crate::editions::Editions;
 use crate::homes::Homes;
 use crate::input_output::Reason;
+use crate::lasting::Lasting;
 use crate::outbound::Outbound;
 use crate::pushes::Pushes;
 use crate::quarantine::Quarantine;
@@ -42,6 +44,8 @@ pub(crate) struct Partition {
     outbound: Outbound,
     homes: Homes,
     spilling: Spilling,
+    lasting: Lasting,
+    postponed: restore::Postponed,
     quarantine: Quarantine,
     editions: Editions,
     pushes: Pushes,
@@ -54,6 +58,8 @@ impl Partition {
             outbound: Outbound::new(),
             homes: Homes::new(&config),
             spilling: Spilling::new(&config),
+            lasting: Lasting::new(now, &config),
+            postponed: restore::Postponed::default(),
             quarantine: Quarantine::new(&config.limits),
             editions: Editions::default(),
             pushes: Pushes::new(config.pace.notify_per_s),
@@ -103,6 +109,9 @@ impl Partition {
             let (key, current) = (command.key(), self.cx.view_number());
             self.cx.counts.stale_view += 1;
             return self.cx.reply(engine, Reply::StaleView { key, current });
+        }
+        if !self.lasting.is_quiet() && restore::postpones(self, engine, &command) {
+            return;
         }
         let cx = &mut self.cx;
         match command {
@@ -169,6 +178,9 @@ impl Partition {
             }
             self.run_spill();
             news::run(self);
+            if !self.lasting.is_quiet() || self.cx.unsaved.len() > 0 {
+                restore::run(self);
+            }
         }
         self.quarantine.tell_strikes(&mut self.cx);
     }
@@ -199,7 +211,8 @@ impl Partition {
         if is_suspended {
             return Wake::NEVER;
         }
-        let spill = spilling.next_wake(cx, calls, outbound);
+        let spill =
+            spilling.next_wake(cx, calls, outbound).or(self.lasting.wake_at(), Reason::Disk);
         if !cx.leads() {
             return spill;
         }
@@ -225,6 +238,7 @@ impl Partition {
         cx.counts.views += 1;
         if founds {
             self.spilling.found(cx);
+            self.lasting.found(cx.now, &cx.config);
         }
         if loses_slots {
             self.shed();

@@ -16,6 +16,8 @@ pub enum Planted {
     OldViewAccepted,
     /// A record leaves memory when its row is asked for, not when it is durable.
     SpilledBeforeStored,
+    /// The disk keeps no trace of a record that has ended.
+    EndsNotSaved,
     /// A sweep finds copies that are older, but not those that are not there at all.
     SweepSkipsAbsent,
     /// Every record that wakes counts towards giving its silent home up, be it a trunk's

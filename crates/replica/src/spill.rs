@@ -187,6 +187,9 @@ impl Spilling {
             activated_from: call.activated_from(),
             state: call.state(),
         };
+        if !call.is_saved() {
+            calls.save(cx, key);
+        }
         cx.counts.spilled += 1;
         calls.pack(key, &parts);
         outbound.note_away(key);

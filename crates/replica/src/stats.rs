@@ -54,6 +54,8 @@ pub struct Stats {
     pub view: ViewStats,
     /// Records that are in the database.
     pub spill: SpillStats,
+    /// Changes of lasting records that are not on the disk yet.
+    pub unsaved: u64,
     /// Which of the calls are resources and subscriptions.
     pub resources: ResourceStats,
     /// Pushes that are under way.
@@ -395,6 +397,16 @@ pub struct Counts {
     /// Rows that were not there when they were asked for, older than they should be, or not to be
     /// read. Their calls are lost.
     pub rows_lost: u64,
+    /// Changes of lasting records that were written to the disk.
+    pub disk_saved: u64,
+    /// Records that came back from the disk.
+    pub disk_restored: u64,
+    /// Of those, records of this site about which no other site could be asked.
+    pub disk_unchecked: u64,
+    /// Reads and writes that the disk refused; they are repeated.
+    pub disk_failed: u64,
+    /// Changes that were not saved, and records that were not restored, for lack of memory.
+    pub disk_dropped: u64,
     /// Rows of calls that are gone, left in the database for lack of room or as it refused.
     pub removes_lost: u64,
     /// Turns refused because their call's row did not come in time; among the busy ones.

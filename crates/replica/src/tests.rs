@@ -10,6 +10,7 @@ mod hints;
 mod homing;
 mod inbound;
 mod labels;
+mod lasting;
 mod lock;
 mod many;
 mod ordered;
@@ -128,13 +129,14 @@ fn config_of(replica: ReplicaId, view: PartitionView) -> Config {
         // The tests count in tens of seconds.
         pace: Pace { lock_lease: ms(10_000), ..Pace::default() },
         spill: None,
+        saves: crate::Saves::Nothing,
     }
 }
 
 /// Another site that serves, and has started only once.
 fn serving(site: SiteId) -> SiteStatus {
     let (state, course) = (SiteState::Serving, Course::default());
-    SiteStatus { site, state, start: 1, dictionary: 1, course, refills: Some(0) }
+    SiteStatus { site, state, start: 1, dictionary: 1, course, refills: Some(0), boot: 0 }
 }
 
 /// The status from the gate of a serving site: which sites answer, and whose batches wait.
@@ -167,6 +169,7 @@ struct Bench {
     turn: u64,
     /// What the database has yet to do.
     asks: VecDeque<DatabaseAsk>,
+    disk_asks: VecDeque<crate::DiskAsk>,
 }
 
 impl Bench {
@@ -189,7 +192,8 @@ impl Bench {
         let replica = Replica::new(now, config);
         let wake = (Instant::NEVER, Reason::Idle);
         let (said, asks) = (Vec::new(), VecDeque::new());
-        let mut bench = Self { replica, now, said, wake, turn: 0, asks };
+        let mut bench =
+            Self { replica, now, said, wake, turn: 0, asks, disk_asks: VecDeque::new() };
         bench.input(Input::EngineUp { engine: A });
         bench
     }
@@ -206,6 +210,7 @@ impl Bench {
                     break;
                 }
                 other @ (Output::Reply { .. } | Output::Gate(_)) => self.said.push(other),
+                Output::Disk(ask) => self.disk_asks.push_back(ask),
                 Output::Database(ask) => self.asks.push_back(ask),
                 other @ (Output::Peer { .. }
                 | Output::Store(_)

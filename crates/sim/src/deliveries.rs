@@ -223,6 +223,7 @@ impl Inbound {
             course: tier_protocol::Course::default(),
             schema: call::SCHEMA,
             refills: None,
+            boot: 0,
         };
         self.hear(site, message);
     }

@@ -60,9 +60,8 @@ struct Cli {
     #[arg(long, value_enum)]
     world: Option<World>,
     /// Plays a named scene with each seed; an unknown name lists them. `deliveries` is a million
-    /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`
-    /// is an hour of it, `steady` has that level of protection, and `every-message` kills and
-    /// freezes a site after each message of each flow.
+    /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`,
+    /// `steady`, `blackout`, `disks`, `bills` and `every-message`.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
     /// In the mixed world: runs only the seeds whose deployment or story has these words. In
@@ -90,13 +89,9 @@ enum World {
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
-    let weather = match cli.scenario.as_deref() {
-        Some(sweep::FLAPPING) => Some(Weather::Flapping),
-        Some(sweep::STEADY) => Some(Weather::SteadyStories),
-        Some(trials::NAME) => Some(Weather::Stories),
-        _ => (cli.world == Some(World::Mixed)).then_some(Weather::Stories),
-    };
-    if let Some(weather) = weather {
+    let weather = cli.scenario.as_deref().and_then(sweep::weather);
+    if weather.is_some() || cli.world == Some(World::Mixed) {
+        let weather = weather.unwrap_or(Weather::Stories);
         return if mixed(&cli, weather) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     let planted = match cli.mutation.as_deref().map(|name| (name, Planted::by_name(name))) {

@@ -9,6 +9,7 @@
 //! | `world`, `sites`, `links`, `fronts`, `streams` | are the network, the machines and the disks |
 //! | `calls`, `users`, `charging`, `watchers` | are the workloads: actors that complain |
 //! | `gateways`, `trunk`, `sound` | are more of them: next hops, a trunk, relayed calls |
+//! | `blackout`, `household`, `disk` | are the scenario in which all sites lose their memory |
 //! | `relays` | are the media relays, and what sites know of them |
 //! | `truth`, `judge` | say which complaint is excused |
 //! | `every_message` | strikes a site after each message of a flow |
@@ -16,12 +17,15 @@
 //! Deliberately absent: an operator, sites of several processes, TLS, and phones behind NAT.
 
 mod actor;
+mod blackout;
 mod calls;
 mod charging;
+mod disk;
 pub mod every_message;
 mod faults;
 mod fronts;
 mod gateways;
+mod household;
 mod judge;
 mod layout;
 mod line;
@@ -66,6 +70,10 @@ pub enum Weather {
     SteadyStories,
     /// An hour of flapping links and busy machines.
     Flapping,
+    /// All sites lose their memory, and have only their disks.
+    Blackout,
+    /// The same as [`Self::Stories`], with sites that save their lasting records.
+    Disks,
 }
 
 /// What one run came to.
@@ -91,8 +99,9 @@ fn draw(seed: u64, weather: Weather) -> (Rng, Layout, Script) {
         layout.front = Front::One;
     }
     let script = match weather {
-        Weather::Stories | Weather::SteadyStories => Script::draw(&mut rng, &layout),
+        Weather::Stories | Weather::SteadyStories | Weather::Disks => Script::draw(&mut rng, &layout),
         Weather::Flapping => Script::flapping(&mut rng, &layout),
+        Weather::Blackout => blackout::Plan::draw(&mut rng, &mut layout).script,
     };
     (rng, layout, script)
 }
@@ -113,6 +122,9 @@ pub fn run(
     bug: Option<Bug>,
     shown: Option<Range<Duration>>,
 ) -> Outcome {
+    if weather == Weather::Blackout {
+        return blackout::run(seed, bug, shown);
+    }
     let (mut rng, layout, script) = draw(seed, weather);
     let mut draws = rng.fork();
     let mut cast = Cast::new(&mut draws, &layout, &script);
@@ -127,6 +139,7 @@ pub fn run(
             workload(&mut cast);
         }
     }
+    cast.setup.saves = weather == Weather::Disks;
     let Cast { setup, actors, .. } = cast;
     let net = net::Net::new(rng, layout, bug, shown);
     let mut outcome = world::Simulation::new(net, setup, actors, &script).run();

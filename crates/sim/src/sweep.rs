@@ -18,6 +18,21 @@ const PROOF_SEEDS: u64 = 2_000;
 /// A long search says how far it is after so many seeds.
 const PROGRESS_EVERY: u64 = 250;
 
+/// The scenario of this name.
+pub(crate) fn weather(name: &str) -> Option<Weather> {
+    let all = [Weather::Flapping, Weather::Blackout, Weather::Disks];
+    all.into_iter().find(|it| flags(*it).strip_prefix("--scenario ") == Some(name))
+}
+
+fn flags(weather: Weather) -> &'static str {
+    match weather {
+        Weather::Stories => "--world mixed",
+        Weather::Flapping => "--scenario flapping",
+        Weather::Blackout => "--scenario blackout",
+        Weather::Disks => "--scenario disks",
+    }
+}
+
 /// The planted bug of this name.
 pub(crate) fn bug(name: &str) -> Option<Bug> {
     Bug::ALL.iter().find(|(_, its, _)| *its == name).map(|(bug, ..)| *bug)
@@ -63,11 +78,7 @@ pub(crate) fn run_all(seeds: Range<u64>, each: impl Fn(u64) -> bool + Sync) {
 
 pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>, only: &str) -> bool {
     let started = Instant::now();
-    let which = match weather {
-        Weather::Stories => "--world mixed",
-        Weather::SteadyStories => "--scenario steady",
-        Weather::Flapping => "--scenario flapping",
-    };
+    let which = flags(weather);
     let sums = Mutex::new((Report::default(), 0, 0, 0_u64));
     run_all(seeds.clone(), |seed| {
         let about = about(seed, weather);
@@ -119,7 +130,8 @@ pub(crate) fn prove() -> bool {
         match find(known..known + 1, bug).or_else(|| find(0..PROOF_SEEDS, bug)) {
             Some((seed, complaint)) => println!(
                 "{name}: found by seed {seed} of mixed: {complaint}\n  replay: cargo xtask sim \
-                 --world mixed --replay {seed} --mutation {name}"
+                 {} --replay {seed} --mutation {name}",
+                flags(bug.weather())
             ),
             None => {
                 is_fine = false;
@@ -134,7 +146,7 @@ pub(crate) fn prove() -> bool {
 fn find(seeds: Range<u64>, bug: Bug) -> Option<(u64, String)> {
     let found = Mutex::new(Vec::new());
     run_all(seeds, |seed| {
-        let complaints = |bug| run(seed, Weather::Stories, bug, None).complaints;
+        let complaints = |planted| run(seed, bug.weather(), planted, None).complaints;
         let first = complaints(Some(bug)).first().map(ToString::to_string);
         let Some(first) = first.filter(|_| complaints(None).is_empty()) else { return true };
         found.lock().expect("nothing panics while this is held").push((seed, first));

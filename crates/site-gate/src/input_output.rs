@@ -51,6 +51,8 @@ pub struct GateConfig {
     pub retry_after: Duration,
     /// A question to another site counts as answered "no" after this.
     pub pull_wait: Duration,
+    /// A number that no earlier process of the site had, such as the time of its start.
+    pub boot: u64,
     /// Bytes on the queue, waiting and with engines.
     pub inbox_bytes_max: usize,
     /// Batches on the queue, waiting and with engines.
@@ -90,6 +92,7 @@ impl GateConfig {
             offered_max: 8,
             pulls_open_max: 4_096,
             keyset_page_max: 500,
+            boot: 0,
             with_keyset: true,
             is_shared: false,
         }

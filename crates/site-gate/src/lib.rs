@@ -315,8 +315,11 @@ impl Gate {
                 course,
                 schema,
                 refills,
+                boot,
             } if speaker == site => {
-                if self.peers.greeted(site, Greeting { start, state, dictionary, course, refills })
+                if self
+                    .peers
+                    .greeted(site, Greeting { start, state, dictionary, course, refills, boot })
                 {
                     self.keyset.forget(now, site);
                     self.merges.note_restart(site);

@@ -29,6 +29,7 @@ pub(super) struct Greeting {
     pub(super) dictionary: u16,
     pub(super) course: Course,
     pub(super) refills: Option<u64>,
+    pub(super) boot: u64,
 }
 
 /// The other sites.
@@ -124,10 +125,10 @@ impl Peers {
     /// The sites that answer.
     pub(super) fn alive(&self, now: Instant, silent_after: Duration) -> Vec<SiteStatus> {
         let all = self.peers.iter().filter_map(|(site, peer)| {
-            let Greeting { start, state, dictionary, course, refills } = peer.greeting?;
+            let Greeting { start, state, dictionary, course, refills, boot } = peer.greeting?;
             let is_alive = self.is_alive(now, silent_after, *site);
             let site = *site;
-            is_alive.then_some(SiteStatus { site, state, start, dictionary, course, refills })
+            is_alive.then_some(SiteStatus { site, state, start, dictionary, course, refills, boot })
         });
         all.collect()
     }
@@ -174,7 +175,16 @@ impl Gate {
         let refills = Some(self.refills_from(site));
         self.tell_site(
             site,
-            SiteMessage::Hello { site: here, start, state, dictionary, course, schema, refills },
+            SiteMessage::Hello {
+                site: here,
+                start,
+                state,
+                dictionary,
+                course,
+                schema,
+                refills,
+                boot: self.config.boot,
+            },
         );
         self.tell_fences(site);
     }

@@ -79,7 +79,7 @@ fn hello_of(
     course: Course,
 ) -> SiteMessage {
     let refills = Some(if state == SiteState::Returning { REFILLS_UNKNOWN } else { 0 });
-    SiteMessage::Hello { site, start, state, dictionary, course, schema: 2, refills }
+    SiteMessage::Hello { site, start, state, dictionary, course, schema: 2, refills, boot: 0 }
 }
 
 /// A batch of ten bytes.

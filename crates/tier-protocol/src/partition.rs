@@ -29,6 +29,8 @@ message! {
         pub course: Course = 5 as Parts,
         /// How many of its calls it has yet to fetch; `None` of an older release.
         pub refills: Option<u64> = 8 as OneMore,
+        /// The boot number of its greeting.
+        pub boot: u64 = 9,
     }
 }
 

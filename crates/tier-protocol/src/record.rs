@@ -167,6 +167,11 @@ impl RecordHeader {
     /// Another one, of a call or a subscription whose peers have yet to confirm it. A
     /// retransmission may have begun the same call at another site, and this one must not end that.
     pub const TENTATIVE: u16 = 6;
+    /// Another such number. Its record came from a site's disk, and a silent site may have a
+    /// newer one.
+    pub const RESTORED: u16 = 254;
+    /// The same of a record that was a dormant copy on that disk.
+    pub const RESTORED_COPY: u16 = 255;
 
     /// Whether [`Self::WHOLE`] is among `hints`.
     #[must_use]
@@ -178,6 +183,21 @@ impl RecordHeader {
     #[must_use]
     pub fn is_tentative(&self) -> bool {
         self.has_hint_of(Self::TENTATIVE)
+    }
+
+
+    /// Whether this number among `hints` says that its record came from a disk.
+    #[must_use]
+    #[inline]
+    pub fn means_restored(number: u16) -> bool {
+        matches!(number, Self::RESTORED | Self::RESTORED_COPY)
+    }
+
+    /// Whether the record came from a disk, and no phone has changed it since.
+    #[must_use]
+    #[inline]
+    pub fn is_restored(&self) -> bool {
+        self.hints.iter().any(|(number, _)| Self::means_restored(*number))
     }
 
     /// Whether this number is among `hints`.

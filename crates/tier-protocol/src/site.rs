@@ -207,6 +207,9 @@ message! {
             /// How many of its calls it has yet to fetch, or [`REFILLS_UNKNOWN`] while it lacks
             /// the listener's keyset; `None` from an older release.
             refills: Option<u64> = 25 as OneMore,
+            /// Tells a site that was set up anew from one with the same start count; 0 from an
+            /// older release.
+            boot: u64 = 26,
         },
         /// A batch for the receiver's durable queue.
         Batch = 2 {

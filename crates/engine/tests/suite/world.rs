@@ -438,6 +438,7 @@ pub(crate) fn serving(site: SiteId, start: u64) -> SiteStatus {
         dictionary: 0,
         course: Course::default(),
         refills: Some(0),
+        boot: 0,
     }
 }
 

@@ -22,6 +22,7 @@ fn hello(site: SiteId) -> LinkEvent<SiteMessage> {
         course,
         schema,
         refills: None,
+        boot: 0,
     })
 }
 

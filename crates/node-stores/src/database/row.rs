@@ -20,7 +20,7 @@ use super::Row;
 pub(super) const STAMP_BYTES: usize = 34;
 
 /// The stamp's column.
-pub(super) fn stamp_bytes(stamp: &Stamp) -> [u8; STAMP_BYTES] {
+pub(crate) fn stamp_bytes(stamp: &Stamp) -> [u8; STAMP_BYTES] {
     let mut bytes = [0; STAMP_BYTES];
     bytes[..8].copy_from_slice(&stamp.epoch.n.to_be_bytes());
     bytes[8..10].copy_from_slice(&(u16::MAX - stamp.epoch.site.0).to_be_bytes());
@@ -31,7 +31,7 @@ pub(super) fn stamp_bytes(stamp: &Stamp) -> [u8; STAMP_BYTES] {
 }
 
 /// Reads what [`stamp_bytes`] wrote.
-pub(super) fn stamp_of(bytes: &[u8]) -> Option<Stamp> {
+pub(crate) fn stamp_of(bytes: &[u8]) -> Option<Stamp> {
     let bytes: &[u8; STAMP_BYTES] = bytes.try_into().ok()?;
     let number = |from: usize| {
         let mut message = [0; 8];

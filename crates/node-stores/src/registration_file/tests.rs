@@ -13,12 +13,12 @@ use vocab::{CallKey, Epoch, SiteId, Stamp};
 
 use super::*;
 
-fn secret() -> TokenSecret {
+pub(crate) fn secret() -> TokenSecret {
     TokenSecret::new([7; 32])
 }
 
 /// The record of a user who has just registered for an hour.
-fn registered(user: u8) -> Record {
+pub(crate) fn registered(user: u8) -> Record {
     let config = Config { domains: vec!["home.test".into()], ..Config::default() };
     let edge = Edge { host: Host::Name("edge.test".into()), port: 5060 };
     let mut setting = Setting::new(SiteId(1), secret(), edge, vec![Arc::new(Registrar::default())]);

@@ -398,6 +398,7 @@ fn tier(page: &mut Page, status: &StatusReply) {
         page.sample("hints_total", &format!(r#"{{reason="{reason}"}}"#), *count);
     }
     page.gauge("refill_pending", "Own calls still to be fetched.", status.refill_pending);
+    page.gauge("unsaved", "Changes of lasting records that wait for the disk.", status.unsaved);
     let crossing = &status.crossing;
     page.counter("batches_in", "Batches received from other sites.", crossing.batches_in);
     page.counter("calls_in", "Call states of other sites stored.", crossing.calls_in);

@@ -235,6 +235,7 @@ impl BalancerShell {
             | Event::Site(..)
             | Event::Coordination(_)
             | Event::Database(_)
+            | Event::Disk(_)
             | Event::Queue(_)
             | Event::Replied { .. }
             | Event::Nudge(_)

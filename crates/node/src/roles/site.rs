@@ -318,6 +318,11 @@ impl Site {
                         self.host.handle_input(now, Input::Database(refused));
                     }
                 }
+                Output::Disk(ask) => {
+                    if let Some(file) = self.stores.as_ref().and_then(|it| it.lasting.as_ref()) {
+                        file.ask(ask);
+                    }
+                }
                 Output::Expelled => self.host.handle_input(now, Input::Reborn(new_replica_id())),
                 Output::WakeAt(_) => return,
             }
@@ -394,6 +399,7 @@ impl Site {
                     host.handle_input(now, Input::Database(message));
                 }
             }
+            Event::Disk(message) => host.handle_input(now, Input::Disk(message)),
             Event::Replied { key, replied } => {
                 give(host, now, [engine::Input::Replied { key, replied }]);
             }

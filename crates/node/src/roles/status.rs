@@ -151,6 +151,7 @@ fn tier(site: &Site, (shell, stores): (&Tier, &Stores), now: Instant, status: &m
     status.quarantined = stats.quarantined;
     status.quarantined_by_cause = quarantine::by_cause(counts);
     status.refill_pending = stats.refills_left;
+    status.unsaved = stats.unsaved;
     status.timers_handed = counts.due;
     status.resumes = counts.resumed;
     status.tombstones = stats.tombstones;
@@ -462,6 +463,16 @@ fn spill_counters(counts: &replica::stats::Counts, map: &mut BTreeMap<String, u6
         rows_lost,
         removes_lost,
         fetch_busy,
+    );
+    counters!(
+        map,
+        "replica",
+        counts,
+        disk_saved,
+        disk_restored,
+        disk_unchecked,
+        disk_failed,
+        disk_dropped
     );
 }
 

@@ -74,6 +74,7 @@ impl WitnessShell {
             | Event::Site(..)
             | Event::Coordination(_)
             | Event::Database(_)
+            | Event::Disk(_)
             | Event::Queue(_)
             | Event::Ordered { .. }
             | Event::Replied { .. }

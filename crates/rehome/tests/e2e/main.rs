@@ -13,6 +13,7 @@ mod admission;
 mod any_site;
 mod application_names;
 mod billing;
+mod blackout;
 mod bounds;
 mod boxes;
 mod bulk_wake;

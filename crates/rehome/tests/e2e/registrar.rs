@@ -24,7 +24,7 @@ pub(crate) fn section(keys: &str) -> String {
     format!("\n[registrar]\ndomains = [\"{DOMAIN}\"]\n{keys}\n")
 }
 
-fn alone(stage: &Stage, keys: &str) -> (Node, SocketAddr) {
+pub(crate) fn alone(stage: &Stage, keys: &str) -> (Node, SocketAddr) {
     let [edge, admin, trunk] = stage.addresses();
     let sip = config::sip(edge, &Intake::Listen(edge), trunk, 500);
     let node = whole_site(stage, 1, admin, &sip, &section(keys)).serving();

@@ -125,6 +125,8 @@ pub(crate) struct Call {
     pub(super) life: Life,
     pub(super) teardown: Teardown,
     pub(super) row: Row,
+    /// The replica's disk may have a record of it.
+    pub(super) is_saved: bool,
     /// The veto that the engine named with the newest put, if any.
     pub(super) veto: Option<Veto>,
     /// What was last decided about the hint on a put.
@@ -327,6 +329,10 @@ impl Call {
         if let Some(from) = self.activated_from.as_mut().filter(|_| had_asked && flags.boundary) {
             from.n = PROVEN;
         }
+    }
+
+    pub(crate) fn is_saved(&self) -> bool {
+        self.is_saved
     }
 
     pub(crate) fn row(&self) -> Row {

@@ -4,6 +4,7 @@ use tier_protocol::{CopiedState, PutFlags, Record, RecordHeader, Refusal, Tombst
 use vocab::{CallKey, Epoch, Instant, SiteId, Stamp, Version};
 
 use crate::calls::call::{Boundary, Call, HOLLOW_SCHEMA, Life, Row, Standing, Teardown};
+use crate::calls::saved::is_lasting;
 use crate::calls::{Calls, Spilled};
 use crate::context::Context;
 use crate::hint::Decision;
@@ -93,6 +94,7 @@ impl Calls {
             note_given(&mut cx.counts, call.activated_from, &record.header);
         }
         let at_boundary = flags.boundary && record.header.is_steady();
+        let is_to_save = call.is_saved || is_lasting(&record.header);
         call.hold(cx.now, record);
         call.standing = if is_home { Standing::Active } else { Standing::Given };
         // Where others have to hold it too, an end without `Unlock` leaves doubt in any case.
@@ -105,11 +107,7 @@ impl Calls {
         call.teardown = teardown;
         let begins_again = call.has_ended() && !ended;
         let was_at_boundary = flags.boundary || (call.was_at_boundary() && !begins_again);
-        call.boundary = match (at_boundary, was_at_boundary) {
-            (true, _) => Boundary::Now,
-            (false, true) => Boundary::Before,
-            (false, false) => Boundary::Never,
-        };
+        call.boundary = boundary_after(at_boundary, was_at_boundary);
         call.known_elsewhere |= may_be_known;
         call.hear_phase(flags.phase);
         call.life = life_after(call.life, ended && is_home, is_moved);
@@ -123,6 +121,9 @@ impl Calls {
             cx.counts.begun_below_tombstone += 1;
         }
         let is_same = flags.crossing_unchanged && !is_moved && !begins_again;
+        if is_to_save && (!is_same || ended) {
+            self.save(cx, key);
+        }
         Some(Applied { is_moved, is_woken, is_same })
     }
 
@@ -406,6 +407,7 @@ impl Call {
             put_at: now,
             activated_from: spilled.activated_from(),
             row: Row::Holds,
+            is_saved: true,
             ..Self::default()
         };
         call.set_state(spilled.state());
@@ -421,6 +423,14 @@ fn teardown_after(before: Teardown, ended: bool) -> (Teardown, bool) {
         Teardown::None => (Teardown::None, ended),
         Teardown::Done if ended => (Teardown::None, true),
         Teardown::Pending | Teardown::Done => (Teardown::Done, true),
+    }
+}
+
+fn boundary_after(at_boundary: bool, was_at_boundary: bool) -> Boundary {
+    match (at_boundary, was_at_boundary) {
+        (true, _) => Boundary::Now,
+        (false, true) => Boundary::Before,
+        (false, false) => Boundary::Never,
     }
 }
 

@@ -63,6 +63,11 @@ impl Homes {
         }
     }
 
+    /// Whether calls are yet to be marked for a site that has lost them. A follower marks none.
+    pub(crate) fn is_marking_for(&self, site: SiteId) -> bool {
+        self.bulks.get(&(BulkKind::Mark, site)).is_some_and(|bulk| bulk.is_running)
+    }
+
     /// The work that comes after `last`.
     pub(crate) fn next_bulk(&self, last: Option<(BulkKind, SiteId)>) -> Option<(BulkKind, SiteId)> {
         let running = self.bulks.iter().filter(|(_, bulk)| bulk.is_running);

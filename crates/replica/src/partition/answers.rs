@@ -8,7 +8,7 @@ use vocab::{CallKey, SiteId};
 use crate::calls::call::Call;
 use crate::homes::{Homes, keyset, pull};
 use crate::input_output::GateBound;
-use crate::partition::Partition;
+use crate::partition::{Partition, restore};
 use crate::spill::Why;
 
 /// Whether an engine here may be about to put the first record of the call. Another site must not
@@ -21,6 +21,9 @@ impl Partition {
     /// Takes a message from the gate. If an answer is returned, it may be sent only after the other
     /// replicas have confirmed the view.
     pub(crate) fn hear_gate(&mut self, input: SiteInput) -> Option<GateBound> {
+        if restore::postpones_gate(self, &input) {
+            return None;
+        }
         let Self { cx, calls, outbound, homes, quarantine, .. } = self;
         match input {
             SiteInput::Status { view, .. } | SiteInput::LinkDown { view, .. }
@@ -85,7 +88,9 @@ impl Partition {
     /// Another site asks for a call as its own.
     fn pull(&mut self, site: SiteId, key: CallKey, ask: u64) -> Option<GateBound> {
         let answer = match self.calls.get(key) {
-            _ if !self.cx.leads() => PullAnswer::AskLater,
+            _ if !self.cx.leads() || self.lasting.is_unread(self.cx.now, key) => {
+                PullAnswer::AskLater
+            }
             Some(call) if is_beginning(call) => PullAnswer::AskLater,
             Some(call) => pull(self.cx.now, site, call),
             None => self.pull_spilled(site, key),
@@ -121,7 +126,9 @@ impl Partition {
     /// whose lock it has.
     fn read(&mut self, site: SiteId, key: CallKey, ask: u64) -> Option<GateBound> {
         let answer = match self.calls.get(key) {
-            _ if !self.cx.leads() => PullAnswer::AskLater,
+            _ if !self.cx.leads() || self.lasting.is_unread(self.cx.now, key) => {
+                PullAnswer::AskLater
+            }
             None if self.calls.is_spilled(key) => self.fetch_for_later(key),
             Some(call) if is_beginning(call) => PullAnswer::AskLater,
             Some(call) if !call.is_set_aside() && !call.is_stub() => {
@@ -204,7 +211,7 @@ impl Partition {
 
     /// How much work the operators' orders have left.
     pub(crate) fn progress(&self) -> Progress {
-        let is_fetching = self.spilling.is_any_to_wake();
+        let is_fetching = self.spilling.is_any_to_wake() || self.lasting.is_reading(self.cx.now);
         self.homes.progress(&self.cx, &self.calls, &self.outbound, is_fetching)
     }
 

@@ -10,6 +10,7 @@ use tier_protocol::{CopiedCall, CopiedRun, KeyRange, PeerMessage, SpilledCall, T
 use vocab::{CallKey, LockToken, ReplicaId, SiteId, Stamp};
 
 use crate::calls::call::Call;
+use crate::calls::saved::is_lasting;
 use crate::calls::{Removals, Spilled, merged};
 use crate::digest::digest_of;
 use crate::partition::{Inspector, Partition};
@@ -121,6 +122,10 @@ impl Partition {
         if !self.cx.leads() || !self.cx.view().joining.contains(&to) {
             return;
         }
+        if self.lasting.is_reading(self.cx.now) {
+            // The joiner asks again. Its own file stays as it is until it has all records.
+            return;
+        }
         let calls_max = usize::try_from(calls_max).unwrap_or(usize::MAX);
         let calls_max = calls_max.clamp(1, self.cx.config.limits.copy_page_max);
         if after.is_none() {
@@ -161,6 +166,9 @@ impl Partition {
             }
         }
         self.calls.removals_mut().note_copied(next, floor);
+        if next.is_none() {
+            self.lasting.joined(&self.cx);
+        }
     }
 
     /// Takes the removals that came with a page. Late records of these calls are then refused here
@@ -218,8 +226,12 @@ impl Partition {
     pub(crate) fn install(&mut self, copied: CopiedCall) {
         let CopiedCall { record, state, lock, floor: _, activated_from, marks } = copied;
         let (key, stamp) = (record.header.key, record.header.stamp);
+        let is_to_save = is_lasting(&record.header) && !self.lasting.is_off();
         self.forget(key);
         self.calls.install(self.cx.now, record, state, activated_from);
+        if is_to_save {
+            self.calls.save(&mut self.cx, key);
+        }
         self.cx.counts.copied_in += 1;
         let Some(call) = self.calls.get(key) else { return };
         let (is_over, may_cross) = (call.is_over_for_others(), call.may_cross());
@@ -321,6 +333,7 @@ impl Partition {
         }
         for copied in spilled {
             if self.is_to_mend(copied.key, copied.stamp, copied.digest, floor) {
+                self.lasting.save_later(&self.cx, copied.key);
                 self.install_spilled(copied);
             }
         }

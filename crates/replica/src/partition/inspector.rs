@@ -46,6 +46,7 @@ impl<'a> Inspector<'a> {
             bulk: homes.bulk_stats(),
             view,
             spill: spilling.stats(cx, calls, now),
+            unsaved: self.0.lasting.unsaved_len(cx) as u64,
             resources: calls.watchers().stats(),
             pushes: pushes.len() as u64,
             counts: cx.counts,

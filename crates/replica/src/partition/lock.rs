@@ -212,7 +212,9 @@ impl Partition {
                 Some(Cause::Activate)
             }
             Kind::Activate
-                if call.home() == Some(cx.config.here) && homes.may_be_newer_elsewhere(key) =>
+                if call.home() == Some(cx.config.here)
+                    && (homes.may_be_newer_elsewhere(key)
+                        || self.lasting.keeps_asleep(cx.now, key)) =>
             {
                 // The call was given to this site before the site died, and may have changed since.
                 // Waking would raise this old state's epoch above that of the newer one.

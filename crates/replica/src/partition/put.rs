@@ -206,8 +206,9 @@ impl Partition {
 
     /// Empties a call: its lock and waiters stay, its marks and effects go.
     pub(super) fn drop_record(&mut self, key: CallKey) {
-        if self.calls.get(key).is_none() {
-            return;
+        let Some(call) = self.calls.get(key) else { return };
+        if call.is_saved() {
+            self.cx.save(crate::disk::Saved::Nothing(key));
         }
         let row = self.calls.empty(key);
         self.outbound.forget_record(key);

@@ -15,6 +15,7 @@ use tier_protocol::{DormantOutcome, Newer, Phase, Record, RecordHeader, Tombston
 use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version};
 
 use crate::calls::call::{Call, Standing};
+use crate::calls::saved::is_lasting;
 use crate::partition::Partition;
 
 /// Schema number of a stub: a record without content, which tells only where the call lives.
@@ -187,11 +188,16 @@ impl Partition {
     /// Replaces a call by a record from another site. The call becomes dormant, and all pending
     /// work for it is dropped. An engine that holds the lock keeps it, but its base is no longer
     /// the newest record.
-    fn replace(&mut self, record: Record, is_stub: bool) {
+    pub(super) fn replace(&mut self, record: Record, is_stub: bool) {
         let key = record.header.key;
+        let is_to_save =
+            is_lasting(&record.header) || self.calls.get(key).is_some_and(Call::is_saved);
         let row = self.calls.take_row(key, record.header.stamp);
         self.drop_record(key);
         self.calls.take_in(self.cx.now, record, row, is_stub);
+        if is_to_save {
+            self.calls.save(&mut self.cx, key);
+        }
         self.free_if_unlocked(key);
     }
 }

@@ -14,10 +14,11 @@ use crate::values::{Awaited, Parts};
 impl Partition {
     /// The database answers.
     pub(crate) fn hear_database(&mut self, message: DatabaseMessage) {
-        let Self { cx, calls, outbound, spilling, .. } = self;
+        let Self { cx, calls, outbound, spilling, lasting, .. } = self;
         match message {
             DatabaseMessage::Stored { rows } => spilling.stored(cx, calls, outbound, rows),
             DatabaseMessage::Fetched { key, asked, row } => {
+                lasting.backfill().hear(cx, calls, key, row.as_ref());
                 match spilling.fetched(cx, calls, key, asked, row) {
                     Fetched::Late => return,
                     Fetched::Elsewhere => {}

@@ -97,7 +97,8 @@ impl Site {
                 }
                 Output::Expelled => self.expelled.push(number),
                 Output::Gate(messages) => self.gates.push((number, messages)),
-                Output::Map(_) | Output::Database(_) | Output::Dropped { .. } => {}
+                Output::Map(_) | Output::Database(_) | Output::Disk(_) | Output::Dropped { .. } => {
+                }
                 Output::WakeAt(at, _) => {
                     assert!(at >= self.now, "a wake in the past");
                     return;

@@ -26,6 +26,9 @@ pub(super) struct Tier {
     revision: u64,
     turn: u64,
     spill: Spill,
+    saves: crate::Saves,
+    pub(super) files: BTreeMap<ReplicaId, super::lasting::File>,
+    file_answers: VecDeque<(ReplicaId, crate::DiskMessage)>,
 }
 
 impl Tier {
@@ -34,6 +37,10 @@ impl Tier {
     }
 
     pub(super) fn with(spill: Spill) -> Self {
+        Self::saving(spill, crate::Saves::Nothing)
+    }
+
+    pub(super) fn saving(spill: Spill, saves: crate::Saves) -> Self {
         let members = vec![FIRST, SECOND];
         let alone = PartitionView::alone(PartitionId(0), VIEW, FIRST);
         let view = PartitionView { members: members.clone(), ..alone };
@@ -50,6 +57,9 @@ impl Tier {
             revision: 0,
             turn: 0,
             spill,
+            saves,
+            files: BTreeMap::new(),
+            file_answers: VecDeque::new(),
         };
         for member in members {
             let replica = Replica::new(now, tier.config(member, view.clone()));
@@ -60,7 +70,12 @@ impl Tier {
     }
 
     fn config(&self, replica: ReplicaId, view: PartitionView) -> Config {
-        Config { backup_to: None, spill: Some(self.spill.clone()), ..config_of(replica, view) }
+        Config {
+            backup_to: None,
+            spill: Some(self.spill.clone()),
+            saves: self.saves,
+            ..config_of(replica, view)
+        }
     }
 
     pub(super) fn input(&mut self, to: ReplicaId, input: Input) {
@@ -78,6 +93,10 @@ impl Tier {
                     self.messages.push_back((to, other, message))
                 }
                 Output::Database(ask) => self.asks.push_back((to, ask)),
+                Output::Disk(ask) => {
+                    self.file_answers
+                        .push_back((to, self.files.entry(to).or_default().answer(ask)));
+                }
                 Output::Map(_) => {}
                 other @ (Output::Gate(_)
                 | Output::Store(_)
@@ -94,6 +113,8 @@ impl Tier {
         loop {
             if let Some((from, to, message)) = self.messages.pop_front() {
                 self.input(to, Input::Peer { replica: from, news: PeerNews::Message(message) });
+            } else if let Some((of, answer)) = self.file_answers.pop_front() {
+                self.input(of, Input::Disk(answer));
             } else if let Some((of, ask)) = self.asks.pop_front() {
                 if let Some(message) = self.disk.carry_out(self.now, ask) {
                     self.input(of, Input::Database(message));
@@ -171,7 +192,7 @@ impl Tier {
         stamp
     }
 
-    fn granted(&self, key: CallKey) -> Option<(LockToken, Option<Record>)> {
+    pub(super) fn granted(&self, key: CallKey) -> Option<(LockToken, Option<Record>)> {
         self.replies.iter().find_map(|(_, reply)| match reply {
             Reply::Granted { key: of, token, record, .. } if *of == key => {
                 Some((*token, record.clone()))

@@ -22,7 +22,7 @@ pub(super) struct Other {
     is_up: bool,
     /// Since when its address refuses connections, or answers as another.
     gone_since: Option<Instant>,
-    is_replaced: bool,
+    replaced_at: Option<Instant>,
     /// Pings without any answer since.
     unanswered: u32,
     /// When the first of them was sent.
@@ -35,7 +35,7 @@ impl Other {
         Self {
             is_up: false,
             gone_since: None,
-            is_replaced: false,
+            replaced_at: None,
             unanswered: 0,
             silent_since: now,
             heard_at: None,
@@ -47,9 +47,9 @@ impl Other {
         self.is_up
     }
 
-    /// Whether another life of its process answers at its address.
-    pub(super) fn is_replaced(&self) -> bool {
-        self.is_replaced
+    /// Since when another life of its process answers at its address.
+    pub(super) fn replaced_at(&self) -> Option<Instant> {
+        self.replaced_at
     }
 
     /// Since when it is taken to be dead; `None` while it is not.
@@ -70,14 +70,14 @@ impl View {
             PeerNews::Up => {
                 other.is_up = true;
                 other.gone_since = None;
-                other.is_replaced = false;
+                other.replaced_at = None;
                 self.note_life(cx, replica);
                 self.tell_news(cx, replica);
             }
             PeerNews::Down => other.is_up = false,
             PeerNews::Gone { is_replaced } => {
                 other.is_up = false;
-                other.is_replaced |= is_replaced;
+                other.replaced_at = other.replaced_at.or(is_replaced.then_some(cx.now));
                 other.gone_since.get_or_insert(cx.now);
             }
             PeerNews::Message(_) => {

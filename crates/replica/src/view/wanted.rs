@@ -1,8 +1,11 @@
 //! Which change of the site's map a replica wants next.
 
+use std::time::Duration;
+
 use tier_protocol::PartitionView;
 use vocab::{Instant, ReplicaId};
 
+use crate::config::Saves;
 use crate::context::Context;
 use crate::planted::Planted;
 use crate::view::View;
@@ -10,6 +13,9 @@ use crate::view::change::{self, Change};
 
 /// Pings within which a member has to answer one who wants to join.
 const HEARD_WITHIN: u32 = 3;
+/// For this long a process that was not in the last view leaves the founding to those that were,
+/// because their disks are newer.
+const MEMBERS_FIRST: Duration = Duration::from_secs(3);
 
 impl View {
     /// The next change that this replica wants to make to the map that it knows.
@@ -39,11 +45,12 @@ impl View {
             let is_copied = is_copied || cx.has(Planted::JoinerCountedEarly);
             return is_copied.then_some(Change::Complete);
         }
+        // Nobody dials itself: an earlier life of this very process is known by its name.
+        let was_me = |it: &ReplicaId| self.map.seat(*it).is_some_and(|it| it.name == shared.name);
+        let goes_first = cx.config.saves == Saves::Nothing || view.members.iter().any(was_me);
         let is_replaced = |member: &ReplicaId| {
-            let seat = self.map.seat(*member);
-            // Nobody dials itself: an earlier life of this very process is known by its name.
-            seat.is_some_and(|seat| seat.name == shared.name)
-                || self.others.get(member).is_some_and(|other| other.is_replaced())
+            let at = self.others.get(member).and_then(|other| other.replaced_at());
+            was_me(member) || at.is_some_and(|at| goes_first || at + MEMBERS_FIRST <= now)
         };
         if view.members.iter().all(is_replaced) {
             return Some(Change::Refound);

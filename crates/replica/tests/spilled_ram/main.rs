@@ -42,6 +42,7 @@ fn member() -> Replica {
         backup_to: None,
         limits: Limits::default(),
         pace: Pace::default(),
+        saves: replica::Saves::Nothing,
         spill: Some(Spill::default()),
     };
     Replica::new(Instant(0), config)

@@ -26,6 +26,8 @@ pub enum Bug {
     NoDoubt,
     /// A restarted survivor makes no record until it has heard the dead site.
     SurvivorAwaitsKeyset,
+    /// The disk keeps no trace of a record that has ended.
+    EndsNotSaved,
     /// The second site cannot ring users.
     BackupRingsNobody,
     /// The second site lacks the charging application.
@@ -64,6 +66,7 @@ impl Bug {
         (Self::NeverRearms, "never-rearms", 25),
         (Self::NoDoubt, "no-doubt", 233),
         (Self::SurvivorAwaitsKeyset, "survivor-awaits-keyset", 19),
+        (Self::EndsNotSaved, "ends-not-saved", 0),
         (Self::BackupRingsNobody, "backup-rings-nobody", 0),
         (Self::BackupChargesNothing, "backup-charges-nothing", 0),
         (Self::BackupTellsNobody, "backup-tells-nobody", 0),
@@ -77,6 +80,12 @@ impl Bug {
         (Self::NoNudge, "no-nudge", 4),
         (Self::ReleasedBeforeCrossed, "released-before-crossed", 0),
     ];
+
+    /// The faults under which it shows.
+    #[must_use]
+    pub fn weather(self) -> super::Weather {
+        if self == Self::EndsNotSaved { super::Weather::Blackout } else { super::Weather::Stories }
+    }
 
     pub(super) fn in_setting(self, site: usize, setting: &mut Setting) {
         match (self, site) {
@@ -107,6 +116,7 @@ impl Bug {
             Self::ReleasedBeforeCrossed => {
                 tier.replica.plant(replica::Planted::ReleasedBeforeCrossed)
             }
+            Self::EndsNotSaved => tier.replica.plant(replica::Planted::EndsNotSaved),
             Self::SurvivorAwaitsKeyset => tier.gate.plant(site_gate::Planted::SurvivorAwaitsKeyset),
             _ => {}
         }

@@ -49,6 +49,8 @@ pub(super) struct Setup {
     pub(super) users: BTreeMap<String, Vec<String>>,
     /// The applications in front of the one that rings users.
     pub(super) chain: Vec<Deployed>,
+    /// The sites save their lasting records.
+    pub(super) saves: bool,
     /// `timers.call_max_s`.
     pub(super) call_max_s: u32,
     /// The directory verifies no login, as if it had changed while no engine looked.
@@ -66,6 +68,9 @@ impl Setup {
         let engine = host::EngineConfig { core, id, name, connect: Vec::new(), edge };
         let mut tier = config.lone_tier(start);
         tier.replica.pace.awaits_backup = layout.is_acknowledged;
+        if self.saves {
+            tier.replica.saves = replica::Saves::All;
+        }
         let timers = Timers::of(FAILOVER_AFTER);
         tier.gate.heartbeat_every = timers.heartbeat_every;
         tier.gate.silent_after = timers.silent_after;

@@ -35,11 +35,17 @@ pub(super) struct Sites {
     pub(super) setup: Setup,
     pub(super) links: Links,
     machines: [Machine; 3],
+    disks: [super::disk::Disk; 3],
 }
 
 impl Sites {
     pub(super) fn new(setup: Setup) -> Self {
-        Self { setup, links: Links::default(), machines: Default::default() }
+        Self {
+            setup,
+            links: Links::default(),
+            machines: Default::default(),
+            disks: Default::default(),
+        }
     }
 
     pub(super) fn start(&mut self, net: &mut Net, site: usize) {
@@ -56,6 +62,7 @@ impl Sites {
 
     pub(super) fn kill(&mut self, net: &mut Net, site: usize) {
         self.machines[site].host = None;
+        self.disks[site].end_write(net.now);
         self.links.bury(net, site);
     }
 
@@ -137,6 +144,7 @@ impl Sites {
                         net.give(SYNC, here, Mail::Host(Box::new(input)));
                     }
                 }
+                Output::Disk(ask) => self.disks[site].ask(net, site, ask),
                 Output::WakeAt(at) => return net.wake_at(here, at),
                 output => unreachable!("a site of one process without a database said {output:?}"),
             }

@@ -22,7 +22,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(2);
 const WITHIN: Duration = Duration::from_secs(40);
 
 pub(super) fn cast(cast: &mut Cast<'_>) {
-    install(cast);
+    deploy(cast);
     cast.add(|cast, seat| {
         let mut puts = vec![cast.moment(), cast.moment(), cast.moment(), cast.script.closing];
         puts.sort_by(|a, b| b.cmp(a));
@@ -33,11 +33,11 @@ pub(super) fn cast(cast: &mut Cast<'_>) {
 
 /// A box that subscribes at once, and PUTs at these times, the latest first.
 pub(super) fn cast_at(cast: &mut Cast<'_>, puts: Vec<Duration>) {
-    install(cast);
+    deploy(cast);
     cast.add(|cast, seat| Watched { site: 0, ..Watched::new(cast, seat, OPENING, puts) });
 }
 
-fn install(cast: &mut Cast<'_>) {
+pub(super) fn deploy(cast: &mut Cast<'_>) {
     let (packages, domains) = (vec![UPDATE.to_owned()], vec![DOMAIN.to_owned()]);
     let notifier = Notifier { open: packages.clone(), packages, domains, ..Notifier::default() };
     cast.setup.chain.push(Deployed::of(notifier));

@@ -23,7 +23,16 @@ fn greet(bench: &mut Bench, schema: u32) -> Vec<GateOutput> {
     let (site, state, course) = (THERE, SiteState::Serving, SWEEPS);
     bench.message(
         site,
-        SiteMessage::Hello { site, start: 1, state, dictionary: 1, course, schema, refills: None },
+        SiteMessage::Hello {
+            site,
+            start: 1,
+            state,
+            dictionary: 1,
+            course,
+            schema,
+            refills: None,
+            boot: 0,
+        },
     )
 }
 

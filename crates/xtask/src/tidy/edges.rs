@@ -118,6 +118,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
         "node-stores",
         &[
             "vocab",
+            "replica",
             "sip-message",
             "servlet",
             "interface",

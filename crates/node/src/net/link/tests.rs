@@ -50,6 +50,7 @@ fn hello(start: u64) -> SiteFrame {
         course: Course::default(),
         schema: call::SCHEMA,
         refills: None,
+        boot: 0,
     })
 }
 

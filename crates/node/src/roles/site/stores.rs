@@ -24,6 +24,8 @@ pub(crate) struct Stores {
     pub(crate) queue_damage: QueueDamage,
     /// Where calls go that are steady for long.
     pub(crate) database: Option<Database>,
+    /// Where the replica saves its lasting records.
+    pub(crate) lasting: Option<node_stores::lasting::LastingFile>,
     /// Keeps over restarts what the gate knows of the schemas that sites read.
     pub(crate) schema_file: Option<SchemaFile>,
     /// Of a state process among several.
@@ -68,6 +70,7 @@ impl Stores {
             queue_away: None,
             queue_damage: QueueDamage::default(),
             database: None,
+            lasting: None,
             schema_file: None,
             coordination: None,
         }

@@ -32,6 +32,7 @@ fn started(config: Config, among: Option<(ReplicaId, Store)>) -> Site {
     stores.coordination = store;
     let (replica, gate) =
         (node_config::cores::replica(&config, 1, id), node_config::cores::gate(&config, 1));
+    let replica = replica::Config { saves: replica::Saves::Nothing, ..replica };
     let (site, tier) = (node_config::cores::site(&config), Some(TierConfig { replica, gate }));
     let host = Host::new(clock.now(), host::Config { site, start: 1, engine: None, tier });
     let (links, _) = crate::net::link::tests::links(7);
@@ -67,6 +68,7 @@ fn greet_with(site: &mut Site, peer: SiteId, schema: u32) -> Instant {
         course: Course::default(),
         schema,
         refills: None,
+        boot: 0,
     };
     let (to, from) = (LinkId::ToSite(peer, 0), LinkId::FromSite(peer.0.into()));
     for link in [to, from] {

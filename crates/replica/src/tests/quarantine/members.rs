@@ -57,6 +57,7 @@ impl Group {
                     }
                     Output::Peer { .. }
                     | Output::Database(_)
+                    | Output::Disk(_)
                     | Output::Gate(_)
                     | Output::Map(_)
                     | Output::Dropped { .. }

@@ -462,7 +462,8 @@ fn steered(site: SiteId) -> Steering {
 fn partitions() -> Vec<(&'static str, TierFrame)> {
     let (key, ask, id, site) = (KEY, 11, 6, SiteId(2));
     let (state, course) = (SiteState::Returning, Course::default());
-    let status = SiteStatus { site, state, start: 3, dictionary: 1, course, refills: None };
+    let status =
+        SiteStatus { site, state, start: 3, dictionary: 1, course, refills: None, boot: 0 };
     let status_of = |alive, steering| {
         let (view, here, waiting) = (NO_VIEW, SiteState::Serving, vec![SiteId(3)]);
         SiteInput::Status { view, here, alive, waiting, steering, schemas: Vec::new() }
@@ -577,6 +578,7 @@ fn sites() -> Vec<(&'static str, SiteFrame)> {
         course,
         schema: 0,
         refills: None,
+        boot: 0,
     };
     let greeting = |state, dictionary| on_course(state, dictionary, Course::default());
     let hello = |state| greeting(state, 0);

@@ -1,0 +1,116 @@
+//! `lasting.sqlite`, the file in which a replica saves its lasting records, and the thread that
+//! keeps it. [`replica::disk`] says what the replica relies on.
+
+mod file;
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use node_base::clock::wall_time;
+use node_base::log::limiter::LogLimiter;
+use replica::{DiskAsk, DiskMessage};
+use rusqlite::ErrorCode;
+use tokio::sync::mpsc;
+use vocab::TokenSecret;
+
+use file::File;
+
+const NAME: &str = "lasting.sqlite";
+/// Holds the newest start count of a program that keeps the file up to date.
+const KEPT_AT: &str = "lasting.start";
+
+/// The way to the thread. A replica has one request open at a time, which bounds the channel.
+pub struct LastingFile(std::sync::mpsc::Sender<DiskAsk>);
+
+impl LastingFile {
+    /// Starts the thread, which opens the file with the first request.
+    pub fn start<E: From<DiskMessage> + Send + 'static>(
+        data_dir: &Path,
+        secret: TokenSecret,
+        answers: mpsc::Sender<E>,
+    ) -> io::Result<Self> {
+        let (asks, asked) = std::sync::mpsc::channel();
+        let mut keeper = Keeper::new(data_dir, secret);
+        std::thread::Builder::new().name("lasting".into()).spawn(move || {
+            asked.iter().all(|ask| answers.blocking_send(keeper.answer(&ask).into()).is_ok())
+        })?;
+        Ok(Self(asks))
+    }
+
+    /// Hands a request to the thread, without waiting.
+    pub fn ask(&self, ask: DiskAsk) {
+        // The thread ends only with the process.
+        drop(self.0.send(ask));
+    }
+}
+
+/// To be called before a start is counted. If an older release has run since the file was kept, the
+/// file has missed ends, and is set aside.
+pub fn note_start(data_dir: &Path) -> io::Result<()> {
+    let (marker, counted) = (data_dir.join(KEPT_AT), crate::start_count::last(data_dir));
+    let kept_at = fs::read_to_string(&marker).ok().and_then(|it| it.trim().parse::<u64>().ok());
+    if kept_at.is_some_and(|it| it < counted) {
+        set_aside(&data_dir.join(NAME), "outdated")?;
+        tracing::warn!(file = NAME, "the file has missed a start of the site, and is set aside");
+    }
+    let next = counted.saturating_add(1).max(kept_at.unwrap_or(0));
+    node_base::files::atomic::write(&marker, format!("{next}\n"))
+}
+
+fn set_aside(path: &Path, why: &str) -> io::Result<()> {
+    for suffix in ["-wal", ""] {
+        let [from, to] = [format!("{NAME}{suffix}"), format!("{NAME}.{why}{suffix}")];
+        match fs::rename(path.with_file_name(from), path.with_file_name(to)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            Ok(()) | Err(_) => {}
+        }
+    }
+    Ok(())
+}
+
+struct Keeper {
+    path: PathBuf,
+    secret: TokenSecret,
+    /// After an error the file is opened anew.
+    file: Option<File>,
+    log: LogLimiter,
+}
+
+impl Keeper {
+    fn new(data_dir: &Path, secret: TokenSecret) -> Self {
+        Self { path: data_dir.join(NAME), secret, file: None, log: LogLimiter::default() }
+    }
+
+    fn answer(&mut self, request: &DiskAsk) -> DiskMessage {
+        let (DiskAsk::Read { ask, .. } | DiskAsk::Write { ask, .. }) = *request;
+        let error = match self.carry_out(request) {
+            Ok(answer) => return answer,
+            Err(error) => error,
+        };
+        let code = error.sqlite_error_code();
+        let is_damaged = matches!(code, Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase));
+        let file = self.path.display();
+        if is_damaged && set_aside(&self.path, "damaged").is_ok() {
+            tracing::error!(%file, %error, "the file is damaged: it is set aside and written anew");
+            return DiskMessage::Emptied { ask };
+        }
+        if let Some(left_out) = self.log.admit() {
+            tracing::error!(
+                %file, %error, left_out,
+                "registrations, subscriptions and resources cannot be saved; they go on in memory"
+            );
+        }
+        DiskMessage::Failed { ask }
+    }
+
+    fn carry_out(&mut self, request: &DiskAsk) -> rusqlite::Result<DiskMessage> {
+        let open = || File::open(&self.path, self.secret.clone());
+        let mut file = self.file.take().map_or_else(open, Ok)?;
+        let answer = file.carry_out(request, wall_time())?;
+        self.file = Some(file);
+        Ok(answer)
+    }
+}
+
+#[cfg(test)]
+mod tests;

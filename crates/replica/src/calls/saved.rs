@@ -1,0 +1,58 @@
+//! Which records are saved on disk: registrations, subscriptions, resources, and whatever has been
+//! in the database. A record that was saved once is saved with each change, until its end.
+
+use tier_protocol::resource::Role;
+use tier_protocol::{RecordHeader, Tombstone};
+use vocab::CallKey;
+
+use crate::calls::Calls;
+use crate::config::Saves;
+use crate::context::Context;
+use crate::disk::Saved;
+
+/// The beginning of the names of resources that say who is in a call.
+const BUSY_LAMP: &str = "dialog:";
+
+/// Whether the record is long-lived by its kind.
+#[inline]
+pub(crate) fn is_lasting(header: &RecordHeader) -> bool {
+    header.has_hint_of(RecordHeader::REGISTRAR)
+        || !header.newer.as_bytes().is_empty() && header.topic().is_some()
+}
+
+/// Whether the record may be on disk. A busy lamp may not, because its calls do not return.
+pub(crate) fn may_save(cx: &Context, header: &RecordHeader) -> bool {
+    let is_wanted = match cx.config.saves {
+        Saves::Nothing => false,
+        Saves::AllButRegistrations => !header.has_hint_of(RecordHeader::REGISTRAR),
+        Saves::All => true,
+    };
+    is_wanted
+        && !header
+            .topic()
+            .is_some_and(|it| it.role == Role::Holds && it.name.starts_with(BUSY_LAMP))
+}
+
+impl Calls {
+    /// Has the present state of a call saved, whatever its kind.
+    pub(crate) fn save(&mut self, cx: &mut Context, key: CallKey) {
+        let call = self.get_mut(key).filter(|call| !call.is_stub() && !call.is_hollow());
+        let Some(call) = call else { return };
+        let Some(record) = call.record().filter(|it| may_save(cx, &it.header)) else { return };
+        if !call.has_ended() {
+            let mut record = record.trimmed();
+            record.header.age = call.age(cx.now);
+            cx.save(Saved::Record(record));
+            call.is_saved = true;
+        } else if call.is_saved {
+            cx.save(Saved::End(Tombstone { key, stamp: record.header.stamp }));
+        }
+    }
+
+    /// Notes that the call's record has come from the disk.
+    pub(crate) fn note_saved(&mut self, key: CallKey) {
+        if let Some(call) = self.get_mut(key) {
+            call.is_saved = true;
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Sends the ends that were read from the disk to each other site, whose own disk may be older.
+//!
+//! A returning site gets its keyset only after these ends, so it wakes nothing that has ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tier_protocol::Tombstone;
+use vocab::{CallKey, Instant, SiteId};
+
+use crate::calls::Calls;
+use crate::context::Context;
+use crate::outbound::Outbound;
+
+/// A site whose queue takes nothing gets its keyset after this time.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(crate) struct Ends {
+    keys: Vec<CallKey>,
+    marked_for: BTreeSet<SiteId>,
+    /// For each site, how many of `keys` it has acknowledged, and until when that is awaited.
+    awaited: BTreeMap<SiteId, (usize, Instant)>,
+}
+
+impl Ends {
+    pub(crate) fn add(&mut self, key: CallKey) {
+        self.keys.push(key);
+    }
+
+    pub(crate) fn are_told(&self) -> bool {
+        self.awaited.is_empty()
+    }
+
+    pub(super) fn run(&mut self, cx: &Context, calls: &Calls, outbound: &mut Outbound) {
+        if self.keys.is_empty() {
+            return;
+        }
+        for status in cx.sites.values().filter(|it| self.marked_for.insert(it.site)) {
+            let over = self.keys.iter().filter(|key| calls.brief(**key).is_none());
+            for &key in over {
+                let Some(stamp) = calls.removals().tombstone(key) else { continue };
+                // An older release would end what has begun there under the same key since.
+                let is_its_own = stamp.epoch.site == status.site && status.refills.is_some();
+                if stamp.epoch.site == cx.config.here || is_its_own {
+                    outbound.note_removal(cx, status.site, Tombstone { key, stamp });
+                }
+            }
+            self.awaited.insert(status.site, (0, cx.now + PATIENCE));
+        }
+        self.awaited.retain(|site, (told, until)| {
+            let rest = self.keys[*told..].iter();
+            *told += rest.take_while(|key| !outbound.is_removal_marked(*site, **key)).count();
+            *told < self.keys.len() && cx.now < *until
+        });
+    }
+}

@@ -1,0 +1,192 @@
+//! What is saved on a replica's disk, and when it is read back.
+
+use std::collections::BTreeMap;
+
+use tier_protocol::PullAnswer;
+use tier_protocol::resource::{Role, Topic};
+
+use super::spill_pair::Tier;
+use super::*;
+use crate::disk::Holder;
+use crate::{DiskAsk, DiskMessage, Saved, Saves, Spill};
+
+#[derive(Clone, Default)]
+pub(super) struct File {
+    rows: BTreeMap<CallKey, Saved>,
+    holders: Vec<Holder>,
+}
+
+impl File {
+    pub(super) fn answer(&mut self, request: DiskAsk) -> DiskMessage {
+        match request {
+            DiskAsk::Read { ask, after, rows_max } => {
+                let rows = self.rows.values().filter(|row| Some(row.key()) > after);
+                let rows = rows.take(rows_max).cloned().collect();
+                DiskMessage::Page { ask, holders: self.holders.clone(), rows }
+            }
+            DiskAsk::Write { ask, begins_anew, holders, rows, .. } => {
+                self.rows.retain(|_, row| !begins_anew || matches!(row, Saved::End(_)));
+                self.rows.extend(rows.into_iter().map(|row| (row.key(), row)));
+                self.rows.retain(|_, row| !matches!(row, Saved::Nothing(_)));
+                self.holders = holders;
+                DiskMessage::Written { ask }
+            }
+        }
+    }
+
+    /// Answers until the replica asks no more. Returns all else that it said.
+    fn serve(&mut self, bench: &mut Bench) -> Vec<Output> {
+        let mut said = Vec::new();
+        while let Some(ask) = bench.disk_asks.pop_front() {
+            said.extend_from_slice(bench.input(Input::Disk(self.answer(ask))));
+        }
+        said
+    }
+
+    fn records(&self) -> Vec<u8> {
+        let records = self.rows.values().filter(|row| matches!(row, Saved::Record(_)));
+        records.map(|row| row.key().0[0]).collect()
+    }
+
+    fn start(&mut self, alive: Vec<SiteStatus>) -> Bench {
+        let mut bench = Bench::with(|config| config.saves = Saves::All);
+        bench.hear_of(alive);
+        self.serve(&mut bench);
+        bench
+    }
+}
+
+fn as_call(record: &mut Record) {
+    record.header.hints = vec![(OF_CALLS, Hint::Steady)];
+}
+
+/// A replica beside a backup site, and its file, which has one registration.
+fn saved() -> (Bench, File) {
+    let mut file = File::default();
+    let mut bench = file.start(vec![serving(THERE)]);
+    bench.turn(key(1), BOUNDARY, |_| {});
+    bench.crossed(ms(500));
+    file.serve(&mut bench);
+    (bench, file)
+}
+
+#[test]
+fn calls_busy_lamps_and_pings_cause_no_write() {
+    let (mut bench, _) = saved();
+    bench.turn(key(1), UNCHANGED, |_| {});
+    bench.turn(key(2), BOUNDARY, as_call);
+    bench.delete(key(2));
+    for (number, name, writes) in [(3, "dialog:bob", 0), (4, "update:firmware", 1)] {
+        bench.turn(key(number), BOUNDARY, |record| {
+            as_call(record);
+            let (role, resource, name) = (Role::Holds, number.into(), name.into());
+            record.header.set_topic(Some(Topic { role, resource, version: 1, name }));
+        });
+        assert_eq!(bench.disk_asks.len(), writes);
+    }
+}
+
+#[test]
+fn the_file_is_read_unless_the_backup_site_has_kept_all_in_memory() {
+    let (mut bench, mut file) = saved();
+    let same = serving(THERE);
+    for (alive, is_read) in [
+        (vec![same], false),
+        (vec![SiteStatus { start: 2, ..same }], true),
+        (vec![SiteStatus { boot: 9, ..same }], true),
+        (Vec::new(), true),
+    ] {
+        let mut file = file.clone();
+        assert_eq!(file.start(alive).held(key(1)).is_some(), is_read);
+        assert_eq!(file.records() == [1], is_read);
+    }
+
+    let restarted = vec![SiteStatus { start: 2, ..same }];
+    bench.hear_of(restarted.clone());
+    let said = bench.pass(ms(1_000));
+    file.serve(&mut bench);
+    assert!(file.clone().start(restarted.clone()).held(key(1)).is_some(), "it is not refilled");
+    bench.acknowledge(&said);
+    bench.pass(ms(200));
+    file.serve(&mut bench);
+    assert!(file.clone().start(restarted.clone()).held(key(1)).is_none());
+
+    bench.alive(&[]);
+    bench.turn(key(2), BOUNDARY, |_| {});
+    file.serve(&mut bench);
+    assert!(file.start(restarted).held(key(2)).is_some(), "it was made behind a cut link");
+}
+
+#[test]
+fn a_turn_gets_the_newer_copy_of_the_other_site_and_not_the_row() {
+    let mut bench = saved().1.start(vec![SiteStatus { start: 2, ..serving(THERE) }]);
+    assert_eq!(bench.ask(A, key(1), true), []);
+    assert_eq!(grants(&bench.pass(ms(2_000))), []);
+    let newer = record(key(1), stamp(65_536, HERE, 2), HERE);
+    let answer = PullAnswer::Yours(newer.clone());
+    let said = bench.site(SiteInput::Pulled { from: Some(THERE), key: key(1), answer });
+    assert_eq!(grants(&said)[0].record, Some(newer));
+}
+
+#[test]
+fn a_disk_that_hangs_or_fails_stops_no_turn_and_loses_no_change() {
+    let (mut file, mut bench) = (saved().1, Bench::with(|config| config.saves = Saves::All));
+    bench.alive(&[]);
+    assert_eq!(bench.ask(A, key(9), true), []);
+    assert_eq!(grants(&bench.pass(ms(5_100))).len(), 1);
+    let stamp = bench.turn(key(1), BOUNDARY, |record| record.header.stamp.epoch.n -= 2);
+    file.serve(&mut bench);
+    assert_eq!(bench.held(key(1)), Some(stamp), "a late row replaces nothing that lives");
+
+    bench.turn(key(2), BOUNDARY, |_| {});
+    bench.turn(key(3), BOUNDARY, |_| {});
+    for is_emptied in [false, true] {
+        let Some(DiskAsk::Write { ask, .. }) = bench.disk_asks.pop_front() else { panic!() };
+        assert_eq!(bench.stats().unsaved, 2);
+        let failures = [DiskMessage::Failed { ask }, DiskMessage::Emptied { ask }];
+        bench.input(Input::Disk(failures[usize::from(is_emptied)].clone()));
+        bench.pass(ms(1_100));
+    }
+    let mut file = File::default();
+    file.serve(&mut bench);
+    assert_eq!((file.records(), bench.stats().unsaved), (vec![1, 2, 3], 0));
+}
+
+#[test]
+fn a_call_in_the_database_is_on_the_disk_of_every_member_until_it_ends() {
+    let mut tier = Tier::saving(Spill::default(), Saves::All);
+    tier.run();
+    tier.begin(key(1), as_call);
+    let base = tier.begin(key(2), as_call);
+    tier.pass(ms(61_000), true);
+    tier.join(ReplicaId(77));
+    assert_eq!(tier.spilled(ReplicaId(77)), 2);
+    tier.lock(key(2));
+    tier.run();
+    let (token, _) = tier.granted(key(2)).expect("its row has come");
+    tier.delete(key(2), token, base, |_| true);
+    tier.unlock(key(2), token);
+    tier.run();
+    assert_eq!(tier.files.len(), 3);
+    for file in tier.files.values_mut() {
+        let bench = file.start(Vec::new());
+        assert_eq!([1, 2].map(|it| bench.held(key(it)).is_some()), [true, false]);
+    }
+}
+
+#[test]
+fn a_file_that_memory_cannot_hold_is_read_as_room_is_made() {
+    let rows = (0..30).map(|it| (key(it), Saved::Record(from_there(it, 1)))).collect();
+    let mut file = File { rows, holders: Vec::new() };
+    let mut bench = Bench::with(|config| {
+        (config.saves, config.spill) = (Saves::All, Some(Spill::default()));
+        config.limits.calls_max = 20;
+    });
+    file.serve(&mut bench);
+    assert_eq!(bench.stats().counts.disk_restored, 18);
+    bench.turn(key(99), BOUNDARY, as_call);
+    (0..18).for_each(|it| bench.replica.partition.spill_now(key(it)));
+    bench.pass(ms(100));
+    file.serve(&mut bench);
+    assert_eq!(bench.stats().counts.disk_restored, 30);
+}

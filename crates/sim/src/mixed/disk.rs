@@ -1,0 +1,68 @@
+//! A site's file of lasting records. A write that is under way when its process dies is lost.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::time::Duration;
+
+use replica::disk::Holder;
+use replica::{DiskAsk, DiskMessage, Saved};
+use vocab::CallKey;
+
+use super::layout::Place;
+use super::net::{Mail, Net};
+
+const TAKES: Duration = Duration::from_millis(15);
+/// Pages are short, so that a few records are read in several steps.
+const PAGE: usize = 3;
+
+#[derive(Default)]
+pub(super) struct Disk {
+    rows: BTreeMap<CallKey, (Duration, Saved)>,
+    holders: Vec<Holder>,
+    writing: Option<(Duration, DiskAsk)>,
+}
+
+impl Disk {
+    pub(super) fn ask(&mut self, net: &mut Net, site: usize, request: DiskAsk) {
+        self.end_write(net.now);
+        let answer = match request {
+            DiskAsk::Read { ask, after, rows_max } => {
+                let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+                let page = self.rows.range((from, Bound::Unbounded)).take(rows_max.min(PAGE));
+                let rows = page.map(|(_, (at, row))| aged(row.clone(), net.now - *at)).collect();
+                DiskMessage::Page { ask, holders: self.holders.clone(), rows }
+            }
+            DiskAsk::Write { ask, .. } => {
+                self.writing = Some((net.now, request));
+                DiskMessage::Written { ask }
+            }
+        };
+        net.give(TAKES, Place::Site(site), Mail::Host(Box::new(host::Input::Disk(answer))));
+    }
+
+    /// Keeps the last write if it has had its time, and loses it otherwise.
+    pub(super) fn end_write(&mut self, now: Duration) {
+        let done = self.writing.take().filter(|(at, _)| *at + TAKES <= now);
+        let Some((at, DiskAsk::Write { begins_anew, holders, ends_for, rows, .. })) = done else {
+            return;
+        };
+        self.rows.retain(|_, (written, row)| match row {
+            Saved::End(_) => at <= *written + ends_for,
+            _ => !begins_anew,
+        });
+        self.holders = holders;
+        for row in rows {
+            match row {
+                Saved::Nothing(key) => self.rows.remove(&key),
+                row => self.rows.insert(row.key(), (at, row)),
+            };
+        }
+    }
+}
+
+fn aged(mut row: Saved, by: Duration) -> Saved {
+    if let Saved::Record(record) = &mut row {
+        record.header.age += by;
+    }
+    row
+}
