@@ -191,6 +191,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot save registrations, subscriptions and resources'
           description: Look at its disk.
+      - alert: RehomeCdrsNotCopied
+        expr: >-
+          increase(rehome_events_total{name=~"replica_cdrs_dropped|engine_cdr_copies_ignored|engine_batches_unwritten"}[10m])
+          > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has given up copies of CDRs'
+          description: Save the accounting files of the site that made them.
       - alert: RehomeRegistrationsNotKept
         expr: increase(rehome_events_total{name="keep_file_failed"}[10m]) > 0
         labels: {severity: warning}

@@ -8,6 +8,7 @@
 pub mod application;
 pub mod backup;
 pub mod call;
+mod cdr;
 pub mod conference;
 mod config;
 pub mod connections;
@@ -42,6 +43,7 @@ pub use backup::{
 pub use call::{
     CallLeg, CallLine, CallStory, CallsReply, CrossedMark, ForgetOrder, HintDecision, HintLine,
 };
+pub use cdr::{CdrEpoch, CdrIds, CdrLine, CdrQuery, CdrsReply};
 pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
 pub use config::{ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket};
 pub use connections::{ConnectionsStatus, ListenerStatus};
@@ -101,6 +103,8 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("delete", "/v1/trunks/{name}"),
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
+    ("get", "/v1/cdrs"),
+    ("post", "/v1/cdrs/ranks"),
     ("get", "/v1/registrations"),
     ("post", "/v1/end"),
     ("get", "/v1/resources"),

@@ -94,6 +94,9 @@ pub struct StatusReply {
     pub calls_moved_here: BTreeMap<u16, u64>,
     /// Calls set aside as they broke turn after turn.
     pub quarantined: u64,
+    /// Ended calls whose CDRs the backup site has yet to acknowledge.
+    #[serde(default)]
+    pub cdrs_to_copy: u64,
     /// Calls set aside since the process started, by cause.
     pub quarantined_by_cause: BTreeMap<String, u64>,
     /// Own calls that other sites hold dormant and that are still to be fetched.

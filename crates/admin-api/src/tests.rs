@@ -147,6 +147,9 @@ fn the_schemas_of_orders_have_the_fields_of_the_types() {
 
 #[test]
 fn the_schemas_of_numbers_have_the_fields_of_the_types() {
+    check("CdrsReply", &CdrsReply::default());
+    check("CdrLine", &CdrLine::default());
+    check("CdrIds", &CdrIds::default());
     check("Census", &Census::default());
     check("Process", &Process::default());
     check("Answers", &Answers::default());

@@ -29,6 +29,7 @@ use edge::scan::{Kind, Scan};
 use edge::{Edge, Remote, SocketOrder};
 use vocab::{CallKey, Connection, Instant, SiteId, Token, TokenKind, TokenSecret};
 
+use crate::byes::Byes;
 use crate::copies::Copies;
 use crate::edge_frame::{EdgeFrame, MESSAGE_BYTES_MAX};
 use crate::engines::{Engines, Pong};
@@ -220,6 +221,7 @@ pub struct Balancer {
     /// Until then the messages of calls wait for a round of pings.
     asks_until: Option<Instant>,
     waiting: Waiting,
+    byes: Byes,
     not_sip: Window,
     judge: Judge,
     judge_at: Instant,
@@ -288,6 +290,7 @@ impl Balancer {
             outside_at: now,
             asks_until: None,
             waiting: Waiting::default(),
+            byes: Byes::default(),
             not_sip: Window { opened_at: now, count: 0 },
             judge: Judge::new(
                 now,
@@ -410,6 +413,7 @@ impl Balancer {
             refused: self.refused,
             probes: self.probes,
             rerouted: self.rerouted,
+            byes_undated: self.byes.forgotten,
             detoured: self.detoured,
             pinned: self.pinned,
             takeovers: self.judge.takeovers(),
@@ -430,6 +434,7 @@ impl Balancer {
             }
             self.ping_at = now + self.config.ping_every;
             self.ping(now);
+            self.review_byes(now);
             self.send_waiting(now);
         }
         if now >= self.judge_at {
@@ -607,10 +612,7 @@ impl Balancer {
             self.drops.no_engine += 1;
             return;
         };
-        let frame = match source.transport.is_stream() {
-            true => EdgeFrame::Stream(StreamFrame::Inbound(source, offered_by, bytes)),
-            false => EdgeFrame::Inbound { source: source.addr, offered_by, bytes },
-        };
+        let frame = EdgeFrame::inbound(source, offered_by, bytes);
         let encode = if is_repeated { EdgeFrame::encode_repeated } else { EdgeFrame::encode };
         let bytes = encode(&frame, &self.config.secret);
         self.outputs.push_back(Output::ToEngine { addr, bytes });

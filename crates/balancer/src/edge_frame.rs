@@ -15,6 +15,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes};
+use edge::Remote;
 use vocab::{EngineId, SiteId, TokenSecret};
 
 use crate::stream_frame::StreamFrame;
@@ -63,6 +64,9 @@ const FLAG_VERDICTS: u8 = 16;
 const FLAG_MISSED: u8 = 32;
 /// Of a ping: [`FrameClass::Offer`].
 const FLAG_ENCRYPTS: u8 = 64;
+/// Of a repeated frame that is not offered: the place of the offering site holds a delay in ms. An
+/// older release does not look at that place.
+const FLAG_DELAYED: u8 = 128;
 
 /// What the layer that encrypts frames must know of one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -248,6 +252,35 @@ impl EdgeFrame {
         flagged(self.encode(secret).into(), FLAG_REPEATED, secret)
     }
 
+    /// The frame for a message from outside, by whatever transport it came.
+    pub(crate) fn inbound(source: Remote, offered_by: Option<SiteId>, bytes: Bytes) -> Self {
+        match source.transport.is_stream() {
+            true => Self::Stream(StreamFrame::Inbound(source, offered_by, bytes)),
+            false => Self::Inbound { source: source.addr, offered_by, bytes },
+        }
+    }
+
+    /// The datagram for a message from outside that first came `delay` ago.
+    pub(crate) fn encode_delayed(
+        source: Remote,
+        bytes: Bytes,
+        delay: Duration,
+        secret: &TokenSecret,
+    ) -> Bytes {
+        let mut frame: Vec<u8> = Self::inbound(source, None, bytes).encode(secret).into();
+        let (at, ms) = (delay_at(frame[4]), u16::try_from(delay.as_millis()).unwrap_or(u16::MAX));
+        frame[at..at + 2].copy_from_slice(&ms.to_be_bytes());
+        flagged(frame, FLAG_REPEATED | FLAG_DELAYED, secret)
+    }
+
+    /// How long ago the BYE of a call first came, if a frame that [`Self::decode`] has read says so.
+    #[must_use]
+    pub fn delay(bytes: &[u8]) -> Option<Duration> {
+        bytes.get(5).filter(|flags| *flags & FLAG_DELAYED != 0)?;
+        let ms = u16::from_be_bytes(*bytes.get(delay_at(bytes[4])..)?.first_chunk()?);
+        Some(Duration::from_millis(ms.into()))
+    }
+
     /// What a datagram says that it is. Only [`Self::decode`] proves it.
     #[must_use]
     pub fn class(bytes: &[u8]) -> FrameClass {
@@ -311,6 +344,11 @@ impl EdgeFrame {
             _ => Err(FrameError::Unknown),
         }
     }
+}
+
+/// Where an inbound frame of this kind has the two bytes of an offering site, or of a delay.
+fn delay_at(kind: u8) -> usize {
+    if kind == STREAM { HEADER_BYTES + StreamFrame::SITE_AT } else { 6 }
 }
 
 fn ping(flags: u8, length: SiteId, payload: &[u8]) -> Option<EdgeFrame> {

@@ -12,6 +12,7 @@
 //! what they send.
 
 mod balancer;
+mod byes;
 mod choice;
 mod copies;
 pub mod edge_frame;

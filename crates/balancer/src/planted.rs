@@ -8,6 +8,8 @@ pub enum Planted {
     NoFence,
     /// The repetition of an INVITE goes to another site as soon as the first one is silent.
     NoPin,
+    /// Engines are not told how long a BYE has waited.
+    ByeNotDated,
     /// One takeover is the last, and its route counts even when it leads to a dead site.
     NeverRearms,
     /// A balancer and the site beside it count as two observers.

@@ -31,6 +31,8 @@ pub struct Stats {
     pub probes: u64,
     /// Datagrams that had found no engine, and were sent when the route changed.
     pub rerouted: u64,
+    /// BYEs that a site missed, and whose time of arrival there was no room to remember.
+    pub byes_undated: u64,
     /// Messages that went to another site than the policy names, as that one cannot be reached.
     pub detoured: u64,
     /// INVITEs and CANCELs that stayed with a silent site, as it has got their call.

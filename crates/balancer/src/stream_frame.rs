@@ -34,6 +34,9 @@ pub enum StreamFrame {
 }
 
 impl StreamFrame {
+    /// Where the fields have the two bytes of a site: at the end of the number.
+    pub(crate) const SITE_AT: usize = 16;
+
     /// Writes the fields, and returns the address of the peer and the message.
     pub(crate) fn put(&self, fields: &mut Vec<u8>) -> (SocketAddr, &[u8]) {
         let (kind, remote, number, message): (_, _, u64, &[u8]) = match self {

@@ -5,6 +5,7 @@
 //! the schema is kept as it came, and written again. Instants are written as signed nanoseconds
 //! from the moment of encoding: an instant of one process means nothing in another.
 
+mod cdrs;
 mod chain;
 mod crossing;
 mod flows;

@@ -1,6 +1,7 @@
 //! The commands for operators: their arguments, what they ask for, and what they print.
 
 mod applications;
+pub(crate) mod cdrs;
 mod end;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
@@ -26,6 +27,7 @@ use crate::client::{Client, ClientError};
 use crate::demo::DemoOptions;
 use crate::print;
 use applications::ApplicationsArguments;
+use cdrs::CdrsArguments;
 use end::EndArguments;
 use partitions::PartitionsArguments;
 use quarantine::QuarantineCommand;
@@ -104,6 +106,14 @@ pub enum Command {
         #[command(flatten)]
         target: Target,
     },
+    /// The CDR of each call that has ended, once, from all sites that answer.
+    ///
+    /// Ask a balancer, or name the engines of all sites. Those that do not answer are named on
+    /// stderr, and the exit status is then 3.
+    #[command(after_help = "Examples:\n  rehome cdrs --admin http://127.0.9.1:8080 --from 2h\n  \
+        rehome cdrs --from 2026-11-01 --to 2026-12-01 --json > november.jsonl\n  \
+        rehome cdrs --admin http://10.0.0.5:8080,http://10.1.0.5:8080")]
+    Cdrs(CdrsArguments),
     /// Ends a call, a registration or a subscription, or all of a user's. Any engine takes it.
     ///
     /// Both sides of a call get a BYE, and its CDR is written. A phone that still has a valid
@@ -352,7 +362,7 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
             let order = RouteOrder { version: None, serves, weights };
             target.post::<RouteReply>("/v1/route", &order, print::route)
         }
-        Command::Demo(_) => Ok(String::new()),
+        Command::Cdrs(_) | Command::Demo(_) => Ok(String::new()),
     }
 }
 

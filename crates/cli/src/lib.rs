@@ -32,6 +32,9 @@ pub fn run(command: Command) -> ExitCode {
     if let Command::Demo(arguments) = command {
         return demo::run(&arguments.into(), &mut std::io::stdout());
     }
+    if let Command::Cdrs(arguments) = command {
+        return command::cdrs::run(&arguments);
+    }
     match command::run(&command) {
         Ok(text) => {
             print!("{text}");

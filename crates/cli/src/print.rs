@@ -182,6 +182,9 @@ fn tier(lines: &mut Lines, status: &StatusReply) {
     lines.add("hints", joined(decided.map(|(reason, count)| format!("{reason} {count}"))));
     let (activated, back) = (status.activated, status.handed_back);
     lines.add("activated", format!("{activated}, handed back {back}"));
+    if status.cdrs_to_copy > 0 {
+        lines.add("CDRs to copy", status.cdrs_to_copy);
+    }
     if status.quarantined > 0 {
         lines.add("in quarantine", format!("{}: see `rehome quarantine list`", status.quarantined));
     }

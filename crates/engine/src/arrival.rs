@@ -56,6 +56,8 @@ pub(crate) struct Arrival {
     pub(crate) origin: Origin,
     /// An edge repeats it until it gets this back.
     pub(crate) mark: Option<Mark>,
+    /// When a SIP message reached an engine, or when a balancer first got the BYE of its call.
+    pub(crate) came_at: Instant,
     pub(crate) kind: Kind,
     /// A token of ours names the call, so that some site held it once. Of an event: it names the
     /// call by its id, or there was another sign that some site holds the record.
@@ -88,6 +90,7 @@ impl Arrival {
             raw,
             origin: Origin::Outside,
             mark: None,
+            came_at: Instant::NEVER,
             kind,
             has_token: false,
             is_second: false,

@@ -14,6 +14,7 @@ use vocab::{CallKey, Instant, Mark, ReplicaId, SiteId, ViewNumber};
 use crate::arrival::{Arrival, Content, Kind, Origin};
 use crate::bounds::Bounds;
 use crate::cache::Cache;
+use crate::cdrs::Delayed;
 use crate::config::Config;
 use crate::counting;
 use crate::entering;
@@ -86,6 +87,7 @@ pub struct Engine {
     pub(crate) own_answers: VecDeque<Bytes>,
     /// When the input came that is being worked.
     pub(crate) now: Instant,
+    pub(crate) delayed: Delayed,
     pub(crate) takes: Takes,
     pub(crate) on_step: Option<OnStep>,
     pub(crate) planted: Option<Planted>,
@@ -119,6 +121,7 @@ impl Engine {
             hops: sending::hops(&config, Default::default()),
             own_answers: VecDeque::new(),
             now: Instant(0),
+            delayed: Delayed::default(),
             takes: Takes::All,
             on_step: None,
             planted: None,
@@ -156,6 +159,10 @@ impl Engine {
             }
             Input::Waited(time) => self.overload.waited = time,
             Input::Repeats => self.overload.repeats = true,
+            Input::Delayed { bytes, by } => self.delayed.note(now, &bytes, by, &mut self.stats),
+            Input::CdrCopiesWritten { batch } => {
+                self.inbox.unwritten.release(&mut self.tier, batch)
+            }
             Input::Reply { from, view, reply } => self.on_reply(now, from, view, reply),
             Input::TierUp { replica } => {
                 for partition in self.tier.map.set_up(now, replica, true) {
@@ -293,6 +300,10 @@ impl Engine {
                     return self.on_telling(now, from, *telling);
                 }
                 self.stats.forwarded_in += 1;
+                if message.delay_ms > 0 {
+                    let by = Duration::from_millis(message.delay_ms);
+                    self.delayed.note(now, &message.bytes, by, &mut self.stats);
+                }
                 self.on_datagram(now, (source, mark), message.bytes, Origin::Forwarded(from));
             }
             GateMessage::Batch { id, from: _, bytes, waited_ms } => {
@@ -326,6 +337,7 @@ impl Engine {
         origin: Origin,
     ) {
         self.stats.datagrams += 1;
+        let came_at = self.delayed.take(now, &bytes);
         let limits = &self.config.limits.message;
         match ingress::take(source, bytes, origin, &self.config.setting, limits) {
             Ingress::Request(mut incoming) => {
@@ -334,6 +346,7 @@ impl Engine {
                         entrance.admission.recognise(source, Some(&incoming.request.headers));
                 }
                 incoming.mark = mark;
+                incoming.came_at = came_at;
                 self.overload.note_taken(now, &incoming.request, &self.config);
                 return entering::enter(self, now, incoming, now);
             }
@@ -344,7 +357,7 @@ impl Engine {
                     *source = entrance.admission.recognise(*source, None);
                     entrance.admission.clean(message.headers_mut(), source.addr);
                 }
-                arrival.mark = mark;
+                (arrival.mark, arrival.came_at) = (mark, came_at);
                 return self.admit(now, key, arrival);
             }
             Ingress::Malformed(answer) => {
@@ -443,8 +456,8 @@ impl Engine {
     pub(crate) fn with_inbox(&mut self, work: impl FnOnce(&mut SiteInbox, &mut ToTier<'_>)) {
         let Self { tier, stats, config, inbox, turns, .. } = self;
         let (limits, engine) = (&config.limits, config.engine);
-        let is_pressed = turns.is_pressed(limits);
-        work(inbox, &mut ToTier { tier, stats, limits, engine, is_pressed });
+        let (is_pressed, writes_cdrs) = (turns.is_pressed(limits), config.setting.accounts);
+        work(inbox, &mut ToTier { tier, stats, limits, engine, is_pressed, writes_cdrs });
     }
 
     /// Asks for the lock of the turn's call.

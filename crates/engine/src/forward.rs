@@ -55,7 +55,7 @@ pub(crate) fn outgoing(
     });
     let Peer { addr: source, flow, .. } = source;
     let edge = flow.map(|flow| flow.edge);
-    Ok(ForwardedMessage { key, source, edge, bytes, telling: None, connected })
+    Ok(ForwardedMessage { key, source, edge, bytes, telling: None, delay_ms: 0, connected })
 }
 
 /// Who sent a message that another site has forwarded, and the mark that its edge waits for.

@@ -8,9 +8,10 @@
 
 use std::collections::BTreeSet;
 
-use call::{Effect, Heard};
+use bytes::Bytes;
+use call::{Effect, Heard, Setting};
 use tier_protocol::{Cause, Doubt};
-use vocab::{Epoch, LockToken, ReplicaId, Stamp};
+use vocab::{Epoch, Instant, LockToken, ReplicaId, Stamp};
 
 use crate::arrival::Arrival;
 
@@ -104,6 +105,11 @@ impl Held {
     /// The stamp of the put that is waited for.
     pub(crate) fn stamp(&self) -> Option<Stamp> {
         self.stamp
+    }
+
+    /// The CDRs among the effects, for the replicas.
+    pub(crate) fn pack_cdrs(&mut self, now: Instant, setting: &Setting) -> Option<Bytes> {
+        crate::cdrs::pack(&mut self.effects, now, setting)
     }
 
     pub(crate) fn arrivals(&self) -> &[Arrival] {

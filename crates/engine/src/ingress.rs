@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use bytes::{Bytes, BytesMut};
 use call::{Destination, Peer};
 use sip_message::{Headers, Host, Message, Request, Response, Via, parse_datagram};
-use vocab::{CallKey, Mark, TokenSecret};
+use vocab::{CallKey, Instant, Mark, TokenSecret};
 
 use crate::arrival::{Arrival, Content, Origin, kind_of};
 use crate::find_call::{Nameless, Returning, find_by_request, find_by_response};
@@ -41,6 +41,8 @@ pub(crate) struct Incoming {
     origin: Origin,
     /// As [`Arrival::mark`].
     pub(crate) mark: Option<Mark>,
+    /// As [`Arrival::came_at`].
+    pub(crate) came_at: Instant,
     /// As [`Arrival::identity`].
     pub(crate) identity: u64,
     /// The site that forwarded it has admitted it.
@@ -51,7 +53,8 @@ pub(crate) struct Incoming {
 
 impl Incoming {
     pub(crate) fn find_call(self, setting: &call::Setting) -> Result<(CallKey, Arrival), Nameless> {
-        let Self { request, source, raw, origin, mark, identity, is_admitted: _, quotas } = self;
+        let Self { request, source, raw, origin, mark, came_at, identity, is_admitted: _, quotas } =
+            self;
         let named = find_by_request(&request, setting)?;
         let names = call::named_call(&request, &setting.secret);
         let message = Message::Request(request);
@@ -59,7 +62,7 @@ impl Incoming {
         let arrival = Arrival::new(Content::Sip(message, source), raw, kind, identity);
         Ok((
             named.key,
-            Arrival { origin, mark, has_token: named.by_token, names, quotas, ..arrival },
+            Arrival { origin, mark, came_at, has_token: named.by_token, names, quotas, ..arrival },
         ))
     }
 }
@@ -109,6 +112,7 @@ fn take_request(
         raw,
         origin,
         mark: None,
+        came_at: Instant::NEVER,
         identity,
         is_admitted,
         quotas: Vec::new(),

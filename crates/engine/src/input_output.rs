@@ -32,6 +32,19 @@ pub enum Input {
     Waited(Duration),
     /// The next datagram is a repetition, whose first copy another engine may have got.
     Repeats,
+    /// If this datagram comes and ends a call, that call was hung up so long before now. A failover
+    /// has held its BYE up.
+    Delayed {
+        /// The datagram.
+        bytes: Bytes,
+        /// How long ago.
+        by: Duration,
+    },
+    /// The disk has the CDRs of an [`Output::CdrCopies`].
+    CdrCopiesWritten {
+        /// The batch that they came in.
+        batch: u64,
+    },
     /// A replica's message.
     Reply {
         /// The replica.
@@ -144,6 +157,13 @@ pub enum Output {
     },
     /// The addresses of the groups of next hops, or what is known of them, have changed.
     NextHops(Box<Picture>),
+    /// Write these CDRs of another site down, and then say [`Input::CdrCopiesWritten`].
+    CdrCopies {
+        /// The batch that they came in.
+        batch: u64,
+        /// Each with its epoch, as in [`Output::Cdr`].
+        cdrs: Vec<(Cdr, Epoch)>,
+    },
     /// Write down that a call ended. The same record may come again, here or elsewhere.
     Cdr {
         /// The record.

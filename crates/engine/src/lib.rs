@@ -20,6 +20,7 @@
 mod arrival;
 mod bounds;
 mod cache;
+mod cdrs;
 mod config;
 mod confirm;
 mod counting;

@@ -316,7 +316,8 @@ impl Engine {
             &self.config.setting,
             self.entrance.is_some(),
         ) {
-            Ok(message) => {
+            Ok(mut message) => {
+                message.delay_ms = self.now.since(arrival.came_at).as_millis() as u64;
                 self.stats.forwarded_out += 1;
                 self.tier.push(Output::Gate(EngineMessage::ForwardTo { site, message }));
             }

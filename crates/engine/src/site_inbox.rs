@@ -12,10 +12,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
+use call::Cdr;
 use tier_protocol::batch::BadEntry;
 use tier_protocol::{Command, DormantOutcome, EngineMessage, Entry, StrikeKind, Superseded, batch};
-use vocab::{CallKey, EngineId, LockToken, PartitionId, ReplicaId, ViewNumber};
+use vocab::{CallKey, EngineId, Epoch, LockToken, PartitionId, ReplicaId, ViewNumber};
 
+use crate::cdrs::{self, Unwritten};
 use crate::config::Limits;
 use crate::input_output::Output;
 use crate::quarantine::strike;
@@ -28,6 +30,7 @@ pub(crate) struct SiteInbox {
     batches: BTreeMap<u64, Batch>,
     /// Commands without an answer, all batches together.
     in_flight: usize,
+    pub(crate) unwritten: Unwritten,
 }
 
 #[derive(Debug, Default)]
@@ -39,6 +42,9 @@ struct Batch {
     deferred: bool,
     /// Some of its entries could not be read: it is set aside in the end.
     poison: bool,
+    /// They are written last, so that a batch that is put off does not write them twice.
+    cdrs: Vec<(Cdr, Epoch)>,
+    waited: Duration,
 }
 
 #[derive(Debug)]
@@ -68,12 +74,15 @@ pub(crate) struct ToTier<'a> {
     pub(crate) engine: EngineId,
     /// Calls need the engine's room: batches yield.
     pub(crate) is_pressed: bool,
+    pub(crate) writes_cdrs: bool,
 }
 
 impl SiteInbox {
     /// Takes a batch off the queue.
     pub(crate) fn take(&mut self, to: &mut ToTier<'_>, id: u64, bytes: &Bytes, waited: Duration) {
-        if self.batches.contains_key(&id) {
+        if self.batches.contains_key(&id)
+            || self.unwritten.answer_offer((to.tier, to.stats), (id, waited))
+        {
             return;
         }
         to.stats.batches_yielded += u64::from(to.is_pressed);
@@ -89,12 +98,14 @@ impl SiteInbox {
                 return to.tier.push(Output::Gate(EngineMessage::BatchPoison { id, superseded }));
             }
         };
-        let poison = !bad.is_empty();
+        let cdrs = cdrs::of_batch(bytes, to.limits.inbox_batch_bytes_max);
+        let poison = !bad.is_empty() || cdrs.is_none();
+        let cdrs = cdrs.unwrap_or_default();
         for entry in bad {
             set_aside(to, &entry);
         }
         let waiting = entries.into_iter().map(|entry| aged(entry, waited)).collect();
-        self.batches.insert(id, Batch { waiting, poison, ..Batch::default() });
+        self.batches.insert(id, Batch { waiting, poison, cdrs, waited, ..Batch::default() });
         self.go_on(to);
     }
 
@@ -177,7 +188,7 @@ impl SiteInbox {
             }
             let over = self.batches.get(&id).is_some_and(Batch::is_over);
             if let Some(batch) = over.then(|| self.batches.remove(&id)).flatten() {
-                end(to, id, batch);
+                end(to, &mut self.unwritten, id, batch);
             }
         }
     }
@@ -211,7 +222,7 @@ fn set_aside(to: &mut ToTier<'_>, entry: &BadEntry) {
     to.tier.tell_everybody(key, |view| Command::Poisoned { view, key, strike: strike.clone() });
 }
 
-fn end(to: &mut ToTier<'_>, id: u64, batch: Batch) {
+fn end(to: &mut ToTier<'_>, unwritten: &mut Unwritten, id: u64, batch: Batch) {
     let message = if batch.deferred {
         to.stats.batches_deferred += 1;
         EngineMessage::BatchDeferred { id }
@@ -222,6 +233,12 @@ fn end(to: &mut ToTier<'_>, id: u64, batch: Batch) {
         to.stats.batches_done += 1;
         EngineMessage::BatchDone { id, superseded: batch.superseded }
     };
+    if !batch.deferred && !batch.cdrs.is_empty() {
+        if to.writes_cdrs {
+            return unwritten.write((to.tier, to.stats), (id, batch.waited), batch.cdrs, message);
+        }
+        to.stats.cdr_copies_ignored += batch.cdrs.len() as u64;
+    }
     to.tier.push(Output::Gate(message));
 }
 

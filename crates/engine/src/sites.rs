@@ -138,6 +138,10 @@ impl Sites {
         now < self.twins_until && !self.alive.is_empty()
     }
 
+    pub(crate) fn hears_any(&self) -> bool {
+        !self.alive.is_empty()
+    }
+
     pub(crate) fn outranks_any(&self) -> bool {
         !self.condition.outranks.is_empty()
     }

@@ -45,6 +45,8 @@ impl Standby {
             Input::Datagram { .. }
             | Input::Waited(_)
             | Input::Repeats
+            | Input::Delayed { .. }
+            | Input::CdrCopiesWritten { .. }
             | Input::Replied { .. }
             | Input::Told(_)
             | Input::Is(..)

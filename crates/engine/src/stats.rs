@@ -167,6 +167,12 @@ pub struct Stats {
     pub batches_yielded: u64,
     /// Batches that could not be read, or not in all their entries.
     pub batches_poison: u64,
+    /// Batches that left the queue although the disk had not confirmed their CDRs.
+    pub batches_unwritten: u64,
+    /// CDRs of other sites that this engine has dropped, because it writes none.
+    pub cdr_copies_ignored: u64,
+    /// Delayed datagrams whose first arrival there was no room to remember.
+    pub byes_undated: u64,
     /// Entries of batches that could not be read; the others were stored.
     pub entries_poison: u64,
     /// Records and tombstones of those batches that were stored.

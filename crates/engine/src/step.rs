@@ -533,7 +533,11 @@ impl Job<'_> {
             return Err(Failure::ForAnother { index });
         }
         if arrival.quotas.is_empty() || arrival.request().is_none_or(|it| call.has_seen(it)) {
-            return Ok(call.step_since(before, self.now, input, self.setting));
+            let mut step = call.step_since(before, self.now, input, self.setting);
+            if self.setting.accounts {
+                crate::cdrs::backdate(&mut step.effects, arrival);
+            }
+            return Ok(step);
         }
         let held = self.start.header().map_or(0, |header| header.labels.len());
         self.bounds.judge(arrival, held, gained).map_err(|by| Failure::Hindered { index, by })?;
@@ -565,7 +569,8 @@ impl Job<'_> {
         gained: Vec<(Label, u64)>,
         plan: Plan,
     ) -> Next {
-        // Only a put can wait for the backup site, so the removal then follows in a turn of its own.
+        // Only a put can wait for the backup site, so the removal then follows in a turn of its
+        // own.
         if call.is_over() && !plan.waits {
             return Next::Over;
         }

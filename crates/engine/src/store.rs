@@ -24,9 +24,13 @@ const RENEW_MIN: Duration = Duration::from_millis(10);
 
 impl Engine {
     /// Puts the state that explains what is held.
-    pub(crate) fn store(&mut self, now: Instant, storing: Storing, refusals: u32) {
+    pub(crate) fn store(&mut self, now: Instant, mut storing: Storing, refusals: u32) {
         let key = storing.what.key();
-        self.tier.tell_everybody(key, |view| storing.what.command(view));
+        if self.config.setting.accounts && (self.config.backup.is_some() || self.sites.hears_any())
+        {
+            storing.cdrs = storing.held.pack_cdrs(now, &self.config.setting);
+        }
+        self.tier.tell_everybody(key, |view| storing.what.command(view, storing.cdrs.clone()));
         if self.planted == Some(Planted::SendBeforeStored) {
             let early = storing.held.leak();
             self.transmit(early, storing.what.epoch());
@@ -215,8 +219,8 @@ impl Engine {
                 }
                 // One of several may have had no room for it while its view was in doubt.
                 if repeats || !self.tier.map.is_alone(key) {
-                    let what = storing.what.clone();
-                    self.tier.tell_lacking(key, &storing.stored_by, |view| what.command(view));
+                    let command = |view| storing.what.command(view, storing.cdrs.clone());
+                    self.tier.tell_lacking(key, &storing.stored_by, command);
                 }
                 turn.wake_at = turn.until.min(now + self.renew_after());
                 self.turns.keep(key, turn);
@@ -294,7 +298,8 @@ impl Engine {
                     }
                     self.tier.push(Output::Notice(notice));
                 }
-                Effect::Cdr(account) => {
+                Effect::Cdr(mut account) => {
+                    crate::cdrs::date(&mut account, self.now, &self.config.setting);
                     self.stats.accounts += 1;
                     self.tier.push(Output::Cdr { account, epoch });
                 }

@@ -166,6 +166,7 @@ pub(crate) fn to_site(site: SiteId, key: CallKey, telling: Telling) -> Output {
         source,
         bytes: Bytes::new(),
         edge: None,
+        delay_ms: 0,
         connected: None,
         telling: Some(Box::new(telling)),
     };

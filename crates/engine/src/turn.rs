@@ -23,6 +23,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bytes::Bytes;
 use call::Call;
 use tier_protocol::{Command, PullAnswer, PutFlags, Record, Tombstone};
 use vocab::{CallKey, Epoch, Instant, LockToken, ReplicaId, Stamp, ViewNumber};
@@ -146,6 +147,8 @@ pub(crate) struct Storing {
     pub(crate) held: Held,
     pub(crate) token: LockToken,
     pub(crate) what: What,
+    /// The CDRs among the held effects, which go to the backup site.
+    pub(crate) cdrs: Option<Bytes>,
     /// The call as it will be, to be kept when it is stored.
     pub(crate) call: Option<Box<Call>>,
     pub(crate) became: Became,
@@ -169,7 +172,18 @@ impl Storing {
         number: u64,
     ) -> Self {
         let (call, answered, stored_by) = (None, call::Answered::default(), BTreeSet::new());
-        Self { held, token, what, call, became, answered, number, stored_by, repeat: false }
+        Self {
+            held,
+            token,
+            what,
+            cdrs: None,
+            call,
+            became,
+            answered,
+            number,
+            stored_by,
+            repeat: false,
+        }
     }
 }
 
@@ -256,13 +270,13 @@ impl Seek {
 
 impl What {
     /// The command, written for `view`.
-    pub(crate) fn command(&self, view: ViewNumber) -> Command {
+    pub(crate) fn command(&self, view: ViewNumber, cdrs: Option<Bytes>) -> Command {
         match self {
             Self::Put { record, base, flags } => {
-                Command::Put { view, record: record.clone(), base: *base, flags: *flags }
+                Command::Put { view, record: record.clone(), base: *base, flags: *flags, cdrs }
             }
             Self::Delete { tombstone, base } => {
-                Command::Delete { view, tombstone: *tombstone, base: *base }
+                Command::Delete { view, tombstone: *tombstone, base: *base, cdrs }
             }
         }
     }

@@ -44,6 +44,7 @@ impl<E> EngineSide<E> {
         let telling =
             Telling::Send { name: name.clone().unwrap_or_default(), bytes: bytes.clone() };
         let message = ForwardedMessage {
+            delay_ms: 0,
             key: CallKey([0; size_of::<CallKey>()]),
             source: to.addr,
             bytes: Bytes::new(),

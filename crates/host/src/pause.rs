@@ -81,7 +81,13 @@ impl Hold {
     pub(crate) fn admit(&mut self, input: engine::Input) -> Option<engine::Input> {
         use engine::Input::{Datagram, Nudge, Repeats, Replied, Told};
         match input {
-            Datagram { .. } if self.is_stale || self.is_back => self.dropped += 1,
+            Datagram { bytes, .. } if self.is_stale || self.is_back => {
+                self.dropped += 1;
+                // The call is billed until now, and not until the phone's repetition.
+                if bytes.starts_with(b"BYE ") {
+                    return Some(engine::Input::Delayed { bytes, by: Duration::ZERO });
+                }
+            }
             Repeats if self.is_stale || self.is_back => {}
             // A fence may stand for long, and the program may have gone to another site during the
             // pause. So it is answered at once.

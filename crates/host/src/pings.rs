@@ -25,8 +25,11 @@ impl<E> EngineSide<E> {
         pending: &mut Pending,
     ) {
         let Some(balancers) = &mut self.balancers else { return };
-        let mut inbound = |source, offered_by, bytes| {
+        let mut inbound = |source, offered_by, bytes: Bytes| {
             if EdgeFrame::is_repeated(frame) {
+                if let Some(by) = EdgeFrame::delay(frame) {
+                    take(engine::Input::Delayed { bytes: bytes.clone(), by });
+                }
                 take(engine::Input::Repeats);
             }
             take(engine::Input::Datagram { source, bytes, offered_by });

@@ -9,12 +9,14 @@
 //! it is, and all lines of that write go into a new one. A line may then exist twice; its id shows
 //! that.
 
+mod index;
+
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use call::Cdr;
@@ -22,10 +24,15 @@ use interface::identity::{ATTESTATION, VERSTAT};
 use node_base::clock::wall_time;
 use serde_json::json;
 use servlet::EndReason;
-use vocab::{Epoch, Instant};
+use tokio::sync::oneshot;
+use vocab::Epoch;
 
+pub use index::CdrIndex;
+
+/// Ends the name of the file with the CDRs of other sites.
+const COPIES: &str = "-copies";
 /// Lines that may wait for a slow disk.
-const WAITING_MAX: usize = 65_536;
+const WAITING_MAX: u64 = 65_536;
 /// Lines that are written before the disk is asked to keep them.
 const AT_ONCE_MAX: u64 = 1_024;
 /// Between two tries on a disk that takes nothing.
@@ -34,6 +41,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// What has become of the lines; told to the metrics.
 #[derive(Debug, Default)]
 pub struct Counts {
+    taken: AtomicU64,
     /// Kept by the disk.
     pub written: AtomicU64,
     /// Lost, as too many waited.
@@ -45,25 +53,38 @@ pub struct Counts {
 /// The writer's handle.
 #[derive(Debug)]
 pub struct CdrWriter {
-    lines: Option<SyncSender<String>>,
+    lines: Option<Sender<Lines>>,
     thread: Option<std::thread::JoinHandle<()>>,
     is_ending: Arc<AtomicBool>,
     counts: Arc<Counts>,
 }
 
+/// Lines for the disk.
+struct Lines {
+    text: String,
+    count: u64,
+    /// Hears when the disk has them.
+    written: Option<oneshot::Sender<()>>,
+}
+
 impl CdrWriter {
     /// Opens the file, which is there already or is made.
     pub fn open(path: &Path, rotate_bytes: u64) -> io::Result<Self> {
-        let file = Some(open(path)?);
-        let (counts, is_ending) = (Arc::new(Counts::default()), Arc::new(AtomicBool::new(false)));
-        let mut writer = Writer {
-            path: path.to_owned(),
-            rotate_bytes,
-            file,
-            is_ending: Arc::clone(&is_ending),
-            counts: Arc::clone(&counts),
-        };
-        let (lines, incoming) = sync_channel(WAITING_MAX);
+        Self::start(Writer { file: Some(open(path)?), ..Writer::new(path.into(), rotate_bytes) })
+    }
+
+    /// The writer of other sites' CDRs, beside the file `own`. It makes its file at the first line.
+    ///
+    /// The name does not look like that of a rotated file, which a program may take away.
+    pub fn of_copies(own: &Path, rotate_bytes: u64) -> io::Result<Self> {
+        let mut path = own.as_os_str().to_owned();
+        path.push(COPIES);
+        Self::start(Writer { beside: Some(own.into()), ..Writer::new(path.into(), rotate_bytes) })
+    }
+
+    fn start(mut writer: Writer) -> io::Result<Self> {
+        let (counts, is_ending) = (Arc::clone(&writer.counts), Arc::clone(&writer.is_ending));
+        let (lines, incoming) = channel();
         let thread = std::thread::Builder::new()
             .name("accounting".into())
             .spawn(move || writer.run(&incoming))?;
@@ -71,15 +92,24 @@ impl CdrWriter {
     }
 
     /// Takes the record of a call that ended, without waiting.
-    pub fn write(&self, account: &Cdr, epoch: Epoch, now: Instant) {
-        let line = line(account, epoch, now, wall_time().0);
-        let sent = self.lines.as_ref().map(|lines| lines.try_send(line));
-        match sent {
-            Some(Ok(())) | None => {}
-            Some(Err(TrySendError::Full(_) | TrySendError::Disconnected(_))) => {
-                self.counts.dropped.fetch_add(1, Ordering::Relaxed);
-            }
-        }
+    pub fn write(&self, account: &Cdr, epoch: Epoch) {
+        self.send(Lines { text: line(account, epoch), count: 1, written: None });
+    }
+
+    /// The same for many. The receiver hears when the disk has them, and fails if they are dropped.
+    pub fn write_all(&self, all: &[(Cdr, Epoch)]) -> oneshot::Receiver<()> {
+        let text = all.iter().map(|(account, epoch)| line(account, *epoch)).collect();
+        let (written, receiver) = oneshot::channel();
+        self.send(Lines { text, count: all.len() as u64, written: Some(written) });
+        receiver
+    }
+
+    fn send(&self, lines: Lines) {
+        let (Counts { taken, written, dropped, .. }, count) = (&*self.counts, lines.count);
+        let waiting = taken.load(Ordering::Relaxed).saturating_sub(written.load(Ordering::Relaxed));
+        let to = self.lines.as_ref().filter(|_| waiting < WAITING_MAX);
+        let is_taken = to.is_some_and(|to| to.send(lines).is_ok());
+        if is_taken { taken } else { dropped }.fetch_add(count, Ordering::Relaxed);
     }
 
     /// The counters for the status.
@@ -103,6 +133,8 @@ impl Drop for CdrWriter {
 struct Writer {
     path: PathBuf,
     rotate_bytes: u64,
+    /// The first file gets the mode of this one.
+    beside: Option<PathBuf>,
     /// `None` after a failure.
     file: Option<File>,
     is_ending: Arc<AtomicBool>,
@@ -110,14 +142,21 @@ struct Writer {
 }
 
 impl Writer {
-    fn run(&mut self, incoming: &Receiver<String>) {
+    fn new(path: PathBuf, rotate_bytes: u64) -> Self {
+        let (is_ending, counts) = Default::default();
+        Self { path, rotate_bytes, beside: None, file: None, is_ending, counts }
+    }
+
+    fn run(&mut self, incoming: &Receiver<Lines>) {
         while let Ok(first) = incoming.recv() {
-            let (mut text, mut lines) = (first, 1_u64);
+            let (mut text, mut lines) = (first.text, first.count);
+            let mut listeners = Vec::from_iter(first.written);
             while lines < AT_ONCE_MAX
                 && let Ok(next) = incoming.try_recv()
             {
-                text.push_str(&next);
-                lines += 1;
+                text.push_str(&next.text);
+                lines += next.count;
+                listeners.extend(next.written);
             }
             while let Err(error) = self.keep(&text) {
                 self.file = None;
@@ -133,6 +172,10 @@ impl Writer {
                 std::thread::park_timeout(AGAIN_AFTER);
             }
             self.counts.written.fetch_add(lines, Ordering::Relaxed);
+            for listener in listeners {
+                // Nobody listens while the process ends.
+                let _ended = listener.send(());
+            }
         }
     }
 
@@ -154,7 +197,8 @@ impl Writer {
     /// Another file, in the place of the one that is there. It gets the mode of that one, by which
     /// an operator may have let a billing program in.
     fn begin(&self) -> io::Result<File> {
-        let before = self.path.metadata().ok().filter(std::fs::Metadata::is_file);
+        let mut models = [&self.path].into_iter().chain(&self.beside);
+        let before = models.find_map(|it| it.metadata().ok().filter(std::fs::Metadata::is_file));
         self.turn()?;
         let file = open(&self.path)?;
         if let Some(before) = before {
@@ -205,12 +249,9 @@ fn open(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// A record as a line. `wall` is the moment `now`, in ms since 1970.
-fn line(account: &Cdr, epoch: Epoch, now: Instant, wall: u64) -> String {
-    let ms = |at: Instant| {
-        let before = u64::try_from(now.since(at).as_millis()).unwrap_or(u64::MAX);
-        wall.saturating_sub(before)
-    };
+/// A record as a line. Every site makes the same line of it.
+fn line(account: &Cdr, epoch: Epoch) -> String {
+    let ms = |at| account.wall_ms(at);
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let known = |bytes: &[u8]| (!bytes.is_empty()).then(|| text(bytes));
     let (why, status) = match account.why {

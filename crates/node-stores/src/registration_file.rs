@@ -88,7 +88,7 @@ impl RegistrationFile {
 
     /// Looks at a command of the engine, and writes it down if it changes a registration.
     pub fn note(&mut self, command: &Command) {
-        let Command::Put { record, base, flags, view: _ } = command else { return };
+        let Command::Put { record, base, flags, view: _, cdrs: _ } = command else { return };
         let is_news = !flags.crossing_unchanged && (base.is_some() || !flags.ended);
         if is_news && record.header.has_hint_of(call::number_of("registrar")) {
             self.append(record);

@@ -4,6 +4,7 @@
 //! state is kept here. `stream` begins TLS, and `roles` says which token a route needs.
 
 mod bounded;
+mod cdrs;
 pub(crate) mod conferences;
 pub(crate) mod end;
 pub(crate) mod metrics;
@@ -171,6 +172,7 @@ pub(crate) fn console(config: &Config, address: SocketAddr, owner: &Owner) -> Ro
     let is_balancer = config.role == Role::Balancer;
     let remotes = Arc::new(if is_balancer { remote::of(config) } else { remote::Remotes::new() });
     overview::routes(owner, (address, config.admin_ca_file()), remotes.clone())
+        .merge(cdrs::routes(config, remotes.clone()))
         .merge(remote::routes(remotes))
         .merge(users::routes(users::Users::of(config)))
 }

@@ -31,6 +31,8 @@ pub(crate) enum Event {
     Replied { key: vocab::CallKey, replied: call::Replied },
     /// Something has happened to what the calls with this label depend on.
     Nudge(vocab::Label),
+    /// The disk has the CDRs of this batch of another site.
+    CdrCopiesWritten { batch: u64 },
     /// A host name was looked up; nothing was found when the list is empty.
     Resolved { name: Query, found: Vec<Server>, is_partial: bool },
     /// What a site said to a balancer's order to wake the calls of `home`.

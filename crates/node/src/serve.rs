@@ -17,7 +17,6 @@ use host::{EdgeConfig, EngineConfig, Host, TierConfig};
 use node_base::clock::Clock;
 use node_clients::reports::Reports;
 use node_config::{Config, Role};
-use node_stores::cdr::CdrWriter;
 use node_stores::coordination::{Coordination, EtcdSetting};
 use node_stores::database::Database;
 use node_stores::lasting::{self, LastingFile};
@@ -41,6 +40,7 @@ use crate::net::udp::Udp;
 use crate::roles::balancer::BalancerShell;
 use crate::roles::balancer::runbook::Runbook;
 use crate::roles::balancer::site_client::Orders;
+use crate::roles::site::accounting::CdrFiles;
 use crate::roles::site::callbacks::Callbacks;
 use crate::roles::site::engine_runner::EngineCore;
 use crate::roles::site::responders::Responders;
@@ -514,7 +514,7 @@ fn engine_shell(
     let core = EngineCore::start(clock, engine, &callbacks, callback_max)
         .named(|| "the thread of the engine cannot be started".into())?;
     let cdrs = config.accounting.as_ref().map(|accounting| {
-        let opened = CdrWriter::open(&accounting.file, accounting.rotate_bytes);
+        let opened = CdrFiles::open(accounting, sender.clone());
         opened.named(|| format!("accounting.file {}", accounting.file.display()))
     });
     let names = Names::new(sender.clone(), node_config::cores::family(sip), &sip.dns_servers)

@@ -157,6 +157,8 @@ pub struct Limits {
     /// Tombstones kept. The oldest is dropped first. That is safe for an acknowledged one, because
     /// older batches have been applied by then.
     pub tombstones_max: usize,
+    /// Memory for CDRs that have yet to cross; beyond it the oldest do not.
+    pub cdr_bytes_max: usize,
     /// Refill questions that may be open at a time.
     pub pulls_open_max: usize,
     /// Messages of engines that wait while a change of the view is being decided; more are dropped,
@@ -187,6 +189,7 @@ impl Default for Limits {
             batches_in_flight_max: 4,
             keyset_page_max: 500,
             tombstones_max: 200_000,
+            cdr_bytes_max: 256 << 20,
             pulls_open_max: 64,
             muted_max: 16_384,
             copy_page_max: 256,

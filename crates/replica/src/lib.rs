@@ -24,7 +24,8 @@
 #![cfg_attr(not(test), deny(clippy::wildcard_enum_match_arm))]
 
 mod calls;
-pub mod config;
+pub mod cdrs;
+mod config;
 mod context;
 mod copies;
 pub mod database;
@@ -268,6 +269,7 @@ impl Replica {
             PeerMessage::Ping { .. }
             | PeerMessage::Pong { .. }
             | PeerMessage::News { .. }
+            | PeerMessage::CdrsCrossed { .. }
             | PeerMessage::Crossed { .. } => true,
             // A primary that has just come to lead sends them in a view that others have yet to
             // hear of.

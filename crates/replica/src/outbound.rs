@@ -1,6 +1,7 @@
 //! What has yet to cross to other sites: a mark for each call whose newest state a site lacks, the
 //! batches on their way, and the sweeps that find lost copies.
 
+mod cdr_batches;
 mod crossing;
 mod delegation;
 mod hints;
@@ -14,6 +15,7 @@ use tier_protocol::Tombstone;
 use vocab::{CallKey, Instant, SiteId, Stamp};
 
 use crate::calls::Calls;
+use crate::cdrs::Cdrs;
 use crate::context::Context;
 use crate::hint::Decision;
 use crate::input_output::Reason;
@@ -43,6 +45,9 @@ pub(crate) struct Outbound {
     delegates_again_at: Instant,
     sweeps: Sweeps,
     waits: Waits,
+    cdrs: Cdrs,
+    /// No batch of CDRs alone leaves before this.
+    cdr_batch_after: Instant,
 }
 
 impl Outbound {
@@ -53,6 +58,8 @@ impl Outbound {
             delegates_again_at: Instant(0),
             sweeps: Sweeps::default(),
             waits: Waits::default(),
+            cdrs: Cdrs::default(),
+            cdr_batch_after: Instant(0),
         }
     }
 
@@ -434,6 +441,7 @@ impl Outbound {
                 .or(to.batch_at(pace.batch_after, bytes, flights), Reason::Batch)
                 .or(to.overdue_at(), Reason::Batch)
         });
+        let sites = sites.or(self.cdr_batch_at(cx), Reason::Batch);
         sites.or(self.sweep_at(cx), Reason::Pace).or(self.waits.wake_at(), Reason::Batch)
     }
 }

@@ -14,6 +14,7 @@ mod news;
 mod nudges;
 mod peers;
 mod put;
+mod put_cdrs;
 mod remote;
 mod restore;
 mod spilled;
@@ -143,10 +144,17 @@ impl Partition {
             Command::Confirm { view: _, key, turn } => {
                 cx.reply(engine, Reply::Confirmed { key, turn });
             }
-            Command::Put { view: _, record, base, flags } => self.put(engine, record, base, flags),
+            Command::Put { view: _, record, base, flags, cdrs } => {
+                let id = (record.header.key, record.header.stamp);
+                self.put(engine, record, base, flags);
+                put_cdrs::note(self, id, base, cdrs);
+            }
             Command::Unlock { view: _, key, token } => self.unlock(key, token),
             Command::Renew { view: _, key, token } => self.calls.prolong(cx, key, token),
-            Command::Delete { view: _, tombstone, base } => self.delete(engine, tombstone, base),
+            Command::Delete { view: _, tombstone, base, cdrs } => {
+                self.delete(engine, tombstone, base);
+                put_cdrs::note(self, (tombstone.key, tombstone.stamp), Some(base), cdrs);
+            }
             Command::StoreDormant { view: _, batch, record } => {
                 let (key, stamp) = (record.header.key, record.header.stamp);
                 let outcome = self.store_copy(record);
@@ -200,6 +208,7 @@ impl Partition {
         let Self { cx, calls, outbound, homes, .. } = self;
         outbound.settle(cx, calls);
         outbound.send_batches(cx, calls, youngest);
+        outbound.send_cdrs(cx);
         outbound.end_waits(cx, calls);
         homes.ask_refills(cx, calls);
         outbound.run_sweep(cx, calls);

@@ -27,4 +27,6 @@ pub enum Planted {
     NeverInDoubt,
     /// A put that awaits the backup site is answered before it has crossed.
     ReleasedBeforeCrossed,
+    /// The CDRs of a batch that has failed are not sent again.
+    CdrsSentOnce,
 }

@@ -36,6 +36,8 @@ pub struct Stats {
     pub engines: u64,
     /// Tombstones kept.
     pub tombstones: u64,
+    /// Puts whose CDRs the backup site has yet to acknowledge.
+    pub cdrs: u64,
     /// Calls set aside, or records that could not be read.
     pub quarantined: u64,
     /// Bytes of them.
@@ -362,6 +364,10 @@ pub struct Counts {
     pub unconfirmed: u64,
     /// Tombstones that left for lack of room while a site had yet to acknowledge them.
     pub tombstones_lost: u64,
+    /// Puts whose CDRs the backup site has acknowledged.
+    pub cdrs_crossed: u64,
+    /// Puts whose CDRs were forgotten for lack of room before that.
+    pub cdrs_dropped: u64,
     /// Turns that broke: panics, and locks that ended with their engine before a put.
     pub strikes: u64,
     /// Calls set aside whose last broken turn panicked.

@@ -270,7 +270,8 @@ impl Bench {
     fn put(&mut self, engine: EngineId, record: Record, base: Option<Stamp>, flags: PutFlags) {
         let stamp = record.header.stamp;
         let key = record.header.key;
-        let replies = self.command(engine, Command::Put { view: VIEW, record, base, flags });
+        let replies =
+            self.command(engine, Command::Put { view: VIEW, record, base, flags, cdrs: None });
         assert_eq!(replies, [Reply::Stored { key, stamp }]);
     }
 
@@ -315,7 +316,7 @@ impl Bench {
         let base = old.expect("a call to delete").header.stamp;
         let stamp = next_stamp(Some(base), token);
         let tombstone = Tombstone { key, stamp };
-        let replies = self.command(A, Command::Delete { view: VIEW, tombstone, base });
+        let replies = self.command(A, Command::Delete { view: VIEW, tombstone, base, cdrs: None });
         assert_eq!(replies, [Reply::Stored { key, stamp }]);
         stamp
     }

@@ -90,6 +90,7 @@ pub(crate) fn engine(message: &EngineMessage) -> String {
         EngineMessage::BatchDone { id, superseded } => {
             format!("BatchDone {id} superseded={}", superseded.len())
         }
+        EngineMessage::BatchApplied { id } => format!("BatchApplied {id}"),
         EngineMessage::BatchDeferred { id } => format!("BatchDeferred {id}"),
         EngineMessage::BatchPoison { id, superseded } => {
             format!("BatchPoison {id} superseded={}", superseded.len())
@@ -180,6 +181,7 @@ pub(crate) fn peer(message: &PeerMessage) -> Option<String> {
     Some(match message {
         PeerMessage::Ping { .. } | PeerMessage::Pong { .. } => return None,
         PeerMessage::News { revision, .. } => format!("News of the map of {revision}"),
+        PeerMessage::CdrsCrossed { puts, .. } => format!("CdrsCrossed {}", puts.len()),
         PeerMessage::CopyAsk { view, after, .. } => format!("CopyAsk [{}] after {after:?}", view.0),
         PeerMessage::CopyPage { view, run, next, .. } => {
             let calls = &run.calls;

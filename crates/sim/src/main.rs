@@ -61,7 +61,7 @@ struct Cli {
     world: Option<World>,
     /// Plays a named scene with each seed; an unknown name lists them. `deliveries` is a million
     /// deliveries of batches, and `all` is all of them but those of the mixed world: `flapping`,
-    /// `steady`, `blackout`, `disks`, `bills` and `every-message`.
+    /// `steady`, `blackout` and `every-message`.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
     /// In the mixed world: runs only the seeds whose deployment or story has these words. In
@@ -134,13 +134,13 @@ fn mixed(cli: &Cli, weather: Weather) -> bool {
         let names: Vec<&str> = Bug::ALL.iter().map(|(_, name, _)| *name).collect();
         eprintln!("error: no mutation `{name}` in this world; there are {}", names.join(", "));
         false
-    } else if cli.scenario.as_deref() == Some(trials::NAME) {
+    } else if cli.scenario.as_deref() == Some(sweep::EVERY_MESSAGE) {
         let from = cli.replay.or(cli.from).unwrap_or(0);
         let seeds = from..from + if cli.replay.is_some() { 1 } else { cli.seeds };
         let shown = cli.replay.map(|_| cli.inputs.clone().unwrap_or_default());
         trials::search(seeds, bug, cli.only.as_deref().unwrap_or_default(), shown.as_ref())
     } else if cli.scenario.is_some() && weather == Weather::Stories {
-        let names = [sweep::FLAPPING, sweep::STEADY, trials::NAME];
+        let names = sweep::SCENARIOS.map(|(name, _)| name);
         eprintln!("error: the scenes of this world are {}", names.join(", "));
         false
     } else if cli.prove_the_tester {

@@ -13,10 +13,12 @@
 //! | `relays` | are the media relays, and what sites know of them |
 //! | `truth`, `judge` | say which complaint is excused |
 //! | `every_message` | strikes a site after each message of a flow |
+//! | `bills` | judges the accounting files at the end |
 //!
 //! Deliberately absent: an operator, sites of several processes, TLS, and phones behind NAT.
 
 mod actor;
+mod bills;
 mod blackout;
 mod calls;
 mod charging;
@@ -45,6 +47,7 @@ mod users;
 mod watchers;
 mod world;
 
+pub use bills::Billing;
 pub use judge::{Excuse, Rule};
 pub use planted::Bug;
 pub use report::{Complaint, Report};
@@ -72,8 +75,6 @@ pub enum Weather {
     Flapping,
     /// All sites lose their memory, and have only their disks.
     Blackout,
-    /// The same as [`Self::Stories`], with sites that save their lasting records.
-    Disks,
 }
 
 /// What one run came to.
@@ -99,7 +100,7 @@ fn draw(seed: u64, weather: Weather) -> (Rng, Layout, Script) {
         layout.front = Front::One;
     }
     let script = match weather {
-        Weather::Stories | Weather::SteadyStories | Weather::Disks => Script::draw(&mut rng, &layout),
+        Weather::Stories | Weather::SteadyStories => Script::draw(&mut rng, &layout),
         Weather::Flapping => Script::flapping(&mut rng, &layout),
         Weather::Blackout => blackout::Plan::draw(&mut rng, &mut layout).script,
     };
@@ -125,6 +126,20 @@ pub fn run(
     if weather == Weather::Blackout {
         return blackout::run(seed, bug, shown);
     }
+    run_workloads(seed, weather, bug, shown, |cast| {
+        cast.setup.saves = true;
+        bills::cast(cast);
+    })
+}
+
+/// `finish` adds to the deployment and the workloads that the seed draws.
+fn run_workloads(
+    seed: u64,
+    weather: Weather,
+    bug: Option<Bug>,
+    shown: Option<Range<Duration>>,
+    finish: fn(&mut Cast<'_>),
+) -> Outcome {
     let (mut rng, layout, script) = draw(seed, weather);
     let mut draws = rng.fork();
     let mut cast = Cast::new(&mut draws, &layout, &script);
@@ -139,7 +154,7 @@ pub fn run(
             workload(&mut cast);
         }
     }
-    cast.setup.saves = weather == Weather::Disks;
+    finish(&mut cast);
     let Cast { setup, actors, .. } = cast;
     let net = net::Net::new(rng, layout, bug, shown);
     let mut outcome = world::Simulation::new(net, setup, actors, &script).run();

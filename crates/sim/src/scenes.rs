@@ -18,7 +18,7 @@ pub(crate) fn play(name: &str, seeds: Range<u64>, keep: bool) -> bool {
     if scenes.is_empty() && !has_storm {
         let names: Vec<&str> = SCENES.iter().map(|(name, _)| *name).collect();
         eprintln!(
-            "error: no scene `{name}`; there are {}, {STORM}, flapping, all",
+            "error: no scene `{name}`; there are {}, {STORM}, flapping, bills, all",
             names.join(", ")
         );
         return false;

@@ -9,10 +9,14 @@ use sim::mixed::{Bug, FALSE_ALARMS, Outcome, Report, Weather, about, run};
 
 use crate::WORKERS;
 
-/// The name of the scenario with [`Weather::Flapping`].
-pub(crate) const FLAPPING: &str = "flapping";
-/// The name of the scenario with [`Weather::SteadyStories`].
-pub(crate) const STEADY: &str = "steady";
+/// The scenarios of the mixed world. That of `trials` makes its own faults.
+pub(crate) const SCENARIOS: [(&str, Weather); 4] = [
+    ("flapping", Weather::Flapping),
+    ("steady", Weather::SteadyStories),
+    ("blackout", Weather::Blackout),
+    (EVERY_MESSAGE, Weather::Stories),
+];
+pub(crate) const EVERY_MESSAGE: &str = "every-message";
 /// Seeds in which a planted bug must show.
 const PROOF_SEEDS: u64 = 2_000;
 /// A long search says how far it is after so many seeds.
@@ -20,8 +24,7 @@ const PROGRESS_EVERY: u64 = 250;
 
 /// The scenario of this name.
 pub(crate) fn weather(name: &str) -> Option<Weather> {
-    let all = [Weather::Flapping, Weather::Blackout, Weather::Disks];
-    all.into_iter().find(|it| flags(*it).strip_prefix("--scenario ") == Some(name))
+    SCENARIOS.into_iter().find(|(its, _)| *its == name).map(|(_, weather)| weather)
 }
 
 fn flags(weather: Weather) -> &'static str {
@@ -29,7 +32,7 @@ fn flags(weather: Weather) -> &'static str {
         Weather::Stories => "--world mixed",
         Weather::Flapping => "--scenario flapping",
         Weather::Blackout => "--scenario blackout",
-        Weather::Disks => "--scenario disks",
+        Weather::SteadyStories => "--scenario steady",
     }
 }
 
@@ -114,7 +117,7 @@ pub(crate) fn search(seeds: Range<u64>, weather: Weather, bug: Option<Bug>, only
     if weather == Weather::Flapping {
         let alarms = report.counted(FALSE_ALARMS);
         println!(
-            "{FLAPPING}: {hours:.1} h, {alarms} false alarms, {complaints} protected calls lost"
+            "flapping: {hours:.1} h, {alarms} false alarms, {complaints} protected calls lost"
         );
     }
     if done == 0 {

@@ -7,9 +7,7 @@ use std::time::Duration;
 use sim::mixed::Bug;
 use sim::mixed::every_message::{Blow, Flow, Trial, difference};
 
-use crate::sweep::run_all;
-
-pub(crate) const NAME: &str = "every-message";
+use crate::sweep::{EVERY_MESSAGE, run_all};
 
 /// Runs the trials whose names have `only` in them. With `shown`, it prints their traces.
 pub(crate) fn search(
@@ -36,7 +34,7 @@ pub(crate) fn search(
                 violations.fetch_add(1, Ordering::Relaxed);
                 println!(
                     "seed {seed} ({}), {trial}: VIOLATION {wrong}\n  replay: cargo xtask sim \
-                     --scenario {NAME} --replay {seed} --only {trial}",
+                     --scenario {EVERY_MESSAGE} --replay {seed} --only {trial}",
                     trial.about()
                 );
             }
@@ -44,7 +42,7 @@ pub(crate) fn search(
         });
     }
     let violations = violations.into_inner();
-    println!("sim {NAME}: {runs} runs, {violations} violations");
+    println!("sim {EVERY_MESSAGE}: {runs} runs, {violations} violations");
     if runs == 0 {
         eprintln!("error: nothing was run; `--only` takes a part of a name like Plain/Killed/3/");
     }

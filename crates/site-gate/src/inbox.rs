@@ -10,8 +10,11 @@
 //! The node writes the disk; this file keeps the order and the state of the batches. Applying a
 //! batch twice is harmless, so a batch that was offered again is done when the first engine reports
 //! it done.
+//!
+//! A batch with CDRs is *applied* before it is done. It then holds up neither its engine nor a call
+//! that waits for the queue, and is offered again if it is not done within a lease.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -51,6 +54,8 @@ pub(super) struct Inbox {
     with_engines: BTreeMap<EngineId, u64>,
     leases: BTreeSet<(Instant, u64)>,
     by_sender: BTreeMap<SiteId, usize>,
+    /// The applied batches, which are in none of the other fields, with the ends of their leases.
+    applied: VecDeque<(Instant, u64, Item)>,
     /// Highest view of each sending partition.
     views: BTreeMap<(SiteId, PartitionId), ViewNumber>,
     bytes: usize,
@@ -66,6 +71,7 @@ impl Inbox {
             with_engines: BTreeMap::new(),
             leases: BTreeSet::new(),
             by_sender: BTreeMap::new(),
+            applied: VecDeque::new(),
             views: BTreeMap::new(),
             bytes: 0,
             // Above every row of an earlier start.
@@ -128,16 +134,30 @@ impl Inbox {
 
     fn add(&mut self, now: Instant, batch: QueuedBatch) {
         let QueuedBatch { row, from, partition, id, view: _, waited, bytes } = batch;
-        self.bytes += bytes.len();
-        *self.by_sender.entry(from).or_default() += 1;
-        self.known.insert((from, partition, id), row);
         let stage = Stage::Writing;
-        self.items.insert(row, Item { from, partition, id, came_at: now, waited, bytes, stage });
+        self.insert(row, Item { from, partition, id, came_at: now, waited, bytes, stage });
+    }
+
+    fn insert(&mut self, row: u64, item: Item) {
+        self.bytes += item.bytes.len();
+        *self.by_sender.entry(item.from).or_default() += 1;
+        self.known.insert((item.from, item.partition, item.id), row);
+        self.items.insert(row, item);
+    }
+
+    /// The entries of the batch are stored, and its CDRs are being written.
+    pub(super) fn note_applied(&mut self, row: u64, until: Instant) {
+        if let Some(item) = self.remove(row) {
+            self.applied.push_back((until, row, item));
+        }
     }
 
     fn remove(&mut self, row: u64) -> Option<Item> {
         self.set_stage(row, Stage::Writing);
-        let item = self.items.remove(&row)?;
+        let Some(item) = self.items.remove(&row) else {
+            let at = self.applied.iter().position(|(_, applied, _)| *applied == row)?;
+            return self.applied.remove(at).map(|(.., item)| item);
+        };
         self.bytes -= item.bytes.len();
         self.known.remove(&(item.from, item.partition, item.id));
         if let Some(count) = self.by_sender.get_mut(&item.from) {
@@ -216,7 +236,8 @@ impl Inbox {
     pub(super) fn wake_at(&self, now: Instant) -> Option<Instant> {
         // What may be offered already waits for an engine, not for time.
         let offer = self.waiting.first().map(|(at, _)| *at).filter(|at| *at > now);
-        [offer, self.leases.first().map(|(at, _)| *at)].into_iter().flatten().min()
+        let applied = self.applied.front().map(|(until, ..)| *until);
+        [offer, applied, self.leases.first().map(|(at, _)| *at)].into_iter().flatten().min()
     }
 }
 
@@ -282,6 +303,11 @@ impl Gate {
     }
 
     pub(super) fn offer_batches(&mut self, now: Instant) {
+        while let Some((_, row, item)) = self.inbox.applied.pop_front_if(|(at, ..)| *at <= now) {
+            self.stats.batches_again += 1;
+            self.inbox.insert(row, item);
+            self.inbox.set_stage(row, Stage::Waiting { from: now });
+        }
         while let Some((at, row)) = self.inbox.leases.first().copied() {
             if at > now {
                 break;

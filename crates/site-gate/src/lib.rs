@@ -376,6 +376,9 @@ impl Gate {
                 self.ask_sites(now, pulls::Asker::Reader { engine, turn }, key);
             }
             EngineMessage::BatchDone { id, superseded } => self.batch_done(id, superseded),
+            EngineMessage::BatchApplied { id } => {
+                self.inbox.note_applied(id, now + self.config.batch_lease);
+            }
             EngineMessage::BatchDeferred { id } => {
                 let at = now + self.config.retry_after;
                 self.stats.batches_again += u64::from(self.inbox.put_off(id, engine, at));

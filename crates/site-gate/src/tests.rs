@@ -378,10 +378,16 @@ fn a_batch_goes_to_a_linked_site_and_comes_back_refused_otherwise() {
 fn the_answer_to_an_event_reaches_the_engine_that_forwarded_it_or_none() {
     let mut bench = Bench::new();
     let hearing = tier_protocol::Hearing::Nobody;
-    let heard =
-        tier_protocol::Telling::Heard { engine: B, ticket: 1, hearing, call: String::new() };
+    let heard = tier_protocol::Telling::Heard {
+        is_unprotected: false,
+        engine: B,
+        ticket: 1,
+        hearing,
+        call: String::new(),
+    };
     let source = "0.0.0.0:0".parse().expect("an address");
     let message = ForwardedMessage {
+        delay_ms: 0,
         connected: None,
         key: key(1),
         source,
@@ -406,6 +412,7 @@ fn messages_are_passed_on_in_turn_and_dropped_when_nobody_is_there() {
         key: key(1),
         source: "192.0.2.1:5060".parse().expect("an address"),
         edge: None,
+        delay_ms: 0,
         connected: None,
         telling: None,
         bytes: Bytes::from_static(b"BYE"),

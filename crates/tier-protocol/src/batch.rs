@@ -11,6 +11,8 @@
 //!
 //! The checksum finds damage on a disk or a link; it does not authenticate anybody.
 
+mod cdrs;
+
 use std::fmt;
 use std::hash::Hasher;
 
@@ -21,6 +23,8 @@ use wire::{DecodeError, Form, Frame, Message, Plain, Reader, Writer, read_each};
 
 use crate::dictionary::{self, ZSTD_LEVEL};
 use crate::record::{Record, Tombstone};
+
+pub use cdrs::{PutCdrs, decode_cdrs, encode_with_cdrs};
 
 /// Version of the layout of a batch; kept apart from the links', as batches lie on disks.
 pub const BATCH_VERSION: u8 = 1;
@@ -207,10 +211,7 @@ pub fn encode(entries: &[Entry]) -> Bytes {
 /// Writes `entries`, in their order, for a receiver that reads the dictionaries up to `reads`.
 #[must_use]
 pub fn encode_for(entries: &[Entry], reads: u16) -> Encoded {
-    let mut raw = BytesMut::new();
-    for entry in entries {
-        Writer::new(&mut raw).delimited(|out| entry.write(out));
-    }
+    let raw = delimited(entries);
     // Compression fails for lack of memory alone; the batch then crosses as it is.
     let number = reads.min(dictionary::NEWEST);
     let small = match dictionary::compress(number, &raw) {
@@ -224,6 +225,15 @@ pub fn encode_for(entries: &[Entry], reads: u16) -> Encoded {
         None => seal(METHOD_AS_IS, raw_bytes, &raw),
     };
     Encoded { bytes, raw_bytes }
+}
+
+/// The messages one after the other, each behind its length.
+fn delimited(messages: &[impl Message]) -> BytesMut {
+    let mut raw = BytesMut::new();
+    for message in messages {
+        Writer::new(&mut raw).delimited(|out| message.write(out));
+    }
+    raw
 }
 
 fn seal_with(dictionary: u16, raw_bytes: u64, small: &[u8]) -> Bytes {

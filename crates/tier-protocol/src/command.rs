@@ -3,6 +3,7 @@
 //! Every command carries the view number the engine believes in; a member refuses one that is not
 //! its own view with `StaleView`, and the engine repeats it with the same stamp.
 
+use bytes::Bytes;
 use vocab::{CallKey, Label, LockToken, Stamp, ViewNumber};
 use wire::{Known, List, Parts, choice, message};
 
@@ -177,6 +178,8 @@ message! {
             base: Option<Stamp> = 8,
             /// What the replica may know of it.
             flags: PutFlags = 9 as Parts,
+            /// The CDRs among its effects, for the backup site: [`crate::PutCdrs::bytes`].
+            cdrs: Option<Bytes> = 40,
         },
         /// Ends the lock after the effects have left. No reply. It holds in any view: what has left
         /// has left.
@@ -206,6 +209,8 @@ message! {
             base: Stamp = 8,
             /// The call, and the stamp of the removal (with the lock's token).
             tombstone: Tombstone = 13,
+            /// The CDRs among its effects, as of a put.
+            cdrs: Option<Bytes> = 40,
         },
         /// Stores a record that crossed from another site. No lock; only a newer stamp replaces.
         StoreDormant = 7 {

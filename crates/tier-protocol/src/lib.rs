@@ -24,7 +24,7 @@ pub mod telling;
 mod tests;
 pub mod view;
 
-pub use batch::{BatchError, Entry};
+pub use batch::{BatchError, Entry, PutCdrs};
 pub use census::{Census, Load, Phase, Share};
 pub use command::{Command, PutFlags, Veto};
 pub use frame::{Decoder, Frame, FrameError, SiteFrame, TierFrame};

@@ -8,6 +8,7 @@ use std::time::Duration;
 use vocab::{CallKey, EngineId, Epoch, Label, LockToken, SiteId, Stamp, ViewNumber};
 use wire::{DecodeError, EightBytes, List, Number, Numbers, Parts, message};
 
+use crate::batch::PutCdrs;
 use crate::census::Phase;
 use crate::command::Veto;
 use crate::quarantine::{Keyed, SetAside, Strike};
@@ -159,6 +160,8 @@ message! {
         pub spilled: Vec<SpilledCall> = 10,
         /// Removals of calls that other sites may know. What comes late of such a call is refused.
         pub removed: Vec<(CallKey, Stamp)> = 11 as List,
+        /// The CDRs that the backup site has yet to acknowledge.
+        pub cdrs: Vec<PutCdrs> = 12,
     }
 }
 
@@ -266,6 +269,14 @@ message! {
             /// What it holds in the database.
             spilled: Vec<SpilledCall> = 16,
         },
+        /// The backup site has acknowledged the CDRs of these puts. An older release takes it for
+        /// a [`Self::Crossed`] of no call.
+        CdrsCrossed = 10 with 20 {
+            /// The site.
+            site: SiteId = 12,
+            /// The call and the stamp of each put.
+            puts: Vec<(CallKey, Stamp)> = 19 as List,
+        },
         /// Another site has acknowledged these states.
         Crossed = 10 {
             /// The calls, and what it has of each.
@@ -286,6 +297,8 @@ message! {
             site: SiteId = 12,
             /// Calls that are over.
             removals: Vec<(CallKey, Stamp)> = 17 as List,
+            /// The CDRs that go with them.
+            cdrs: Vec<PutCdrs> = 19,
         },
         /// Answer to `Ship`: what could be sent of it is on its way.
         Shipped = 23 {

@@ -185,7 +185,6 @@ impl RecordHeader {
         self.has_hint_of(Self::TENTATIVE)
     }
 
-
     /// Whether this number among `hints` says that its record came from a disk.
     #[must_use]
     #[inline]

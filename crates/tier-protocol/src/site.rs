@@ -167,6 +167,8 @@ message! {
         pub edge: Option<SocketAddr> = 5,
         /// An event from a program, or its answer, in place of a SIP message.
         pub telling: Option<Box<Telling>> = 6,
+        /// How long ago it first reached a balancer or an engine.
+        pub delay_ms: u64 = 7,
         /// The connection that it came on.
         pub connected: Option<Connected> = 24,
     }
@@ -333,6 +335,12 @@ message! {
             id: u64 = 6,
             /// Calls that the batch's sender must yield.
             superseded: Vec<Superseded> = 7 as List,
+        },
+        /// All entries are stored, and the engine can take another batch. This one stays on the
+        /// queue until its CDRs are written. An older release takes it for [`Self::BatchDeferred`].
+        BatchApplied = 4 with 8 {
+            /// The queue's number of the batch.
+            id: u64 = 6,
         },
         /// The batch cannot be applied now (no room): the queue offers it again later.
         BatchDeferred = 4 {

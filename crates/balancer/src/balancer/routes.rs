@@ -6,7 +6,7 @@ use vocab::{Instant, SiteId};
 use super::{Balancer, Before, Message, Output};
 use crate::pins::Pin;
 use crate::policy::RouteOrder;
-use crate::{Planted, Policy, health};
+use crate::{EdgeFrame, Planted, Policy, health};
 
 /// Why a [`RouteOrder`] is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,9 +87,13 @@ impl Balancer {
     }
 
     pub(super) fn send_home(&mut self, now: Instant, home: SiteId, message: Message) {
-        if let Some(site) = self.server_of(now, home).filter(|_| self.asks_until.is_none()) {
+        let server = self.server_of(now, home).filter(|_| self.asks_until.is_none());
+        if message.bytes.starts_with(b"BYE ") && self.planted != Some(Planted::ByeNotDated) {
+            self.byes.note(now, message.call, server);
+        }
+        if let Some(site) = server {
             self.detoured += u64::from(site != self.policy.runner_of(home));
-            return self.send_to_site(site, None, message);
+            return self.send_to_server(now, site, message);
         }
         self.drops.no_engine += 1;
         // The edge repeats what came over a connection.
@@ -98,6 +102,26 @@ impl Balancer {
             let missed = (!self.engines.is_healthy(missed)).then_some(missed);
             self.waiting.keep(now, (home, missed), message.source, &message.bytes);
         }
+    }
+
+    /// Sends a message of a call to the site that serves it, with the delay of the call's BYE.
+    fn send_to_server(&mut self, now: Instant, site: SiteId, message: Message) {
+        let Some(delay) = self.byes.delay(now, message.call) else {
+            return self.send_to_site(site, None, message);
+        };
+        let Message { source, bytes, call, copy } = message;
+        let Some(addr) = self.engines.pick(site, call, copy, source.transport) else {
+            self.drops.no_engine += 1;
+            return;
+        };
+        let bytes = EdgeFrame::encode_delayed(source, bytes, delay, &self.config.secret);
+        self.outputs.push_back(Output::ToEngine { addr, bytes });
+    }
+
+    pub(super) fn review_byes(&mut self, now: Instant) {
+        let engines = &self.engines;
+        let silent: Vec<_> = engines.sites().filter(|site| !engines.is_healthy(*site)).collect();
+        self.byes.review(now, &silent, self.config.down_after + 3 * self.config.ping_every);
     }
 
     /// Sends the datagrams that waited to the sites that can serve them by now.
@@ -116,7 +140,7 @@ impl Balancer {
             let scan = Scan::of(&bytes);
             let call = self.call_of(&scan, scan.token(&self.config.secret), &bytes);
             self.rerouted += 1;
-            self.send_to_site(site, None, Message { source, bytes: bytes.clone(), call, copy: 0 });
+            self.send_to_server(now, site, Message { source, bytes: bytes.clone(), call, copy: 0 });
         }
         self.waiting = waiting;
     }

@@ -227,3 +227,15 @@ fn a_repeated_message_is_marked_and_reads_like_the_first() {
     assert!(!EdgeFrame::is_repeated(&first) && EdgeFrame::is_repeated(&again));
     assert_eq!(EdgeFrame::decode(&again, &secret), Ok(frame));
 }
+
+#[test]
+fn a_delay_changes_nothing_for_a_reader_that_does_not_ask_for_it() {
+    let udp = Remote::from(SocketAddr::from(([192, 0, 2, 1], 5060)));
+    for source in [udp, Remote { transport: vocab::Transport::Tcp, ..udp }] {
+        let (plain, by) = (EdgeFrame::inbound(source, None, "BYE".into()), Duration::from_secs(3));
+        let delayed = EdgeFrame::encode_delayed(source, "BYE".into(), by, &secret());
+        assert_eq!(EdgeFrame::delay(&delayed), Some(by));
+        assert_eq!(EdgeFrame::delay(&plain.encode_repeated(&secret())), None);
+        assert_eq!(EdgeFrame::decode(&delayed, &secret()), Ok(plain));
+    }
+}

@@ -50,6 +50,7 @@ message! {
         ended_by: Bytes = 16,
         referred_by: Bytes = 17,
         identity: Bytes = 18,
+        ended_ms: u64 = 19,
         transport: Transport = 24,
     }
 }

@@ -25,6 +25,9 @@ pub struct Cdr {
     pub answered_at: Option<Instant>,
     /// The leg ended.
     pub ended_at: Instant,
+    /// The same moment by the wall clock of the machine that decided the end, in ms since 1970, so
+    /// that every site writes the same times. 0 from an older release.
+    pub ended_ms: u64,
     /// Why.
     pub why: EndReason,
     /// The id of the call, as applications know it. It and the following are empty if not known.
@@ -43,4 +46,19 @@ pub struct Cdr {
     pub identity: Bytes,
     /// The transport on which the caller was last heard.
     pub transport: vocab::Transport,
+}
+
+impl Cdr {
+    /// Moves the end back to `at`, but not before the answer or the beginning.
+    pub fn backdate(&mut self, at: Instant) {
+        let at = at.max(self.answered_at.unwrap_or(self.begun_at)).min(self.ended_at);
+        (self.ended_ms, self.ended_at) = (self.wall_ms(at), at);
+    }
+
+    /// A moment of the call in ms since 1970.
+    #[must_use]
+    pub fn wall_ms(&self, at: Instant) -> u64 {
+        let before = u64::try_from(self.ended_at.since(at).as_millis()).unwrap_or(u64::MAX);
+        self.ended_ms.saturating_sub(before)
+    }
 }

@@ -73,7 +73,8 @@ pub(crate) fn begin(step: &mut Stepper<'_>, server_tx: u16, request: &Request, o
         copy.headers.push_front(HeaderName::RecordRoute, record_route(&token, setting));
     }
     step.call.crossing.legs.retain(|other| leg.as_ref().is_none_or(|leg| leg.id != other.id));
-    let account = leg.as_ref().map(|leg| Cdr::of(step, leg, EndReason::Lost));
+    let account =
+        leg.as_ref().map(|leg| Cdr { ended_ms: 0, ..Cdr::of(step, leg, EndReason::Lost) });
     step.call.crossing.proxied.push(Proxied {
         application,
         route,
@@ -262,8 +263,10 @@ fn end(
     env: &Env<'_>,
 ) {
     let account = all.remove(at).account.filter(|_| env.setting.accounts);
-    let (ended_at, ended_by) = (env.now, by.into());
-    accounts.extend(account.map(|account| Cdr { ended_at, why, ended_by, ..account }));
+    accounts.extend(account.map(|account| {
+        let (ended_at, ended_ms) = (env.now, env.setting.wall_ms(env.now));
+        Cdr { ended_at, ended_ms, why, ended_by: by.into(), ..account }
+    }));
 }
 
 /// Forgets the calls that `is_over` names.

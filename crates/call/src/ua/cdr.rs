@@ -46,6 +46,7 @@ impl Cdr {
             begun_at: cdr.begun_at.unwrap_or(crossing.begun_at),
             answered_at: leg.answered_at,
             ended_at: step.env.now,
+            ended_ms: step.env.setting.wall_ms(step.env.now),
             why,
             call: cdr.origin.map_or_else(|| key.to_string(), |it| CallId(key, it).to_string()),
             payer: or(payer, &leg.remote),

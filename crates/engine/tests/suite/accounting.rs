@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use call::Cdr;
-use tier_protocol::{Command, Entry, Refusal};
+use engine::Input;
+use tier_protocol::{Command, EngineMessage, Entry, GateMessage, PutCdrs, Refusal, batch};
 use vocab::{CallKey, EngineId, Epoch, SiteId};
 
 use crate::basic::answered;
@@ -94,4 +95,44 @@ fn d33_one_record_of_a_call_that_was_taken_over() {
     assert_eq!(all.values().flatten().max(), Some(&away), "the later home is told by its epoch");
     assert_eq!(backup.accounts[0].0.why, servlet::EndReason::Bye);
     assert_ne!(home.accounts[0].0.why, servlet::EndReason::Bye, "it only timed out");
+}
+
+#[test]
+fn a_call_is_billed_until_its_bye_first_came() {
+    for (delay_s, is_same_datagram, billed_s) in [(4, true, 6), (4, false, 10), (30, true, 0)] {
+        let mut world = World::new();
+        let mut call = answered(&mut world, "late");
+        world.advance(Duration::from_secs(10));
+        let bye = call.alice.request("BYE");
+        let bytes = if is_same_datagram { bye.clone() } else { "another".into() };
+        world.input(1, Input::Delayed { bytes, by: Duration::from_secs(delay_s) });
+        world.deliver(1, ALICE, bye);
+        let (cdr, _) = &world.accounts[0];
+        assert_eq!(cdr.ended_ms - cdr.wall_ms(cdr.answered_at.unwrap()), billed_s * 1_000);
+    }
+}
+
+#[test]
+fn a_batch_leaves_the_queue_when_its_cdrs_are_written_or_the_disk_has_had_its_time() {
+    let mut home = World::new();
+    let mut call = answered(&mut home, "copied");
+    home.deliver(1, ALICE, call.alice.request("BYE"));
+    let mut packed = bytes::BytesMut::new();
+    home.accounts[0].0.pack(&mut packed);
+    let put = PutCdrs { key: call.key, stamp: home.last_put().header.stamp, bytes: packed.into() };
+    let bytes = batch::encode_with_cdrs(&[], &[put], 1).bytes;
+    let offer = |world: &mut World, id, waited_ms| {
+        world.gate(1, GateMessage::Batch { id, from: SiteId(1), bytes: bytes.clone(), waited_ms });
+        world.messages.pop().unwrap()
+    };
+    let done = |id| EngineMessage::BatchDone { id, superseded: Vec::new() };
+    let backup = &mut World::at(SiteId(2));
+    assert_eq!(offer(backup, 1, 0), EngineMessage::BatchApplied { id: 1 });
+    assert_eq!(offer(backup, 1, 500), EngineMessage::BatchApplied { id: 1 });
+    assert_eq!(written(&[backup]), written(&[&home]));
+    backup.input(1, Input::CdrCopiesWritten { batch: 1 });
+    assert_eq!(backup.messages.pop(), Some(done(1)));
+    offer(backup, 2, 0);
+    assert_eq!(offer(backup, 2, 5_000), done(2));
+    assert_eq!(backup.count(|stats| stats.batches_unwritten), 1);
 }

@@ -147,6 +147,7 @@ fn a_forwarded_message_is_passed_on_to_a_third_site_but_never_back() {
             key: KEY,
             source: ALICE,
             edge: None,
+            delay_ms: 0,
             connected: None,
             telling: None,
             bytes: within("BYE"),

@@ -316,6 +316,7 @@ impl World {
             engine::Output::Command { command, .. } => self.command(id, command),
             engine::Output::Ask(question) => self.questions.push(*question),
             engine::Output::Heard { ticket, heard } => self.heard.push((ticket, heard)),
+            engine::Output::CdrCopies { cdrs, .. } => self.accounts.extend(cdrs),
             engine::Output::WhoIs(_) => {}
             engine::Output::Verify(login) => self.logins.push(*login),
             engine::Output::Notice(notice) => self.notices.push(notice.kind),
@@ -415,6 +416,7 @@ pub(crate) fn drain(engine: &mut Engine) -> (Commands, Vec<(call::Peer, Bytes)>)
             engine::Output::Transmit { to, bytes, .. } => sent.push((to, bytes)),
             engine::Output::Command { to, command, .. } => commands.push((to, command)),
             engine::Output::Cdr { .. }
+            | engine::Output::CdrCopies { .. }
             | engine::Output::Ask(_)
             | engine::Output::Heard { .. }
             | engine::Output::WhoIs(_)

@@ -10,7 +10,7 @@ use test_support::disk::Disk;
 use test_support::scratch::Scratch;
 use vocab::{CallKey, Epoch, Instant, SiteId};
 
-use super::{CdrWriter, line};
+use super::{CdrIndex, CdrWriter, line};
 
 const NOW: Instant = Instant(1_000_000_000_000);
 const EPOCH: Epoch = Epoch { n: 65_538, site: SiteId(2) };
@@ -27,6 +27,7 @@ fn account(leg: u16) -> Cdr {
         begun_at: Instant(NOW.0 - 5_000_000_000),
         answered_at: Some(Instant(NOW.0 - 3_000_000_000)),
         ended_at: Instant(NOW.0 - 1_000_000),
+        ended_ms: 1_699_999_999_999,
         why: EndReason::Bye,
         call: "c".into(),
         payer: "acme".into(),
@@ -40,7 +41,7 @@ fn account(leg: u16) -> Cdr {
 
 #[test]
 fn a_line_says_who_when_and_why() {
-    let text = line(&account(3), EPOCH, NOW, 1_700_000_000_000);
+    let text = line(&account(3), EPOCH);
     assert!(text.ends_with('\n'));
     let read: serde_json::Value = serde_json::from_str(&text).expect("JSON");
     let expect = serde_json::json!({
@@ -64,7 +65,7 @@ fn a_line_says_who_when_and_why() {
     assert_eq!(read, expect);
     let status = sip_message::StatusCode::BUSY_HERE;
     let busy = Cdr { why: EndReason::Failed(status), answered_at: None, ..account(3) };
-    let read: serde_json::Value = serde_json::from_str(&line(&busy, EPOCH, NOW, 0)).expect("JSON");
+    let read: serde_json::Value = serde_json::from_str(&line(&busy, EPOCH)).expect("JSON");
     assert_eq!((&read["why"], &read["status"]), (&"failed".into(), &486.into()));
     assert!(read["answered_ms"].is_null());
 }
@@ -76,7 +77,7 @@ fn the_next_file_gets_the_mode_that_an_operator_gave_the_last_one() {
     let path = scratch.write("calls.jsonl", "{}\n");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).expect("it is ours");
     let cdrs = CdrWriter::open(&path, 1).expect("it opens");
-    cdrs.write(&account(1), EPOCH, NOW);
+    cdrs.write(&account(1), EPOCH);
     drop(cdrs);
     let files = std::fs::read_dir(scratch.path()).expect("a folder").flatten();
     let modes = files.map(|file| file.metadata().expect("a file").permissions().mode() & 0o777);
@@ -106,7 +107,7 @@ fn every_record_is_in_one_of_the_files() {
     let path = scratch.path().join("calls.jsonl");
     let cdrs = CdrWriter::open(&path, 2_000).expect("it can be written");
     for leg in 0..300 {
-        cdrs.write(&account(leg), EPOCH, NOW);
+        cdrs.write(&account(leg), EPOCH);
         while leg % 50 == 49 && cdrs.counts().written.load(Ordering::Relaxed) <= u64::from(leg) {
             std::thread::yield_now();
         }
@@ -121,10 +122,10 @@ fn every_record_is_in_one_of_the_files() {
 fn a_line_that_a_crash_cut_off_spoils_no_other() {
     let scratch = Scratch::new("accounting-cut");
     let path = scratch.path().join("calls.jsonl");
-    let whole = line(&account(1), EPOCH, NOW, 0);
+    let whole = line(&account(1), EPOCH);
     std::fs::write(&path, format!("{whole}{}", &whole[..40])).expect("it can be written");
     let cdrs = CdrWriter::open(&path, 1 << 20).expect("it can be written");
-    cdrs.write(&account(2), EPOCH, NOW);
+    cdrs.write(&account(2), EPOCH);
     drop(cdrs);
     assert_eq!(legs(scratch.path()), [1, 2]);
 }
@@ -136,7 +137,7 @@ fn what_a_disk_refuses_is_written_when_it_takes_it() {
     std::fs::create_dir(&folder).expect("it can be made");
     let path = folder.join("calls.jsonl");
     let cdrs = CdrWriter::open(&path, 1).expect("it can be written");
-    cdrs.write(&account(1), EPOCH, NOW);
+    cdrs.write(&account(1), EPOCH);
     let written = |cdrs: &CdrWriter| cdrs.counts().written.load(Ordering::Relaxed);
     while written(&cdrs) < 1 {
         std::thread::yield_now();
@@ -144,11 +145,11 @@ fn what_a_disk_refuses_is_written_when_it_takes_it() {
     // The next line wants a new file, and its folder is gone.
     let away = scratch.path().join("away");
     std::fs::rename(&folder, &away).expect("it can be renamed");
-    cdrs.write(&account(2), EPOCH, NOW);
+    cdrs.write(&account(2), EPOCH);
     while cdrs.counts().failures.load(Ordering::Relaxed) < 1 {
         std::thread::yield_now();
     }
-    cdrs.write(&account(3), EPOCH, NOW);
+    cdrs.write(&account(3), EPOCH);
     std::fs::rename(&away, &folder).expect("it can be renamed");
     while written(&cdrs) < 3 {
         std::thread::yield_now();
@@ -175,10 +176,61 @@ fn d18_what_was_counted_as_written_outlives_a_power_failure() {
 fn child_that_loses_power(folder: PathBuf) {
     let cdrs = CdrWriter::open(&folder.join("calls.jsonl"), 2_000).expect("it can be written");
     for leg in 0.. {
-        cdrs.write(&account(leg), EPOCH, NOW);
+        cdrs.write(&account(leg), EPOCH);
         while cdrs.counts().written.load(Ordering::Relaxed) <= u64::from(leg) {
             std::thread::yield_now();
         }
         println!("on disk {}", leg + 1);
     }
+}
+
+#[test]
+fn copies_are_confirmed_when_they_are_in_a_file_that_a_billing_program_may_read() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let scratch = Scratch::new("accounting_copies");
+    let [own, copies] = ["calls", "calls-copies"].map(|name| scratch.path().join(name));
+    std::fs::write(&own, "").unwrap();
+    std::fs::set_permissions(&own, std::fs::Permissions::from_mode(0o640)).unwrap();
+    let writer = CdrWriter::of_copies(&own, 4_096).unwrap();
+    assert!(!copies.exists(), "a lone node has no such file");
+    writer.write_all(&[(account(1), EPOCH)]).blocking_recv().unwrap();
+    assert_eq!(std::fs::read_to_string(&copies).unwrap(), line(&account(1), EPOCH));
+    assert_eq!(copies.metadata().unwrap().permissions().mode() & 0o777, 0o640);
+}
+
+#[test]
+fn the_index_follows_the_files_and_gives_each_call_once() {
+    let scratch = Scratch::new("accounting_index");
+    let path = |name: &str| scratch.path().join(name);
+    let write = |name, text: String| std::fs::write(path(name), text).unwrap();
+    let of = |leg, ended_ms, why| line(&Cdr { ended_ms, why, ..account(leg) }, EPOCH);
+    let bye = |leg: u16| of(leg, leg.into(), EndReason::Bye);
+    let ends = |from_ms, to_ms| {
+        let mut query = admin_api::CdrQuery { from_ms, to_ms, limit: Some(2), cursor: None };
+        let mut ends = Vec::new();
+        loop {
+            let page = CdrIndex::open(&path("calls")).unwrap().page(&query).unwrap();
+            ends.extend(page.cdrs.iter().map(|cdr| cdr.ended_ms));
+            query.cursor = page.next;
+            if query.cursor.is_none() {
+                return ends;
+            }
+        }
+    };
+    let (cut, lost) = (&bye(4)[..40], of(1, 900, EndReason::Lost));
+    write("calls", bye(3) + &bye(1) + cut);
+    write("calls-copies.17", format!("{cut}\n") + &bye(2) + &bye(3) + &bye(3) + &lost);
+    write("calls2", bye(9));
+    assert_eq!(ends(None, None), [1, 2, 3]);
+    assert_eq!(ends(Some(2), Some(3)), [2]);
+    assert!(ends(Some(800), None).is_empty(), "its real end is outside of the range");
+    write("calls", bye(3) + &bye(1) + &bye(4));
+    std::fs::rename(path("calls"), path("calls.18")).unwrap();
+    write("calls", bye(5));
+    assert_eq!(ends(None, None), [1, 2, 3, 4, 5]);
+    std::fs::remove_file(path("calls-copies.17")).unwrap();
+    write("calls", bye(6));
+    assert_eq!(ends(None, None), [1, 3, 4, 6], "one file is removed, and one was truncated");
+    write(".calls.index", "damaged".repeat(999));
+    assert_eq!(ends(None, None), [1, 3, 4, 6]);
 }

@@ -388,6 +388,7 @@ fn tier(page: &mut Page, status: &StatusReply) {
     page.gauge("inbox_batches", "Batches of other sites that wait here.", status.inbox_batches);
     page.gauge("inbox_bytes", "Bytes of those batches.", status.inbox_bytes);
     page.gauge("engines_alive", "Engines linked to the state tier.", status.engines_alive);
+    page.gauge("cdrs_to_copy", "CDRs that the backup site lacks.", status.cdrs_to_copy);
     page.gauge("quarantined_calls", "Calls set aside, to be looked at.", status.quarantined);
     page.family("quarantine", "counter", "Calls set aside, by cause.");
     for (cause, calls) in &status.quarantined_by_cause {

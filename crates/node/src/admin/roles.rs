@@ -29,6 +29,7 @@ const READ: &[&str] = &[
     "applications",
     "backup",
     "calls",
+    "cdrs",
     "conferences",
     "openapi.json",
     "overview",
@@ -86,6 +87,9 @@ pub(super) fn needed(method: &Method, path: &str) -> Access {
         // The state of a resource may be a phone's profile, with its password.
         Access::Operate
     } else if is_read && route.first().is_some_and(|first| READ.contains(first)) {
+        Access::Look
+    } else if method == Method::POST && fits("cdrs/ranks") {
+        // It only reads, but its ids do not fit into a query.
         Access::Look
     } else if ORDERS.iter().any(|(of, pattern)| *of == method.as_str() && fits(pattern)) {
         Access::Operate

@@ -238,6 +238,7 @@ impl BalancerShell {
             | Event::Disk(_)
             | Event::Queue(_)
             | Event::Replied { .. }
+            | Event::CdrCopiesWritten { .. }
             | Event::Nudge(_)
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a balancer has no links, no store, no queue and no names");

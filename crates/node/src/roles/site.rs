@@ -3,6 +3,7 @@
 //! In one turn, it gives the host what has arrived, carries out the host's outputs, and then writes
 //! to all sockets at once. It decides nothing.
 
+pub(crate) mod accounting;
 mod answers;
 mod backlog;
 pub(crate) mod callbacks;
@@ -31,7 +32,6 @@ use std::collections::VecDeque;
 use host::{Host, Input, Output};
 use node_base::clock::Clock;
 use node_config::Config;
-use node_stores::cdr::CdrWriter;
 use node_stores::registration_file::RegistrationFile;
 use tier_protocol::frame::SiteFrame;
 use vocab::{EngineId, Instant};
@@ -43,6 +43,7 @@ use crate::net::link::LinkMessage;
 use crate::net::resolver::Names;
 use crate::net::sip_transport::SipTransport;
 use crate::refusals::RefusalLog;
+use accounting::CdrFiles;
 use callbacks::Callbacks;
 pub(crate) use census::Census;
 pub(crate) use coordination::{Store, new_replica_id};
@@ -97,7 +98,7 @@ pub(crate) struct EngineShell {
     pub(crate) has_admission: bool,
     pub(crate) responders: Responders,
     /// Where calls that ended are written down.
-    pub(crate) cdrs: Option<CdrWriter>,
+    pub(crate) cdrs: Option<CdrFiles>,
     /// Who gets a copy of each SIP message.
     pub(crate) capture: Option<Capture>,
     pub(crate) transmitted: u64,
@@ -110,7 +111,7 @@ impl EngineShell {
         id: EngineId,
         transport: SipTransport,
         (names, responders): (Names, Responders),
-        cdrs: Option<CdrWriter>,
+        cdrs: Option<CdrFiles>,
     ) -> Self {
         Self {
             callbacks,
@@ -340,8 +341,11 @@ impl Site {
             }
             engine::Output::Cdr { account, epoch } => {
                 if let Some(cdrs) = &shell.cdrs {
-                    cdrs.write(&account, epoch, now);
+                    cdrs.own.write(&account, epoch);
                 }
+            }
+            engine::Output::CdrCopies { batch, cdrs } => {
+                shell.cdrs.iter().for_each(|files| files.write_copies(batch, &cdrs));
             }
             engine::Output::Heard { ticket, heard } => self.way_in.heard(ticket, heard),
             engine::Output::WhoIs(name) => give(host, now, shell.responders.directory.who_is(name)),
@@ -402,6 +406,9 @@ impl Site {
             Event::Disk(message) => host.handle_input(now, Input::Disk(message)),
             Event::Replied { key, replied } => {
                 give(host, now, [engine::Input::Replied { key, replied }]);
+            }
+            Event::CdrCopiesWritten { batch } => {
+                give(host, now, [engine::Input::CdrCopiesWritten { batch }]);
             }
             Event::Nudge(label) => give(host, now, [engine::Input::Nudge(label)]),
             Event::Resolved { name: query, found: servers, is_partial } => {

@@ -13,7 +13,6 @@ mod subscriptions;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use admin_api::route::Health;
@@ -149,6 +148,7 @@ fn tier(site: &Site, (shell, stores): (&Tier, &Stores), now: Instant, status: &m
     status.calls_moved_here =
         host::by_number(&shell.replica.progress().moved.into_iter().collect());
     status.quarantined = stats.quarantined;
+    status.cdrs_to_copy = stats.cdrs;
     status.quarantined_by_cause = quarantine::by_cause(counts);
     status.refill_pending = stats.refills_left;
     status.unsaved = stats.unsaved;
@@ -330,6 +330,7 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
     counters!(map, "engine", stats, backlogs, refused_backlog, urgent_in_backlog);
     counters!(map, "engine", stats, batches_done, batches_deferred, batches_yielded);
     counters!(map, "engine", stats, batches_poison, entries_poison);
+    counters!(map, "engine", stats, batches_unwritten, cdr_copies_ignored, byes_undated);
     counters!(map, "engine", stats, entries_stored, entries_stale, entries_superseded);
     counters!(map, "engine", stats, datagrams, malformed, strays, repeated);
     counters!(map, "engine", stats, other_view, confirmed, cache_hits);
@@ -338,19 +339,7 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
     counters!(map, "engine", stats, told, told_refused, dropped_replies, lookups, lookups_unread);
     map.insert("udp_send_dropped".into(), shell.transport.dropped());
     map.insert("refusal_lines_left_out".into(), shell.refusals.all_left_out());
-    accounting_counters(shell, map);
-}
-
-fn accounting_counters(shell: &EngineShell, map: &mut BTreeMap<String, u64>) {
-    let Some(cdrs) = &shell.cdrs else { return };
-    let counts = cdrs.counts();
-    for (name, count) in [
-        ("accounting_written", &counts.written),
-        ("accounting_dropped", &counts.dropped),
-        ("accounting_failures", &counts.failures),
-    ] {
-        map.insert(name.into(), count.load(Ordering::Relaxed));
-    }
+    shell.cdrs.iter().for_each(|cdrs| cdrs.count(map));
 }
 
 fn tier_counters(
@@ -399,6 +388,8 @@ fn tier_counters(
         old_keeper,
         unconfirmed,
         tombstones_lost,
+        cdrs_crossed,
+        cdrs_dropped,
         strikes,
         quarantine_lost,
         quarantine_lifted,
@@ -513,7 +504,7 @@ pub(crate) fn of_balancer(
     };
     let map = &mut status.counters;
     counters!(map, "balancer", stats, outside_in, repeated, outside_out);
-    counters!(map, "balancer", stats, offered, bounced, refused, probes, rerouted);
+    counters!(map, "balancer", stats, offered, bounced, refused, probes, rerouted, byes_undated);
     counters!(map, "balancer", stats, detoured, pinned, takeovers);
     counters!(
         map,

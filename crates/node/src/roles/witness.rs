@@ -78,6 +78,7 @@ impl WitnessShell {
             | Event::Queue(_)
             | Event::Ordered { .. }
             | Event::Replied { .. }
+            | Event::CdrCopiesWritten { .. }
             | Event::Nudge(_)
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a witness has its probes, and nothing else");

@@ -9,15 +9,18 @@ use crate::harness::process::Node;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::sized;
 use crate::harness::stage::Stage;
-use crate::harness::two_sites::TwoSites;
+use crate::harness::two_sites::{Addresses, TwoSites};
 
 /// Small enough that files are rotated.
 const ROTATE_BYTES: u32 = 16_384;
 
-/// The records of a site, over all its files.
+/// The records that a site has made itself, over all its files.
 fn records(stage: &Stage, site: u16) -> Vec<Value> {
     let folder = std::fs::read_dir(stage.path(&format!("accounts{site}"))).expect("a folder");
-    let files = folder.map(|file| std::fs::read_to_string(file.expect("an entry").path()));
+    let paths = folder.map(|file| file.expect("an entry").path());
+    let files = paths
+        .filter(|path| !path.to_string_lossy().contains("jsonl-copies"))
+        .map(std::fs::read_to_string);
     let text: String = files.map(|text| text.expect("text")).collect();
     text.lines().map(|line| serde_json::from_str(line).expect("a line is JSON")).collect()
 }
@@ -26,6 +29,35 @@ fn wait_written(site: &mut Node, records: u64) {
     site.wait_until("has written its records", Duration::from_secs(10), |status| {
         status.counters.get("accounting_written") == Some(&records)
     });
+}
+
+/// Two sites behind a balancer that knows their admin addresses.
+fn start(stage: &Stage, at: &Addresses) -> TwoSites {
+    let text = at.judging(&at.balancer(0), false, [Duration::from_secs(3); 2]);
+    let balancer = Node::start(stage, "balancer", &text, at.balancer_admin);
+    let [one, two] = [1, 2].map(|id| at.start_site(stage, id, &at.sites(id, "on_message")));
+    let mut sites = TwoSites { edge: at.edge, balancer, one, two };
+    sites.wait_ready();
+    sites
+}
+
+/// `rehome cdrs` gives these very lines although site 1 is dead, and says that it is.
+fn check_listed(at: &Addresses, mut lines: Vec<Value>) {
+    lines.sort_by_key(|line| (line["ended_ms"].as_u64(), line["id"].to_string()));
+    for (admin, silent) in [
+        (at.balancer_admin.to_string(), "site 1".into()),
+        (format!("{},{}", at.admin(1), at.admin(2)), at.admin(1).to_string()),
+    ] {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rehome"));
+        command.args(["cdrs", "--json", "--from", "1h", "--admin", &admin]);
+        // On a busy machine the first answers may say that the files are being indexed.
+        let mut tries = (0..10).map(|_| command.output().expect("it runs"));
+        let output = tries.find(|it| it.status.code() == Some(3)).expect("one site answers");
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(said.starts_with(&format!("no CDRs from {silent}: ")), "{said}");
+        let listed = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
+        assert_eq!(listed.collect::<Result<Vec<Value>, _>>().expect("lines of JSON"), lines);
+    }
 }
 
 #[test]
@@ -39,7 +71,8 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     }
     let (short, long) = sized((100, 200), (1_000, 1_000));
     let [callee_at, first_at, second_at] = stage.addresses();
-    let mut sites = TwoSites::start(&stage, callee_at);
+    let at = Addresses::new(&stage, callee_at);
+    let mut sites = start(&stage, &at);
     let mut callee = Sipp::callee(&stage, "uas_patient", callee_at, short + long);
     let load = Load { calls: short, per_second: 100, hold: Duration::from_secs(1) };
     let way = [first_at, sites.edge];
@@ -55,6 +88,9 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     sites.two.wait_until("has every call", hold, |status| {
         let copies = status.calls_dormant.get(&1).copied().unwrap_or_default();
         copies + status.calls_active == u64::from(long)
+    });
+    sites.two.wait_until("has the CDRs of site 1", hold, |status| {
+        status.counters.get("accounting_copies_written") >= Some(&u64::from(short))
     });
     sites.lose_site_1();
     let taken_over = second.finish(hold + Duration::from_secs(45)).successful;
@@ -86,4 +122,5 @@ fn d33_a_call_has_one_record_wherever_it_ends() {
     let home = |record: &Value| record["epoch"]["site"].as_u64();
     assert!(one.iter().all(|record| home(record) == Some(1)));
     assert!(two.iter().all(|record| home(record) == Some(2)), "under the epoch of the take-over");
+    check_listed(&at, [one, two].concat());
 }

@@ -9,11 +9,12 @@
 //! crosses whole: see `protection`.
 
 use tier_protocol::batch::{self, Entry};
-use tier_protocol::{PeerMessage, Record, Veto};
+use tier_protocol::{PeerMessage, PutCdrs, Record, Veto};
 use vocab::{CallKey, Instant, ReplicaId, SiteId};
 
 use crate::calls::Calls;
 use crate::calls::call::Call;
+use crate::cdrs::Cdrs;
 use crate::context::Context;
 use crate::hint::Decision;
 use crate::input_output::GateBound;
@@ -136,10 +137,16 @@ pub(super) fn outgoing(cx: &Context, call: &Call, record: &Record) -> Record {
 }
 
 /// Encodes a batch and gives it to the gate. Returns its size after and before compression.
-pub(super) fn publish(cx: &mut Context, site: SiteId, id: u64, entries: &[Entry]) -> (u64, u64) {
+pub(super) fn publish(
+    cx: &mut Context,
+    site: SiteId,
+    id: u64,
+    entries: &[Entry],
+    cdrs: &[PutCdrs],
+) -> (u64, u64) {
     // A site that has not greeted is not sent anything; one that says nothing reads none.
     let reads = cx.sites.get(&site).map_or(0, |status| status.dictionary);
-    let batch::Encoded { bytes, raw_bytes } = batch::encode_for(entries, reads);
+    let batch::Encoded { bytes, raw_bytes } = batch::encode_with_cdrs(entries, cdrs, reads);
     let (view, length) = (cx.view_number(), bytes.len() as u64);
     cx.tell_gate(GateBound::Publish { site, id, view, bytes });
     (length, raw_bytes)
@@ -239,7 +246,7 @@ impl Outbound {
         calls: &mut Calls,
         youngest: Option<ReplicaId>,
     ) {
-        let Self { sites, batches, delegates_again_at, sweeps: _, waits: _ } = self;
+        let Self { sites, batches, delegates_again_at, cdrs, .. } = self;
         let (now, limits, pace) = (cx.now, cx.config.limits, cx.config.pace);
         for (site, to) in sites {
             while let Some((id, is_delegated)) = to.first_overdue(now) {
@@ -253,7 +260,7 @@ impl Outbound {
             while to.batch_at(pace.batch_after, bytes, flights).is_some_and(|at| at <= now) {
                 let delegate = youngest.filter(|_| *delegates_again_at <= now && !to.is_awaited);
                 let id = cx.view_number().0 << 32 | (*batches + 1);
-                *batches += u64::from(send_batch(cx, calls, (*site, to), id, delegate));
+                *batches += u64::from(send_batch(cx, calls, cdrs, (*site, to), id, delegate));
             }
         }
     }
@@ -283,6 +290,7 @@ impl Outbound {
         };
         to.round_trip = Some((cx.now, cx.now.since(flight.sent_at)));
         to.stats.stored += 1;
+        self.cdrs.note_crossed(cx, site, id);
         for boundary in flight.boundaries {
             to.stats.lags.add(cx.now.since(boundary));
         }
@@ -334,6 +342,7 @@ impl Outbound {
 fn send_batch(
     cx: &mut Context,
     calls: &mut Calls,
+    cdrs: &mut Cdrs,
     (site, to): (SiteId, &mut ToSite),
     id: u64,
     delegate: Option<ReplicaId>,
@@ -373,10 +382,11 @@ fn send_batch(
         offset: to.sent_bytes,
     };
     to.note_sent(cx.now, raw);
+    let cdrs = cdrs.board(cx, (site, id), &entries);
     if let Some(delegate) = delegate {
-        flight.delegate_to(cx, delegate, (site, id), &entries);
+        flight.delegate_to(cx, delegate, (site, id), &entries, cdrs);
     } else {
-        let (bytes, raw_bytes) = publish(cx, site, id, &entries);
+        let (bytes, raw_bytes) = publish(cx, site, id, &entries, &cdrs);
         to.note_bytes(bytes, raw_bytes);
     }
     to.flights.insert(id, flight);

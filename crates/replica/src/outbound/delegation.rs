@@ -21,7 +21,7 @@
 use std::time::Duration;
 
 use tier_protocol::batch::Entry;
-use tier_protocol::{PeerMessage, Tombstone};
+use tier_protocol::{PeerMessage, PutCdrs, Tombstone};
 use vocab::{CallKey, ReplicaId, SiteId, Stamp};
 
 use crate::calls::Calls;
@@ -46,6 +46,7 @@ impl Flight {
         delegate: ReplicaId,
         (site, id): (SiteId, u64),
         entries: &[Entry],
+        cdrs: Vec<PutCdrs>,
     ) {
         let (mut calls, mut removals) = (Vec::new(), Vec::new());
         for entry in entries {
@@ -57,7 +58,7 @@ impl Flight {
         self.due_at = cx.now + ANSWER_WAIT;
         self.delegation = Some(Delegation { delegate, is_stored: false });
         let view = cx.view_number();
-        cx.tell_peer(delegate, PeerMessage::Ship { view, site, id, calls, removals });
+        cx.tell_peer(delegate, PeerMessage::Ship { view, site, id, calls, removals, cdrs });
     }
 }
 
@@ -69,6 +70,7 @@ pub(crate) fn send_delegated(
     (site, id): (SiteId, u64),
     wanted: &[(CallKey, Stamp)],
     removals: &[(CallKey, Stamp)],
+    cdrs: &[PutCdrs],
 ) {
     let (mut entries, mut missing) = (Vec::new(), Vec::new());
     for (key, stamp) in wanted {
@@ -84,7 +86,7 @@ pub(crate) fn send_delegated(
     }
     let (bytes, raw_bytes) = match entries.is_empty() {
         true => (0, 0),
-        false => publish(cx, site, id, &entries),
+        false => publish(cx, site, id, &entries, cdrs),
     };
     cx.counts.shipped += u64::from(bytes > 0);
     let view = cx.view_number();

@@ -75,7 +75,7 @@ pub(super) struct Mark {
 }
 
 /// A batch that is not acknowledged.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Flight {
     pub(super) sent_at: Instant,
     /// The bytes of all batches before it.

@@ -61,12 +61,15 @@ impl Inspector<'_> {
     fn run_after(&self, after: Option<CallKey>, calls_max: usize) -> (CopiedRun, Option<CallKey>) {
         let (mut run, mut bytes, mut last) = (CopiedRun::default(), 0, after);
         let removals = self.0.calls.removals();
-        for key in merged(self.0.calls.keys_after(after), removals.keys_after(after)) {
+        let cdrs = self.0.outbound.cdrs();
+        let ended = merged(removals.keys_after(after), cdrs.keys_after(after));
+        for key in merged(self.0.calls.keys_after(after), ended) {
             let count = run.calls.len() + run.spilled.len() + run.removed.len() / REMOVALS_A_CALL;
             if count >= calls_max || bytes >= self.0.cx.config.limits.copy_bytes_max {
                 return (run, last);
             }
             last = Some(key);
+            bytes += cdrs.copy(key, &mut run.cdrs);
             run.spilled.extend(self.copied_spilled(key));
             if let Some(call) = self.copied(key) {
                 bytes += call.record.body_bytes();
@@ -150,7 +153,8 @@ impl Partition {
         next: Option<CallKey>,
         floor: LockToken,
     ) {
-        let CopiedRun { calls, spilled, removed, untold } = run;
+        let CopiedRun { calls, spilled, removed, untold, cdrs } = run;
+        cdrs.iter().for_each(|put| self.outbound.cdrs_mut().install(&mut self.cx, put));
         let copied = calls.iter().map(|call| call.record.header.key);
         let keys = copied.chain(spilled.iter().map(|call| call.key)).collect();
         self.drop_late_puts(KeyRange { after, to: next }, &keys, floor);

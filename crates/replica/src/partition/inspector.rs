@@ -37,6 +37,7 @@ impl<'a> Inspector<'a> {
             waiters: (calls.waiters_len() + spilling.waiters_len()) as u64,
             engines: calls.engines_len() as u64,
             tombstones: calls.removals().tombstones_len() as u64,
+            cdrs: outbound.cdrs().len(),
             quarantined: quarantine.len() as u64,
             quarantined_bytes: quarantine.bytes() as u64,
             refills_left: homes.refills_len() as u64,

@@ -63,6 +63,9 @@ impl Partition {
 
     /// The holder's effects have left.
     pub(super) fn unlock(&mut self, key: CallKey, token: LockToken) {
+        if self.outbound.cdrs().has_open() {
+            self.outbound.cdrs_mut().commit(&mut self.cx, key, token);
+        }
         let lock = self.calls.get(key).and_then(Call::lock);
         if lock.is_some_and(|lock| lock.token == token) {
             match self.calls.removal_under(key, token) {

@@ -19,6 +19,9 @@ impl Partition {
             PeerMessage::Crossed { site, calls: crossed } => {
                 outbound.peer_crossed(cx, calls, site, &crossed);
             }
+            PeerMessage::CdrsCrossed { site: _, puts } => {
+                puts.into_iter().for_each(|put| outbound.cdrs_mut().forget(put));
+            }
             PeerMessage::CopyAsk { view: _, after, calls_max } => {
                 self.give_page(from, after, calls_max);
             }
@@ -36,8 +39,8 @@ impl Partition {
                 spilling.rows_asked(cx, calls, from, asked);
             }
             PeerMessage::RowsFree { view: _, calls: free } => spilling.rows_free(cx, from, &free),
-            PeerMessage::Ship { view: _, site, id, calls: wanted, removals } => {
-                send_delegated(cx, calls, from, (site, id), &wanted, &removals);
+            PeerMessage::Ship { view: _, site, id, calls: wanted, removals, cdrs } => {
+                send_delegated(cx, calls, from, (site, id), &wanted, &removals, &cdrs);
             }
             PeerMessage::Shipped { view: _, site, id, missing, bytes, raw_bytes } => {
                 outbound.delegate_sent(cx, calls, from, (site, id), &missing, (bytes, raw_bytes));

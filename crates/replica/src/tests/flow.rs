@@ -177,7 +177,7 @@ impl Script {
                 let (token, old) = hold.expect("a lock to put under");
                 let (record, base, flags) = next_record(key, token, old, &rest[1..]);
                 self.holds.insert((engine, key), (token, Some(record.clone())));
-                bench.command(engine, Command::Put { view: VIEW, record, base, flags });
+                bench.command(engine, Command::Put { view: VIEW, record, base, flags, cdrs: None });
             }
             "unlock" => {
                 let (token, _) = self.holds.remove(&(engine, key)).expect("a lock");
@@ -191,7 +191,7 @@ impl Script {
                 let (token, old) = self.holds.remove(&(engine, key)).expect("a lock");
                 let base = old.expect("a record").header.stamp;
                 let tombstone = Tombstone { key, stamp: next_stamp(Some(base), token) };
-                bench.command(engine, Command::Delete { view: VIEW, tombstone, base });
+                bench.command(engine, Command::Delete { view: VIEW, tombstone, base, cdrs: None });
             }
             other => panic!("{other}"),
         }

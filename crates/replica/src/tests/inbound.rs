@@ -85,7 +85,8 @@ fn a_higher_epoch_makes_an_active_call_yield_even_under_its_lock() {
     let theirs = record(key(1), stamp(ours.epoch.n + 1, THERE, 1), HERE);
     assert_eq!(bench.store_dormant(theirs.clone()), DormantOutcome::Stored);
     let late = record(key(1), Stamp { token, version: Version(2), ..ours }, HERE);
-    let command = Command::Put { view: VIEW, record: late, base: Some(ours), flags: UNRELEASED };
+    let command =
+        Command::Put { view: VIEW, record: late, base: Some(ours), flags: UNRELEASED, cdrs: None };
     let held = Some(theirs.header.stamp);
     assert_eq!(refusal(&bench.command(A, command)), Refusal::NotTheBase { held });
     bench.unlock(A, key(1), token);
@@ -177,6 +178,7 @@ fn a_record_that_comes_while_a_call_begins_makes_the_beginner_step_again() {
         record: record(key(1), ours, HERE),
         base: None,
         flags: BOUNDARY,
+        cdrs: None,
     };
     let held = Some(from_there(1, 1).header.stamp);
     assert_eq!(refusal(&bench.command(A, command)), Refusal::NotTheBase { held });
@@ -197,8 +199,13 @@ fn a_removal_under_a_lock_leaves_the_lock_empty() {
     let old = old.expect("dormant");
     let base = Some(old.header.stamp);
     let next = Stamp { epoch: Epoch { n: 65_537, site: HERE }, token, version: Version(2) };
-    let command =
-        Command::Put { view: VIEW, record: record(key(1), next, THERE), base, flags: BUSY };
+    let command = Command::Put {
+        view: VIEW,
+        record: record(key(1), next, THERE),
+        base,
+        flags: BUSY,
+        cdrs: None,
+    };
     assert_eq!(refusal(&bench.command(A, command)), Refusal::NotTheBase { held: None });
     let replies = bench.unlock(A, key(1), token);
     assert_eq!(replies, [Reply::NotHere { key: key(1), turn: 2 }]);

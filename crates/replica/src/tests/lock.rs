@@ -126,7 +126,13 @@ fn a_put_needs_the_current_token_and_the_newest_base() {
     let first = bench.turn(key(1), BOUNDARY, |_| {});
     let (token, _) = bench.lock(A, key(1));
     let late = record(key(1), Stamp { version: Version(2), ..first }, HERE);
-    let put = |record: Record, base| Command::Put { view: VIEW, record, base, flags: BOUNDARY };
+    let put = |record: Record, base| Command::Put {
+        view: VIEW,
+        record,
+        base,
+        flags: BOUNDARY,
+        cdrs: None,
+    };
     let replies = bench.command(A, put(late, Some(first)));
     assert_eq!(refusal(&replies), Refusal::OldToken);
     let next = Stamp { token, version: Version(2), ..first };
@@ -147,8 +153,10 @@ fn a_version_never_goes_back() {
     let (token, _) = bench.lock(A, key(1));
     let lower = Stamp { epoch: Epoch { n: 1, site: HERE }, token, version: Version(10) };
     let record = record(key(1), lower, HERE);
-    let replies =
-        bench.command(A, Command::Put { view: VIEW, record, base: Some(first), flags: BOUNDARY });
+    let replies = bench.command(
+        A,
+        Command::Put { view: VIEW, record, base: Some(first), flags: BOUNDARY, cdrs: None },
+    );
     assert_eq!(refusal(&replies), Refusal::NotTheBase { held: Some(first) });
 }
 
@@ -233,7 +241,8 @@ fn a_lease_ends_a_lock_that_nobody_renews() {
     assert_eq!(bench.stats().counts.leases_over, 1);
     let old = record(key(1), Stamp { version: Version(2), ..bench.held(key(1)).unwrap() }, HERE);
     let base = bench.held(key(1));
-    let replies = bench.command(A, Command::Put { view: VIEW, record: old, base, flags: BUSY });
+    let replies =
+        bench.command(A, Command::Put { view: VIEW, record: old, base, flags: BUSY, cdrs: None });
     assert_eq!(refusal(&replies), Refusal::OldToken, "the token of the lock that ended");
 }
 
@@ -270,7 +279,7 @@ fn only_calls_that_begin_are_refused_for_lack_of_room() {
         local: Bytes::from(vec![0; 100]),
         ..record(key(2), Stamp { token, ..stamp }, HERE)
     };
-    let command = Command::Put { view: VIEW, record: big, base: None, flags: BOUNDARY };
+    let command = Command::Put { view: VIEW, record: big, base: None, flags: BOUNDARY, cdrs: None };
     assert_eq!(refusal(&bench.command(A, command)), Refusal::Full);
     bench.unlock(A, key(2), token);
     // The call that is held may grow beyond the bound.
@@ -287,7 +296,12 @@ fn a_delete_frees_the_waiters_and_answers_a_repetition_alike() {
     bench.ask(A, key(1), false);
     let base = old.expect("held").header.stamp;
     let stamp = Stamp { token, version: Version(2), ..base };
-    let delete = Command::Delete { view: VIEW, tombstone: Tombstone { key: key(1), stamp }, base };
+    let delete = Command::Delete {
+        view: VIEW,
+        tombstone: Tombstone { key: key(1), stamp },
+        base,
+        cdrs: None,
+    };
     let replies = bench.command(A, delete.clone());
     let stored = Reply::Stored { key: key(1), stamp };
     assert_eq!(replies, [stored.clone(), Reply::NotHere { key: key(1), turn: 3 }]);

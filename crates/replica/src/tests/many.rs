@@ -8,6 +8,7 @@ use tier_protocol::{PeerMessage, SiteMap};
 use super::*;
 use crate::{PeerNews, Sender, Shared, StoreAsk, StoreMessage, outside};
 
+mod cdrs;
 mod orders;
 
 const E: EngineId = A;
@@ -208,7 +209,8 @@ impl Site {
         (base, flags): (Option<Stamp>, PutFlags),
     ) -> Reply {
         let (view, record) = (self.view(to).number, record.clone());
-        let replies = self.command(to, engine, Command::Put { view, record, base, flags });
+        let replies =
+            self.command(to, engine, Command::Put { view, record, base, flags, cdrs: None });
         replies.into_iter().next().expect("a put is answered")
     }
 
@@ -356,7 +358,7 @@ fn a_removal_counts_from_its_unlock_on() {
     let stamp = Stamp { token, version: Version(2), ..first };
     let tombstone = Tombstone { key: key(1), stamp };
     for to in [1, 2] {
-        let delete = Command::Delete { view, tombstone, base: first };
+        let delete = Command::Delete { view, tombstone, base: first, cdrs: None };
         assert_eq!(site.command(to, E, delete), [Reply::Stored { key: key(1), stamp }]);
         assert_eq!(site.held(to, key(1)), Some(first), "others may not have the removal");
     }
@@ -380,7 +382,7 @@ fn a_late_put_does_not_bring_a_removed_call_back() {
     let stamp = Stamp { token, version: Version(2), ..first };
     let tombstone = Tombstone { key: key(1), stamp };
     for to in [1, 2] {
-        site.command(to, F, Command::Delete { view, tombstone, base: first });
+        site.command(to, F, Command::Delete { view, tombstone, base: first, cdrs: None });
     }
     for to in [1, 2] {
         site.command(to, F, Command::Unlock { view, key: key(1), token });
@@ -433,7 +435,7 @@ fn a_joiner_that_leads_later_tells_of_removals_that_had_yet_to_cross() {
         let (token, before, _) = site.lock(E, key);
         let stamp = next(key, token, before.as_ref()).header.stamp;
         let (view, tombstone) = (site.view(1).number, Tombstone { key, stamp });
-        site.command(1, E, Command::Delete { view, tombstone, base: first });
+        site.command(1, E, Command::Delete { view, tombstone, base: first, cdrs: None });
         site.command(1, E, Command::Unlock { view, key, token });
         removals.push(Entry::Tombstone(tombstone));
     }

@@ -13,7 +13,7 @@ fn promise(bench: &mut Bench, number: u8) -> Vec<Output> {
     let mut record = record(key(number), next_stamp(None, token), HERE);
     mark(&mut record, RecordHeader::WHOLE);
     let flags = PutFlags { awaits_backup: true, unreleased: true, ..BUSY };
-    bench.command(A, Command::Put { view: VIEW, record, base: None, flags });
+    bench.command(A, Command::Put { cdrs: None, view: VIEW, record, base: None, flags });
     bench.said.clone()
 }
 

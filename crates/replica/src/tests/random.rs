@@ -141,7 +141,7 @@ impl World {
         let unreleased = self.rng.below(2) == 0;
         let ended = self.rng.below(4) == 0;
         let flags = PutFlags { boundary, unreleased, ended, ..PutFlags::default() };
-        let command = Command::Put { view: VIEW, record: next.clone(), base, flags };
+        let command = Command::Put { view: VIEW, record: next.clone(), base, flags, cdrs: None };
         match self.bench.command(engine, command).as_slice() {
             [Reply::Stored { .. }] => {
                 self.newest.insert(key, stamp);
@@ -163,7 +163,7 @@ impl World {
             Some(record) if self.rng.below(6) == 0 => {
                 let base = record.header.stamp;
                 let tombstone = Tombstone { key, stamp: next_stamp(Some(base), token) };
-                let command = Command::Delete { view: VIEW, tombstone, base };
+                let command = Command::Delete { view: VIEW, tombstone, base, cdrs: None };
                 if matches!(self.bench.command(engine, command)[0], Reply::Stored { .. }) {
                     self.newest.remove(&key);
                 }
@@ -224,7 +224,13 @@ impl World {
                     let base = Some(old.header.stamp);
                     let stamp = next_stamp(base, token);
                     let next = record(key, stamp, HERE);
-                    let command = Command::Put { view: VIEW, record: next, base, flags: BOUNDARY };
+                    let command = Command::Put {
+                        view: VIEW,
+                        record: next,
+                        base,
+                        flags: BOUNDARY,
+                        cdrs: None,
+                    };
                     let replies = self.bench.command(engine, command);
                     if matches!(replies[0], Reply::Stored { .. }) {
                         self.newest.insert(key, stamp);

@@ -192,6 +192,7 @@ fn put_under(bench: &mut Seated, number: u8, counter: u64) -> Reply {
         record: record(key(number), stamp, HERE),
         base: None,
         flags: BUSY,
+        cdrs: None,
     };
     match bench.input(Input::Command { engine: A, command }) {
         [Output::Reply { reply, .. }] => reply.clone(),
@@ -229,7 +230,7 @@ fn whoever_does_not_hear_what_became_of_its_change_goes_on_in_the_view_it_knows(
     assert_eq!(next.partitions[0].members, [ReplicaId(1), ReplicaId(2)]);
     let stamp = Stamp { epoch: Epoch::of_start(HERE, 1), token: token(3), version: Version(1) };
     let record = record(key(1), stamp, HERE);
-    let command = Command::Put { view, record, base: None, flags: BUSY };
+    let command = Command::Put { view, record, base: None, flags: BUSY, cdrs: None };
     assert!(bench.input(Input::Command { engine: A, command }).is_empty(), "it is being decided");
     let said = bench.input(Input::Store(StoreMessage::Away { may_have_happened: true }));
     let stored = Reply::Stored { key: key(1), stamp };
@@ -248,7 +249,7 @@ fn a_call_that_has_rested_wakes_nobody_while_a_view_is_being_decided() {
     let (view, token) = (ViewNumber(5), token(3));
     let stamp = Stamp { epoch: Epoch::of_start(HERE, 1), token, version: Version(1) };
     let record = record(key(1), stamp, HERE);
-    let command = Command::Put { view, record, base: None, flags: BOUNDARY };
+    let command = Command::Put { view, record, base: None, flags: BOUNDARY, cdrs: None };
     bench.input(Input::Command { engine: A, command });
     bench
         .input(Input::Command { engine: A, command: Command::Unlock { view, key: key(1), token } });

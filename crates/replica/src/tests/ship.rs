@@ -87,9 +87,10 @@ fn a_removal_goes_by_the_youngest_too() {
     let stamp = next_stamp(Some(base), token);
     let view = site.replicas[&PRIMARY].view().number;
     let tombstone = Tombstone { key: key(1), stamp };
-    for command in
-        [Command::Delete { view, tombstone, base }, Command::Unlock { view, key: key(1), token }]
-    {
+    for command in [
+        Command::Delete { view, tombstone, base, cdrs: None },
+        Command::Unlock { view, key: key(1), token },
+    ] {
         for number in MEMBERS {
             site.input(number, Input::Command { engine: A, command: command.clone() });
         }
@@ -116,7 +117,8 @@ fn what_is_in_doubt_at_the_youngest_is_not_sent() {
     let view = site.replicas[&PRIMARY].view().number;
     let ship = |site: &mut Site| {
         let (calls, removals) = (vec![(key(1), first)], Vec::new());
-        let message = PeerMessage::Ship { view, site: THERE, id: 77, calls, removals };
+        let message =
+            PeerMessage::Ship { view, site: THERE, id: 77, calls, removals, cdrs: Vec::new() };
         site.input(YOUNGEST, peer(PRIMARY, message));
     };
     ship(&mut site);

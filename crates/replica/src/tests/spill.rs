@@ -353,7 +353,7 @@ fn a_call_is_torn_down_from_its_row_and_the_row_goes() {
     let base = bench.settled(&mut disk, key(1));
     let (token, _) = bench.lock_spilled(&mut disk, key(1));
     let tombstone = Tombstone { key: key(1), stamp: next_stamp(Some(base), token) };
-    bench.command(A, Command::Delete { view: VIEW, tombstone, base });
+    bench.command(A, Command::Delete { view: VIEW, tombstone, base, cdrs: None });
     assert_eq!(bench.held(key(1)), None);
     bench.serve(&mut disk);
     assert!(disk.rows.is_empty());
@@ -499,7 +499,7 @@ fn a_put_that_is_repeated_after_its_record_left_is_stored() {
     let (mut bench, mut disk) = (Bench::spilling(|_| {}), Disk::default());
     let stamp = bench.settled(&mut disk, key(1));
     let (view, record) = (VIEW, record(key(1), stamp, HERE));
-    let put = Command::Put { view, record, base: None, flags: BOUNDARY };
+    let put = Command::Put { view, record, base: None, flags: BOUNDARY, cdrs: None };
     assert_eq!(bench.command(A, put), [Reply::Stored { key: key(1), stamp }]);
     assert_eq!(bench.spilled(), 1);
 }

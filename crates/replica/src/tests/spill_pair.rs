@@ -184,7 +184,13 @@ impl Tier {
         let stamp = next_stamp(None, token);
         let mut record = record(key, stamp, HERE);
         change(&mut record);
-        let put = Command::Put { view: self.view.number, record, base: None, flags: BOUNDARY };
+        let put = Command::Put {
+            view: self.view.number,
+            record,
+            base: None,
+            flags: BOUNDARY,
+            cdrs: None,
+        };
         for member in self.all() {
             self.command(member, put.clone());
         }
@@ -216,7 +222,7 @@ impl Tier {
         self.replies.clear();
         for member in everybody.iter().filter(|member| reaches(**member)) {
             let record = record.clone();
-            self.command(*member, Command::Put { view, record, base, flags });
+            self.command(*member, Command::Put { view, record, base, flags, cdrs: None });
         }
         let stored = self.replies.iter().filter(|(_, reply)| matches!(reply, Reply::Stored { .. }));
         let stored: BTreeSet<ReplicaId> = stored.map(|(of, _)| *of).collect();
@@ -248,7 +254,7 @@ impl Tier {
         let stamp = next_stamp(Some(base), token);
         let (view, tombstone) = (self.view.number, Tombstone { key, stamp });
         for member in self.all().into_iter().filter(|member| reaches(*member)) {
-            self.command(member, Command::Delete { view, tombstone, base });
+            self.command(member, Command::Delete { view, tombstone, base, cdrs: None });
         }
     }
 

@@ -51,7 +51,8 @@ fn tell(bench: &mut Bench, disk: &mut Disk, time_ms: u64) -> Vec<(CallKey, u64)>
             let (base, before) = (record.header.stamp, record.header.topic().unwrap());
             record.header.stamp = Stamp { token, epoch: base.epoch.woken_at(HERE), ..base };
             record.header.set_topic(Some(Topic { role: Role::Watches, version, ..before }));
-            let put = Command::Put { view: VIEW, record, base: Some(base), flags: BOUNDARY };
+            let put =
+                Command::Put { view: VIEW, record, base: Some(base), flags: BOUNDARY, cdrs: None };
             for command in [put, Command::Unlock { view: VIEW, key, token }] {
                 open.extend(grants(bench.input(Input::Command { engine, command })));
             }

@@ -233,7 +233,7 @@ impl Scripted {
     fn delete(&mut self, key: CallKey, token: LockToken, base: Stamp) {
         let stamp = Stamp { token, version: Version(base.version.0 + 1), ..base };
         let tombstone = Tombstone { key, stamp };
-        self.command(Command::Delete { view: self.view(), tombstone, base });
+        self.command(Command::Delete { view: self.view(), tombstone, base, cdrs: None });
     }
 
     fn put(
@@ -249,7 +249,7 @@ impl Scripted {
         let ended = next.local == LINGERS;
         let flags = PutFlags { boundary: true, ended, ..PutFlags::default() };
         let (view, record) = (self.view(), next.clone());
-        self.command(Command::Put { view, record, base, flags });
+        self.command(Command::Put { view, record, base, flags, cdrs: None });
         next
     }
 

@@ -54,6 +54,8 @@ pub(super) enum Deed {
     },
     /// A request to the admin API of a site. The upper half of its ticket is the actor's number.
     Tell(usize, Box<Told>),
+    /// A call was answered and hung up, so it must have a bill.
+    Billable(super::bills::Billable),
     /// What the directory of a site tells its engine.
     #[cfg(test)]
     Directory(usize, Box<host::Input>),

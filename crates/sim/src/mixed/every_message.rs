@@ -18,7 +18,7 @@ use super::faults::{Episode, FOR_GOOD, Fault, OPENING, Script};
 use super::layout::{Front, Layout, Place};
 use super::net::Net;
 use super::world::Simulation;
-use super::{Bug, Outcome};
+use super::{Billing, Bug, Outcome};
 use crate::rng::Rng;
 
 /// What happens to the site.
@@ -91,6 +91,7 @@ impl Trial {
         let script = Script { story: "one blow", episodes: Vec::new(), closing: OPENING };
         let mut draws = rng.fork();
         let mut cast = Cast::new(&mut draws, &layout, &script);
+        (cast.setup.saves, cast.setup.billing) = (true, Some(Billing::Acknowledged));
         self.flow.cast(&mut cast);
         let Cast { setup, actors, .. } = cast;
         let mut net = Net::new(rng, layout, bug, shown);

@@ -9,7 +9,7 @@ use super::layout::{Front, Place};
 use super::truth::Truth;
 
 /// A change has crossed when nothing has happened for so long: a quarter of a second, and the way.
-const CROSSES_WITHIN: Duration = Duration::from_millis(350);
+pub(super) const CROSSES_WITHIN: Duration = Duration::from_millis(350);
 /// A session of 90 s is refreshed after 45 s and ended after 60 s. An outage of this length, with
 /// the pauses between repetitions, uses that up.
 const SESSIONS_BEAR: Duration = Duration::from_secs(7);
@@ -47,6 +47,8 @@ pub enum Rule {
     WrongServer,
     /// The phones of a relayed call have no session that a living relay has.
     NoSound,
+    /// A site has no bill of a call, or two, or one of another duration.
+    WrongBill,
 }
 
 /// Why a complaint is no fault of Rehome's.

@@ -141,6 +141,10 @@ impl Line {
         self.ask(now, Method::Invite, extra);
     }
 
+    pub(super) fn call_id(&self) -> Bytes {
+        self.dialog.as_ref().map(|dialog| dialog.call_id.clone()).unwrap_or_default()
+    }
+
     /// Sends a request in its call, in place of one that may still wait.
     pub(super) fn ask(&mut self, now: Duration, method: Method, extra: Vec<(HeaderName, String)>) {
         if method == Method::Bye {

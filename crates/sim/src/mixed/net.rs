@@ -11,6 +11,7 @@ use call::{Heard, Question};
 use sip_message::Bytes;
 use vocab::{Instant, SiteId, TokenSecret};
 
+use super::bills::Bills;
 use super::faults::Episode;
 use super::layout::{Layout, PLACES, Place};
 use super::planted::Bug;
@@ -38,6 +39,8 @@ pub(super) enum Mail {
     Balancer(Box<balancer::Input>),
     /// The time has come at which the process wants to be woken.
     Wake,
+    /// The disk of a site has the CDRs of this batch. A kill before that loses them.
+    Synced(u64, Vec<(call::Cdr, vocab::Epoch)>),
     /// The process reads its secret again.
     Reload,
     /// A site tries to connect to this other one.
@@ -93,6 +96,7 @@ pub(super) struct Net {
     pub(super) layout: Layout,
     pub(super) truth: Truth,
     pub(super) bug: Option<Bug>,
+    pub(super) bills: Bills,
     pub(super) report: Report,
     pub(super) trace: Trace,
     /// When the trace shows each input of each core of a site.
@@ -124,6 +128,7 @@ impl Net {
             layout,
             truth: Truth::new(layout),
             bug,
+            bills: Bills::default(),
             report: Report::default(),
             trace: Trace::new(shown.is_some()),
             inputs_during: shown.unwrap_or_default(),

@@ -52,6 +52,10 @@ pub enum Bug {
     NoNudge,
     /// A message leaves before the backup site has the state that explains it.
     ReleasedBeforeCrossed,
+    /// The CDRs of a batch that was lost are not sent again.
+    CdrsSentOnce,
+    /// A call whose BYE waited for a failover is billed until then.
+    ByeNotDated,
 }
 
 impl Bug {
@@ -79,6 +83,8 @@ impl Bug {
         (Self::RegisterStays, "register-stays", 7),
         (Self::NoNudge, "no-nudge", 4),
         (Self::ReleasedBeforeCrossed, "released-before-crossed", 0),
+        (Self::CdrsSentOnce, "cdrs-sent-once", 0),
+        (Self::ByeNotDated, "bye-not-dated", 0),
     ];
 
     /// The faults under which it shows.
@@ -117,6 +123,7 @@ impl Bug {
                 tier.replica.plant(replica::Planted::ReleasedBeforeCrossed)
             }
             Self::EndsNotSaved => tier.replica.plant(replica::Planted::EndsNotSaved),
+            Self::CdrsSentOnce => tier.replica.plant(replica::Planted::CdrsSentOnce),
             Self::SurvivorAwaitsKeyset => tier.gate.plant(site_gate::Planted::SurvivorAwaitsKeyset),
             _ => {}
         }
@@ -127,6 +134,7 @@ impl Bug {
             Self::FrozenSiteGoesOn | Self::NoFence => balancer.plant(balancer::Planted::NoFence),
             Self::PauseDoublesCalls => balancer.plant(balancer::Planted::NoPin),
             Self::NeverRearms => balancer.plant(balancer::Planted::NeverRearms),
+            Self::ByeNotDated => balancer.plant(balancer::Planted::ByeNotDated),
             Self::NoDoubt => balancer.plant(balancer::Planted::NoDoubt),
             _ => {}
         }

@@ -22,6 +22,7 @@ use servlet::{Application, NextHop};
 use sip_message::{Bytes, Host};
 use vocab::{EngineId, TokenSecret};
 
+use super::bills::Billing;
 use super::layout::{DOMAIN, EDGE, Front, Layout, Place, engine_address, inner_address, site_id};
 use super::line::PASSWORD;
 use super::net::Net;
@@ -51,6 +52,8 @@ pub(super) struct Setup {
     pub(super) chain: Vec<Deployed>,
     /// The sites save their lasting records.
     pub(super) saves: bool,
+    /// With this the sites have `[accounting]`, and their bills are judged.
+    pub(super) billing: Option<Billing>,
     /// `timers.call_max_s`.
     pub(super) call_max_s: u32,
     /// The directory verifies no login, as if it had changed while no engine looked.
@@ -115,6 +118,7 @@ impl Setup {
         let mut setting = Setting::new(site_id(site), secret, edge, applications);
         setting.chain.clone_from(&self.chain);
         setting.limits.duration_max_s = self.call_max_s;
+        setting.accounts = self.billing.is_some();
         setting.trunks.clone_from(&self.trunks);
         setting.media = self.relays.as_ref().map(|_| self.media());
         setting.packages = applications::packages::all();

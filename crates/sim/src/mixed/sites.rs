@@ -64,6 +64,7 @@ impl Sites {
         self.machines[site].host = None;
         self.disks[site].end_write(net.now);
         self.links.bury(net, site);
+        net.bills.note_kill(net.now, site);
     }
 
     /// Each process that runs probes its relays.
@@ -94,6 +95,10 @@ impl Sites {
                 host.handle_input(now, Input::Edge { from, bytes });
             }
             Mail::Host(input) => host.handle_input(now, *input),
+            Mail::Synced(batch, cdrs) => {
+                net.bills.files[site].extend(cdrs);
+                host.handle_input(now, Input::Engine(engine::Input::CdrCopiesWritten { batch }));
+            }
             Mail::Reload => {
                 let config = Box::new(self.setup.engine(net, site));
                 host.handle_input(now, Input::Engine(engine::Input::Changed(config)));
@@ -203,6 +208,10 @@ fn obey_engine(
     match output {
         engine::Output::LookUp { query, .. } => {
             net.give(LOOK_UP, here, Mail::Host(Box::new(Input::Engine(setup.find(query)))));
+        }
+        engine::Output::Cdr { account, epoch } => net.bills.files[site].push((*account, epoch)),
+        engine::Output::CdrCopies { batch, cdrs } => {
+            net.give(SYNC, here, Mail::Synced(batch, cdrs))
         }
         engine::Output::Verify(login) => {
             let user = setup.who_is(&login.name).filter(|_| !setup.denies_logins);

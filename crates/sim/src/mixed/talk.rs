@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use sip_message::{Bytes, Method};
 
-use super::actor::{Actor, Cast, Seat, Stage};
+use super::actor::{Actor, Cast, Deed, Seat, Stage};
+use super::bills::Billable;
 use super::faults::Script;
 use super::judge::{Activity, Cover, Excuse, Rule};
 use super::line::{Line, Manner, News, State};
@@ -49,6 +50,8 @@ pub(super) struct Talk {
     /// When which phone holds, the latest first.
     holds: Vec<(Duration, usize)>,
     hangs_up: usize,
+    /// When the caller heard the answer, and when the callee gave it.
+    answered_at: [Option<Duration>; 2],
     /// When each of the two phones last got a request that the other one may have caused.
     reached_at: [Option<Duration>; 2],
     /// The time of the kill that the pending request followed at once.
@@ -86,12 +89,12 @@ impl Talk {
             holds,
             hangs_up: cast.rng.below(2) as usize,
             reached_at: [None; 2],
+            answered_at: [None; 2],
             follows_kill: None,
         }
     }
 
     /// Makes it a short call at this time.
-    #[cfg(test)]
     pub(super) fn move_to(&mut self, at: Duration) {
         (self.begins_at, self.ends_at) = (at, at + Duration::from_secs(15));
         self.holds.clear();
@@ -248,6 +251,17 @@ impl Talk {
     }
 
     fn finish(&mut self, stage: &mut Stage<'_>) {
+        if let (Phase::HangingUp(since), [Some(heard), Some(given)]) =
+            (self.phase, self.answered_at)
+        {
+            stage.deeds.push(Deed::Billable(Billable {
+                call_id: self.lines[0].call_id(),
+                answered: given..=heard,
+                ended: since..=stage.now,
+                hung_up_by: self.lines[self.hangs_up].agent.local,
+                excuse: self.cover.excuse(Rule::WrongBill),
+            }));
+        }
         self.phase = Phase::Ended;
         stage.report.count("calls hung up at both phones");
         if self.cover.moves > 0 {
@@ -279,6 +293,9 @@ impl Actor for Talk {
             for news in std::mem::take(&mut self.lines[phone].news) {
                 self.take(stage, phone, news);
             }
+        }
+        for (at, line) in self.answered_at.iter_mut().zip(&self.lines) {
+            *at = at.or((line.state == State::Up).then_some(stage.now));
         }
         let is_quiet =
             |line: &Line| matches!(line.state, State::Over | State::Idle) && !line.is_busy();

@@ -4,7 +4,7 @@ mod access;
 mod rotation;
 
 use super::every_message::{Blow, Flow, Trial, difference};
-use super::{Bug, Weather, run};
+use super::{Bug, Complaint, Weather, run, run_workloads};
 
 #[test]
 fn two_runs_of_one_seed_are_the_same() {
@@ -30,14 +30,14 @@ fn rare_sequences_of_faults_harm_no_call() {
         (812_939, "a site takes a SUBSCRIBE while no balancer hears it"),
         (816_851, "such a subscription meets its twin after minutes"),
     ] {
-        let complaints = run(seed, Weather::SteadyStories, None, None).complaints;
+        let complaints = complaints_of(seed, Weather::SteadyStories);
         assert!(complaints.is_empty(), "{what}: {complaints:?}");
     }
 }
 
 #[test]
 fn a_call_that_wakes_again_and_again_is_refreshed_in_time() {
-    let complaints = run(5_134, Weather::Flapping, None, None).complaints;
+    let complaints = complaints_of(5_134, Weather::Flapping);
     assert!(complaints.is_empty(), "{complaints:?}");
 }
 
@@ -52,7 +52,20 @@ fn a_message_that_leaves_before_it_has_crossed_is_found() {
 }
 
 #[test]
+fn each_call_of_a_flow_has_its_bill_judged_at_both_sites() {
+    for (flow, calls) in [(Flow::Proxied, 1), (Flow::Fork, 1), (Flow::AttendedTransfer, 3)] {
+        let report = Trial { seed: 0, flow, blow: None }.run(None, None).report;
+        assert_eq!(report.counted("bills that are right at a site"), 2 * calls, "{flow:?}");
+    }
+}
+
+#[test]
 fn a_false_start_that_crosses_does_not_hide_its_twin_that_has_ended() {
-    let complaints = run(900_519, Weather::Stories, None, None).complaints;
+    let complaints = complaints_of(900_519, Weather::Stories);
     assert!(complaints.is_empty(), "{complaints:?}");
+}
+
+/// Runs a seed without disks and bills. They change its timing, on which its race depends.
+fn complaints_of(seed: u64, weather: Weather) -> Vec<Complaint> {
+    run_workloads(seed, weather, None, None, |_| {}).complaints
 }

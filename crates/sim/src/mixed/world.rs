@@ -67,6 +67,7 @@ impl Simulation {
     pub(super) fn run(mut self) -> Outcome {
         self.follow_truth();
         (0..self.actors.len()).for_each(|actor| self.play(actor, None, |_, _| ()));
+        let billing = self.sites.setup.billing;
         while let Some(event) = self.net.next() {
             match event {
                 Event::Arrive(place, life, mail) => self.arrive(place, life, mail),
@@ -76,6 +77,11 @@ impl Simulation {
                 }
                 Event::WakeActor(_) => {}
                 Event::Fault(number, begins) => self.fault(number, begins),
+                Event::Survey
+                    if billing.is_some() && !self.net.bills.have_settled(self.net.now) =>
+                {
+                    self.survey()
+                }
                 Event::Survey if self.actors.iter().all(|(.., at)| at.is_none()) => break,
                 Event::Survey => self.survey(),
             }
@@ -84,7 +90,8 @@ impl Simulation {
             }
         }
         let stories = self.actors.iter().flat_map(|(actor, ..)| actor.stories()).collect();
-        let Net { mut report, trace, now, messages, .. } = self.net;
+        let Net { mut report, trace, now, messages, bills, truth, .. } = self.net;
+        self.complaints.extend(billing.iter().flat_map(|it| bills.judge(*it, &truth, &mut report)));
         report.lasted = now;
         Outcome { complaints: self.complaints, report, trace, messages, stories }
     }
@@ -102,6 +109,7 @@ impl Simulation {
     fn survey(&mut self) {
         self.net.at(self.net.now + SURVEY_EVERY, Event::Survey);
         self.net.truth.advance(self.net.now);
+        self.net.bills.survey(self.net.now, &self.net.truth);
         self.survey_covers();
         self.sites.links.survey(&mut self.net);
         self.sites.probe_relays(&mut self.net);
@@ -131,6 +139,7 @@ impl Simulation {
             self.net.report.count("faults that lasted over an hour");
         }
         self.survey_covers();
+        self.net.bills.survey(self.net.now, &self.net.truth);
         self.net.truth.change(self.net.now, &fault, begins);
         self.follow_truth();
         self.survey_covers();
@@ -154,6 +163,7 @@ impl Simulation {
                 }
             } else if self.net.truth.runs(place) {
                 let (mut waiting, _) = std::mem::take(&mut self.waiting[index]);
+                waiting.iter().for_each(|mail| self.net.bills.note_stalled(self.net.now, mail));
                 // A process that goes on may look at its clock first, or at its sockets.
                 if !waiting.is_empty() && self.net.rng.chance(500) {
                     waiting.push_front(Mail::Wake);
@@ -197,6 +207,11 @@ impl Simulation {
     fn deliver(&mut self, place: Place, mail: Mail) {
         if matches!(mail, Mail::Wake) {
             self.net.wakes[place.index()] = None;
+        }
+        if let (Place::Balancer(at), Mail::Datagram(it) | Mail::Stream(it)) = (place, &mail)
+            && it.bytes.starts_with(b"BYE ")
+        {
+            self.net.bills.note_bye(self.net.now, it.from, (at, self.net.lives[place.index()]));
         }
         match place {
             Place::Site(site) => self.sites.take(&mut self.net, site, mail),
@@ -278,6 +293,7 @@ fn carry_out(net: &mut Net, (actor, edge): (usize, Place), deed: Deed) {
             let mail = if is_stream { Mail::Stream } else { Mail::Datagram };
             net.carry(Place::Outside, edge, mail(datagram));
         }
+        Deed::Billable(call) => net.bills.calls.push(call),
         #[cfg(test)]
         Deed::Directory(site, input) => {
             net.give(Duration::ZERO, Place::Site(site), Mail::Host(input))

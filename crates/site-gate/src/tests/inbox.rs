@@ -279,3 +279,17 @@ fn a_batch_goes_to_an_engine_that_reads_its_dictionary() {
     let said = bench.input(GateInput::EngineDown { engine: B });
     assert_eq!(offered(&said), [(A, second)]);
 }
+
+#[test]
+fn a_batch_that_waits_for_its_cdrs_stays_on_disk_and_holds_nothing_up() {
+    let mut bench = Bench::linked();
+    let [(first, _), (second, _)] = [1, 2].map(|id| bench.take(id));
+    let said = bench.engine(A, EngineMessage::BatchApplied { id: first });
+    assert_eq!(offered(&said), [(A, second)]);
+    assert!(!said.contains(&GateOutput::QueueRemove { row: first }));
+    let said = bench.engine(A, EngineMessage::BatchApplied { id: second });
+    assert_eq!(told(&said).map(|told| told.2), Some(0));
+    let said = bench.engine(A, EngineMessage::BatchDone { id: second, superseded: Vec::new() });
+    assert!(said.contains(&GateOutput::QueueRemove { row: second }));
+    assert_eq!(offered(&bench.pass(ms(5_100))), [(A, first)], "its engine may have died");
+}

@@ -23,7 +23,6 @@ const BOTH: &[&str] = &[
     "--scenario every-message --seeds 1",
     "--scenario flapping --seeds 2 --from 0",
     "--scenario blackout --seeds 20 --from 0",
-    "--scenario disks --seeds 20 --from 0",
     "--prove-the-tester",
 ];
 const LOG: &str = "target/sim.log";

@@ -188,7 +188,13 @@ impl Turns<'_> {
         turn.putting = Some((record.clone(), base));
         turn.stored_by = Some(Vec::new());
         let flags = PutFlags { boundary: true, ..PutFlags::default() };
-        self.tell_everybody(key, |view| Command::Put { view, record: record.clone(), base, flags });
+        self.tell_everybody(key, |view| Command::Put {
+            view,
+            record: record.clone(),
+            base,
+            flags,
+            cdrs: None,
+        });
         true
     }
 

@@ -219,6 +219,7 @@ fn what_was_forwarded_during_a_long_pause_is_dropped() {
             bytes: Bytes::from_static(b"BYE"),
             edge: None,
             telling: None,
+            delay_ms: 0,
             connected: None,
         };
         rig.say_as_gate(GateMessage::Forwarded { from: SiteId(2), message });

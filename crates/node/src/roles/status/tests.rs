@@ -29,6 +29,7 @@ fn a_balancer_tells_why_it_dropped() {
         refused: 0,
         probes: 0,
         rerouted: 0,
+        byes_undated: 0,
         detoured: 0,
         pinned: 0,
         takeovers: 0,

@@ -96,7 +96,7 @@ impl Group {
         let epoch = Epoch::of_start(HERE, 1);
         let version = Version(base.map_or(1, |base| base.version.0 + 1));
         let record = record(key, Stamp { epoch, token, version }, HERE);
-        self.tell(A, &Command::Put { view: self.view.number, record, base, flags });
+        self.tell(A, &Command::Put { view: self.view.number, record, base, flags, cdrs: None });
         self.tell(A, &Command::Unlock { view: self.view.number, key, token });
     }
 

@@ -1,11 +1,13 @@
 //! Phones whose users take one step after the other, each when the one before is complete.
 
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use sip_message::{Bytes, HeaderName, Limits, Message, Method, parse_datagram};
 
-use crate::mixed::actor::{Actor, Seat, Stage};
+use crate::mixed::actor::{Actor, Deed, Seat, Stage};
+use crate::mixed::bills::Billable;
 use crate::mixed::faults::OPENING;
 use crate::mixed::judge::{Activity, Cover, Rule};
 use crate::mixed::layout::DOMAIN;
@@ -16,11 +18,13 @@ use crate::mixed::users::Binding;
 const PAUSE: Duration = Duration::from_millis(200);
 /// A step is complete within this time, a failover and a forward included.
 const STEP_MAX: Duration = Duration::from_secs(20);
-/// Before the first BYE, so that a transaction that was left open has timed out, and ended its call.
+/// Before the first BYE, so that a transaction that was left open has timed out, and ended its
+/// call.
 const TALK: Duration = Duration::from_secs(36);
 /// After the last step, so that a frozen site has gone on.
 const TAIL: Duration = Duration::from_secs(8);
-/// The phone that a call is transferred to, and its second line, for a call that replaces the first.
+/// The phone that a call is transferred to, and its second line, for a call that replaces the
+/// first.
 const TARGET: usize = 3;
 const SECOND_LINE: usize = 5;
 
@@ -54,6 +58,11 @@ pub(super) struct Play {
     /// When that step fails, or else the next one is taken.
     due_at: Option<Duration>,
     has_talked: bool,
+    /// When a callee has last answered.
+    answered_at: Duration,
+    /// The calls that are up: the caller's line, its Call-ID, and from the answer until it heard
+    /// it.
+    calls: Vec<(usize, Bytes, RangeInclusive<Duration>)>,
     refer_to: String,
     /// What the user of each line has noticed.
     stories: Vec<Vec<String>>,
@@ -75,6 +84,8 @@ impl Play {
             taken: None,
             due_at: Some(OPENING),
             has_talked: false,
+            answered_at: Duration::ZERO,
+            calls: Vec::new(),
             refer_to: String::new(),
             stories: vec![Vec::new(); SECOND_LINE + 1],
         }
@@ -123,7 +134,30 @@ impl Play {
     fn is_complete(&self, step: &Step) -> bool {
         match step {
             Step::Ring(..) => self.lines[1].state == State::Ringing,
+            Step::Bye(_) if self.calls.iter().all(|it| self.lines[it.0].state == State::Up) => {
+                false
+            }
             _ => self.lines.iter().all(|line| !line.is_busy() && line.state != State::Ringing),
+        }
+    }
+
+    /// The step that is complete now may have begun or ended a call that must be billed.
+    fn note_bill(&mut self, stage: &mut Stage<'_>) {
+        let Self { lines, calls, .. } = self;
+        match (&self.taken, self.due_at) {
+            (Some(Step::Dial(line, _) | Step::Follow(line)), _) => {
+                calls.push((*line, lines[*line].call_id(), self.answered_at..=stage.now));
+            }
+            (Some(Step::Bye(by)), Some(due_at)) => {
+                let over = calls.extract_if(.., |(line, ..)| lines[*line].state == State::Over);
+                for (_, call_id, answered) in over {
+                    let (ended, hung_up_by) =
+                        (due_at - STEP_MAX..=stage.now, lines[*by].agent.local);
+                    let call = Billable { call_id, answered, ended, hung_up_by, excuse: None };
+                    stage.deeds.push(Deed::Billable(call));
+                }
+            }
+            _ => {}
         }
     }
 
@@ -195,10 +229,15 @@ impl Actor for Play {
             return binding.act(stage);
         }
         for line in 0..self.lines.len() {
+            let rang = self.lines[line].state == State::Ringing;
             self.lines[line].wake(now);
+            if rang && self.lines[line].state == State::Up {
+                self.answered_at = now;
+            }
             self.note_news(stage, line);
         }
         if self.taken.as_ref().is_some_and(|step| self.is_complete(step)) {
+            self.note_bill(stage);
             (self.taken, self.due_at) = (None, Some(now + self.pause()));
         }
         if self.due_at.take_if(|at| *at <= now).is_some() {

@@ -98,13 +98,15 @@ pub(super) fn put() -> TierFrame {
         unreleased: true,
         ..PutFlags::default()
     };
-    let command = Command::Put { view: VIEW, record: record(), base: Some(BASE), flags };
+    let command =
+        Command::Put { view: VIEW, record: record(), base: Some(BASE), flags, cdrs: None };
     TierFrame::Command { partition: PARTITION, command }
 }
 
 fn put_ended() -> TierFrame {
     let flags = PutFlags { ended: true, ..PutFlags::default() };
-    let command = Command::Put { view: VIEW, record: record(), base: Some(BASE), flags };
+    let command =
+        Command::Put { view: VIEW, record: record(), base: Some(BASE), flags, cdrs: None };
     TierFrame::Command { partition: PARTITION, command }
 }
 
@@ -122,7 +124,8 @@ const VETOED: [&str; 8] = [
 
 fn put_vetoed(veto: Veto) -> TierFrame {
     let flags = PutFlags { veto: Some(veto), ..PutFlags::default() };
-    let command = Command::Put { view: VIEW, record: record(), base: Some(BASE), flags };
+    let command =
+        Command::Put { view: VIEW, record: record(), base: Some(BASE), flags, cdrs: None };
     TierFrame::Command { partition: PARTITION, command }
 }
 
@@ -154,7 +157,7 @@ fn commands() -> Vec<(&'static str, TierFrame)> {
         ("store_labelled", Command::StoreDormant { view, batch, record: labelled() }),
         ("unlock", Command::Unlock { view, key, token }),
         ("renew", Command::Renew { view, key, token }),
-        ("delete", Command::Delete { view, tombstone, base: BASE }),
+        ("delete", Command::Delete { view, tombstone, base: BASE, cdrs: None }),
         ("store_dormant", Command::StoreDormant { view, batch, record: record().trimmed() }),
         ("store_tombstone", Command::StoreTombstone { view, batch, tombstone }),
         ("poisoned", Command::Poisoned { view, key, strike: strike(StrikeKind::Panicked) }),
@@ -258,13 +261,27 @@ fn told() -> SiteMessage {
 
 fn heard() -> SiteMessage {
     let (hearing, call) = (crate::Hearing::Repeated, "call".into());
-    telling(crate::Telling::Heard { engine: EngineId(3), ticket: 7, hearing, call })
+    telling(crate::Telling::Heard {
+        is_unprotected: false,
+        engine: EngineId(3),
+        ticket: 7,
+        hearing,
+        call,
+    })
 }
 
 fn message(source: &str) -> ForwardedMessage {
     let source = source.parse().expect("an address");
     let bytes = Bytes::from_static(b"BYE sip:b@example.net SIP/2.0\r\n\r\n");
-    ForwardedMessage { key: KEY, source, edge: None, bytes, connected: None, telling: None }
+    ForwardedMessage {
+        key: KEY,
+        source,
+        edge: None,
+        bytes,
+        delay_ms: 0,
+        connected: None,
+        telling: None,
+    }
 }
 
 fn links() -> Vec<(&'static str, TierFrame)> {
@@ -298,6 +315,7 @@ fn links() -> Vec<(&'static str, TierFrame)> {
         ("engine_pull", TierFrame::Engine(EngineMessage::Pull { key, turn })),
         ("engine_read", TierFrame::Engine(EngineMessage::Read { key, turn })),
         ("engine_batch_done", TierFrame::Engine(EngineMessage::BatchDone { id, superseded })),
+        ("engine_batch_applied", TierFrame::Engine(EngineMessage::BatchApplied { id })),
         ("engine_batch_deferred", TierFrame::Engine(EngineMessage::BatchDeferred { id })),
         (
             "engine_batch_poison",
@@ -414,7 +432,7 @@ fn peers() -> Vec<(&'static str, TierFrame)> {
     let stamps = vec![(key, STAMP)];
     let (site, id, missing) = (SiteId(2), 7, vec![key]);
     let (calls, removals) = (stamps.clone(), stamps.clone());
-    let ship = PeerMessage::Ship { view, site, id, calls, removals };
+    let ship = PeerMessage::Ship { view, site, id, calls, removals, cdrs: Vec::new() };
     let shipped = PeerMessage::Shipped { view, site, id, missing, bytes: 300, raw_bytes: 500 };
     [
         ("ping", PeerMessage::Ping { number }),
@@ -431,6 +449,7 @@ fn peers() -> Vec<(&'static str, TierFrame)> {
         ("repaired", repaired(vec![copied()], vec![])),
         ("repaired_spilled", repaired(vec![], vec![spilled()])),
         ("crossed", PeerMessage::Crossed { site: SiteId(2), calls: stamps.clone() }),
+        ("cdrs_crossed", PeerMessage::CdrsCrossed { site, puts: stamps.clone() }),
         ("ship", ship),
         ("shipped", shipped),
         ("spilled", PeerMessage::Spilled { view, calls: stamps.clone() }),
@@ -746,14 +765,17 @@ fn a_kept_batch_is_read_as_ever() {
     // Only reading is compared: another zstd may compress in another way.
     let entries = [Entry::Record(record().trimmed()), Entry::Tombstone(TOMBSTONE)];
     let twenty: Vec<_> = entries.iter().cloned().cycle().take(20).collect();
+    let cdrs = vec![crate::PutCdrs { key: KEY, stamp: STAMP, bytes: "a bill".into() }];
     let messages = [
         ("as_is", batch::encode(&entries[1..])),
         ("zstd", batch::encode(&twenty)),
         ("dictionary_1", batch::encode_for(&entries, 1).bytes),
+        ("cdrs", batch::encode_with_cdrs(&entries, &cdrs, 1).bytes),
     ];
     let golden = golden("batch.txt", &messages);
     assert_eq!(batch::decode(&golden["as_is"], MAX), Ok(entries[1..].to_vec()));
     assert_eq!(batch::decode(&golden["zstd"], MAX), Ok(twenty));
+    assert_eq!(batch::decode_cdrs(&golden["cdrs"], MAX), Ok(cdrs));
     assert_eq!(batch::dictionary_of(&golden["dictionary_1"]), 1);
     assert_eq!(batch::decode(&golden["dictionary_1"], MAX), Ok(entries.to_vec()));
 }

@@ -56,7 +56,7 @@ struct Content {
 /// The size of an input from outside the site, whose sender repeats it if it is dropped.
 fn outside_bytes(input: &Input) -> Option<usize> {
     match input {
-        Input::Datagram { bytes, .. } => Some(bytes.len()),
+        Input::Datagram { bytes, .. } | Input::Delayed { bytes, .. } => Some(bytes.len()),
         // It stays in front of its datagram.
         Input::Repeats => Some(0),
         Input::Refused(_) => Some(0),

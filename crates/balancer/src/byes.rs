@@ -1,0 +1,89 @@
+//! Remembers when the BYEs came that a silent site has missed, so that their calls are billed until
+//! then and not until the failover.
+//!
+//! A repetition alone proves no delay: a caller could have a BYE refused, talk on, and repeat it.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use vocab::{CallKey, Instant, SiteId};
+
+/// BYEs in each of the two tables.
+const BYES_MAX: usize = 32_768;
+/// A phone repeats a BYE for 64 T1 (RFC 3261 §17.1.2.2).
+const REPEATED_FOR: Duration = Duration::from_secs(32);
+
+#[derive(Debug, Default)]
+pub(crate) struct Byes {
+    /// Those that were sent so lately that their site may have been dead already.
+    sent: VecDeque<(Instant, CallKey, SiteId)>,
+    missed: BTreeMap<CallKey, Instant>,
+    /// Missed ones for which there was no room.
+    pub(crate) forgotten: u64,
+}
+
+impl Byes {
+    /// A BYE has come. `to` is the site that gets it, if any does.
+    pub(crate) fn note(&mut self, now: Instant, call: CallKey, to: Option<SiteId>) {
+        let Some(site) = to else { return self.miss(now, call) };
+        if self.sent.len() >= BYES_MAX {
+            self.sent.pop_front();
+        }
+        self.sent.push_back((now, call, site));
+    }
+
+    fn miss(&mut self, at: Instant, call: CallKey) {
+        if let Some(first) = self.missed.get_mut(&call) {
+            *first = at.min(*first);
+        } else if self.missed.len() < BYES_MAX {
+            self.missed.insert(call, at);
+        } else {
+            self.forgotten += 1;
+        }
+    }
+
+    /// Counts what was sent to the `silent` sites as missed. Silence shows within `shows_within`.
+    pub(crate) fn review(&mut self, now: Instant, silent: &[SiteId], shows_within: Duration) {
+        let mut sent = std::mem::take(&mut self.sent);
+        sent.drain(..sent.partition_point(|(at, ..)| now.since(*at) > shows_within));
+        for site in silent {
+            let lost = sent.iter().filter(|(.., to)| to == site);
+            lost.for_each(|(at, call, _)| self.miss(*at, *call));
+            sent.retain(|(.., to)| to != site);
+        }
+        self.sent = sent;
+        self.missed.retain(|_, at| now.since(*at) <= REPEATED_FOR);
+    }
+
+    /// How long ago the first BYE of the call came, if a site has missed it.
+    pub(crate) fn delay(&self, now: Instant, call: CallKey) -> Option<Duration> {
+        self.missed.get(&call).map(|at| now.since(*at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn only_a_bye_that_a_site_may_have_missed_is_delayed() {
+        let (mut byes, at) = (Byes::default(), |s| Instant(0) + SECOND * s);
+        let calls @ [old, lost, served, kept] = [1, 2, 3, 4].map(|it| CallKey([it; 16]));
+        byes.note(at(1), old, Some(SiteId(1)));
+        byes.note(at(4), lost, Some(SiteId(1)));
+        byes.note(at(4), served, Some(SiteId(2)));
+        byes.note(at(5), lost, None);
+        byes.note(at(5), kept, None);
+        byes.review(at(5), &[SiteId(1)], SECOND);
+        let delays = calls.map(|call| byes.delay(at(7), call));
+        assert_eq!(delays, [None, Some(3 * SECOND), None, Some(2 * SECOND)]);
+        byes.review(at(38), &[], SECOND);
+        assert!(byes.missed.is_empty() && byes.sent.is_empty());
+        for call in 0..BYES_MAX as u128 + 2 {
+            byes.note(at(40), CallKey(call.to_be_bytes()), None);
+        }
+        assert_eq!(byes.forgotten, 2);
+    }
+}

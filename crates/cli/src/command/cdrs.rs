@@ -1,0 +1,185 @@
+//! `rehome cdrs`: prints page after page, since a month of calls need not fit into memory.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::process::ExitCode;
+
+use admin_api::{CdrLine, CdrQuery, CdrsReply};
+use clap::Args;
+use jiff::tz::TimeZone;
+use jiff::{Span, Timestamp, civil};
+
+use super::Target;
+use crate::client::{Client, ClientError};
+use crate::print::steers;
+
+/// The exit status when some of those that were asked did not answer.
+const INCOMPLETE: u8 = 3;
+
+/// `rehome cdrs`
+#[derive(Clone, Debug, Args)]
+pub struct CdrsArguments {
+    /// Only calls that ended then or later: a date or time in UTC, a time with an offset, or a
+    /// span before now, such as 2h.
+    #[arg(long, value_name = "TIME", value_parser = |text: &str| moment(text, Timestamp::now()))]
+    pub from: Option<u64>,
+    /// Only calls that ended before then.
+    #[arg(long, value_name = "TIME", value_parser = |text: &str| moment(text, Timestamp::now()))]
+    pub to: Option<u64>,
+    /// The admin address of a balancer, or those of engines with commas between them.
+    /// REHOME_ADMIN when absent.
+    #[arg(long, default_value = crate::address::all_by_default())]
+    #[arg(value_name = "URL,...", value_delimiter = ',')]
+    pub admin: Vec<String>,
+    /// The nodes' token; REHOME_TOKEN when absent.
+    #[arg(long)]
+    pub token: Option<String>,
+    /// Prints a line of JSON for each call, with all fields of the accounting files.
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// A time as people write it, in ms since 1970.
+fn moment(text: &str, now: Timestamp) -> Result<u64, &'static str> {
+    let in_utc = |_| TimeZone::UTC.to_timestamp(text.parse::<civil::DateTime>()?);
+    let ago = |_| {
+        let span = text.parse::<Span>()?.abs();
+        now.to_zoned_datetime(TimeZone::UTC).checked_sub(span).map(|at| at.timestamp())
+    };
+    let at = text.parse::<Timestamp>().or_else(in_utc).or_else(ago);
+    at.map(|at| u64::try_from(at.as_millisecond()).unwrap_or(0))
+        .map_err(|_| "write for example 2026-11-01, 2026-11-01T08:00+01:00 or 2h")
+}
+
+/// The nodes that have answered so far, and why the others have not.
+#[derive(Default)]
+struct Sources {
+    clients: Vec<(String, Client)>,
+    missing: BTreeMap<String, String>,
+}
+
+impl Sources {
+    fn ask(&mut self, ask: impl Fn(&Client) -> Result<CdrsReply, ClientError>) -> Vec<CdrsReply> {
+        let mut pages = Vec::new();
+        self.clients.retain(|(admin, client)| match ask(client) {
+            Ok(page) => {
+                pages.push(page);
+                true
+            }
+            Err(error) => {
+                self.missing.insert(admin.clone(), error.to_string());
+                false
+            }
+        });
+        let sites = pages.iter().flat_map(|page| &page.missing);
+        self.missing.extend(sites.map(|(site, why)| (format!("site {site}"), why.clone())));
+        pages
+    }
+
+    /// `None` when nobody answers.
+    fn page(&mut self, query: &CdrQuery) -> Option<CdrsReply> {
+        let mut page = CdrsReply::merge(self.ask(|it| it.get(&query.path())), query.limit());
+        if self.clients.len() > 1 {
+            let ids = page.ids();
+            for ranks in self.ask(|client| client.post("/v1/cdrs/ranks", &ids)) {
+                page.drop_outranked(ranks);
+            }
+        }
+        (!self.clients.is_empty()).then_some(page)
+    }
+}
+
+pub(crate) fn run(arguments: &CdrsArguments) -> ExitCode {
+    let mut sources = Sources::default();
+    let listed = list(arguments, &mut sources, &mut io::BufWriter::new(io::stdout()));
+    for (who, why) in &sources.missing {
+        eprintln!("no CDRs from {who}: {why}");
+    }
+    match listed {
+        Ok(()) if sources.missing.is_empty() => ExitCode::SUCCESS,
+        Ok(()) => ExitCode::from(INCOMPLETE),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) -> io::Result<()> {
+    let CdrsArguments { from, to, admin, token, json } = arguments.clone();
+    if to.is_some() && to < from {
+        return Err(io::Error::other("--to is before --from: swap them"));
+    }
+    for admin in admin {
+        let target = Target { admin: admin.clone(), token: token.clone(), json };
+        sources.clients.push((admin, target.client().map_err(io::Error::other)?));
+    }
+    let mut query = CdrQuery { from_ms: from, to_ms: to, ..CdrQuery::default() };
+    let (mut calls, mut talk_ms) = (0_u64, 0);
+    loop {
+        let page = sources.page(&query).ok_or_else(|| io::Error::other("no node lists CDRs"))?;
+        for cdr in &page.cdrs {
+            if calls == 0 && !json {
+                writeln!(out, "{}", row(["ended", "seconds", "why", "site", "payer", "dialled"]))?;
+            }
+            writeln!(out, "{}", if json { serde_json::to_string(cdr)? } else { row_of(cdr) })?;
+            calls += 1;
+            talk_ms += duration_ms(cdr).unwrap_or(0);
+        }
+        query.cursor = page.next;
+        if query.cursor.is_none() {
+            break;
+        }
+    }
+    if !json {
+        writeln!(out, "calls: {calls}, seconds: {}", seconds(talk_ms))?;
+    }
+    out.flush()
+}
+
+fn duration_ms(cdr: &CdrLine) -> Option<u64> {
+    Some(cdr.ended_ms.saturating_sub(cdr.rest.get("answered_ms")?.as_u64()?))
+}
+
+fn seconds(ms: u64) -> String {
+    format!("{}.{:03}", ms / 1_000, ms % 1_000)
+}
+
+fn row([ended, seconds, why, site, payer, dialled]: [&str; 6]) -> String {
+    let row = format!("{ended:<20} {seconds:>10}  {why:<10} {site:>4}  {payer:<32} {dialled}");
+    row.replace(steers, "?")
+}
+
+fn row_of(cdr: &CdrLine) -> String {
+    let text = |name| cdr.rest.get(name).and_then(|value| value.as_str()).unwrap_or("-");
+    let ended = Timestamp::from_second((cdr.ended_ms / 1_000) as i64).unwrap_or_default();
+    let status = cdr.rest.get("status").and_then(|status| status.as_u64());
+    let why = status.map_or_else(|| cdr.why.clone(), |status| format!("{} {status}", cdr.why));
+    let duration = duration_ms(cdr).map_or_else(|| "-".into(), seconds);
+    let site = cdr.epoch.site.to_string();
+    row([&ended.to_string(), &duration, &why, &site, text("payer"), text("dialled")])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_is_a_date_a_moment_or_a_span_before_now() {
+        let now = "1970-01-03T00:00Z".parse().unwrap();
+        let hours = |text| moment(text, now).ok().map(|ms| ms / 3_600_000);
+        let texts = ["1970-01-02", "1970-01-02 08:00", "1970-01-02T08:00+01:00", "2h", "1d ago"];
+        assert_eq!(texts.map(hours), [24, 32, 31, 46, 24].map(Some));
+        assert_eq!(["soon", "17", "1970-13-01"].map(hours), [None; 3]);
+    }
+
+    #[test]
+    fn a_row_has_the_duration_and_nothing_that_steers_a_terminal() {
+        let line = r#"{"id": "a", "epoch": {"n": 1, "site": 2}, "why": "bye", "ended_ms": 62050,
+            "answered_ms": 1000, "payer": "a\u001b[2J"}"#;
+        let row = row_of(&serde_json::from_str(line).unwrap());
+        let words: Vec<_> = row.split_whitespace().collect();
+        assert_eq!(words, ["1970-01-01T00:01:02Z", "61.050", "bye", "2", "a?[2J", "-"]);
+    }
+}

@@ -1,0 +1,142 @@
+//! What an engine does with CDRs: it dates them, gives them to the replicas with their put, and
+//! has those of other sites written before their batch leaves the queue.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use call::{Cdr, Effect, Setting};
+use servlet::EndReason;
+use sip_message::Method;
+use tier_protocol::{EngineMessage, batch};
+use vocab::{Epoch, Instant};
+
+use crate::arrival::Arrival;
+use crate::input_output::Output;
+use crate::stats::Stats;
+use crate::tier::Tier;
+
+/// A batch that is offered again after so long waits for the disk no more. Otherwise a broken disk
+/// would fill the queue, and the other site's calls would lose their protection.
+const DISK_WAIT: Duration = Duration::from_secs(4);
+/// Batches that may wait for the disk.
+const UNWRITTEN_MAX: usize = 4_096;
+
+/// Delayed datagrams that are awaited, and the longest of them.
+const DELAYED_MAX: usize = 1_024;
+const DELAYED_BYTES_MAX: usize = 4_096;
+/// A phone repeats a BYE for 64 T1 (RFC 3261 §17.1.2.2).
+const REPEATED_FOR: Duration = Duration::from_secs(32);
+
+/// The datagrams that [`crate::Input::Delayed`] has announced, and when each first came.
+#[derive(Debug, Default)]
+pub(crate) struct Delayed(BTreeMap<Vec<u8>, Instant>);
+
+impl Delayed {
+    pub(crate) fn note(&mut self, now: Instant, bytes: &[u8], by: Duration, stats: &mut Stats) {
+        self.0.retain(|_, at| now.since(*at) <= REPEATED_FOR);
+        if self.0.len() >= DELAYED_MAX || bytes.len() > DELAYED_BYTES_MAX {
+            stats.byes_undated += 1;
+            return;
+        }
+        let first = self.0.entry(bytes.into()).or_insert(now);
+        *first = (now - by).min(*first);
+    }
+
+    /// When a datagram that has come now came first.
+    #[inline]
+    pub(crate) fn take(&mut self, now: Instant, bytes: &[u8]) -> Instant {
+        if self.0.is_empty() {
+            return now;
+        }
+        self.0.remove(bytes).filter(|at| now.since(*at) <= REPEATED_FOR).unwrap_or(now)
+    }
+}
+
+/// Ends the CDRs that a BYE has caused when that BYE first came: it may have waited for a failover.
+/// `cause` is the BYE, or in a proxied call the response to it.
+pub(crate) fn backdate(effects: &mut [Effect], cause: &Arrival) {
+    let is_bye = cause.request().is_some_and(|request| request.method == Method::Bye);
+    for effect in effects {
+        if let Effect::Cdr(cdr) = effect
+            && (is_bye || cdr.why == EndReason::Bye)
+        {
+            cdr.backdate(cause.came_at);
+        }
+    }
+}
+
+/// Gives a CDR its wall time if an older release has stored it without one.
+pub(crate) fn date(cdr: &mut Cdr, now: Instant, setting: &Setting) {
+    if cdr.ended_ms == 0 {
+        let ended_at = std::mem::replace(&mut cdr.ended_at, now);
+        cdr.ended_ms = setting.wall_ms(now);
+        cdr.backdate(ended_at);
+    }
+}
+
+/// The CDRs among the effects of a put, as the replicas get them.
+pub(crate) fn pack(effects: &mut [Effect], now: Instant, setting: &Setting) -> Option<Bytes> {
+    let mut packed = None;
+    for effect in effects {
+        if let Effect::Cdr(cdr) = effect {
+            date(cdr, now, setting);
+            cdr.pack(packed.get_or_insert_with(BytesMut::new));
+        }
+    }
+    packed.map(BytesMut::freeze)
+}
+
+/// The CDRs of a batch; `None` if any makes no sense.
+pub(crate) fn of_batch(bytes: &[u8], bytes_max: usize) -> Option<Vec<(Cdr, Epoch)>> {
+    let mut all = Vec::new();
+    for put in batch::decode_cdrs(bytes, bytes_max).ok()? {
+        all.extend(Cdr::unpack(put.bytes).ok()?.into_iter().map(|cdr| (cdr, put.stamp.epoch)));
+    }
+    Some(all)
+}
+
+/// The batches whose entries are stored and whose CDRs are on their way to the disk. Each has its
+/// age at that time, and the message that takes it off the queue.
+#[derive(Debug, Default)]
+pub(crate) struct Unwritten(BTreeMap<u64, (Duration, EngineMessage)>);
+
+impl Unwritten {
+    /// Has the CDRs written, and keeps `last` for the gate until they are.
+    pub(crate) fn write(
+        &mut self,
+        (tier, stats): (&mut Tier, &mut Stats),
+        (id, age): (u64, Duration),
+        cdrs: Vec<(Cdr, Epoch)>,
+        last: EngineMessage,
+    ) {
+        tier.push(Output::Gate(EngineMessage::BatchApplied { id }));
+        tier.push(Output::CdrCopies { batch: id, cdrs });
+        self.0.insert(id, (age, last));
+        if let Some(oldest) = self.0.keys().next().filter(|_| self.0.len() > UNWRITTEN_MAX) {
+            stats.batches_unwritten += 1;
+            self.release(tier, *oldest);
+        }
+    }
+
+    /// Lets the batch leave the queue.
+    pub(crate) fn release(&mut self, tier: &mut Tier, id: u64) {
+        tier.out.extend(self.0.remove(&id).map(|(_, last)| Output::Gate(last)));
+    }
+
+    /// Answers the offer of a batch if that waits here, and says whether it does.
+    pub(crate) fn answer_offer(
+        &mut self,
+        (tier, stats): (&mut Tier, &mut Stats),
+        (id, age): (u64, Duration),
+    ) -> bool {
+        let Some((since, _)) = self.0.get(&id) else { return false };
+        if age.saturating_sub(*since) < DISK_WAIT {
+            tier.push(Output::Gate(EngineMessage::BatchApplied { id }));
+        } else {
+            stats.batches_unwritten += 1;
+            self.release(tier, id);
+        }
+        true
+    }
+}
