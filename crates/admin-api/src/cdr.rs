@@ -71,7 +71,15 @@ impl CdrLine {
     #[must_use]
     pub fn rank(&self) -> impl Ord + use<> {
         let has_timed_out = matches!(self.why.as_str(), "expired" | "lost");
-        (!has_timed_out, self.epoch.n, Reverse(self.epoch.site), Reverse(self.ended_ms))
+        // An old copy may still ring when it wakes, and knows nothing of the answer.
+        let is_answered = self.answered_ms.is_some();
+        (
+            !has_timed_out,
+            is_answered,
+            self.epoch.n,
+            Reverse(self.epoch.site),
+            Reverse(self.ended_ms),
+        )
     }
 
     /// Its place in the order of pages. Cursors compare as texts.
@@ -149,6 +157,12 @@ mod tests {
     fn line((id, ended_ms, why, n): (&str, u64, &str, u64)) -> CdrLine {
         let epoch = CdrEpoch { n, site: 1 };
         CdrLine { id: id.into(), ended_ms, why: why.into(), epoch, ..CdrLine::default() }
+    }
+
+    #[test]
+    fn an_old_copy_that_woke_ringing_does_not_hide_the_answered_call() {
+        let answered = CdrLine { answered_ms: Some(1), ..line(("a", 9, "bye", 1)) };
+        assert!(answered.rank() > line(("a", 20, "failed", 2)).rank());
     }
 
     #[test]

@@ -273,7 +273,8 @@ impl EdgeFrame {
         flagged(frame, FLAG_REPEATED | FLAG_DELAYED, secret)
     }
 
-    /// How long ago the BYE of a call first came, if a frame that [`Self::decode`] has read says so.
+    /// How long ago the BYE of a call first came, if a frame that [`Self::decode`] has read says
+    /// so.
     #[must_use]
     pub fn delay(bytes: &[u8]) -> Option<Duration> {
         bytes.get(5).filter(|flags| *flags & FLAG_DELAYED != 0)?;

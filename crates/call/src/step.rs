@@ -26,6 +26,7 @@ use crate::state::call::Call;
 use crate::state::news::News;
 use crate::state::trunk;
 use crate::stepper::{Stepper, stepper};
+use activate::Waking;
 
 /// Rounds of due deadlines in one step: an application may set a timer that is due at once.
 const DUE_ROUNDS_MAX: usize = 64;
@@ -84,8 +85,8 @@ impl Call {
             Input::News(news) => notifying::on_news(stepper, news),
             Input::Told(told) => stepper.news.push_back(News::Told(Box::new(told.clone()))),
             Input::Due => stepper.on_due(),
-            Input::Activate => stepper.on_activate(),
-            Input::Resume { is_overdue } => activate::resume(stepper, is_overdue),
+            Input::Activate => stepper.on_activate(Waking::Trimmed),
+            Input::Resume { is_overdue } => stepper.on_activate(Waking::Whole { is_overdue }),
             Input::Nudged => {}
         };
         self.stepped(before, now, setting, |stepper| prack::around(stepper, input, sip))

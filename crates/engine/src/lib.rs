@@ -43,6 +43,7 @@ mod partition_map;
 mod planted;
 mod protection;
 mod quarantine;
+mod questions;
 mod reader;
 mod reading;
 mod receipt;

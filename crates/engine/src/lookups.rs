@@ -11,11 +11,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use call::{Heard, Question, QuestionId, Replied, Told, Whom};
-use interface::{RESOURCES, Value, json};
+use interface::{RESOURCES, json};
 use vocab::{CallKey, Instant};
 
 use crate::config::Config;
 use crate::input_output::Output;
+use crate::questions::{is_for_resource, resource_read};
 use crate::reader::{Answer, Asking, Found, Reader, Scope};
 use crate::step;
 
@@ -44,24 +45,6 @@ struct Lookup {
     reader: Reader,
     wake_at: Instant,
     until: Instant,
-}
-
-/// Whether the engine answers this question itself.
-pub(crate) fn is_lookup(question: &Question) -> bool {
-    matches!(&question.whom, Whom::Service { service, .. } if service == interface::REGISTRATIONS)
-        || resource_read(question).is_some()
-}
-
-/// Whether it reads or changes a resource.
-pub(crate) fn is_for_resource(question: &Question) -> bool {
-    matches!(&question.whom, Whom::Service { service, .. } if service == RESOURCES)
-}
-
-/// The resource that the question reads: it names one, and says nothing else.
-fn resource_read(question: &Question) -> Option<String> {
-    let body = is_for_resource(question).then_some(&question.body)?;
-    let body: Value = std::str::from_utf8(body).ok()?.parse().ok()?;
-    Some(body.as_object().filter(|all| all.len() == 1)?.get("resource")?.as_str()?.into())
 }
 
 impl Lookups {

@@ -14,7 +14,7 @@ use tier_protocol::{RecordHeader, SCHEMA_WHOLE};
 use vocab::CallKey;
 
 use crate::arrival::Arrival;
-use crate::lookups::is_lookup;
+use crate::questions::is_lookup;
 
 /// Responses that [`Tryings`] keeps. The caller of a further one retransmits its INVITE.
 const TRYINGS_MAX: usize = 4_096;

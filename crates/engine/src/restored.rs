@@ -40,7 +40,9 @@ pub(crate) fn stamp(
     let is_copy = before.has_hint_of(RecordHeader::RESTORED_COPY);
     let mark = if is_copy { RecordHeader::RESTORED_COPY } else { RecordHeader::RESTORED };
     match next {
-        Next::Over if is_copy && arrivals.is_empty() => return Tombstone::stamp_of_copy(stamp),
+        Next::Over if is_copy && arrivals.iter().all(Arrival::is_reply) => {
+            return Tombstone::stamp_of_copy(stamp);
+        }
         // An event may have taken a contact away, which must not be undone.
         Next::Lives(form) if arrivals.iter().all(|it| it.told().is_none()) => {
             form.hints.push((mark, Hint::Steady));

@@ -11,8 +11,8 @@ use crate::cache::Cached;
 use crate::engine::Engine;
 use crate::held::Stored;
 use crate::input_output::Output;
-use crate::lookups::{is_for_resource, is_lookup};
 use crate::planted::Planted;
+use crate::questions::{is_for_resource, is_lookup};
 use crate::turn::{Became, State, Storing, Turn, What};
 
 /// Puts of one turn that may be refused before its messages are dropped. Each refusal means that

@@ -7,11 +7,13 @@
 use std::time::Duration;
 
 use servlet::EndReason;
+use sip_message::StatusCode;
 use vocab::{CallKey, Instant};
 
-use super::resumed;
 use crate::dialog::leg::LegState;
 use crate::dialog::session_timer::Refresher;
+use crate::incoming::response;
+use crate::message::answer::Answer;
 use crate::message::fields::CSEQ_MAX;
 use crate::records::bindings::keep_alive;
 use crate::records::subscription;
@@ -51,54 +53,69 @@ impl Call {
             }
         }
     }
-}
 
-/// Wakes a call that has its transactions.
-pub(super) fn resume(step: &mut Stepper<'_>, is_overdue: bool) {
-    take_over(step, true);
-    if is_overdue {
-        resumed::give_up_overdue(step);
-    }
-    step.call.local.restart_timers(&step.env);
-    tell_applications(step, true);
-}
-
-fn take_over(step: &mut Stepper<'_>, has_transactions: bool) {
-    step.call.local.is_unheard = true;
-    step.call.step_over(step.env.setting);
-    step.call.local.doubt_rseqs(step.env.setting);
-    step.call.crossing.spread_deadlines(&step.env);
-    step.call.await_lost_answers(&step.env);
-    keep_alive::take_over(&mut step.call.crossing.applications, &step.env);
-    // The carrier may know only a way to the site that is gone.
-    registration::drive(step, |it| it.refresh());
-    if !step.call.crossing.chain.is_empty() {
-        step.news.push_back(News::TakenOver { has_transactions });
+    fn take_over(&mut self, env: &Env<'_>) {
+        self.local.is_unheard = true;
+        self.step_over(env.setting);
+        self.local.doubt_rseqs(env.setting);
+        self.crossing.spread_deadlines(env);
+        self.await_lost_answers(env);
+        keep_alive::take_over(&mut self.crossing.applications, env);
     }
 }
 
-fn tell_applications(step: &mut Stepper<'_>, has_transactions: bool) {
-    subscription::take_over(step, has_transactions);
-    let states = &step.call.crossing.applications;
-    let applications: Vec<u16> = states.iter().map(|state| state.index).collect();
-    for index in applications {
-        step.consult_and_follow(index, None, |application, cx| application.on_activate(cx));
-    }
+/// What a call brings along when it wakes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Waking {
+    /// Only its crossing section.
+    Trimmed,
+    /// Also its transactions, which peers have given up by now if it `is_overdue`.
+    Whole { is_overdue: bool },
 }
 
 impl Stepper<'_> {
-    pub(crate) fn on_activate(&mut self) {
-        self.call.local = self.call.early_transactions().unwrap_or_default();
-        take_over(self, false);
-        proxy::end_all(
-            &mut self.call.crossing.proxied,
-            &mut self.accounts,
-            EndReason::Lost,
-            |proxied| proxied.server_tx.is_some(),
-            &self.env,
-        );
-        self.end_unanswered();
-        tell_applications(self, false);
+    pub(super) fn on_activate(&mut self, waking: Waking) {
+        let has_transactions = waking != Waking::Trimmed;
+        if !has_transactions {
+            self.call.local = self.call.early_transactions().unwrap_or_default();
+        }
+        self.call.take_over(&self.env);
+        // The carrier may know only a way to the site that is gone.
+        registration::drive(self, |it| it.refresh());
+        if !self.call.crossing.chain.is_empty() {
+            self.news.push_back(News::TakenOver { has_transactions });
+        }
+        if waking == (Waking::Whole { is_overdue: true }) {
+            self.call.forget_overdue_answers();
+            for index in 0..self.call.local.client_txs.len() {
+                let Some(client_tx) = self.call.local.client_txs.get_mut(index) else { break };
+                if client_tx.give_up_overdue(self.env.now) {
+                    response::fail_here(
+                        self,
+                        index,
+                        Answer::new(StatusCode::SERVER_INTERNAL_ERROR),
+                    );
+                }
+            }
+        }
+        if has_transactions {
+            self.call.local.restart_timers(&self.env);
+        } else {
+            proxy::end_all(
+                &mut self.call.crossing.proxied,
+                &mut self.accounts,
+                EndReason::Lost,
+                |proxied| proxied.server_tx.is_some(),
+                &self.env,
+            );
+            self.end_unanswered();
+        }
+        subscription::take_over(self, has_transactions);
+        let states = &self.call.crossing.applications;
+        let applications: Vec<u16> = states.iter().map(|state| state.index).collect();
+        for index in applications {
+            self.consult_and_follow(index, None, |application, cx| application.on_activate(cx));
+        }
     }
 
     /// What was not answered when it crossed has lost its transactions, and what was linked with it

@@ -1,46 +1,47 @@
 //! The transactions of a call that wakes at another site. Nobody retransmitted or listened while
 //! the call slept, so that time counts against no peer.
 
-use sip_message::{Method, StatusCode};
+use sip_message::Method;
 use vocab::Instant;
 
 use crate::dialog::leg::LegState;
-use crate::incoming::response;
-use crate::message::answer::Answer;
 use crate::setting::Env;
 use crate::state::call::Call;
 use crate::state::client_transaction::{Cancel, ClientMachine, ClientTransaction};
 use crate::state::local::Local;
 use crate::state::next_hop::FALLBACK_T1;
 use crate::state::server_transaction::{ServerMachine, ServerTransaction};
-use crate::stepper::Stepper;
 use crate::transaction::{Repeat, client, invite_client, invite_server, server};
 
-/// Ends the transactions that peers have given up by now, without ending an answered call. The old
-/// home may also have completed them after its last copy.
-pub(super) fn give_up_overdue(step: &mut Stepper<'_>) {
-    let Call { crossing, local, .. } = &mut *step.call;
-    for server_tx in &mut local.server_txs {
-        let leg = server_tx.leg.and_then(|leg| crossing.leg(leg));
-        server_tx.unacknowledged.take_if(|_| leg.is_some_and(|it| it.state == LegState::Confirmed));
-    }
-    for index in 0..local.client_txs.len() {
-        let Some(client_tx) = step.call.local.client_txs.get_mut(index) else { break };
-        client_tx.is_acknowledged |= client_tx.is_accepted();
-        if client_tx.is_in_dialog && client_tx.is_pending() && *client_tx.method() != Method::Bye {
-            response::fail_here(step, index, Answer::new(StatusCode::SERVER_INTERNAL_ERROR));
-        } else if let ClientMachine::Invite(machine) = &mut client_tx.machine
+impl ClientTransaction {
+    /// Its peer has given it up by now, or the old home has completed it after its last copy.
+    /// Returns whether the caller has to fail it, which does not end an answered call.
+    pub(super) fn give_up_overdue(&mut self, now: Instant) -> bool {
+        self.is_acknowledged |= self.is_accepted();
+        if self.is_in_dialog && self.is_pending() && *self.method() != Method::Bye {
+            return true;
+        }
+        if let ClientMachine::Invite(machine) = &mut self.machine
             && matches!(machine.state, invite_client::State::Calling { .. })
         {
             // The callee may ring, so the INVITE is cancelled like one that has rung for too long.
             machine.state = invite_client::State::Proceeding;
-            (client_tx.give_up_at, client_tx.fallback) = (Some(step.env.now), None);
-            client_tx.cancel = Cancel::No;
+            (self.give_up_at, self.fallback, self.cancel) = (Some(now), None, Cancel::No);
         }
+        false
     }
 }
 
 impl Call {
+    /// No ACK comes for a 2xx this old, and its absence must not end an answered call.
+    pub(super) fn forget_overdue_answers(&mut self) {
+        for server_tx in &mut self.local.server_txs {
+            let leg = server_tx.leg.and_then(|leg| self.crossing.leg(leg));
+            let is_confirmed = leg.is_some_and(|it| it.state == LegState::Confirmed);
+            server_tx.unacknowledged.take_if(|_| is_confirmed);
+        }
+    }
+
     /// A callee may have answered while no site listened. It retransmits its 2xx within T2, so
     /// until then no phone counts as having rung in vain.
     pub(super) fn await_lost_answers(&mut self, env: &Env<'_>) {

@@ -39,7 +39,7 @@ fn set_up(home: &mut World) -> (Vec<bool>, Ua) {
         home.deliver(1, BOB, bob.answer(&invite, status));
         waits.push(home.flags.awaits_backup);
     }
-    alice.learn(&responses(home.take(ALICE)).pop().unwrap());
+    alice.learn(&responses(home.take(ALICE)).pop().expect("the caller has a response"));
     home.deliver(1, ALICE, alice.ack());
     waits.push(home.flags.awaits_backup);
     (waits, alice)

@@ -319,14 +319,10 @@ fn engine_counters(shell: &EngineShell, core: &EngineCore, map: &mut BTreeMap<St
         pulled,
         ghosts,
         bounced,
-        panics,
-        undecodable,
-        needs_newer,
-        torn_down,
-        not_torn_down,
-        refused_poison,
         orphan_grants,
     );
+    counters!(map, "engine", stats, panics, undecodable, needs_newer);
+    counters!(map, "engine", stats, torn_down, not_torn_down, refused_poison);
     counters!(map, "engine", stats, backlogs, refused_backlog, urgent_in_backlog);
     counters!(map, "engine", stats, batches_done, batches_deferred, batches_yielded);
     counters!(map, "engine", stats, batches_poison, entries_poison);

@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use tier_protocol::{Record, Refusal, Reply};
+use tier_protocol::{Record, Refusal, Reply, SiteState};
 use vocab::{CallKey, EngineId, Instant, SiteId, Stamp};
 
 use crate::calls::Calls;
@@ -95,7 +95,10 @@ impl Waits {
         } else if overdue_at.is_some_and(|at| at <= now) || slow_until > Some(now) {
             Some(Unprotected::Slow)
         } else {
-            to.lacks_calls().then_some(Unprotected::Refill)
+            // A backup site that is still fetching its keyset could not take over yet.
+            let backup = self.site.and_then(|site| cx.sites.get(&site));
+            let is_returning = backup.is_some_and(|it| it.state != SiteState::Serving);
+            (is_returning || to.lacks_calls()).then_some(Unprotected::Refill)
         };
         self.stats.lapses +=
             u64::from(why.is_some() && self.unprotected.is_none() && to.is_awaited);

@@ -85,7 +85,7 @@ pub(super) struct Bills {
     pub(super) files: [Vec<(Cdr, Epoch)>; 3],
     /// When a phone's BYE reached which life of which balancer.
     byes: Vec<(Duration, SocketAddr, (usize, u64))>,
-    /// When a site went on after a pause, with a BYE in its socket.
+    /// When a process went on after a pause, with a BYE in its socket.
     stalled_byes: Vec<Duration>,
     kills: Vec<Kill>,
     crossed_until: Duration,
@@ -110,7 +110,7 @@ impl Bills {
         self.byes.push((now, from, balancer));
     }
 
-    /// A site goes on after a pause, and this has waited for it.
+    /// A process goes on after a pause, and this has waited for it.
     pub(super) fn note_stalled(&mut self, now: Duration, mail: &Mail) {
         if matches!(mail, Mail::Datagram(it) if it.bytes.windows(4).any(|it| it == b"BYE ")) {
             self.stalled_byes.push(now);
@@ -159,7 +159,13 @@ impl Bills {
         };
         let billed = cdr.answered_at.map_or(Duration::ZERO, |at| cdr.ended_at.since(at));
         let least = call.ended.start().saturating_sub(*call.answered.end() + TOO_SHORT);
-        let most = self.end_known_at(call, truth) + TOO_LONG - *call.answered.start();
+        // A 481 of the phone that has hung up can end the call before its lost BYE comes again.
+        let end = if cdr.why == EndReason::Lost {
+            *call.ended.end()
+        } else {
+            self.end_known_at(call, truth)
+        };
+        let most = end + TOO_LONG - *call.answered.start();
         match (least..=most).contains(&billed) {
             true => Ok(()),
             false => {
@@ -171,8 +177,8 @@ impl Bills {
     /// When the balancer that got the BYE last had got it first. A foreign one tells nobody. Nor
     /// does a socket tell how long the BYE has lain in it, during a pause too short for a failover.
     fn end_known_at(&self, call: &Billable, truth: &Truth) -> Duration {
-        if let Some(at) = self.stalled_byes.iter().rfind(|at| call.ended.contains(at)) {
-            return *at;
+        if self.stalled_byes.iter().any(|at| call.ended.contains(at)) {
+            return *call.ended.end();
         }
         let byes = self.byes.iter().filter(|_| truth.layout.front != Front::Foreign);
         let mut byes =
@@ -224,6 +230,7 @@ fn best<'a>(
     let (file, id) = (file.into_iter(), |cdr: &Cdr| (cdr.key, cdr.salt, cdr.leg));
     let (billed, _) = lines(file.clone(), call).next()?;
     file.filter(|(cdr, _)| id(cdr) == id(billed)).max_by_key(|(cdr, epoch)| {
-        (!matches!(cdr.why, EndReason::Expired | EndReason::Lost), *epoch, Reverse(cdr.ended_ms))
+        let has_timed_out = matches!(cdr.why, EndReason::Expired | EndReason::Lost);
+        (!has_timed_out, cdr.answered_at.is_some(), *epoch, Reverse(cdr.ended_ms))
     })
 }
