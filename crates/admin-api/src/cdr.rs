@@ -18,6 +18,8 @@ pub struct CdrLine {
     pub epoch: CdrEpoch,
     /// Why it ended.
     pub why: String,
+    /// When it was answered, in ms since 1970.
+    pub answered_ms: Option<u64>,
     /// When it ended, in ms since 1970.
     pub ended_ms: u64,
     /// All other fields, as they are in the file.

@@ -12,15 +12,36 @@ use vocab::{Epoch, Stamp};
 use crate::arrival::Arrival;
 use crate::step::Next;
 
-/// More than a site's starts and takeovers add to an epoch.
-const LEAP: u64 = Epoch::PER_START << 16;
+/// What a second of the wall clock adds to an epoch that leaps: more than starts and takeovers do.
+const LEAP_PER_S: u64 = 16 * Epoch::PER_START;
+
+/// The silent site may have leapt too, in an earlier outage. By the wall clock the later leap wins.
+fn leap(stamp: Stamp, wall_ms: u64) -> Stamp {
+    let n = stamp.epoch.n.max(wall_ms / 1_000 * LEAP_PER_S);
+    Stamp { epoch: Epoch { n, ..stamp.epoch }, ..stamp }
+}
+
+/// The stamp of a record at a site that has started alone. A registration that begins there leaps,
+/// or an expired one on the other site's disk could outrank it, and end it.
+#[cold]
+pub(crate) fn stamp_when_alone(
+    before: Option<&RecordHeader>,
+    (ordinary, wall_ms): (Stamp, u64),
+    arrivals: &[Arrival],
+    next: &Next,
+) -> Stamp {
+    let begins = before.is_none_or(|it| it.has_hint_of(RecordHeader::ONLY_LINGERS))
+        && arrivals.iter().any(Arrival::registers)
+        && matches!(next, Next::Lives(form) if !form.call.has_ended());
+    if begins { leap(ordinary, wall_ms) } else { ordinary }
+}
 
 /// The stamp that follows a restored record, given the one of an ordinary record. While the backup
 /// site `is_silent`, the next record is marked as restored too.
 #[cold]
 pub(crate) fn stamp(
     before: &RecordHeader,
-    ordinary: Stamp,
+    (ordinary, wall_ms): (Stamp, u64),
     arrivals: &[Arrival],
     is_silent: bool,
     next: &mut Next,
@@ -35,7 +56,7 @@ pub(crate) fn stamp(
         return stamp;
     }
     if arrivals.iter().any(|it| it.registers() || it.request().is_some() && it.is_of_dialog()) {
-        return Stamp { epoch: Epoch { n: ordinary.epoch.n + LEAP, ..ordinary.epoch }, ..ordinary };
+        return leap(ordinary, wall_ms);
     }
     let is_copy = before.has_hint_of(RecordHeader::RESTORED_COPY);
     let mark = if is_copy { RecordHeader::RESTORED_COPY } else { RecordHeader::RESTORED };

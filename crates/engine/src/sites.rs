@@ -27,6 +27,8 @@ pub(crate) struct Sites {
     twins_until: Instant,
     /// The sites that were heard since this one was last in doubt. None of them has replaced it.
     settled_with: Vec<SiteId>,
+    /// No other site has answered since this engine started.
+    pub(crate) has_been_alone: bool,
 }
 
 impl Sites {
@@ -44,6 +46,7 @@ impl Sites {
             condition: Box::default(),
             twins_until: Instant(0),
             settled_with: Vec::new(),
+            has_been_alone: true,
         }
     }
 
@@ -64,6 +67,7 @@ impl Sites {
             self.start = start;
             let others = alive.into_iter().map(|(site, _)| site).filter(|site| *site != self.here);
             self.alive = others.collect();
+            self.has_been_alone &= self.alive.is_empty();
             self.wakes_on_message = wakes_on_message;
             self.inbox = inbox;
             self.waiting = waiting;

@@ -23,6 +23,7 @@ use crate::news;
 use crate::order;
 use crate::reading::Purpose;
 use crate::receipt;
+use crate::restored;
 use crate::step::{self, Failure, Form, Job, Next, Outcome, Start};
 use crate::turn::{Became, Believed, State, Storing, Turn, What};
 
@@ -376,7 +377,7 @@ impl Engine {
         self.stats.due += u64::from(due);
         self.stats.nudged += u64::from(grant.cause == Cause::Nudged);
         let unsent = !effects.is_empty() || !unsent.is_empty();
-        let stamp = stamp_of(stamp_after_disk(self, work, &turn, &mut next), &next);
+        let stamp = stamp_of(stamp_after_disk(self, now, work, &turn, &mut next), &next);
         let (what, call, became) = match (next, grant.base) {
             (Next::Over | Next::Forgotten, None) => {
                 return self.release_unchanged(key, grant, effects);
@@ -534,12 +535,26 @@ impl Engine {
 }
 
 /// The next stamp, which is another one for a record that has come back from the disk.
-fn stamp_after_disk(engine: &Engine, work: &Work<'_>, turn: &Turn, next: &mut Next) -> Stamp {
+fn stamp_after_disk(
+    engine: &Engine,
+    now: Instant,
+    work: &Work<'_>,
+    turn: &Turn,
+    next: &mut Next,
+) -> Stamp {
     let stamp = engine.next_stamp(work);
-    let before = work.start.header().filter(|it| it.is_restored());
-    let Some(before) = before.filter(|it| work.grant.base == Some(it.stamp)) else { return stamp };
-    let is_silent = engine.config.backup.is_some_and(|site| !engine.sites.is_alive(site));
-    crate::restored::stamp(before, stamp, &turn.arrivals, is_silent, next)
+    let (before, Engine { config, sites, .. }) = (work.start.header(), engine);
+    let dated = || (stamp, config.setting.wall_ms(now));
+    match before.filter(|it| it.is_restored() && work.grant.base == Some(it.stamp)) {
+        Some(before) => {
+            let is_silent = config.backup.is_some_and(|site| !sites.is_alive(site));
+            restored::stamp(before, dated(), &turn.arrivals, is_silent, next)
+        }
+        None if sites.has_been_alone && config.backup.is_some() => {
+            restored::stamp_when_alone(before, dated(), &turn.arrivals, next)
+        }
+        None => stamp,
+    }
 }
 
 /// What a turn is worked from.

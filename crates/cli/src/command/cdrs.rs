@@ -139,7 +139,7 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
 }
 
 fn duration_ms(cdr: &CdrLine) -> Option<u64> {
-    Some(cdr.ended_ms.saturating_sub(cdr.rest.get("answered_ms")?.as_u64()?))
+    Some(cdr.ended_ms.saturating_sub(cdr.answered_ms?))
 }
 
 fn seconds(ms: u64) -> String {

@@ -117,7 +117,8 @@ impl Calls {
             lock.expires_at = cx.now + cx.config.pace.lock_lease;
         }
         self.reindex(key);
-        if (base.is_none() || begins_again) && self.removals.begin_again(key, stamp) {
+        // A record that begins as ended never crosses, so the tombstone of its key is still needed.
+        if (base.is_none() && !ended || begins_again) && self.removals.begin_again(key, stamp) {
             cx.counts.begun_below_tombstone += 1;
         }
         let is_same = flags.crossing_unchanged && !is_moved && !begins_again;

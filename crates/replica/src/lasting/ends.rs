@@ -9,6 +9,7 @@ use tier_protocol::Tombstone;
 use vocab::{CallKey, Instant, SiteId};
 
 use crate::calls::Calls;
+use crate::calls::call::Call;
 use crate::context::Context;
 use crate::outbound::Outbound;
 
@@ -37,8 +38,13 @@ impl Ends {
             return;
         }
         for status in cx.sites.values().filter(|it| self.marked_for.insert(it.site)) {
-            let over = self.keys.iter().filter(|key| calls.brief(**key).is_none());
-            for &key in over {
+            // A REGISTER that only asks leaves a record that has ended, and never crosses.
+            let is_over =
+                |key| calls.brief(key).is_none() || calls.get(key).is_some_and(Call::has_ended);
+            for &key in self.keys.iter().filter(|key| is_over(**key)) {
+                if outbound.is_removal_marked(status.site, key) {
+                    continue;
+                }
                 let Some(stamp) = calls.removals().tombstone(key) else { continue };
                 // An older release would end what has begun there under the same key since.
                 let is_its_own = stamp.epoch.site == status.site && status.refills.is_some();

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tier_protocol::{DormantOutcome, Newer, Phase, Record, RecordHeader, Tombstone};
-use vocab::{CallKey, Epoch, LockToken, SiteId, Stamp, Version};
+use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, Version};
 
 use crate::calls::call::{Call, Standing};
 use crate::calls::saved::is_lasting;
@@ -20,6 +20,15 @@ use crate::partition::Partition;
 
 /// Schema number of a stub: a record without content, which tells only where the call lives.
 const STUB_SCHEMA: u32 = 0;
+/// Two ages of one state that differ by less than this differ by the link's jitter.
+const JITTER: Duration = Duration::from_millis(250);
+
+/// Whether a repetition of the held copy shows that the copy has lain in a socket, which its age
+/// does not count. Its timers would fire late by that time, and its bill would be too short.
+fn came_late(now: Instant, held: &Call, again: &Record) -> bool {
+    let is_as_it_came = !held.is_hollow() && held.header().is_some_and(|it| !it.is_restored());
+    held.standing() == Standing::Copy && is_as_it_came && again.header.age > held.age(now) + JITTER
+}
 
 fn stub(key: CallKey, epoch: Epoch, here: SiteId) -> Record {
     let header = RecordHeader {
@@ -69,7 +78,7 @@ impl Partition {
                 self.note_known(key);
                 return DormantOutcome::Superseded { held: held.epoch };
             }
-            if held == stamp && !call.is_stub() {
+            if held == stamp && !call.is_stub() && !came_late(self.cx.now, call, &record) {
                 return DormantOutcome::Stored;
             }
             let is_newest = match call.standing() {

@@ -124,10 +124,14 @@ pub(super) fn postpones(partition: &mut Partition, engine: EngineId, command: &C
 
 /// At the first sign of a home, its registrations that woke here from the disk become copies again,
 /// unless a phone has changed them. They get the lowest stamp, so whatever the home has wins. That
-/// is safe only before the home has heard of their higher epochs.
+/// is safe only while no site has heard of their higher epochs, so the home must be the backup.
 fn put_back_to_sleep(partition: &mut Partition, home: SiteId) {
     let Partition { cx, calls, postponed, .. } = partition;
-    if cx.counts.disk_restored == 0 || calls.moved_len(home) == 0 || !postponed.heard.insert(home) {
+    if cx.counts.disk_restored == 0
+        || cx.config.backup_to != Some(home)
+        || calls.moved_len(home) == 0
+        || !postponed.heard.insert(home)
+    {
         return;
     }
     let is_unchanged = |it: &RecordHeader| {

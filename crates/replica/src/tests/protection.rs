@@ -128,3 +128,14 @@ fn a_call_that_ends_before_it_has_crossed_leaves_no_copy() {
     assert!(batches(&bench.alive(&[THERE])).is_empty());
     assert_eq!(bench.crossed(ms(1_000)), []);
 }
+
+#[test]
+fn a_copy_that_came_late_gets_its_true_age_from_the_repetition() {
+    let mut bench = Bench::linked();
+    for (sent_ms, held_ms) in [(0, 0), (17_000, 17_000), (40, 17_000)] {
+        let mut copy = from_there(1, 1);
+        copy.header.age = ms(sent_ms);
+        assert_eq!(bench.store_dormant(copy), DormantOutcome::Stored);
+        assert_eq!(bench.replica.copy(bench.now, None, 1)[0].header.age, ms(held_ms));
+    }
+}

@@ -16,7 +16,7 @@ use vocab::Epoch;
 
 use super::actor::Cast;
 use super::calls::between_peers;
-use super::faults::OPENING;
+use super::faults::{Episode, Fault, OPENING};
 use super::judge::{CROSSES_WITHIN, Excuse, Rule};
 use super::layout::{Front, Place, site_of};
 use super::net::Mail;
@@ -27,6 +27,8 @@ use super::truth::Truth;
 const TOO_SHORT: Duration = Duration::from_millis(250);
 /// It may be so much too long: a BYE that is lost in a fault too brief to show comes again at T1.
 const TOO_LONG: Duration = Duration::from_millis(650);
+/// A link that works again has repeated its unacknowledged batches after this time.
+const REPEATED_WITHIN: Duration = Duration::from_secs(3);
 /// The run goes on for so long after the last call, so that its bill can cross.
 const SETTLES_WITHIN: Duration = Duration::from_secs(20);
 
@@ -88,6 +90,7 @@ pub(super) struct Bills {
     /// When a process went on after a pause, with a BYE in its socket.
     stalled_byes: Vec<Duration>,
     kills: Vec<Kill>,
+    pub(super) faults: Vec<Episode>,
     crossed_until: Duration,
     is_copying: bool,
 }
@@ -158,7 +161,8 @@ impl Bills {
             return Err(format!("{count} bills"));
         };
         let billed = cdr.answered_at.map_or(Duration::ZERO, |at| cdr.ended_at.since(at));
-        let least = call.ended.start().saturating_sub(*call.answered.end() + TOO_SHORT);
+        let least =
+            call.ended.start().saturating_sub(*call.answered.end() + TOO_SHORT + self.unaged(call));
         // A 481 of the phone that has hung up can end the call before its lost BYE comes again.
         let end = if cdr.why == EndReason::Lost {
             *call.ended.end()
@@ -172,6 +176,21 @@ impl Bills {
                 Err(format!("a bill of {billed:?} ({:?}), not {least:?} to {most:?}", cdr.why))
             }
         }
+    }
+
+    /// For how long a copy may have lain in a socket. Its home repeats it with the true age after
+    /// the pause or the cut, unless that was too brief to break the link, or another fault comes
+    /// first.
+    fn unaged(&self, call: &Billable) -> Duration {
+        let is_unrepeated = |stall: &&Episode| {
+            let follows =
+                |it: &&Episode| it.from <= stall.until + REPEATED_WITHIN && stall.from <= it.until;
+            !matches!(stall.fault, Fault::Dead(_))
+                && (call.answered.start()..=call.ended.end()).contains(&&stall.until)
+                && (stall.until - stall.from < REPEATED_WITHIN
+                    || self.faults.iter().filter(follows).count() > 1)
+        };
+        self.faults.iter().filter(is_unrepeated).map(|it| it.until - it.from).sum()
     }
 
     /// When the balancer that got the BYE last had got it first. A foreign one tells nobody. Nor

@@ -65,6 +65,20 @@ fn a_false_start_that_crosses_does_not_hide_its_twin_that_has_ended() {
     assert!(complaints.is_empty(), "{complaints:?}");
 }
 
+#[test]
+fn an_old_disk_neither_ends_a_registration_nor_brings_one_back() {
+    for (seed, what) in [
+        (108, "a restored copy expires while its home is silent"),
+        (243, "a phone asks for its contacts after their end"),
+        (278, "a registration begins anew while an expired one lies on the other disk"),
+        (550, "a third site has heard that a restored copy woke"),
+        (1_134, "it begins anew while its old end lies on the other disk"),
+    ] {
+        let complaints = run(seed, Weather::Blackout, None, None).complaints;
+        assert!(complaints.is_empty(), "{what}: {complaints:?}");
+    }
+}
+
 /// Runs a seed without disks and bills. They change its timing, on which its race depends.
 fn complaints_of(seed: u64, weather: Weather) -> Vec<Complaint> {
     run_workloads(seed, weather, None, None, |_| {}).complaints

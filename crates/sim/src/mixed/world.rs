@@ -90,6 +90,7 @@ impl Simulation {
             }
         }
         let stories = self.actors.iter().flat_map(|(actor, ..)| actor.stories()).collect();
+        self.net.bills.faults = self.episodes;
         let Net { mut report, trace, now, messages, bills, truth, .. } = self.net;
         self.complaints.extend(billing.iter().flat_map(|it| bills.judge(*it, &truth, &mut report)));
         report.lasted = now;
