@@ -194,9 +194,14 @@ impl Bills {
     }
 
     /// When the balancer that got the BYE last had got it first. A foreign one tells nobody. Nor
-    /// does a socket tell how long the BYE has lain in it, during a pause too short for a failover.
+    /// does a socket tell how long the BYE has lain in it, during a pause too short for a failover,
+    /// or in a cut link that it was forwarded over.
     fn end_known_at(&self, call: &Billable, truth: &Truth) -> Duration {
-        if self.stalled_byes.iter().any(|at| call.ended.contains(at)) {
+        let is_link = |way: &(Place, Place)| matches!(way, (Place::Site(_), Place::Site(_)));
+        let is_cut =
+            |it: &&Episode| matches!(&it.fault, Fault::Cut(ways) if ways.iter().any(is_link));
+        let healed = self.faults.iter().filter(is_cut).map(|it| &it.until);
+        if self.stalled_byes.iter().chain(healed).any(|at| call.ended.contains(at)) {
             return *call.ended.end();
         }
         let byes = self.byes.iter().filter(|_| truth.layout.front != Front::Foreign);
