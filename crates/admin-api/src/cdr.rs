@@ -52,6 +52,7 @@ pub struct CdrQuery {
 
 /// The body of `POST /v1/cdrs/ranks`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct CdrIds {
     /// The calls.
     pub ids: Vec<String>,

@@ -198,6 +198,8 @@ impl World {
     pub(crate) fn new_engine(&self, here: SiteId, clock: Clock) -> Process {
         let (id, sizes) = (EngineId(self.lives), &self.sizes);
         let mut setting = setting(here, sizes.session);
+        let wall = vocab::WallTime(self.now.since(Instant(0)).as_millis() as u64);
+        setting.wall = (clock.shows(self.now), wall);
         setting.protection.is_acknowledged = sizes.is_acknowledged;
         if sizes.is_early && id.0.is_multiple_of(2) {
             setting.early.insert(0);

@@ -92,7 +92,7 @@ impl Gate {
         self.is_open = true;
         self.is_loaded = false;
         self.peers = Peers::new(now, &self.config);
-        self.inbox = Inbox::new(&self.config);
+        self.inbox = Inbox::of_gatekeeper(&self.config, map.newest_view());
         self.pulls = Pulls::default();
         self.confirming = Confirming::default();
         // The gatekeeper before may have acknowledged what its queue has lost since.

@@ -79,6 +79,13 @@ impl Inbox {
         }
     }
 
+    /// The inbox of a gate that opens in this view. Its rows have numbers of their own, because an
+    /// engine may still be at work on a batch of the previous gatekeeper, and knows it by number.
+    pub(super) fn of_gatekeeper(config: &GateConfig, view: ViewNumber) -> Self {
+        let inbox = Self::new(config);
+        Self { next_row: inbox.next_row + (view.0 << 24), ..inbox }
+    }
+
     pub(super) fn len(&self) -> usize {
         self.items.len()
     }

@@ -182,6 +182,9 @@ pub(super) struct Cover {
     /// Why it went back to a site without the last changes of another. A request in one direction
     /// does not show that the CSeq of the other direction is high enough.
     set_back_by: Option<Excuse>,
+    /// It has moved without its only current copy. A request that works does not bring back the
+    /// time of its answer, nor which of a chain of timers have fired.
+    has_lost_its_past: bool,
     /// The sites that [`Copies::Somewhere`] may mean.
     was_up: [bool; 3],
     /// How often another site than before has spoken.
@@ -210,6 +213,7 @@ impl Cover {
             has_strayed: false,
             may_have_crossed: false,
             set_back_by: None,
+            has_lost_its_past: false,
             was_up: [false; 3],
             moves: 0,
             changed_at: Duration::ZERO,
@@ -266,6 +270,8 @@ impl Cover {
     pub(super) fn prove(&mut self, since: Duration) {
         let is_lasting = |it: &Excuse| *it != Excuse::Unaware && self.moves > 1;
         self.set_back_by = self.excuse(Rule::OutOfOrder).filter(is_lasting).or(self.set_back_by);
+        self.has_lost_its_past |=
+            self.moves > 0 && self.excuses[Excuse::SoleCopy as usize].is_some();
         for excuse in &mut self.excuses {
             excuse.take_if(|at| *at < since);
         }
@@ -279,10 +285,12 @@ impl Cover {
     }
 
     pub(super) fn excuse(&self, rule: Rule) -> Option<Excuse> {
+        let needs_past = matches!(rule, Rule::TimerTwice | Rule::WrongBill);
         Excuse::ALL
             .into_iter()
             .find(|it| self.excuses[*it as usize].is_some() && it.covers(rule))
             .or(self.set_back_by.filter(|_| rule == Rule::OutOfOrder))
+            .or((needs_past && self.has_lost_its_past).then_some(Excuse::SoleCopy))
     }
 
     /// A site has lost its memory.

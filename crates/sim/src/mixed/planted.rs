@@ -65,11 +65,11 @@ impl Bug {
         (Self::CutLinkWakesCalls, "cut-link-wakes-calls", 202),
         (Self::FrozenSiteGoesOn, "frozen-site-goes-on", 13),
         (Self::NoFence, "no-fence", 225),
-        (Self::NoAskAfterPause, "no-ask-after-pause", 34),
+        (Self::NoAskAfterPause, "no-ask-after-pause", 36),
         (Self::PauseDoublesCalls, "pause-doubles-calls", 9),
         (Self::NeverRearms, "never-rearms", 25),
         (Self::NoDoubt, "no-doubt", 233),
-        (Self::SurvivorAwaitsKeyset, "survivor-awaits-keyset", 19),
+        (Self::SurvivorAwaitsKeyset, "survivor-awaits-keyset", 7),
         (Self::EndsNotSaved, "ends-not-saved", 0),
         (Self::BackupRingsNobody, "backup-rings-nobody", 0),
         (Self::BackupChargesNothing, "backup-charges-nothing", 0),
@@ -83,7 +83,7 @@ impl Bug {
         (Self::RegisterStays, "register-stays", 7),
         (Self::NoNudge, "no-nudge", 4),
         (Self::ReleasedBeforeCrossed, "released-before-crossed", 0),
-        (Self::CdrsSentOnce, "cdrs-sent-once", 0),
+        (Self::CdrsSentOnce, "cdrs-sent-once", 8),
         (Self::ByeNotDated, "bye-not-dated", 0),
     ];
 

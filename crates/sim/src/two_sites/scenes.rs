@@ -312,7 +312,7 @@ fn d38_both_sites_take_over(seed: u64, keep: bool) -> Outcome {
 }
 
 /// Each process counts from a moment of its own, up to two hours apart; without that the run is the
-/// same, event by event: no clock of one is read by another, and none of the wall.
+/// same, event by event: no clock of one is read by another. Wall clocks are right here.
 fn d40_no_clock_is_shared(seed: u64, keep: bool) -> Outcome {
     let run = |is_skewed: bool| {
         let mut rng = Rng::new(seed);
