@@ -79,6 +79,8 @@ impl CdrLine {
         (
             !has_timed_out,
             is_answered,
+            // Such a copy may also outlive the BYE, until an operator or a timer ends it.
+            self.why == "bye",
             self.epoch.n,
             Reverse(self.epoch.site),
             Reverse(self.ended_ms),
@@ -166,6 +168,11 @@ mod tests {
     fn an_old_copy_that_woke_ringing_does_not_hide_the_answered_call() {
         let answered = CdrLine { answered_ms: Some(1), ..line(("a", 9, "bye", 1)) };
         assert!(answered.rank() > line(("a", 20, "failed", 2)).rank());
+    }
+
+    #[test]
+    fn ending_a_copy_that_missed_the_bye_does_not_lengthen_the_bill() {
+        assert!(line(("a", 2, "bye", 1)).rank() > line(("a", 27, "ended", 2)).rank());
     }
 
     #[test]

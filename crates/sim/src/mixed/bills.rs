@@ -255,6 +255,12 @@ fn best<'a>(
     let (billed, _) = lines(file.clone(), call).next()?;
     file.filter(|(cdr, _)| id(cdr) == id(billed)).max_by_key(|(cdr, epoch)| {
         let has_timed_out = matches!(cdr.why, EndReason::Expired | EndReason::Lost);
-        (!has_timed_out, cdr.answered_at.is_some(), *epoch, Reverse(cdr.ended_ms))
+        (
+            !has_timed_out,
+            cdr.answered_at.is_some(),
+            cdr.why == EndReason::Bye,
+            *epoch,
+            Reverse(cdr.ended_ms),
+        )
     })
 }
