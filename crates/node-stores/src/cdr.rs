@@ -13,6 +13,7 @@ mod index;
 
 use std::fs::File;
 use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -182,7 +183,7 @@ impl Writer {
     /// Writes the lines and has the disk keep them.
     fn keep(&mut self, text: &str) -> io::Result<()> {
         let mut file = match self.file.take() {
-            Some(file) => file,
+            Some(file) => self.reopen_if_moved(file)?,
             None => self.begin()?,
         };
         if file.metadata()?.len() >= self.rotate_bytes {
@@ -192,6 +193,20 @@ impl Writer {
         file.sync_data()?;
         self.file = Some(file);
         Ok(())
+    }
+
+    /// Another program, such as logrotate, may have moved or removed the open file. Lines that were
+    /// still written to it would be lost without an error.
+    fn reopen_if_moved(&self, file: File) -> io::Result<File> {
+        let (held, named) = (file.metadata()?, self.path.metadata().ok());
+        if named.as_ref().is_some_and(|it| (it.dev(), it.ino()) == (held.dev(), held.ino())) {
+            return Ok(file);
+        }
+        let file = open(&self.path)?;
+        if named.is_none() {
+            drop(file.set_permissions(held.permissions()));
+        }
+        Ok(file)
     }
 
     /// Another file, in the place of the one that is there. It gets the mode of that one, by which

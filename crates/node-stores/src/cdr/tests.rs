@@ -234,3 +234,18 @@ fn the_index_follows_the_files_and_gives_each_call_once() {
     write(".calls.index", "damaged".repeat(999));
     assert_eq!(ends(None, None), [1, 3, 4, 6]);
 }
+
+#[test]
+fn a_file_that_is_removed_or_replaced_is_opened_again() {
+    let scratch = Scratch::new("accounting_moved");
+    let path = scratch.path().join("calls");
+    let writer = CdrWriter::open(&path, 4_096).unwrap();
+    for (leg, is_replaced) in [(1, false), (2, true)] {
+        std::fs::remove_file(&path).unwrap();
+        if is_replaced {
+            std::fs::write(&path, "").unwrap();
+        }
+        writer.write_all(&[(account(leg), EPOCH)]).blocking_recv().unwrap();
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), line(&account(leg), EPOCH));
+    }
+}
