@@ -26,7 +26,7 @@ use super::{Given, Refusal, given};
 const READ_WITHIN: Duration = Duration::from_secs(3);
 /// A balancer waits longer, so that the engine's own refusal arrives.
 const ASKED_WITHIN: Duration = Duration::from_secs(4);
-/// A silent process is not asked again for so long, or it would delay every page.
+/// A silent process is not asked for further pages for so long, or it would delay each one.
 const SKIPPED_FOR: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
@@ -61,6 +61,9 @@ async fn page(
     let Query(query) = query.map_err(|error| Refusal::bad(error.body_text()))?;
     if query.cursor.is_some() && query.after().is_none() {
         return Err(Refusal::bad("`cursor` wants the `next` of the page before".into()));
+    }
+    if query.cursor.is_none() {
+        sources.silent_at.lock().await.clear();
     }
     let mut page = sources.ask(Question::Page(query)).await?;
     if !sources.remotes.is_empty() {
@@ -130,8 +133,8 @@ impl Sources {
         question: &Question,
     ) -> Result<Option<CdrsReply>, String> {
         let silent_at = self.silent_at.lock().await.get(&remote.address).copied();
-        if let Some(ago) = silent_at.map(|at| at.elapsed()).filter(|ago| *ago < SKIPPED_FOR) {
-            return Err(format!("no answer {} s ago", ago.as_secs()));
+        if silent_at.is_some_and(|at| at.elapsed() < SKIPPED_FOR) {
+            return Err("no answer in time".into());
         }
         let (method, path, body) = match question {
             Question::Page(query) => (Method::GET, query.path(), Bytes::new()),
