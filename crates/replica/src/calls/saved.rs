@@ -1,7 +1,6 @@
 //! Which records are saved on disk: registrations, subscriptions, resources, and whatever has been
 //! in the database. A record that was saved once is saved with each change, until its end.
 
-use tier_protocol::resource::Role;
 use tier_protocol::{RecordHeader, Tombstone};
 use vocab::CallKey;
 
@@ -10,9 +9,6 @@ use crate::config::Saves;
 use crate::context::Context;
 use crate::disk::Saved;
 
-/// The beginning of the names of resources that say who is in a call.
-const BUSY_LAMP: &str = "dialog:";
-
 /// Whether the record is long-lived by its kind.
 #[inline]
 pub(crate) fn is_lasting(header: &RecordHeader) -> bool {
@@ -20,17 +16,13 @@ pub(crate) fn is_lasting(header: &RecordHeader) -> bool {
         || !header.newer.as_bytes().is_empty() && header.topic().is_some()
 }
 
-/// Whether the record may be on disk. A busy lamp may not, because its calls do not return.
+/// Whether the record may be on disk.
 pub(crate) fn may_save(cx: &Context, header: &RecordHeader) -> bool {
-    let is_wanted = match cx.config.saves {
+    match cx.config.saves {
         Saves::Nothing => false,
         Saves::AllButRegistrations => !header.has_hint_of(RecordHeader::REGISTRAR),
         Saves::All => true,
-    };
-    is_wanted
-        && !header
-            .topic()
-            .is_some_and(|it| it.role == Role::Holds && it.name.starts_with(BUSY_LAMP))
+    }
 }
 
 impl Calls {

@@ -71,19 +71,18 @@ fn saved() -> (Bench, File) {
 }
 
 #[test]
-fn calls_busy_lamps_and_pings_cause_no_write() {
+fn a_busy_lamp_causes_a_write_and_calls_and_pings_none() {
     let (mut bench, _) = saved();
     bench.turn(key(1), UNCHANGED, |_| {});
     bench.turn(key(2), BOUNDARY, as_call);
     bench.delete(key(2));
-    for (number, name, writes) in [(3, "dialog:bob", 0), (4, "update:firmware", 1)] {
-        bench.turn(key(number), BOUNDARY, |record| {
-            as_call(record);
-            let (role, resource, name) = (Role::Holds, number.into(), name.into());
-            record.header.set_topic(Some(Topic { role, resource, version: 1, name }));
-        });
-        assert_eq!(bench.disk_asks.len(), writes);
-    }
+    assert!(bench.disk_asks.is_empty());
+    bench.turn(key(3), BOUNDARY, |record| {
+        as_call(record);
+        let (role, name) = (Role::Holds, "dialog:bob".into());
+        record.header.set_topic(Some(Topic { role, resource: 3, version: 1, name }));
+    });
+    assert_eq!(bench.disk_asks.len(), 1);
 }
 
 #[test]
