@@ -173,6 +173,15 @@ impl RecordHeader {
     /// The same of a record that was a dormant copy on that disk.
     pub const RESTORED_COPY: u16 = 255;
 
+    /// Whether this number among `hints` describes the record, and names no application.
+    #[must_use]
+    pub fn is_flag(number: u16) -> bool {
+        matches!(
+            number,
+            Self::ONLY_LINGERS..=Self::TENTATIVE | Self::RESTORED | Self::RESTORED_COPY
+        )
+    }
+
     /// Whether [`Self::WHOLE`] is among `hints`.
     #[must_use]
     pub fn is_whole(&self) -> bool {
@@ -185,18 +194,11 @@ impl RecordHeader {
         self.has_hint_of(Self::TENTATIVE)
     }
 
-    /// Whether this number among `hints` says that its record came from a disk.
-    #[must_use]
-    #[inline]
-    pub fn means_restored(number: u16) -> bool {
-        matches!(number, Self::RESTORED | Self::RESTORED_COPY)
-    }
-
     /// Whether the record came from a disk, and no phone has changed it since.
     #[must_use]
     #[inline]
     pub fn is_restored(&self) -> bool {
-        self.hints.iter().any(|(number, _)| Self::means_restored(*number))
+        self.hints.iter().any(|(it, _)| matches!(*it, Self::RESTORED | Self::RESTORED_COPY))
     }
 
     /// Whether this number is among `hints`.

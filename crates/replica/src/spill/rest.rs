@@ -257,7 +257,7 @@ fn ask_spilled(cx: &mut Context, calls: &[(CallKey, Stamp)]) {
 /// The longest of the waiting times that are configured for a call's applications.
 fn longest(settings: &Spill, applications: impl Iterator<Item = u16>) -> SpillAfter {
     let afters = applications
-        .filter(|application| !tier_protocol::RecordHeader::means_restored(*application))
+        .filter(|application| !tier_protocol::RecordHeader::is_flag(*application))
         .map(|application| settings.after_by_application.get(&application).copied())
         .map(|after| after.unwrap_or(settings.after));
     let longer = |a: SpillAfter, b: SpillAfter| match (a, b) {

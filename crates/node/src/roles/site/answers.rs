@@ -140,10 +140,7 @@ impl Site {
         // reach the process that keeps them.
         let decodes = self.engine.is_some();
         let mut story = crate::roles::status::call_story(now, &story, record.as_ref(), decodes);
-        story.hints.retain(|hint| {
-            hint.application != RecordHeader::ONLY_LINGERS
-                && !RecordHeader::means_restored(hint.application)
-        });
+        story.hints.retain(|hint| !RecordHeader::is_flag(hint.application));
         for hint in &mut story.hints {
             hint.name = match hint.application {
                 RecordHeader::KEEPS_ALIVE => Some("keep-alive".into()),
