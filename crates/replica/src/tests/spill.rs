@@ -287,7 +287,7 @@ fn the_application_that_waits_longest_decides() {
     let mut bench = Bench::spilling(|config| {
         let spill = config.spill.as_mut().expect("set");
         spill.after = steady_for(10);
-        let afters = [(2, steady_for(20)), (3, steady_for(5)), (4, SpillAfter::Never)];
+        let afters = [(2, steady_for(20)), (303, steady_for(5)), (304, SpillAfter::Never)];
         spill.after_by_application = BTreeMap::from(afters);
     });
     let mut disk = Disk::default();
@@ -296,10 +296,10 @@ fn the_application_that_waits_longest_decides() {
             record.header.hints = applications.iter().map(|a| (*a, Hint::Steady)).collect();
         }
     };
-    bench.turn(key(1), BOUNDARY, of(&[3]));
-    bench.turn(key(2), BOUNDARY, of(&[1, 3]));
-    bench.turn(key(3), BOUNDARY, of(&[3, 2, 1]));
-    bench.turn(key(4), BOUNDARY, of(&[1, 4]));
+    bench.turn(key(1), BOUNDARY, of(&[303, tier_protocol::RecordHeader::WHOLE]));
+    bench.turn(key(2), BOUNDARY, of(&[1, 303]));
+    bench.turn(key(3), BOUNDARY, of(&[303, 2, 1]));
+    bench.turn(key(4), BOUNDARY, of(&[1, 304]));
     let mut gone = Vec::new();
     for _ in 0..30 {
         bench.pass_with(&mut disk, ms(5_000));
