@@ -118,6 +118,12 @@ impl<'a> Reader<'a> {
         let missing = message.strip_prefix("missing field `").and_then(|it| it.strip_suffix('`'));
         path.extend(missing.map(|key| Step::Key(key.into())));
         let is_ours = (0..=path.len()).any(|end| self.mended.contains_key(&path[..end]));
+        // Only a text that is no variant makes serde list the variants, so the value becomes one.
+        if message == "wanted string or table" && !is_ours {
+            let (text, found) = (self.text, self.at(&path)?);
+            *found.get_mut() = DeValue::String(text.get(found.span())?.into());
+            return Some(());
+        }
         if !is_ours {
             self.mistakes.push(match (missing, &path[..]) {
                 (Some(name), [_]) => {

@@ -119,6 +119,8 @@ fn engines_have_the_level_of_protection_of_their_state_process() {
     let parts = example(&[("[process.s1]", sites)]).examine_site(None).unwrap();
     assert!(crate::cores::replica(&parts[0].0.config, 1, None).pace.awaits_backup);
     assert!(parts[1..3].iter().all(|(it, _)| crate::cores::protection(&it.config).is_acknowledged));
+    let untyped = sites.replace("'acknowledged'", "true");
+    refuses(&[("[process.s1]", &untyped)], "protection = true", "`steady` or `acknowledged`");
     let own = ("[process.e2]", "[process.e2]\nsites.protection = 'steady'");
     refuses(&[("[process.s1]", sites), own], "'steady'", "differ in `sites.protection`");
 }
