@@ -5,7 +5,7 @@ mod accepted;
 use std::collections::BTreeMap;
 
 use replica::{PeerNews, Replica, SiteInput};
-use site_gate::{ActivationMode, Gate, GateInput, GateOutput};
+use site_gate::{ActivationMode, Gate, GateConfig, GateInput, GateOutput};
 use tier_protocol::frame::TierFrame;
 use tier_protocol::{
     Command, Fenced, GateBound, PROTOCOL_VERSION, PartitionView, Record, Reply, SiteMap,
@@ -83,7 +83,7 @@ impl Tier {
             missed_after: (!gate.peers.is_empty())
                 .then(|| gate.silent_after.saturating_sub(gate.heartbeat_every)),
             replica: Replica::new(now, replica),
-            gate: Gate::new(now, gate),
+            gate: Gate::new(now, GateConfig { backup_to: site.backup_to, ..gate }),
             openings: 0,
             is_queue_open: false,
             peers: is_shared.then(Peers::default),

@@ -35,6 +35,8 @@ pub struct GateConfig {
     pub partitions: Vec<PartitionId>,
     /// The other sites.
     pub peers: Vec<SiteId>,
+    /// The one of them that keeps this site's copies, unless an operator has named another.
+    pub backup_to: Option<SiteId>,
     /// When calls of each other site wake here; a site that is not named: `OnMessage`.
     pub activation: BTreeMap<SiteId, ActivationMode>,
     /// What [`Gate::schemas`](crate::Gate::schemas) said when this process last ran.
@@ -79,6 +81,7 @@ impl GateConfig {
             start,
             partitions,
             peers,
+            backup_to: None,
             activation: BTreeMap::new(),
             schemas: Vec::new(),
             heartbeat_every: Duration::from_millis(500),

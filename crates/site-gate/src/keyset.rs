@@ -20,6 +20,9 @@ use tier_protocol::SiteInput;
 
 /// A site that answers "ask later" is waited for this many times longer than a silent one.
 const PATIENCE: u32 = 4;
+/// A silent third site is waited for so long once the backup site has answered. The backup wakes no
+/// call of a site that it hears, so nobody serves those calls during this wait.
+const THIRD_SITE_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fetch {
@@ -132,7 +135,7 @@ impl Keyset {
             Fetch::Asked { until, .. } => Some(*until),
             Fetch::Done => None,
         });
-        let ends = [self.return_wait, self.return_wait * PATIENCE];
+        let ends = [THIRD_SITE_WAIT, self.return_wait, self.return_wait * PATIENCE];
         let ends = ends.into_iter().map(|wait| self.began_at + wait).filter(|at| *at > now);
         if !runs {
             return answers.min();
@@ -157,6 +160,10 @@ impl Gate {
         // of others.
         let mut is_complete = self.is_loaded || waited >= wait;
         let may_ask = self.hears_primaries();
+        let backup = self.steering.backup_to.or(self.config.backup_to);
+        let of_backup = backup.and_then(|site| self.keyset.fetches.get(&site));
+        let for_silent =
+            if of_backup == Some(&Fetch::Done) { wait.min(THIRD_SITE_WAIT) } else { wait };
         let mut questions = Vec::new();
         for (site, fetch) in &mut self.keyset.fetches {
             let is_alive = self.peers.is_alive(now, silent_after, *site);
@@ -171,7 +178,7 @@ impl Gate {
                 }
                 Fetch::ToAsk { .. } | Fetch::Asked { .. } => {}
             }
-            let patience = if is_alive { wait * PATIENCE } else { wait };
+            let patience = if is_alive { wait * PATIENCE } else { for_silent };
             is_complete &= waited >= patience;
         }
         for (site, cursor) in questions {

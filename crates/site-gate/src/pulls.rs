@@ -43,6 +43,7 @@ struct Pull {
     /// Some site that may hold the call did not answer.
     is_partial: bool,
     best: Option<(SiteId, PullAnswer)>,
+    best_at: Instant,
     /// The newest row of the queue at the time of the question.
     inbox_row: Option<u64>,
 }
@@ -86,6 +87,7 @@ impl Gate {
             is_partial: waiting.len() < self.config.peers.len(),
             waiting: waiting.clone(),
             best: None,
+            best_at: now,
             inbox_row: self.inbox.last_row(),
         };
         if waiting.is_empty() {
@@ -115,7 +117,7 @@ impl Gate {
             Some((_, best)) => compare(&answer, best) == Ordering::Greater,
         };
         if is_better {
-            pull.best = Some((site, answer));
+            (pull.best, pull.best_at) = (Some((site, answer)), self.now);
         }
         if pull.waiting.is_empty()
             && let Some(pull) = self.pulls.open.remove(&ask)
@@ -154,11 +156,15 @@ impl Gate {
     }
 
     fn finish(&mut self, pull: Pull) {
-        let Pull { asker, key, until: _, waiting, is_partial, best, inbox_row } = pull;
+        let Pull { asker, key, until: _, waiting, is_partial, best, best_at, inbox_row } = pull;
         let (from, mut answer) = match best {
             Some((site, answer)) => (Some(site), answer),
             None => (None, PullAnswer::NoSuch),
         };
+        // The record has waited here for the answers of the other sites.
+        if let PullAnswer::Yours(record) | PullAnswer::Copy(record) = &mut answer {
+            record.header.age = record.header.age.saturating_add(self.now.since(best_at));
+        }
         // What was on the queue when the question was asked may hold the call.
         let may_be_on_queue =
             !self.is_loaded || inbox_row.is_some_and(|row| self.inbox.has_up_to(row));

@@ -71,6 +71,20 @@ fn of_three_sites_both_others_are_asked_and_a_dead_one_is_waited_for() {
 }
 
 #[test]
+fn a_silent_third_site_is_waited_for_briefly_and_a_silent_backup_for_long() {
+    for (backup, serves) in [(THERE, true), (THIRD, false)] {
+        let mut bench = Bench::with(2, |config| {
+            (config.peers, config.backup_to) = (vec![THERE, THIRD], Some(backup));
+        });
+        bench.up(THERE);
+        bench.message(THERE, page(&[1], None));
+        assert!(!is_serving(&bench));
+        bench.pass_greeted(ms(2_500), THERE, SiteState::Serving);
+        assert_eq!(is_serving(&bench), serves);
+    }
+}
+
+#[test]
 fn a_site_that_puts_us_off_is_asked_again() {
     let mut bench = Bench::with(2, |_| {});
     bench.up(THERE);
