@@ -90,6 +90,10 @@ impl Balancer {
         let server = self.server_of(now, home).filter(|_| self.asks_until.is_none());
         if message.bytes.starts_with(b"BYE ") && self.planted != Some(Planted::ByeNotDated) {
             self.byes.note(now, message.call, server);
+            // Another site may forward it to the home, which may be dead already.
+            if server.is_some_and(|site| site != home) && !self.policy.is_fenced(home) {
+                self.byes.note(now, message.call, Some(home));
+            }
         }
         if let Some(site) = server {
             self.detoured += u64::from(site != self.policy.runner_of(home));
