@@ -234,6 +234,12 @@ impl Arrival {
         self.request().is_some_and(|request| request.method == Method::Register) && self.begins()
     }
 
+    /// Whether it is a REGISTER that does more than list the contacts.
+    pub(crate) fn binds(&self) -> bool {
+        let register = self.request().filter(|it| it.method == Method::Register);
+        register.is_some_and(|it| it.headers.contains(&sip_message::HeaderName::Contact))
+    }
+
     /// Whether it is a SUBSCRIBE or a PUBLISH that no other site has let in already.
     pub(crate) fn subscribes(&self) -> bool {
         let is_one =

@@ -69,6 +69,8 @@ impl Engine {
         }
         turn.is_confirmed = false;
         turn.inquiry = None;
+        // The lock may have broken in a pause, during which a twin has begun.
+        turn.seek.has_twin = None;
         // A newer lock: the one that the turn worked under has ended, and its put is refused or,
         // if it was stored before, comes back with this grant to be resumed.
         if let State::Store(storing) = std::mem::replace(&mut turn.state, State::Lock) {
@@ -89,7 +91,9 @@ impl Engine {
         if let Some(record) = turn.seek.take_pulled(now) {
             return self.step(now, key, turn, grant, Start::Wake(&record));
         }
-        if turn.seek.ghost && !turn.arrivals.is_empty() {
+        // A copy that has expired in doubt leaves a dialog that may go on at its home.
+        let may_go_on = grant.floor.is_some() && self.sites.is_in_doubt();
+        if turn.seek.ghost && !turn.arrivals.is_empty() && !may_go_on {
             return self.step(now, key, turn, grant, Start::Ghost);
         }
         let begins = |arrival: &Arrival| arrival.begins() && arrival.bounces_to().is_none();
@@ -615,7 +619,9 @@ fn flags_of(form: &Form, turn: &Turn, secret: &TokenSecret) -> PutFlags {
     };
     let Form { boundary, veto, ended, .. } = *form;
     let awaits_backup = form.plan.waits;
-    PutFlags { boundary, veto, ended, awaits_backup, phase: Some(phase), ..PutFlags::default() }
+    let is_unrefreshed = phase == Phase::Registered && !turn.arrivals.iter().any(Arrival::binds);
+    let phase = Some(phase);
+    PutFlags { boundary, veto, ended, awaits_backup, is_unrefreshed, phase, ..PutFlags::default() }
 }
 
 /// Takes out what must not wake a dormant call: the replies of services, and a request that is only

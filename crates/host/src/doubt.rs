@@ -24,6 +24,7 @@ pub(crate) struct HomeDoubt {
     /// One of several balancers was out of touch during that silence. It may have sent messages to
     /// the other site without a fence, and only a merge can tell.
     was_parted: bool,
+    has_no_balancer: bool,
     /// `None` without doubt, and [`Instant::NEVER`] while its cause lasts.
     ends_at: Option<Instant>,
 }
@@ -32,6 +33,19 @@ impl HomeDoubt {
     /// Whether the doubt's cause lasts, and another site cannot be asked.
     pub(crate) fn is_alone(&self) -> bool {
         self.ends_at == Some(Instant::NEVER) && self.silent_since.is_some()
+    }
+
+    /// Whether it is alone, and none of its balancers hears it either.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.is_alone() && self.has_no_balancer
+    }
+
+    /// A balancer has missed this site, so it may have begun this site's newest calls at another.
+    /// The engine looks for such twins for a while after it hears of the end of a doubt.
+    pub(crate) fn note_missed(&self, pending: &mut Pending) {
+        if self.ends_at.is_none() {
+            pending.for_engine(engine::Input::MayBeReplaced(false));
+        }
     }
 }
 
@@ -63,6 +77,7 @@ impl<E> EngineSide<E> {
             return !silent.all(|site| condition.activated.contains(site));
         };
         let (in_touch, all) = balancers.in_touch(now);
+        doubt.has_no_balancer = in_touch == 0;
         doubt.was_parted |= in_touch < all && all > 1;
         in_touch < all || doubt.was_parted && !silent.all(|site| balancers.is_fenced(now, *site))
     }

@@ -153,7 +153,11 @@ impl<E: EngineCore> EngineSide<E> {
 
     /// An inquiry about a trunk may make it register, which is as good as a deadline.
     fn may_inquire(&self) -> bool {
-        self.is_serving && !self.hold.is_active() && self.greeted_by == Instant::NEVER
+        // A site that is cut off would take the record from one that can still reach the carrier.
+        self.is_serving
+            && !self.doubt.is_cut_off()
+            && !self.hold.is_active()
+            && self.greeted_by == Instant::NEVER
     }
 
     pub(crate) fn wake_at(&self) -> Instant {

@@ -43,8 +43,11 @@ impl<E> EngineSide<E> {
             }
             Ok(EdgeFrame::Ping { nonce, routed, verdict }) => {
                 let is_return = |verdict| balancers.is_return(now, from, verdict);
-                if self.doubt.is_alone() && verdict.as_ref().is_some_and(is_return) {
-                    self.hold.come_back(now);
+                if verdict.as_ref().is_some_and(is_return) {
+                    if self.doubt.is_alone() {
+                        self.hold.come_back(now);
+                    }
+                    self.doubt.note_missed(pending);
                 }
                 if !balancers.note_ping(now, from, verdict.as_ref()) {
                     return;

@@ -260,6 +260,9 @@ impl Homes {
         cx.sites = alive.iter().map(|status| (status.site, *status)).collect();
         self.waiting = waiting.iter().copied().collect();
         outbound.note_sites(cx);
+        for site in before.keys().filter(|site| alive.iter().all(|it| it.site != **site)) {
+            outbound.note_silence(cx, calls, *site);
+        }
         self.note_lacking(cx);
         for status in alive {
             let site = status.site;

@@ -17,6 +17,7 @@ use vocab::{CallKey, Instant, SiteId, Stamp};
 use crate::calls::Calls;
 use crate::cdrs::Cdrs;
 use crate::context::Context;
+use crate::disk::Saved;
 use crate::hint::Decision;
 use crate::input_output::Reason;
 use crate::pace::Pacer;
@@ -74,6 +75,16 @@ impl Outbound {
         for (site, to) in &mut self.sites {
             to.is_alive = cx.sites.contains_key(site);
         }
+    }
+
+    /// A site has fallen silent. Its open batches go again, because their records do not age while
+    /// they lie in a socket. The ends that it misses are saved, in case this site dies first.
+    pub(crate) fn note_silence(&mut self, cx: &mut Context, calls: &Calls, site: SiteId) {
+        let Some(to) = self.sites.get_mut(&site) else { return };
+        cx.counts.hints.sent_again += to.fail_flights(cx.now);
+        let is_over = |key| calls.brief(key).is_none_or(|call| call.has_ended);
+        let ends = to.tombstones().filter(|it| is_over(it.key) && calls.removals().is_of(*it));
+        ends.for_each(|end| cx.save(Saved::End(end)));
     }
 
     /// An operator starts or stops the sending to a site; marks stay while it is off.

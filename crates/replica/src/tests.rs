@@ -154,6 +154,7 @@ const BOUNDARY: PutFlags = PutFlags {
     phase: None,
     wakes_unheard: false,
     awaits_backup: false,
+    is_unrefreshed: false,
 };
 const BUSY: PutFlags = PutFlags { boundary: false, ..BOUNDARY };
 const UNRELEASED: PutFlags = PutFlags { unreleased: true, ..BOUNDARY };

@@ -64,6 +64,9 @@ message! {
         /// The effects promise something, so the primary answers only when the backup site has the
         /// record, or with [`Reply::Unprotected`](crate::Reply::Unprotected).
         pub awaits_backup: bool = 12,
+        /// The record is a registration, and no phone has named a contact in this turn. An older
+        /// release never says so.
+        pub is_unrefreshed: bool = 13,
     }
 }
 

@@ -71,11 +71,11 @@ impl Call {
         (is_overdue || self.has_lapsed(now)).then(|| self.accounts_if(now, setting, |_| true))?
     }
 
-    /// Gives the peers of a call that has heard no phone a whole interval for their next refresh.
-    /// The old home that the call returns to may have taken later refreshes than this copy knows.
+    /// Gives the peers of a call that goes home a whole interval for their next refresh. Behind a
+    /// cut, the old home may have taken later refreshes than this copy knows.
     pub fn await_refreshes_anew(&mut self, now: Instant) {
         let timers = self.crossing.legs.iter_mut().filter_map(|leg| leg.timer.as_mut());
-        for timer in timers.filter(|it| self.local.is_unheard && it.refresher == Refresher::Peer) {
+        for timer in timers.filter(|it| it.refresher == Refresher::Peer) {
             timer.restart(now);
         }
     }

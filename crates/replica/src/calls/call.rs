@@ -322,11 +322,17 @@ impl Call {
         self.activated_from.filter(|epoch| epoch.n != PROVEN)
     }
 
-    /// Notes whether a put completes a transaction that began after the call woke.
-    pub(super) fn note_progress(&mut self, flags: PutFlags, is_moved: bool) {
+    /// Notes whether a put completes a transaction that began after the call woke, or refreshes a
+    /// registration.
+    pub(super) fn note_progress(&mut self, flags: PutFlags, is_moved: bool, header: &RecordHeader) {
         let had_asked = !is_moved
             && matches!(self.veto, Some(Veto::ReInvite | Veto::NoAck | Veto::Transaction));
-        if let Some(from) = self.activated_from.as_mut().filter(|_| had_asked && flags.boundary) {
+        let phase = flags.phase.unwrap_or_else(|| self.phase_by(header));
+        let is_proof = match phase == Phase::Registered {
+            true => !flags.is_unrefreshed,
+            false => had_asked && flags.boundary,
+        };
+        if let Some(from) = self.activated_from.as_mut().filter(|_| is_proof) {
             from.n = PROVEN;
         }
     }

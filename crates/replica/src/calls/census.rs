@@ -37,7 +37,7 @@ impl Call {
         }
     }
 
-    fn phase_by(&self, header: &RecordHeader) -> Phase {
+    pub(super) fn phase_by(&self, header: &RecordHeader) -> Phase {
         if self.has_ended() {
             Phase::Lingering
         } else if header.topic().is_some() {

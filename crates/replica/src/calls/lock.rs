@@ -160,7 +160,7 @@ impl Calls {
         let resumes = resumes || (has_put && call.unreleased);
         let dormant = call.is_dormant();
         let granted = |record: Option<Record>| {
-            let removed = record.is_none().then(|| self.removals.tombstone(key)).flatten();
+            let removed = record.is_none().then(|| self.removals.floor_of(key)).flatten();
             let floor = removed.map(|stamp| stamp.epoch);
             Reply::Granted { key, token, cause, record, dormant, resume: resumes, floor, doubt }
         };

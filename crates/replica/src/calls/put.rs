@@ -89,7 +89,7 @@ impl Calls {
             call.activated_from = base.map(|base| base.epoch);
             cx.counts.activated += 1;
         }
-        call.note_progress(flags, is_moved);
+        call.note_progress(flags, is_moved, &record.header);
         if !call.is_dormant() && !is_home {
             note_given(&mut cx.counts, call.activated_from, &record.header);
         }

@@ -60,6 +60,13 @@ impl Removals {
         self.tombs.stamp(key)
     }
 
+    /// The removal of a record of this key that other sites may know: its tombstone, or that of a
+    /// copy which has expired in doubt.
+    pub(crate) fn floor_of(&self, key: CallKey) -> Option<Stamp> {
+        let is_of_copy = |stamp: &Stamp| Tombstone { key, stamp: *stamp }.is_of_copy();
+        self.tombstone(key).max(self.repeats.stamp(key).filter(is_of_copy))
+    }
+
     pub(crate) fn tombstones_len(&self) -> usize {
         self.tombs.len()
     }

@@ -5,6 +5,7 @@ use tier_protocol::{RecordHeader, Tombstone};
 use vocab::CallKey;
 
 use crate::calls::Calls;
+use crate::calls::call::Call;
 use crate::config::Saves;
 use crate::context::Context;
 use crate::disk::Saved;
@@ -38,6 +39,15 @@ impl Calls {
             call.is_saved = true;
         } else if call.is_saved {
             cx.save(Saved::End(Tombstone { key, stamp: record.header.stamp }));
+        }
+    }
+
+    /// Has the end of any call saved of which a silent site keeps a copy. If this site dies before
+    /// the link is back, that copy wakes, and only this disk can tell that it is over.
+    pub(crate) fn save_missed_end(&self, cx: &mut Context, end: Tombstone) {
+        let Some(header) = self.get(end.key).and_then(Call::header) else { return };
+        if header.crossed.iter().any(|(site, _)| !cx.sites.contains_key(site)) {
+            cx.save(Saved::End(end));
         }
     }
 

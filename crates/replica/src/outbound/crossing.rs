@@ -330,9 +330,7 @@ impl Outbound {
         self.forget_asks(site);
         if let Some(to) = self.sites.get_mut(&site) {
             to.is_alive = false;
-            for id in to.flights.keys().copied().collect::<Vec<_>>() {
-                cx.counts.hints.sent_again += to.fail_flight(cx.now, id);
-            }
+            cx.counts.hints.sent_again += to.fail_flights(cx.now);
         }
     }
 }

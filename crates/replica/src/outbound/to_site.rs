@@ -281,6 +281,20 @@ impl ToSite {
         marks.filter(|(_, mark)| mark.what == What::Record).map(|(key, _)| *key)
     }
 
+    /// Gives all open batches up. Returns how many of their entries go again.
+    pub(super) fn fail_flights(&mut self, now: Instant) -> u64 {
+        let open: Vec<u64> = self.flights.keys().copied().collect();
+        open.into_iter().map(|id| self.fail_flight(now, id)).sum()
+    }
+
+    /// The removals that the site has yet to acknowledge.
+    pub(super) fn tombstones(&self) -> impl Iterator<Item = Tombstone> {
+        self.marks.values().filter_map(|mark| match mark.what {
+            What::Removal(tombstone) => Some(tombstone),
+            What::Record => None,
+        })
+    }
+
     pub(super) fn is_record(&self, key: CallKey) -> bool {
         self.mark(key).is_some_and(|mark| mark.what == What::Record)
     }

@@ -165,6 +165,9 @@ impl Partition {
         let (is_known, is_reported) =
             (self.calls.is_known_elsewhere(key), self.calls.is_end_reported(key));
         let knowers = self.calls.knowers(&self.cx, key);
+        if !is_reported {
+            self.calls.save_missed_end(&mut self.cx, tombstone);
+        }
         self.drop_record(key);
         if !is_known || tombstone != removal {
             self.calls.removals_mut().keep(removal);
@@ -192,6 +195,7 @@ impl Partition {
     pub(super) fn tell_end(&mut self, key: CallKey) {
         if let Some(tombstone) = self.calls.take_end(key) {
             let knowers = self.calls.knowers(&self.cx, key);
+            self.calls.save_missed_end(&mut self.cx, tombstone);
             self.bury(tombstone);
             self.outbound.tell_removal(&self.cx, tombstone, knowers);
         }

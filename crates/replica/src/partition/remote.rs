@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tier_protocol::{DormantOutcome, Newer, Phase, Record, RecordHeader, Tombstone};
+use tier_protocol::{DormantOutcome, Newer, Record, RecordHeader, Tombstone};
 use vocab::{CallKey, Epoch, Instant, LockToken, SiteId, Stamp, Version};
 
 use crate::calls::call::{Call, Standing};
@@ -138,10 +138,9 @@ impl Partition {
         if held.epoch == epoch {
             return DormantOutcome::Stale;
         }
-        // Any site takes the changes of a resource and the refreshes of a registration. So the old
-        // home may have ended one for want of what came here.
-        let is_own =
-            self.calls.watchers().is_resource(key) || call.counts_as() == Some(Phase::Registered);
+        // Any site takes the changes of a resource. So the old home may have ended one for want of
+        // what came here.
+        let is_own = self.calls.watchers().is_resource(key);
         let is_of_old_home =
             activated_from.is_some_and(|from| from.site == epoch.site && from <= epoch);
         if is_active && is_of_old_home && !is_own {

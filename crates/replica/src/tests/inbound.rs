@@ -322,3 +322,12 @@ fn a_removal_from_before_a_restart_ends_no_registration_that_has_begun_since() {
     let said = bench.site(SiteInput::KeysetPage { entries });
     assert!(said.contains(&Output::Gate(GateBound::Pull { key: key(2) })));
 }
+
+#[test]
+fn a_registration_that_has_only_woken_here_ends_as_it_did_at_the_old_home() {
+    let mut bench = Bench::new();
+    bench.store_dormant(from_there(1, 1));
+    bench.take_over(key(1), PutFlags { is_unrefreshed: true, ..BOUNDARY });
+    bench.store_tombstone(key(1), stamp(65_536, THERE, 2));
+    assert_eq!(bench.held(key(1)), None);
+}

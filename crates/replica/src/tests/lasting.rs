@@ -86,6 +86,22 @@ fn a_busy_lamp_causes_a_write_and_calls_and_pings_none() {
 }
 
 #[test]
+fn the_end_of_a_call_is_saved_if_a_silent_site_keeps_its_copy() {
+    let (mut bench, mut file) = saved();
+    (2..=4).for_each(|it| _ = bench.turn(key(it), BOUNDARY, as_call));
+    bench.crossed(ms(500));
+    bench.delete(key(2));
+    bench.alive(&[]);
+    bench.delete(key(3));
+    bench.turn(key(4), ENDED, as_call);
+    bench.turn(key(5), BOUNDARY, as_call);
+    bench.delete(key(5));
+    file.serve(&mut bench);
+    let ends = file.rows.values().filter(|row| matches!(row, Saved::End(_)));
+    assert_eq!(ends.map(|row| row.key().0[0]).collect::<Vec<_>>(), [2, 3, 4]);
+}
+
+#[test]
 fn the_file_is_read_unless_the_backup_site_has_kept_all_in_memory() {
     let (mut bench, mut file) = saved();
     let same = serving(THERE);
