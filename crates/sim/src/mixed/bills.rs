@@ -16,7 +16,7 @@ use vocab::Epoch;
 
 use super::actor::Cast;
 use super::calls::between_peers;
-use super::faults::{Episode, Fault, OPENING};
+use super::faults::{Episode, FOR_GOOD, Fault, OPENING};
 use super::judge::{CROSSES_WITHIN, Excuse, Rule};
 use super::layout::{Front, Place, site_of};
 use super::net::Mail;
@@ -120,9 +120,11 @@ impl Bills {
         }
     }
 
-    /// Whether the run may end.
-    pub(super) fn have_settled(&self, now: Duration) -> bool {
-        self.calls.last().is_none_or(|call| *call.ended.end() + SETTLES_WITHIN <= now)
+    /// Whether the run may end. No bill crosses before the cut or the pause is over.
+    pub(super) fn have_settled(&self, now: Duration, faults: &[Episode]) -> bool {
+        let mends = faults.iter().map(|it| it.until).filter(|at| *at < FOR_GOOD);
+        let last = self.calls.last().map(|call| mends.fold(*call.ended.end(), Duration::max));
+        last.is_none_or(|at| at + SETTLES_WITHIN <= now)
     }
 
     /// The complaints that nothing excuses.

@@ -43,7 +43,25 @@ impl Plan {
             plan.wait_s(rng.pick(&[6, 6, ALONE_AFTER_S]));
             plan.then(Step::Check);
         }
+        if layout.sites == 2 {
+            plan.behind_a_cut(plan.script.episodes.len() % 2);
+        }
         plan
+    }
+
+    /// Phones leave during a cut, and a site dies before the other one has heard of that.
+    fn behind_a_cut(&mut self, site: usize) {
+        self.wait_s(ALONE_AFTER_S);
+        let (from, one, other) = (self.at, Place::Site(0), Place::Site(1));
+        self.wait_s(6);
+        self.then(Step::Leave);
+        self.kill(site);
+        self.wait_s(6);
+        let fault = Fault::Cut(vec![(one, other), (other, one)]);
+        self.script.episodes.push(Episode { fault, from, until: self.at });
+        self.start(site);
+        self.wait_s(6);
+        self.then(Step::Check);
     }
 
     /// All sites die at once, and perhaps again while they read their disks.

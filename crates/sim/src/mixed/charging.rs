@@ -111,7 +111,10 @@ impl Actor for Charged {
             stage.speaker.is_some_and(|site| stage.truth.was_cut_off_at(decided_at, site));
         match self.books.get(what) {
             None => {
-                self.books.insert(what.into(), (question.id, body["at"].clone(), was_cut_off));
+                self.books.insert(
+                    what.into(),
+                    (question.id, body["at"].clone(), was_cut_off || is_from_cut),
+                );
                 self.is_settled |= what == "end";
                 self.due_at = is_unit.then_some(stage.now + UNIT + LATE_MAX);
                 stage.report.count(if is_unit {

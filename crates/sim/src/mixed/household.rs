@@ -32,6 +32,8 @@ pub(super) enum Step {
     Change,
     /// Perhaps registers a contact at a site whose disk is old.
     Renew,
+    /// Removes its contact, if it has only one.
+    Leave,
     /// Lists the contacts, and sets a new state.
     Check,
     /// The previous step has had its time.
@@ -186,6 +188,10 @@ impl Household {
             }
             Step::Renew => return self.is_outdated = true,
             Step::Judge if self.is_outdated => return self.is_outdated = false,
+            Step::Leave if self.contacts.len() == 1 => {
+                self.registers = self.contacts.keys().next().map(|contact| (*contact, 0));
+                return self.register(stage.now, None);
+            }
             Step::Check => [0, 0, 700],
             Step::Judge if self.agent.waiting().next().is_some() => {
                 return self.complain(stage, Rule::NoService, "a request has no answer");
@@ -193,7 +199,7 @@ impl Household {
             Step::Judge if self.subscription.is_some() && self.told != self.set => {
                 return self.complain(stage, Rule::NotTold, "the box lacks the newest state");
             }
-            Step::Judge => return,
+            Step::Judge | Step::Leave => return,
         };
         let [registers, switches, sets] = chances.map(|it| self.rng.chance(it));
         let contact = (self.rng.below(CONTACTS), self.rng.pick(&[0, 0, 60, 3_600, 3_600]));

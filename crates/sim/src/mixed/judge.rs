@@ -97,10 +97,13 @@ pub enum Excuse {
     /// sites apart that both served. Or a replaced site took a request before it could learn of
     /// that. Both may run the call, but neither may hang up.
     Split,
+    /// The INVITE of a fork or a forward was lost, and the ring time ran on while its site could
+    /// not repeat it.
+    RangOut,
 }
 
 impl Excuse {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 16] = [
         Self::UnderWay,
         Self::SoleCopy,
         Self::NoSite,
@@ -116,6 +119,7 @@ impl Excuse {
         Self::Starting,
         Self::Unaware,
         Self::Split,
+        Self::RangOut,
     ];
 
     fn covers(self, rule: Rule) -> bool {
@@ -130,7 +134,7 @@ impl Excuse {
             Self::Apart => matches!(rule, Rule::NotTold | Rule::StaleState | Rule::NoService),
             Self::Unaware => matches!(rule, Rule::OutOfOrder | Rule::ConnectedTwice),
             Self::Split => rule != Rule::UncausedBye,
-            Self::Starting => rule == Rule::NoService,
+            Self::Starting | Self::RangOut => rule == Rule::NoService,
             Self::Alone => matches!(rule, Rule::TimerTwice | Rule::WrongCharge | Rule::NoSound),
             Self::NoServices => {
                 matches!(
@@ -170,6 +174,8 @@ pub(super) struct Cover {
     pub(super) has_connection: bool,
     /// Its phones wait for the final answer to its first request.
     is_beginning: bool,
+    /// Its site was out of their reach meanwhile.
+    was_held_up: bool,
     copies: Copies,
     /// The site that spoke last.
     pub(super) speaker: Option<usize>,
@@ -207,6 +213,7 @@ impl Cover {
             is_shared: false,
             has_connection: false,
             is_beginning: false,
+            was_held_up: false,
             copies: Copies::Unborn,
             speaker: None,
             has_spoken: [false; 3],
@@ -260,6 +267,10 @@ impl Cover {
         let is_starting = truth.has_died_lately(site) && !truth.is_dead(Place::Site(site));
         self.note(now, Excuse::Starting, is_starting && self.copies == Copies::Unborn);
         self.excuses[Excuse::Unaware as usize] = truth.was_alone_lately(now, site).then_some(now);
+        // A twin shows only with its first message that this site runs the call too.
+        if !std::mem::replace(&mut self.has_spoken[site], true) && self.is_beginning {
+            self.survey(now, truth, Activity::Beginning);
+        }
         if truth.is_just_back(now, site) {
             let is_new = self.copies == Copies::Unborn || self.is_beginning;
             self.note(now, if is_new { Excuse::UnderWay } else { Excuse::Split }, true);
@@ -275,6 +286,11 @@ impl Cover {
         for excuse in &mut self.excuses {
             excuse.take_if(|at| *at < since);
         }
+    }
+
+    /// The ring time is over, and the callee had missed the first INVITE.
+    pub(super) fn ring_out(&mut self, now: Duration) {
+        self.note(now, Excuse::RangOut, self.was_held_up && self.moves == 0);
     }
 
     /// It depends on something else, and has that one's excuses too.
@@ -330,6 +346,7 @@ impl Cover {
             self.copies != Copies::Unborn && truth.talk(Place::Site(0), Place::Site(1));
         let (layout, side) = (truth.layout, self.side);
         let out_for = |site| truth.out_for(now, site, side);
+        self.was_held_up |= self.is_beginning && self.speaker.and_then(out_for).is_some();
         let is_away = |site| truth.is_away(now, site, side);
         let away = || (0..layout.sites).filter(|site| is_away(*site));
         let is_exposed = match self.copies {

@@ -204,6 +204,7 @@ impl Talk {
 
     fn go_on(&mut self, stage: &mut Stage<'_>) {
         let now = stage.now;
+        let lacks_timers = self.cover.excuse(Rule::TimerLost) == Some(Excuse::NobodyWakes);
         match self.phase {
             Phase::Planned => {
                 self.phase = Phase::SetUp;
@@ -211,11 +212,19 @@ impl Talk {
                 self.lines[0].call(now, &self.from, &self.to);
             }
             // A forward, the next gateway or a retransmission needs a timer.
-            Phase::SetUp if self.cover.excuse(Rule::TimerLost) == Some(Excuse::NobodyWakes) => {
+            Phase::SetUp if lacks_timers => {
                 self.complain(stage, Rule::TimerLost, "it is not connected");
             }
             Phase::SetUp => self.complain(stage, Rule::NoService, "it is not connected"),
             Phase::Talking => self.hold_or_hang_up(stage),
+            // The BYE was answered, and only a timer repeats an onward one that was lost.
+            Phase::HangingUp(_)
+                if stage.truth.layout.loss > 0
+                    && !self.lines[self.hangs_up].is_busy()
+                    && lacks_timers =>
+            {
+                self.complain(stage, Rule::TimerLost, "a phone got no BYE");
+            }
             Phase::HangingUp(_) => self.complain(stage, Rule::CallIsDeaf, "a phone got no BYE"),
             Phase::Ended | Phase::Broken => {}
         }

@@ -36,6 +36,24 @@ fn rare_sequences_of_faults_harm_no_call() {
 }
 
 #[test]
+fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
+    for (seed, what) in [
+        (6_286, "a split call goes home, where its phone has refreshed it"),
+        (1_002_280, "a copy lies in the socket of a paused backup"),
+        (1_002_473, "a site restarts while it cannot hear the third one"),
+        (1_003_446, "a twin begins while its site hears everybody and nobody hears it"),
+        (1_004_002, "a BYE is forwarded to a site that has died again"),
+        (1_010_028, "a 2xx comes for a copy that has expired in doubt"),
+        (1_010_585, "a site stands still while it asks for a twin"),
+        (1_013_902, "a fetched call waits for the answer of a dead third site"),
+        (1_013_963, "a site that is cut off has the copy of a trunk's registration"),
+    ] {
+        let complaints = run(seed, Weather::Stories, None, None).complaints;
+        assert!(complaints.is_empty(), "{what}: {complaints:?}");
+    }
+}
+
+#[test]
 fn a_call_that_wakes_again_and_again_is_refreshed_in_time() {
     let complaints = complaints_of(5_134, Weather::Flapping);
     assert!(complaints.is_empty(), "{complaints:?}");

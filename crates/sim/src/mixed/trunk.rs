@@ -159,10 +159,9 @@ impl Carrier {
         let Some(call) = (0..CALLS).find(|call| uri.contains(&format!("trunk-{call}@"))) else {
             return;
         };
-        // A registrar that answers 503 sends the call on at once.
+        // A registrar that answers 503, or no ping, sends the call on at once.
         let since = [stage.now, self.calls[call].0.begins_at];
-        let is_refused =
-            since.iter().any(|at| self.trouble(*at, 1 - server) == Some(Trouble::Full));
+        let is_refused = since.iter().any(|at| self.trouble(*at, 1 - server).is_some());
         let (now, (talk, taken_by)) = (stage.now, &mut self.calls[call]);
         let is_first = taken_by.is_none()
             && request.method == Method::Invite

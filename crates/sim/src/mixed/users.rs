@@ -39,6 +39,8 @@ struct Users {
     talk: Talk,
     /// Of the phones that can ring.
     bindings: Vec<Binding>,
+    /// When each phone first heard of the call.
+    heard_at: [Option<Duration>; 3],
 }
 
 impl Users {
@@ -68,7 +70,23 @@ impl Users {
             Binding::new(&line.agent.name, line.agent.local, seat, (at, every))
         };
         let bindings = talk.lines[1..].iter().zip(times).map(binding).collect();
-        Self { talk, bindings }
+        Self { talk, bindings, heard_at: [None; 3] }
+    }
+
+    fn hear_call(&mut self, stage: &mut Stage<'_>, phone: usize, bytes: &Bytes) {
+        self.heard_at[phone].get_or_insert(stage.now);
+        if let ([_, callee, other], [_, rang_at, Some(other_at)]) =
+            (&self.talk.lines[..], self.heard_at)
+        {
+            let ring = self.talk.detour;
+            let waits = if callee.agent.name == other.agent.name { Duration::ZERO } else { ring };
+            let is_late =
+                rang_at.is_none_or(|at| at >= other_at + waits + Duration::from_millis(500));
+            if is_late && stage.now >= self.talk.begins_at + waits + ring {
+                self.talk.cover.ring_out(stage.now);
+            }
+        }
+        self.talk.hear(stage, phone, bytes);
     }
 }
 
@@ -77,7 +95,7 @@ impl Actor for Users {
         let is_for_binding = bytes.windows(11).any(|part| part == b" REGISTER\r\n");
         match self.bindings.get_mut(phone.wrapping_sub(1)).filter(|_| is_for_binding) {
             Some(binding) => binding.hear(stage, bytes),
-            None => self.talk.hear(stage, phone, bytes),
+            None => self.hear_call(stage, phone, bytes),
         }
     }
 

@@ -78,7 +78,8 @@ impl Simulation {
                 Event::WakeActor(_) => {}
                 Event::Fault(number, begins) => self.fault(number, begins),
                 Event::Survey
-                    if billing.is_some() && !self.net.bills.have_settled(self.net.now) =>
+                    if billing.is_some()
+                        && !self.net.bills.have_settled(self.net.now, &self.episodes) =>
                 {
                     self.survey()
                 }
