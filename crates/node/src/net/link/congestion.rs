@@ -42,7 +42,7 @@ mod tests {
 
     #[tokio::test]
     async fn neither_end_of_a_link_has_bbr() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         assert!(choose(&listener, "bbr"), "this needs root, and the kernel module tcp_bbr");
         assert!(has_bbr(&listener));
         avoid_bbr(&listener);
