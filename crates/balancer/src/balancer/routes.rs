@@ -137,9 +137,11 @@ impl Balancer {
         }
         let mut waiting = std::mem::take(&mut self.waiting);
         for datagram in waiting.take(now, |home| self.server_of(now, home).is_some()) {
-            // A site that is back gets the repetitions of the phones.
+            // A site that is back gets the repetitions of the phones. Only a 2xx cannot wait for
+            // that, because the ring time of its call runs on.
+            let missed = datagram.missed.filter(|_| !datagram.bytes.starts_with(b"SIP/2.0 2"));
             let server = self.server_of(now, datagram.home);
-            let Some(site) = server.filter(|site| Some(*site) != datagram.missed) else { continue };
+            let Some(site) = server.filter(|site| Some(*site) != missed) else { continue };
             let (source, bytes) = (datagram.source, datagram.bytes);
             let scan = Scan::of(&bytes);
             let call = self.call_of(&scan, scan.token(&self.config.secret), &bytes);

@@ -267,9 +267,9 @@ impl Cover {
         let is_starting = truth.has_died_lately(site) && !truth.is_dead(Place::Site(site));
         self.note(now, Excuse::Starting, is_starting && self.copies == Copies::Unborn);
         self.excuses[Excuse::Unaware as usize] = truth.was_alone_lately(now, site).then_some(now);
-        // A twin shows only with its first message that this site runs the call too.
-        if !std::mem::replace(&mut self.has_spoken[site], true) && self.is_beginning {
-            self.survey(now, truth, Activity::Beginning);
+        // Only its first message shows that this site runs the call too.
+        if !std::mem::replace(&mut self.has_spoken[site], true) && truth.faults > 0 {
+            self.survey_cuts(now, truth, self.dark.is_some_and(|(at, _)| at == self.surveyed_at));
         }
         if truth.is_just_back(now, site) {
             let is_new = self.copies == Copies::Unborn || self.is_beginning;
@@ -302,9 +302,12 @@ impl Cover {
 
     pub(super) fn excuse(&self, rule: Rule) -> Option<Excuse> {
         let needs_past = matches!(rule, Rule::TimerTwice | Rule::WrongBill);
-        Excuse::ALL
+        let mut all = Excuse::ALL
             .into_iter()
-            .find(|it| self.excuses[*it as usize].is_some() && it.covers(rule))
+            .filter(|it| self.excuses[*it as usize].is_some() && it.covers(rule));
+        // `UnderWay` comes first, and excuses no bill at the level `acknowledged`.
+        let found = if rule == Rule::WrongBill { all.next_back() } else { all.next() };
+        found
             .or(self.set_back_by.filter(|_| rule == Rule::OutOfOrder))
             .or((needs_past && self.has_lost_its_past).then_some(Excuse::SoleCopy))
     }

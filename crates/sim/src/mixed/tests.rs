@@ -60,6 +60,12 @@ fn a_call_that_wakes_again_and_again_is_refreshed_in_time() {
 }
 
 #[test]
+fn an_answer_that_came_during_a_pause_is_taken_before_the_ring_time_is_over() {
+    let complaints = run(1_000_337, Weather::Flapping, None, None).complaints;
+    assert!(complaints.is_empty(), "{complaints:?}");
+}
+
+#[test]
 fn a_message_that_leaves_before_it_has_crossed_is_found() {
     for flow in [Flow::Plain, Flow::Post] {
         let run = |blow| Trial { seed: 0, flow, blow }.run(Some(Bug::ReleasedBeforeCrossed), None);
