@@ -143,7 +143,8 @@ fn run(socket: &UdpSocket, source: u32, state: &Weak<Mutex<State>>) {
         if left.is_zero() {
             let mut state = lock(&state);
             if let Some(to) = state.to {
-                let _lost = socket.send_to(&state.packet(source, number), to);
+                // rtpengine takes a key with the timestamp 0 for one that it has seen.
+                let _lost = socket.send_to(&state.packet(source, number + 1), to);
             }
             number += 1;
             continue;
