@@ -16,7 +16,6 @@
 //! **Between sites, the sender connects.** Each site connects to every other one, and sends on the
 //! link that it made. So there is never a question of which of two links counts.
 
-mod congestion;
 mod half_open;
 mod lease;
 mod secure;
@@ -260,13 +259,13 @@ impl Links {
         link: LinkId,
         lease: &Lease,
     ) -> io::Result<Proven> {
-        let stream = within("the connection", congestion::connect(address)).await?;
+        let stream = within("the connection", TcpStream::connect(address)).await?;
         prepare(&stream)?;
         let dialled = match &self.tls {
             None => self.dial_plain(stream, link, lease).await,
             Some(tls) => match self.dial_secure(tls, stream, link, lease).await {
                 Err(Failed { why: Why::Plain, .. }) if tls.allows_plain => {
-                    let stream = within("the connection", congestion::connect(address)).await?;
+                    let stream = within("the connection", TcpStream::connect(address)).await?;
                     prepare(&stream)?;
                     self.dial_plain(stream, link, lease).await
                 }
@@ -323,7 +322,6 @@ impl Links {
         links_max: usize,
         link: fn(u64) -> LinkId,
     ) {
-        congestion::avoid_bbr(&listener);
         let links = self.clone();
         let room = Arc::new(Semaphore::new(links_max));
         tokio::spawn(async move {

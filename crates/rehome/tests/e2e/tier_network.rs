@@ -108,6 +108,8 @@ fn d13_a_flapping_link_makes_few_views() {
 #[test]
 fn d14_loss_delay_and_disorder_between_all_hosts() {
     let (stage, mut wan, shape) = stage("tier_weather");
+    // CUBIC takes each loss for congestion, and does not carry this load at this distance.
+    wan.control_congestion("bbr");
     let seconds = sized(12, 40);
     let tier = ["s0", "s1", "s2", "e0", "e1"];
     let (mut many, storm) = Storm::start_on(&stage, seconds, shape);

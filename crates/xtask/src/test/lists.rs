@@ -115,7 +115,6 @@ pub(super) const COMPUTING: &[&str] = &["balancer", "call", "engine", "replica",
 /// Unit tests that `--quick` leaves out, and what they need.
 pub(super) const NOT_QUICK: &[(&str, &str)] = &[
     ("xtask-wan", "root"),
-    ("net::link::congestion::", "root"),
     ("net::link::tests::silence::a_peer_whose_machine", "root"),
     ("admin::metrics::tests::promtool", "promtool"),
     ("admin::metrics::tests::rules_and", "promtool"),

@@ -47,6 +47,8 @@ impl Deployment {
         layout: impl FnOnce(&mut Stage, SocketAddr) -> Layout,
     ) -> Self {
         let mut wan = Wan::start(&["one", "two", "edge"]);
+        // This is Linux's default. BBR paces the batches for which calls wait.
+        wan.control_congestion("cubic");
         wan.say("link one two delay_ms=40");
         stage.move_to(wan.host("edge"));
         let callee = phone(&stage);

@@ -84,6 +84,18 @@ impl Wan {
         Host { netns: text("netns"), ip: text("address").parse().expect("an address") }
     }
 
+    /// Gives the TCP connections that begin from now on this congestion control, whatever the
+    /// machine's own is. `REHOME_TEST_CONGESTION` names another one.
+    pub(crate) fn control_congestion(&self, name: &str) {
+        let name = std::env::var("REHOME_TEST_CONGESTION").unwrap_or_else(|_| name.into());
+        for host in self.ready["hosts"].as_array().expect("a list") {
+            let netns = host["netns"].as_str().expect("a text");
+            let line = format!("-n {netns} route replace 10.231.0.0/16 dev wan congctl {name}");
+            let set = Command::new("ip").args(line.split(' ')).status();
+            assert!(set.expect("iproute2 is installed").success(), "the kernel lacks tcp_{name}");
+        }
+    }
+
     /// Changes the weather.
     pub(crate) fn say(&mut self, line: &str) {
         let stdin = self.stdin.as_mut().expect("it is open until the end");
