@@ -8,15 +8,21 @@ use std::time::Duration;
 
 use vocab::{CallKey, Instant, SiteId};
 
-/// BYEs in each of the two tables.
+/// BYEs in each of the tables.
 const BYES_MAX: usize = 32_768;
 /// A phone repeats a BYE for 64 T1 (RFC 3261 §17.1.2.2).
 const REPEATED_FOR: Duration = Duration::from_secs(32);
+/// A cut link between two sites has led to a fence within this time, if it does at all.
+const CUT_SHOWS_WITHIN: Duration = Duration::from_secs(5);
+
+type Sent = VecDeque<(Instant, CallKey, SiteId)>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Byes {
     /// Those that were sent so lately that their site may have been dead already.
-    sent: VecDeque<(Instant, CallKey, SiteId)>,
+    sent: Sent,
+    /// Those that another site may have forwarded to their home.
+    forwarded: Sent,
     missed: BTreeMap<CallKey, Instant>,
     /// Missed ones for which there was no room.
     pub(crate) forgotten: u64,
@@ -26,10 +32,11 @@ impl Byes {
     /// A BYE has come. `to` is the site that gets it, if any does.
     pub(crate) fn note(&mut self, now: Instant, call: CallKey, to: Option<SiteId>) {
         let Some(site) = to else { return self.miss(now, call) };
-        if self.sent.len() >= BYES_MAX {
-            self.sent.pop_front();
-        }
-        self.sent.push_back((now, call, site));
+        push(&mut self.sent, (now, call, site));
+    }
+
+    pub(crate) fn note_forwarded(&mut self, now: Instant, call: CallKey, home: SiteId) {
+        push(&mut self.forwarded, (now, call, home));
     }
 
     fn miss(&mut self, at: Instant, call: CallKey) {
@@ -44,14 +51,17 @@ impl Byes {
 
     /// Counts what was sent to the `silent` sites as missed. Silence shows within `shows_within`.
     pub(crate) fn review(&mut self, now: Instant, silent: &[SiteId], shows_within: Duration) {
-        let mut sent = std::mem::take(&mut self.sent);
-        sent.drain(..sent.partition_point(|(at, ..)| now.since(*at) > shows_within));
-        for site in silent {
-            let lost = sent.iter().filter(|(.., to)| to == site);
-            lost.for_each(|(at, call, _)| self.miss(*at, *call));
-            sent.retain(|(.., to)| to != site);
+        let mut lost = Vec::new();
+        for (sent, kept_for) in
+            [(&mut self.sent, shows_within), (&mut self.forwarded, CUT_SHOWS_WITHIN)]
+        {
+            sent.drain(..sent.partition_point(|(at, ..)| now.since(*at) > kept_for));
+            for site in silent {
+                lost.extend(sent.iter().copied().filter(|(.., to)| to == site));
+                sent.retain(|(.., to)| to != site);
+            }
         }
-        self.sent = sent;
+        lost.into_iter().for_each(|(at, call, _)| self.miss(at, call));
         self.missed.retain(|_, at| now.since(*at) <= REPEATED_FOR);
     }
 
@@ -59,6 +69,13 @@ impl Byes {
     pub(crate) fn delay(&self, now: Instant, call: CallKey) -> Option<Duration> {
         self.missed.get(&call).map(|at| now.since(*at))
     }
+}
+
+fn push(sent: &mut Sent, bye: (Instant, CallKey, SiteId)) {
+    if sent.len() >= BYES_MAX {
+        sent.pop_front();
+    }
+    sent.push_back(bye);
 }
 
 #[cfg(test)]

@@ -112,7 +112,10 @@ impl Engine {
             Some(PullAnswer::Lives(epoch)) => {
                 let (sought, others) = split(turn.arrivals, Arrival::is_sought);
                 for arrival in sought {
-                    self.forward(key, &arrival, epoch.site);
+                    // The third site that has named a silent home can wake its copy.
+                    let is_fresh = arrival.is_of_dialog() && !arrival.was_forwarded();
+                    let third = self.sites.only_one_alive().filter(|_| is_fresh);
+                    self.forward(key, &arrival, third.unwrap_or(epoch.site));
                 }
                 self.go_on(now, key, others);
             }

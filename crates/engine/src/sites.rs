@@ -110,6 +110,11 @@ impl Sites {
         self.alive.contains(&site)
     }
 
+    /// The site that answers, if no other one does.
+    pub(crate) fn only_one_alive(&self) -> Option<SiteId> {
+        self.alive.first().copied().filter(|_| self.alive.len() == 1)
+    }
+
     /// Whether no site that answers has a lower number than this one.
     pub(crate) fn is_lowest(&self) -> bool {
         self.alive.iter().all(|site| *site > self.here)

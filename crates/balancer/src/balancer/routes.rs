@@ -92,7 +92,7 @@ impl Balancer {
             self.byes.note(now, message.call, server);
             // Another site may forward it to the home, which may be dead already.
             if server.is_some_and(|site| site != home) && !self.policy.is_fenced(home) {
-                self.byes.note(now, message.call, Some(home));
+                self.byes.note_forwarded(now, message.call, home);
             }
         }
         if let Some(site) = server {

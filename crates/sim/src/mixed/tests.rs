@@ -47,6 +47,8 @@ fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
         (1_010_585, "a site stands still while it asks for a twin"),
         (1_013_902, "a fetched call waits for the answer of a dead third site"),
         (1_013_963, "a site that is cut off has the copy of a trunk's registration"),
+        (1_113_457, "a message comes to the third site, and its home is dead"),
+        (1_117_632, "a BYE is forwarded over a cut link, and its home is fenced then"),
     ] {
         let complaints = run(seed, Weather::Stories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");

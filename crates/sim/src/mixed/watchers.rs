@@ -63,6 +63,8 @@ struct Watched {
     again_at: Option<Duration>,
     /// It got 503, and so tries the sites that serve other phones than the box, too.
     is_turned_away: bool,
+    /// The site whose answer the program waits for.
+    asked: Option<usize>,
     /// When the PUT has to be taken, or the box told.
     due_at: Option<Duration>,
     /// The box has complained, and expects nothing any more.
@@ -89,6 +91,7 @@ impl Watched {
             site: cast.rng.below(2) as usize,
             again_at: None,
             is_turned_away: false,
+            asked: None,
             due_at: None,
             has_failed: false,
         }
@@ -119,7 +122,9 @@ impl Watched {
                 || self.is_turned_away && (0..truth.layout.balancers()).any(serves))
                 && truth.are_joined(Place::Outside, Place::Site(*site))
         };
-        match (0..sites).map(|step| (self.site + step) % sites).find(serves) {
+        let site = (0..sites).map(|step| (self.site + step) % sites).find(serves);
+        self.asked = site.or(self.asked);
+        match site {
             Some(site) => stage.deeds.push(Deed::Tell(site, Box::new(told))),
             None => self.due_at = Some(stage.now + WITHIN),
         }
@@ -157,6 +162,10 @@ impl Actor for Watched {
     }
 
     fn answered(&mut self, stage: &mut Stage<'_>, ticket: u64, heard: &Heard) {
+        // Its repetition at another site could otherwise overtake the next PUT.
+        if stage.speaker != self.asked {
+            return;
+        }
         self.is_turned_away = *heard == Heard::NotNow;
         if matches!(heard, Heard::Taken { .. }) && u64::from(ticket as u32) == self.sent {
             stage.report.count("PUTs taken");
