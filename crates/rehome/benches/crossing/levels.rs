@@ -12,7 +12,7 @@ use crate::harness::many_sites::Layout;
 use crate::harness::process::has_nothing_at_risk;
 use crate::harness::sipp::{Load, Sipp};
 use crate::harness::stage::Stage;
-use crate::harness::try_wait_for;
+use crate::harness::{let_pass, try_wait_for};
 use crate::tell;
 
 const ROUND_TRIPS_MS: [u32; 3] = [0, 40, 200];
@@ -23,6 +23,8 @@ const RATES: [u32; 15] =
     [150, 200, 250, 320, 400, 500, 630, 800, 1_000, 1_250, 1_600, 2_000, 2_500, 3_200, 4_000];
 /// A call is held until it has crossed at the level `steady` too.
 const HOLD: Duration = Duration::from_millis(500);
+/// Each try follows the same load for a time and some round trips, while TCP opens its window.
+const LEAD_IN: (Duration, u32) = (Duration::from_secs(3), 35);
 /// A try fails if its calls end later than this after they could have.
 const LATE: Duration = Duration::from_millis(600);
 
@@ -75,7 +77,7 @@ pub(crate) fn run(is_short: bool, is_one_process: bool) -> Vec<[Row; 2]> {
 }
 
 fn row(case: Case, is_short: bool) -> Row {
-    let (seconds, mut rates) = if is_short { (1, &RATES[..1]) } else { (3, &RATES[..]) };
+    let (seconds, mut rates) = if is_short { (2, &RATES[..1]) } else { (3, &RATES[..]) };
     let mut rig = Rig::start(case);
     let cost = rig.slice(RATE, seconds + 1);
     let mut sound = cost.is_sustained.then_some(rig);
@@ -112,6 +114,9 @@ impl Rig {
             both.sites[0].wait_protected();
         }
         let _callee = Sipp::callee(&both.stage, "uas_patient", both.callee, 1_000_000);
+        // The first calls of new sites are slow, and at a high rate their backlog would never end.
+        let first = Load { calls: RATE, per_second: RATE, hold: Duration::ZERO };
+        both.caller("uac_hold_logged", &first).finish(Duration::from_secs(10));
         Self { case, _callee, both }
     }
 
@@ -126,7 +131,12 @@ impl Rig {
     fn slice(&mut self, rate: u32, seconds: u32) -> Slice {
         let load = Load { calls: rate * seconds, per_second: rate, hold: HOLD };
         let round_trip = Duration::from_millis(self.case.round_trip_ms.into());
-        let before = self.counters();
+        let mut before = self.counters();
+        let lead_in_s = (LEAD_IN.0 + LEAD_IN.1 * round_trip).as_secs() as u32;
+        let lead_in = Load { calls: rate * lead_in_s, ..load };
+        let _leader = self.both.caller_named("leader", "uac_hold_logged", &lead_in);
+        let_pass(lead_in.placing());
+        before[2] = self.counters()[2];
         let mut caller = self.both.caller("uac_hold_logged", &load);
         let heard = caller.finish(load.placing() + HOLD + 4 * round_trip + LATE);
         let crossed = try_wait_for(round_trip + LATE, || {
@@ -149,7 +159,7 @@ impl Rig {
         ));
         let set_ups =
             caller.steps().into_values().filter_map(|it| Some(it.answered? - it.invited?));
-        let per_call = |sum: u64| sum as f64 / f64::from(load.calls);
+        let per_call = |sum: u64| sum as f64 / f64::from(lead_in.calls + load.calls);
         let (cpu_us, bytes) = (per_call(cpu_ns) / 1e3, per_call(bytes));
         Slice { set_up_ms: half_and_most(set_ups), cpu_us, bytes, is_sustained }
     }

@@ -82,7 +82,12 @@ impl Deployment {
 
     /// SIPp that calls through the balancer.
     pub(crate) fn caller(&self, scenario: &str, load: &Load) -> Sipp {
-        Sipp::caller(&self.stage, scenario, phone(&self.stage), self.edge, load)
+        self.caller_named("caller", scenario, load)
+    }
+
+    /// The same, with files of another name.
+    pub(crate) fn caller_named(&self, name: &str, scenario: &str, load: &Load) -> Sipp {
+        Sipp::caller_named(&self.stage, name, scenario, [phone(&self.stage), self.edge], load)
     }
 
     /// Whether the balancer sends site `id` the messages of its calls, and new calls.
