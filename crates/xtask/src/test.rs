@@ -1,7 +1,6 @@
-//! `cargo xtask test`: every kind of test, in order of cost, one line a step and a table at the
-//! end.
+//! `cargo xtask test`: every kind of test, one line a step and a table at the end.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::Path;
@@ -13,6 +12,7 @@ use nix::unistd::Uid;
 use crate::{bench, install, run, sdk, tidy};
 
 mod author;
+mod background;
 mod choice;
 mod idle;
 mod lists;
@@ -48,7 +48,8 @@ struct Run<'a> {
     form: Form,
     /// All steps of the form run, not only one.
     is_whole: bool,
-    simulator: sim::Background,
+    background: background::Background,
+    tests: OnceCell<Result<Vec<programs::Test>, String>>,
     /// Steps and tests that did not run, by the reason.
     left_out: RefCell<BTreeMap<String, BTreeSet<&'static str>>>,
 }
@@ -56,6 +57,11 @@ struct Run<'a> {
 impl Run<'_> {
     fn is_full(&self) -> bool {
         self.form == Form::Full
+    }
+
+    /// The test programs. Cargo is asked once, because steps in the background hold its lock later.
+    fn tests(&self) -> Result<Vec<programs::Test>, String> {
+        self.tests.get_or_init(|| programs::build(self.root)).clone()
     }
 
     /// The size that tests run at, as `REHOME_TEST_SIZE` names it.
@@ -114,34 +120,22 @@ const STEPS: &[Step] = &[
         run: |run| sdk::check(run.root),
     },
     Step {
-        name: "clippy",
-        what: "lints as errors",
-        from: Form::Short,
-        run: |run| clippy(run.root),
-    },
-    Step {
         name: "deny",
         what: "bans, licences, sources",
         from: Form::Full,
         run: |run| deny(run.root),
     },
     Step {
-        name: "doc",
-        what: "documentation without warnings",
-        from: Form::Short,
-        run: |run| doc(run.root),
-    },
-    Step {
-        name: "author",
-        what: "a git dependency and the packed crates, outside the checkout",
-        from: Form::Short,
-        run: |run| author::step(run.root, run.is_full()),
-    },
-    Step {
         name: "build",
         what: "everything that the next steps run, once",
         from: Form::Quick,
         run: |run| build(run.root, run.is_full()),
+    },
+    Step {
+        name: "count",
+        what: "instructions of a call, beside the committed figure",
+        from: Form::Short,
+        run: count,
     },
     Step {
         name: "unit",
@@ -155,13 +149,25 @@ const STEPS: &[Step] = &[
         from: Form::Full,
         run: |run| relays(run.root),
     },
-    Step {
-        name: "count",
-        what: "instructions of a call, beside the committed figure",
-        from: Form::Short,
-        run: count,
-    },
     Step { name: "e2e", what: "real processes, SIPp on both ends", from: Form::Short, run: e2e },
+    Step {
+        name: "clippy",
+        what: "lints as errors",
+        from: Form::Short,
+        run: |run| clippy(run.root),
+    },
+    Step {
+        name: "doc",
+        what: "documentation without warnings",
+        from: Form::Short,
+        run: |run| doc(run.root),
+    },
+    Step {
+        name: "author",
+        what: "a git dependency and the packed crates, outside the checkout",
+        from: Form::Short,
+        run: |run| author::step(run.root, run.is_full()),
+    },
     Step {
         name: "sim",
         what: "whole sites in virtual time, with faults and planted bugs",
@@ -190,8 +196,8 @@ pub(crate) fn run(root: &Path, form: Form, only: Option<&str>) -> ExitCode {
         eprintln!("error: {REPORT}: {error}");
         return ExitCode::FAILURE;
     }
-    let (simulator, left_out) = Default::default();
-    let run = Run { root, form, is_whole: only.is_none(), simulator, left_out };
+    let (background, tests, left_out) = Default::default();
+    let run = Run { root, form, is_whole: only.is_none(), background, tests, left_out };
     let mut outcomes = Vec::new();
     for step in STEPS.iter().filter(|step| only.is_none_or(|name| name == step.name)) {
         if run.is_whole && form < step.from {
@@ -201,7 +207,7 @@ pub(crate) fn run(root: &Path, form: Form, only: Option<&str>) -> ExitCode {
         }
         println!("\n==> {}: {}", step.name, step.what);
         let started = Instant::now();
-        let outcome = (step.run)(&run);
+        let outcome = run.background.report(root, step.name).unwrap_or_else(|| (step.run)(&run));
         if let Err(problem) = &outcome {
             println!("error: {problem}");
         }
@@ -325,7 +331,7 @@ fn relays(root: &Path) -> Result<(), String> {
 
 fn e2e(run: &Run) -> Result<(), String> {
     let (root, full) = (run.root, run.is_full());
-    let mut tests = if full { programs::build_released(root)? } else { programs::build(root)? };
+    let mut tests = if full { programs::build_released(root)? } else { run.tests()? };
     tests.retain(programs::Test::is_end_to_end);
     let mut environment = vec![("REHOME_TEST_SIZE", run.size().into())];
     if full {

@@ -265,7 +265,9 @@ impl<'a> Story<'a> {
         let held = self.answered().filter(|&call| !Plan::is_ended_away(call)).count();
         self.report.held = number(held);
         self.progress.begin(format!("waits until {held} calls are home, the untouched ones too"));
-        let home = self.wait_counting(PATIENCE, number(held), |_| {
+        // The call that was forgotten on purpose may be among them, and would never come.
+        let patience = if self.break_promise { self.plan.refresh_after() } else { PATIENCE };
+        let home = self.wait_counting(patience, number(held), |_| {
             let status = one.status()?;
             let home = status.calls_active.saturating_sub(status.refill_pending);
             Ok(usize::try_from(home).unwrap_or(usize::MAX))

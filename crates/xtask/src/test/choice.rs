@@ -52,7 +52,7 @@ impl Case {
 
 /// Where the lists and the tests of the whole workspace disagree.
 pub(super) fn mistakes(all: &[Case]) -> Vec<String> {
-    let placed = lists::FIRST.iter().chain(lists::LAST).map(|(entry, _)| *entry);
+    let placed = lists::FIRST.iter().chain(lists::LATE).chain(lists::LAST).map(|(entry, _)| *entry);
     let others = [lists::SIMULATED, lists::PREREQUISITES, lists::NOT_QUICK].concat();
     let entries = placed
         .chain(others.iter().map(|it| it.0))

@@ -29,9 +29,9 @@ pub(super) const FIRST: &[(&str, usize)] = &[
     ("lamps::lamps_and_pickup", 1),
 ];
 
-/// End-to-end tests that a busy machine can fail, and their places. They begin after all others,
-/// and only when the simulator has ended. This list counts before [`FIRST`].
-pub(super) const LAST: &[(&str, usize)] = &[
+/// End-to-end tests that a busy machine can fail, and their places. They begin after the others,
+/// with only the simulator beside them, at idle priority. This list counts before [`FIRST`].
+pub(super) const LATE: &[(&str, usize)] = &[
     // Their links are so slow, or cut for so long, that little is left of the timeouts.
     ("wan_sites::d27", 2),
     ("tier_network::d14", 2),
@@ -41,6 +41,11 @@ pub(super) const LAST: &[(&str, usize)] = &[
     ("wan_sites::d30", 3),
     // A backup site that waits 300 ms for a processor protects no call.
     ("acknowledged::no_call", 3),
+];
+
+/// End-to-end tests that judge real time, and their places. They begin when the simulator has
+/// ended. This list counts before all others.
+pub(super) const LAST: &[(&str, usize)] = &[
     // It judges gaps in the sound, and a phone that waits for a processor makes one of its own.
     ("relayed::", 8),
     // A browser and ten phones make sound in real time.

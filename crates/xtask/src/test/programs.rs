@@ -12,6 +12,7 @@ use super::choice::Case;
 use crate::run;
 
 /// A test program.
+#[derive(Clone)]
 pub(super) struct Test {
     program: PathBuf,
     /// The folder of its package, in which cargo would run it.

@@ -15,7 +15,7 @@ use nix::sched::{CloneFlags, unshare};
 
 use super::programs::Test;
 use super::times::{self, Took};
-use super::{Run, lists};
+use super::{Run, background, lists};
 use crate::{run, wan};
 
 /// What the test harness says of one test that passed.
@@ -44,7 +44,19 @@ struct Job<'a> {
 enum Turn {
     First(usize),
     Between,
+    Late(usize),
     Last(usize),
+}
+
+impl Turn {
+    /// The step in the background that must have ended before.
+    fn awaits(self) -> Option<&'static str> {
+        match self {
+            Self::First(_) | Self::Between => None,
+            Self::Late(_) => Some(background::LAST_OF_CARGO),
+            Self::Last(_) => Some(background::SIMULATOR),
+        }
+    }
 }
 
 /// The machine, and what has ended on it.
@@ -66,11 +78,11 @@ impl Turns {
         let (board, ended) = (Mutex::new(board), Condvar::new());
         std::thread::scope(|scope| {
             while !jobs.is_empty() {
-                let mut due = jobs.partition_point(|job| job.turn <= Turn::Between);
-                if due == 0 {
-                    // The step `sim` reports the outcome.
-                    run.simulator.wait();
-                    due = jobs.len();
+                let awaited = jobs[0].turn.awaits();
+                let due = jobs.iter().take_while(|job| job.turn.awaits() == awaited).count();
+                if let Some(step) = awaited {
+                    // That step reports its outcome itself.
+                    run.background.wait(step);
                 }
                 let mut now = lock(&board);
                 let Some(next) = jobs[..due].iter().position(|job| job.places <= now.free) else {
@@ -110,7 +122,9 @@ impl Turns {
                     let at = list.iter().position(|(entry, _)| case.is(entry))?;
                     Some((turn(at), list[at].1.min(self.places)))
                 };
-                let listed = find(lists::LAST, Turn::Last).or(find(lists::FIRST, Turn::First));
+                let listed = find(lists::LAST, Turn::Last)
+                    .or(find(lists::LATE, Turn::Late))
+                    .or(find(lists::FIRST, Turn::First));
                 let (turn, places) = listed.unwrap_or((Turn::Between, 1));
                 jobs.push(Job { program, name: case.name, places, turn });
             }

@@ -9,7 +9,7 @@ use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use super::choice::{self, Case};
-use super::programs::{self, Test};
+use super::programs::Test;
 use super::times::{self, Took};
 use super::{Form, PROFILE, Run, idle, lists};
 use crate::run;
@@ -21,7 +21,7 @@ const PROPERTY_SEED: &str = "10000";
 type Job = (String, Command);
 
 pub(super) fn step(run: &Run) -> Result<(), String> {
-    let tests = programs::build(run.root)?;
+    let tests = run.tests()?;
     let began = Instant::now();
     let is_shared = !run.is_full() && idle::is_free();
     let [mut first, mut waiting, mut computing] = [(); 3].map(|()| Vec::new());
@@ -38,8 +38,11 @@ pub(super) fn step(run: &Run) -> Result<(), String> {
     }
     let (logs, limit) = (run.root.join("target/unit"), run.limit());
     let mut ended = in_turn(first, &logs, limit)?;
+    let mut problems = choice::mistakes(&all);
+    let documented = ["test", "--profile", PROFILE, "--quiet", "--workspace", "--doc", "--locked"];
+    problems.extend(run::cargo(run.root, &documented, &[]).err());
     if is_shared && run.form == Form::Short && run.is_whole {
-        run.simulator.start(run);
+        run.background.start(run.root);
     }
     std::thread::scope(|scope| {
         let compute = || idle::enter().and_then(|()| in_turn(computing, &logs, limit));
@@ -50,12 +53,9 @@ pub(super) fn step(run: &Run) -> Result<(), String> {
         }
         Ok::<(), String>(())
     })?;
-    let mut problems = choice::mistakes(&all);
     let failed = ended.iter().filter(|(_, status)| !status.success());
     problems.extend(failed.map(|(took, status)| format!("{} failed: {status}", took.name)));
     print!("{}", times::table(ended.into_iter().map(|it| it.0).collect(), began.elapsed()));
-    let documented = ["test", "--profile", PROFILE, "--quiet", "--workspace", "--doc", "--locked"];
-    problems.extend(run::cargo(run.root, &documented, &[]).err());
     if problems.is_empty() { Ok(()) } else { Err(problems.join("\nerror: ")) }
 }
 
