@@ -24,6 +24,7 @@ pub(crate) struct HomeDoubt {
     /// One of several balancers was out of touch during that silence. It may have sent messages to
     /// the other site without a fence, and only a merge can tell.
     was_parted: bool,
+    /// The site has balancers, and none of them is in touch.
     has_no_balancer: bool,
     /// `None` without doubt, and [`Instant::NEVER`] while its cause lasts.
     ends_at: Option<Instant>,

@@ -119,9 +119,13 @@ impl<'a> Reader<'a> {
         path.extend(missing.map(|key| Step::Key(key.into())));
         let is_ours = (0..=path.len()).any(|end| self.mended.contains_key(&path[..end]));
         // Only a text that is no variant makes serde list the variants, so the value becomes one.
-        if message == "wanted string or table" && !is_ours {
-            let (text, found) = (self.text, self.at(&path)?);
-            *found.get_mut() = DeValue::String(text.get(found.span())?.into());
+        let text = self.text;
+        if message == "wanted string or table"
+            && !is_ours
+            && let Some(found) = self.at(&path)
+            && let Some(written) = text.get(found.span())
+        {
+            *found.get_mut() = DeValue::String(written.into());
             return Some(());
         }
         if !is_ours {
@@ -138,7 +142,6 @@ impl<'a> Reader<'a> {
         }
         if !self.mended.contains_key(&path) {
             self.mended.insert(path.clone(), 0);
-            let text = self.text;
             if let Some(found) = self.at(&path)
                 && let Some(meant) = text.get(found.span()).and_then(|it| meant(it, message))
             {
