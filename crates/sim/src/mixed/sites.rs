@@ -27,7 +27,8 @@ pub(super) const EPOCH_MS: u64 = 1_800_000_000_000;
 struct Machine {
     host: Option<Host>,
     relays: Option<Desk>,
-    queue: BTreeMap<u64, QueuedBatch>,
+    /// Each batch with the time at which it was written.
+    queue: BTreeMap<u64, (Duration, QueuedBatch)>,
     opening: u64,
 }
 
@@ -144,7 +145,7 @@ impl Sites {
                 Output::HangUp(link) => self.links.close(net, site, link, false),
                 Output::Site(link, message) => self.links.send(net, site, link, message),
                 Output::Queue(order) => {
-                    if let Some(news) = obey_queue(queue, opening, order) {
+                    if let Some(news) = obey_queue(net.now, queue, opening, order) {
                         let input = Input::Queue { opening: *opening, news };
                         net.give(SYNC, here, Mail::Host(Box::new(input)));
                     }
@@ -178,18 +179,20 @@ fn activate(net: &mut Net, host: &mut Host, (site, by): (usize, usize), home: Si
 }
 
 fn obey_queue(
-    queue: &mut BTreeMap<u64, QueuedBatch>,
+    now: Duration,
+    queue: &mut BTreeMap<u64, (Duration, QueuedBatch)>,
     opening: &mut u64,
     order: QueueOrder,
 ) -> Option<QueueNews> {
     match order {
         QueueOrder::Open { opening: number } => {
             *opening = number;
-            Some(QueueNews::Loaded(queue.values().cloned().collect()))
+            let aged = |(at, batch)| QueuedBatch { waited: now.saturating_sub(at), ..batch };
+            Some(QueueNews::Loaded(queue.values().cloned().map(aged).collect()))
         }
         QueueOrder::Append(batch) => {
             let row = batch.row;
-            queue.insert(row, batch);
+            queue.insert(row, (now, batch));
             Some(QueueNews::Appended(row))
         }
         QueueOrder::Remove(row) | QueueOrder::SetAside(row) => queue.remove(&row).and(None),
