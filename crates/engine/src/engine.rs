@@ -197,6 +197,7 @@ impl Engine {
                 }
                 self.sites.note_doubt(now, may);
             }
+            Input::StoodStill => self.tellers.outdate(),
             Input::Clock(wall) => self.config.setting.wall = (now, wall),
             Input::Drain(true) => self.takes = Takes::Nothing,
             Input::Drain(false) => self.takes = Takes::All,

@@ -113,6 +113,9 @@ pub enum Input {
     },
     /// From now on, or no longer: see [`call::Setting::may_be_replaced`].
     MayBeReplaced(bool),
+    /// The process stood still for so long that the senders of waiting events may have gone on at
+    /// another site. Those events are refused, because they would undo newer ones.
+    StoodStill,
     /// What the wall clock shows at this moment.
     Clock(WallTime),
     /// Takes no calls that begin while `true`.

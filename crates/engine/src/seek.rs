@@ -299,6 +299,9 @@ impl Engine {
         let (message, source) = match &arrival.content {
             Content::Sip(message, source) => (message, *source),
             Content::Replied(_) | Content::Found => return,
+            Content::Told(told) if self.tellers.is_outdated(told) => {
+                return self.turn_away([arrival], &Heard::NotNow);
+            }
             Content::Told(told) => {
                 self.stats.forwarded_out += 1;
                 return self.tier.out.extend(self.tellers.forward(told, self.config.engine, site));

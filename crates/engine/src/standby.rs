@@ -45,6 +45,7 @@ impl Standby {
             Input::Datagram { .. }
             | Input::Waited(_)
             | Input::Repeats
+            | Input::StoodStill
             | Input::Delayed { .. }
             | Input::CdrCopiesWritten { .. }
             | Input::Replied { .. }

@@ -40,6 +40,8 @@ pub(crate) struct Teller {
 pub(crate) struct Tellers {
     waiting: BTreeMap<u64, Teller>,
     last_ticket: u64,
+    /// The last ticket from before the process stood still.
+    last_outdated: u64,
     /// Changes of resources that were released while the present input is handled.
     asked: VecDeque<Question>,
     /// The calls that wait for such changes, by ticket.
@@ -58,6 +60,15 @@ impl Tellers {
         self.last_ticket += 1;
         self.waiting.insert(self.last_ticket, teller);
         self.last_ticket
+    }
+
+    /// No event that waits now is to be worked any more.
+    pub(crate) fn outdate(&mut self) {
+        self.last_outdated = self.last_ticket;
+    }
+
+    pub(crate) fn is_outdated(&self, told: &Told) -> bool {
+        (1..=self.last_outdated).contains(&told.ticket)
     }
 
     /// The answer to whoever waits under this ticket, once.

@@ -77,6 +77,10 @@ impl Engine {
             let later = std::mem::replace(&mut turn.arrivals, storing.held.into_arrivals());
             turn.arrivals.extend(later);
         }
+        let is_outdated =
+            |it: &mut Arrival| it.told().is_some_and(|it| self.tellers.is_outdated(it));
+        let outdated: Vec<_> = turn.arrivals.extract_if(.., is_outdated).collect();
+        self.turn_away(&outdated, &call::Heard::NotNow);
         Some(turn)
     }
 

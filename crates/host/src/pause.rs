@@ -23,6 +23,8 @@ const LATE: Duration = Duration::from_millis(100);
 pub(crate) const GRACE: Duration = Duration::from_millis(300);
 /// While an engine has a reason to hold deadlines back, it says so to the replicas this often.
 const HOLD_EVERY: Duration = Duration::from_millis(100);
+/// A 2xx of this age is still being retransmitted, so it is no staler than its next copy.
+const ANSWERS_KEPT_FOR: Duration = Duration::from_secs(16);
 /// Replies of services and events that wait. A question whose reply is dropped is asked again.
 const DEFERRED_MAX: usize = 4_096;
 
@@ -33,6 +35,9 @@ pub(crate) struct Hold {
     resumed_at: Option<Instant>,
     /// The pause was so long that the SIP which waited has been sent to another site as well.
     is_stale: bool,
+    /// Stale 2xx responses wait for the merge, since the ring time may end before the phone's next
+    /// retransmission. Behind a balancer of ours they do not: its fence may stand for long.
+    keeps_answers: bool,
     /// A balancer is back that was out of reach while the backup site was silent. It may know that
     /// this site was replaced, so no SIP is taken until it could say so.
     is_back: bool,
@@ -80,7 +85,12 @@ impl Hold {
     /// Returns the input if the engine may have it now.
     pub(crate) fn admit(&mut self, input: engine::Input) -> Option<engine::Input> {
         use engine::Input::{Datagram, Nudge, Repeats, Replied, Told};
+        let keeps_answers =
+            self.is_stale && self.keeps_answers && self.deferred.len() < DEFERRED_MAX;
         match input {
+            Datagram { ref bytes, .. } if keeps_answers && bytes.starts_with(b"SIP/2.0 2") => {
+                self.deferred.push(input);
+            }
             Datagram { bytes, .. } if self.is_stale || self.is_back => {
                 self.dropped += 1;
                 // The call is billed until now, and not until the phone's repetition.
@@ -119,7 +129,7 @@ impl<E: EngineCore> Host<E> {
             tier.note_pause(now, since, &mut self.pending);
         }
         if let Some(side) = &mut self.engine {
-            side.note_pause(now, pause);
+            side.note_pause(now, pause, &mut self.pending);
         }
     }
 
@@ -148,7 +158,7 @@ impl<E: EngineCore> Host<E> {
 }
 
 impl<E> EngineSide<E> {
-    fn note_pause(&mut self, now: Instant, pause: Duration) {
+    fn note_pause(&mut self, now: Instant, pause: Duration, pending: &mut Pending) {
         self.balancers.iter_mut().for_each(|balancers| balancers.awake_at = now);
         let Some(condition) = self.condition.as_ref().filter(|_| !self.peers.is_empty()) else {
             return;
@@ -160,12 +170,16 @@ impl<E> EngineSide<E> {
             None => Some(silent_after),
         };
         let is_stale = stale_after.is_some_and(|after| pause >= after);
+        if is_stale {
+            pending.for_engine(engine::Input::StoodStill);
+        }
         if is_stale || pause >= silent_after || self.hold.is_stale {
             let pause_ms = pause.as_millis();
             tracing::warn!(target: LOG, pause_ms, "this process stood still, and asks first");
             let hold = &mut self.hold;
             hold.pauses += 1;
             hold.is_stale |= is_stale;
+            hold.keeps_answers = self.balancers.is_none() && pause <= ANSWERS_KEPT_FOR;
             (hold.resumed_at, hold.is_active, hold.tell_at) = (Some(now), true, now);
         }
     }

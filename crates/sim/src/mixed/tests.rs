@@ -49,6 +49,9 @@ fn rare_sequences_of_faults_harm_no_acknowledged_call_and_no_bill() {
         (1_013_963, "a site that is cut off has the copy of a trunk's registration"),
         (1_113_457, "a message comes to the third site, and its home is dead"),
         (1_117_632, "a BYE is forwarded over a cut link, and its home is fenced then"),
+        (1_307_765, "a call that comes home waits on the queue through a restart"),
+        (1_314_952, "a PUT is under way when its site freezes, and is overtaken at the other"),
+        (1_317_139, "a callee answers during a pause, shortly before the ring time ends"),
     ] {
         let complaints = run(seed, Weather::Stories, None, None).complaints;
         assert!(complaints.is_empty(), "{what}: {complaints:?}");
