@@ -61,3 +61,14 @@ tests:
               summary: Site 2 could not carry the load of site 1
               description: >-
                 `rehome sites --admin http://10.2.0.1:8080` says what it is short of.
+
+  - name: a condition is told once, however many processes see it, and by one rule
+    interval: 1m
+    input_series:
+      - {series: 'rehome_condition{instance="a", own_rule="false", level="alarm"}', values: 1x3}
+      - {series: 'rehome_condition{instance="b", own_rule="false", level="alarm"}', values: 1x3}
+      - {series: 'rehome_condition{instance="a", own_rule="true", level="warning"}', values: 1x3}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="RehomeCondition", severity="page"}', value: 1}]

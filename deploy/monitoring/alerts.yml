@@ -11,6 +11,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer'
           description: A dead process sends no metric, so no other rule of it can fire.
+      - alert: RehomeCondition
+        expr: max by (condition, level, site, title) (rehome_condition{own_rule="false"})
+        for: 1m
+        labels: {severity: '{{ if eq $labels.level "alarm" }}page{{ else }}warning{{ end }}'}
+        annotations:
+          summary: '{{ $labels.title }}'
+          description: The console and `rehome watch` say more.
       - alert: RehomeSiteDead
         expr: rehome_site_health{state="dead"} == 1
         labels: {severity: page}

@@ -65,3 +65,10 @@ pub struct ConfigDifference {
     /// The new value counts only after the process has started again.
     pub needs_restart: bool,
 }
+
+/// Answer to `GET /v1/settings`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettingsReply {
+    /// By bucket, or by user and key of the configuration where buckets were named.
+    pub digests: std::collections::BTreeMap<String, String>,
+}

@@ -45,7 +45,9 @@ pub use call::{
 };
 pub use cdr::{CdrEpoch, CdrIds, CdrLine, CdrQuery, CdrsReply};
 pub use conference::{ConferenceRoom, ConferencesReply, MixerStatus};
-pub use config::{ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket};
+pub use config::{
+    ConfigDifference, ConfigNote, ConfigOrder, ConfigReply, ConfigTicket, SettingsReply,
+};
 pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
 pub use end::{EndKind, EndOrder, EndReply};
@@ -90,6 +92,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/health"),
     ("get", "/v1/sites"),
     ("get", "/v1/overview"),
+    ("get", "/v1/settings"),
     ("get", "/v1/sites/{site}/{process}/v1/{route}"),
     ("post", "/v1/sites/{site}/{process}/v1/{route}"),
     ("put", "/v1/sites/{site}/{process}/v1/{route}"),

@@ -32,6 +32,8 @@ pub struct Overview {
     pub auto_failover: Option<bool>,
     /// Of a balancer: its policy, and how it judges the sites.
     pub route: Option<RouteReply>,
+    /// Of a balancer: itself, and then its `peers`.
+    pub balancers: Vec<ProcessOverview>,
     /// By rising number.
     pub sites: Vec<SiteOverview>,
 }
@@ -53,9 +55,11 @@ pub enum Level {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Finding {
+    /// The name of its kind, such as `RelayDown`.
+    pub condition: String,
     /// How bad it is.
     pub level: Level,
-    /// The site that it is about.
+    /// The site that it is about; 0 for a balancer or a witness.
     pub site: u16,
     /// What it is, in a few words.
     pub title: String,

@@ -144,6 +144,12 @@ pub struct StatusReply {
     /// Requests that were answered with 300 or above, by method and status. Methods of no RFC are
     /// `other`.
     pub refusals: BTreeMap<String, BTreeMap<u16, u64>>,
+    /// What this process finds wrong with itself; absent from an older release.
+    pub conditions: Option<Vec<crate::Finding>>,
+    /// Of an engine behind a balancer: one digest of its users and shared settings.
+    pub settings: Option<String>,
+    /// What the token of this request may do: `look`, `operate` or `administer`.
+    pub token_role: Option<String>,
     /// Counters by name, for people and tests that look closer. Names may change.
     pub counters: BTreeMap<String, u64>,
 }

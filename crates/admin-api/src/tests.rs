@@ -159,6 +159,7 @@ fn the_schemas_of_numbers_have_the_fields_of_the_types() {
 
 #[test]
 fn the_schemas_of_the_console_have_the_fields_of_the_types() {
+    check("SettingsReply", &SettingsReply::default());
     check("Overview", &Overview::default());
     check("Finding", &Finding::default());
     check("Work", &Work::default());

@@ -105,6 +105,10 @@ pub(crate) fn status(status: &StatusReply) -> String {
         lines.add("site", format!("{} ({}){start}", status.site, status.state));
     }
     lines.add("up for", span(status.uptime_ms));
+    for finding in status.conditions.iter().flatten() {
+        let word = if finding.level == admin_api::Level::Alarm { "ALARM" } else { "warning" };
+        lines.add(word, overview::plain(&format!("{}: {}", finding.title, finding.detail)));
+    }
     numbers::of_status(&mut lines, status);
     protection::add(&mut lines, status.protection.as_ref());
     if has_tier {

@@ -3,6 +3,7 @@
 //! `is_live` and [`merged`] must agree on which keys these are. Changing any other key needs a
 //! restart.
 
+mod agreement;
 #[cfg(test)]
 mod tests;
 pub mod values;

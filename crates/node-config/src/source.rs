@@ -35,7 +35,17 @@ pub struct Source {
     /// The applications that the program was built with.
     pub compiled: Compiled,
     /// Shared by all copies of the configuration that a process was started with.
-    pub current: Arc<Mutex<Option<Config>>>,
+    pub current: Arc<Mutex<Running>>,
+}
+
+/// The keys that all engines of a deployment must agree on, with their values.
+pub type Shared = std::collections::BTreeMap<String, String>;
+
+/// What a process runs with now. Each part is absent for as long as it is that of the start.
+#[derive(Default)]
+pub struct Running {
+    config: Option<Config>,
+    pub(crate) shared: Option<Arc<Shared>>,
 }
 
 impl Source {
@@ -124,9 +134,10 @@ impl Source {
         }
     }
 
-    /// Makes `config` what [`Config::current`] gives.
-    pub fn publish(&self, config: Config) {
-        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Some(config);
+    /// Makes `config` what [`Config::current`] gives, and `shared` what other engines compare.
+    pub fn publish(&self, config: Config, shared: Shared) {
+        *self.current.lock().unwrap_or_else(PoisonError::into_inner) =
+            Running { config: Some(config), shared: Some(Arc::new(shared)) };
     }
 }
 
@@ -140,7 +151,7 @@ impl Config {
     /// What the process that was started with this configuration runs with now.
     pub fn current(&self) -> Self {
         let current = self.source.current.lock().unwrap_or_else(PoisonError::into_inner);
-        current.as_ref().unwrap_or(self).clone()
+        current.config.as_ref().unwrap_or(self).clone()
     }
 }
 

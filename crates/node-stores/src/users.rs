@@ -30,7 +30,7 @@ use admin_api::DirectoryStatus;
 use admission::{Bounds, Name};
 use call::{Question, Replied, Whom};
 use node_config::Config;
-use node_config::sections::users::account::{self, Account};
+use node_config::sections::users::account::{self, Account, Accounts};
 use node_config::sections::users::{Users, entries};
 use serde_json::{Value, json};
 use sip_message::Uri;
@@ -183,8 +183,16 @@ impl Directory {
         }
     }
 
+    /// The users of each source; `None` until all sources have been read.
+    pub fn readings(&self) -> Option<Vec<Arc<Accounts>>> {
+        self.sources.iter().map(|source| source.accounts()).collect()
+    }
+
     /// How each source does.
     pub fn status(&self) -> Vec<DirectoryStatus> {
+        // No thread reads the entries of a site file, which are as new as the configuration.
+        let fixed = self.sources.first().filter(|_| self.section.configuration.is_none());
+        fixed.into_iter().for_each(|source| source.confirm());
         self.sources.iter().map(|source| source.status()).collect()
     }
 

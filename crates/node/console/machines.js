@@ -1,7 +1,9 @@
-// The engines, processes, partitions and replicas of each site.
+// The balancers and witnesses, and the engines, processes, partitions and relays of each site.
 
-/** @import { Page, Process, Replica, Site } from "./types.js" */
+/** @import { Overview, Page, Process, Replica, Site } from "./types.js" */
 import { badge, card, count, h, note, show, span, table } from "./dom.js";
+
+const PROCESS_COLUMNS = ["Admin address", "State", "Role", "Up for", "Memory", "Version"];
 
 /** @param {Process} process */
 function processRow({ address, status, error, keeps_gate }) {
@@ -44,6 +46,15 @@ function siteCard({ site, engines, processes, partitions }) {
     members.length > 1 ? members.slice(1).map(named) : "–",
     joining.length > 0 ? joining.map(named) : "–",
   ]);
+  const relayRows = processes.flatMap(({ address, status }) =>
+    (status?.relays ?? []).map(({ name, control, state, for_ms }) => [
+      name,
+      badge({ alive: "good", unknown: "" }[state] ?? "alarm", state),
+      span(for_ms),
+      control,
+      address,
+    ]),
+  );
   return card(
     `Site ${site}`,
     engines.length > 0 && [
@@ -52,7 +63,7 @@ function siteCard({ site, engines, processes, partitions }) {
     ],
     h("h3", {}, "Processes"),
     table(
-      ["Admin address", "State", "Role", "Up for", "Memory", "Version"],
+      PROCESS_COLUMNS,
       processes.map(processRow),
       "The balancer's file names no admin address of this site.",
     ),
@@ -64,8 +75,30 @@ function siteCard({ site, engines, processes, partitions }) {
     ),
     Boolean(partitions?.waiting.length) &&
       note("Waiting for a partition: ", partitions?.waiting.map(named)),
+    relayRows.length > 0 && [
+      h("h3", {}, "Relays"),
+      table(["Name", "State", "For", "Control address", "As seen by"], relayRows),
+    ],
+  );
+}
+
+/** @param {Overview} overview */
+function edgeCard({ balancers, route }) {
+  const observers = Object.values(route?.health ?? {}).flatMap((it) => it.observers);
+  const witnesses = observers.filter((it) => it.kind === "witness");
+  const witnessRows = [...new Set(witnesses.map((it) => it.name))].map((name) => {
+    const isSilent = witnesses.some((it) => it.name === name && it.silent);
+    return [name, isSilent ? badge("warning", "silent") : badge("good", "reports")];
+  });
+  return card(
+    "Edge",
+    h("h3", {}, "Balancers"),
+    table(PROCESS_COLUMNS, balancers.map(processRow)),
+    h("h3", {}, "Witnesses"),
+    table(["Name", "State"], witnessRows, "None has reported since this balancer started."),
   );
 }
 
 /** @type {Page} */
-export const machines = (root) => (overview) => show(root, overview.sites.map(siteCard));
+export const machines = (root) => (overview) =>
+  show(root, overview.balancers.length > 0 && edgeCard(overview), overview.sites.map(siteCard));

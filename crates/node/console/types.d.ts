@@ -17,6 +17,7 @@ export interface Overview {
   work: { title: string; left: number }[];
   auto_failover: boolean | null;
   route: Route | null;
+  balancers: Process[];
   sites: Site[];
 }
 
@@ -119,6 +120,7 @@ export interface Process {
     engine?: object | null;
     directory: unknown[];
     trunks: Trunk[];
+    relays: { name: string; control: string; state: string; for_ms: number }[];
     next_hops: { group: string; hop: string; state: string; for_ms: number }[];
   } | null;
 }

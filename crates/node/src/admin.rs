@@ -5,6 +5,7 @@
 
 mod bounded;
 mod cdrs;
+mod conditions;
 pub(crate) mod conferences;
 pub(crate) mod end;
 pub(crate) mod metrics;
@@ -23,7 +24,6 @@ mod tokens;
 mod users;
 mod voicemail;
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Router, middleware};
-use node_config::{Config, Role};
+use node_config::Config;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -47,6 +47,7 @@ use tokio::sync::{mpsc, oneshot};
 use vocab::{CallKey, SiteId};
 
 use crate::event::Event;
+pub(crate) use conditions::settings::Readings;
 pub(crate) use overview::inside::Inside;
 pub(crate) use strict::{Given, given};
 pub(crate) use tell::{Posted, Tell};
@@ -167,11 +168,12 @@ impl IntoResponse for Refusal {
 
 type Owner = mpsc::Sender<Event>;
 
-/// The routes that the console adds to the API, for a process that is reached at `address`.
-pub(crate) fn console(config: &Config, address: SocketAddr, owner: &Owner) -> Router<Owner> {
-    let is_balancer = config.role == Role::Balancer;
-    let remotes = Arc::new(if is_balancer { remote::of(config) } else { remote::Remotes::new() });
-    overview::routes(owner, (address, config.admin_ca_file()), remotes.clone())
+/// The routes that need more than one answer of the owner.
+pub(crate) fn console(config: &Config, inside: &Inside, owner: &Owner) -> Router<Owner> {
+    let remotes = inside.remotes();
+    inside
+        .routes()
+        .route("/metrics", get(metrics).with_state((owner.clone(), inside.clone())))
         .merge(cdrs::routes(config, remotes.clone()))
         .merge(remote::routes(remotes))
         .merge(users::routes(users::Users::of(config)))
@@ -206,7 +208,6 @@ pub(crate) fn start(
 
 fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<Tokens>) -> Router {
     Router::new()
-        .route("/v1/status", get(status))
         .route("/v1/sites", get(sites))
         .route("/v1/calls", get(calls))
         .route("/v1/calls/{key}", get(call))
@@ -235,7 +236,6 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .route("/v1/route", get(route).post(set_route))
         .route("/v1/test/forget", post(forget))
         .route("/v1/openapi.json", get(openapi))
-        .route("/metrics", get(metrics))
         .fallback(unknown)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .layer(middleware::from_fn_with_state(tokens.clone(), tokens::want_operator))
@@ -279,17 +279,13 @@ async fn health(State(owner): State<Owner>) -> Response {
     ask(&owner, Ask::Health).await
 }
 
-async fn status(State(owner): State<Owner>) -> Response {
-    ask(&owner, Ask::Status).await
-}
-
 #[derive(Debug, Deserialize)]
 struct Scrape {
     old_names: Option<bool>,
 }
 
 async fn metrics(
-    State(owner): State<Owner>,
+    State((owner, inside)): State<(Owner, Inside)>,
     headers: header::HeaderMap,
     scrape: Result<Query<Scrape>, QueryRejection>,
 ) -> Result<Response, Refusal> {
@@ -298,7 +294,8 @@ async fn metrics(
     let is_classic = accept.is_some_and(metrics::forms::wants_classic);
     let page = answer_to(&owner, Ask::Metrics).await?;
     let content_type = if is_classic { metrics::forms::CLASSIC_TYPE } else { page.content_type };
-    let text = metrics::forms::reform(&page.text, is_classic, scrape.old_names.unwrap_or(true));
+    let text = metrics::conditions::print(&inside.findings().await) + &page.text;
+    let text = metrics::forms::reform(&text, is_classic, scrape.old_names.unwrap_or(true));
     Ok(respond(Ok(Body { content_type, text })))
 }
 

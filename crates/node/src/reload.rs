@@ -263,6 +263,7 @@ impl Changer {
     /// Puts the live keys of `new` in force, and returns when the next message will meet them.
     fn take(&mut self, new: &Config) -> Vec<ConfigDifference> {
         let (differences, values) = self.compare(new);
+        let shared = values.shared();
         if !node_config::live::keeps_names(&self.running, new) {
             tracing::warn!(
                 "the site's secret begins with other digits now, and is not taken: a restart with \
@@ -271,7 +272,7 @@ impl Changer {
         }
         (self.running, self.values) = (node_config::live::merged(&self.running, new), Some(values));
         self.running.site_secret().into_iter().for_each(|it| self.running.keyring().set(it));
-        self.first.publish(self.running.clone());
+        self.first.publish(self.running.clone(), shared);
         self.running.listener.iter().for_each(node_config::sections::listeners::Listener::renew);
         let (done, wait) = oneshot::channel();
         // These fail only while the process ends, and its next start takes the same file.

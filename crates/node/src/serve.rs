@@ -602,18 +602,23 @@ async fn listen(config: &Config, links: &Links, site_links: &Links) -> Result<()
 
 async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<(), StartError> {
     let changes = crate::reload::start(config, sender);
-    crate::admin::snmp::start(config, sender);
+    if config.admin.is_none() && config.snmp.is_none() {
+        return Ok(());
+    }
+    let mixers = node_media::tap::Mixers::of(config).map_err(io::Error::other);
+    let mixers = mixers.named(|| "[[media.mixers]] cannot be used".into())?;
+    let listen = config.admin.as_ref().map_or(([0; 4], 0).into(), |admin| admin.listen);
+    let inner = config.balancer.as_ref().map_or(listen, |balancer| balancer.inner);
+    let address = crate::roles::balancer::runbook::reachable(listen, inner);
+    let inside = admin::Inside::of(config, address, sender);
+    inside.watch(config, mixers.clone());
+    admin::snmp::start(config, inside.clone());
     let Some(admin) = &config.admin else { return Ok(()) };
     let listener = bind_tcp("admin.listen", admin.listen).await?;
-    let rooms = node_media::tap::Mixers::of(config)
-        .map(crate::admin::conferences::routes)
-        .map_err(io::Error::other);
-    let rooms = rooms.named(|| "[[media.mixers]] cannot be used".into())?;
     let boxes = admin::Boxes::of(config).map_err(io::Error::other);
     let boxes = boxes.named(|| "[storage] cannot be used".into())?;
-    let inner = config.balancer.as_ref().map_or(admin.listen, |balancer| balancer.inner);
-    let address = crate::roles::balancer::runbook::reachable(admin.listen, inner);
-    let more = rooms.merge(admin::console(config, address, sender)).merge(changes);
+    let console = admin::console(config, &inside, sender);
+    let more = admin::conferences::routes(mixers).merge(console).merge(changes);
     admin::start(listener, sender.clone(), more, boxes, admin::Tokens::of(config));
     Ok(())
 }

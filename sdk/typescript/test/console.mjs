@@ -60,7 +60,7 @@ async function signIn() {
   await see(page, "That token is wrong.");
   await page.getByLabel("Token").fill(token);
   await press(page, "Sign in");
-  await verdict("All is well");
+  await verdict(/does not fail over by itself/);
   await see(region("Site 1"), /^Talking3$/);
   await see(region("Regions"), "3 home, 0 elsewhere");
 }
@@ -76,7 +76,7 @@ async function aCallIsAtRisk() {
   await see(region("Site 1 has the call"), "<img src=x>");
   await go("overview");
   await order(1, "Send copies to site 2 again");
-  await verdict("All is well");
+  await verdict(/does not fail over by itself/);
 }
 
 async function theSiteDies() {
@@ -107,6 +107,7 @@ async function theSiteDies() {
   await rows("site 2, from site 1").nth(3).getByRole("link").click();
   await page.getByRole("img", { name: "Site 1 to Site 2: moved" }).waitFor();
   await go("machines");
+  await see(region("Edge"), "None has reported");
   await see(region("Site 1"), "cannot be asked");
   await see(region("Site 2"), "primary of partition 0");
   await go("overview");
@@ -119,7 +120,7 @@ async function itComesHome() {
   await region("Verdict").getByRole("button").click();
   await see(dialog, /^New calls to site 10%100%$/);
   await confirm();
-  await verdict("All is well");
+  await verdict(/does not fail over by itself/);
 }
 
 async function maintenance() {
@@ -244,7 +245,8 @@ async function aNodeShowsItsOwnSite() {
   await page.getByLabel("Token").fill(siteToken);
   await press(page, "Sign in");
   await order(2, "Pause the way home");
-  await verdict("Site 2 lets no calls go home");
+  // Nobody listens at the new trunk, and that alarm may have the headline by now.
+  await see(region("Verdict"), "Site 2 lets no calls go home");
   assert.equal(await region("Site 1").count(), 0);
 }
 
@@ -253,7 +255,7 @@ async function aTokenThatLooksIsOfferedNothing() {
   await page.getByLabel("Token").fill(`${siteToken}-look`);
   await press(page, "Sign in");
   await see(page, "role: look");
-  await verdict("Site 2 lets no calls go home");
+  await see(region("Verdict"), "Site 2 lets no calls go home");
   assert.equal(await region("Site 2").locator("button").count(), 0);
   await go("users");
   await see(page, "changes need a token with the role administer");

@@ -122,7 +122,13 @@ mod tests {
             ..Default::default()
         };
         let overview = Overview {
-            findings: vec![Finding { level: Level::Alarm, site: 1, title, detail }],
+            findings: vec![Finding {
+                level: Level::Alarm,
+                site: 1,
+                title,
+                detail,
+                ..Default::default()
+            }],
             sites: vec![site(1, "dead", None), site(2, "healthy", Some(numbers))],
             ..Default::default()
         };

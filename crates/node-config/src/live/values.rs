@@ -1,11 +1,14 @@
 //! The values that a process runs with, key by key, and how a file differs from them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, PoisonError};
 
 use admin_api::ConfigDifference;
 use toml::Value;
 
+use super::agreement::{self, Agreement};
 use crate::Config;
+use crate::source::Shared;
 
 /// A value is not shown if its key has one of these in its name, unless it names a file.
 const SECRETS: [&str; 6] = ["password", "secret", "token", "credentials", "md5", "sha256"];
@@ -66,6 +69,22 @@ impl Values {
         }
     }
 
+    /// Those that all engines of a deployment must agree on.
+    pub fn shared(&self) -> Shared {
+        let shared = self.0.iter().filter_map(|(key, Leaf { value, .. })| {
+            match agreement::of(&words(key), value) {
+                Agreement::Value => Some((key.join("."), value.clone())),
+                Agreement::Presence(words) => Some((key[..words].join("."), String::new())),
+                Agreement::Members => {
+                    let members: BTreeSet<_> = value.trim_matches(['[', ']']).split(", ").collect();
+                    Some((key.join("."), members.into_iter().collect()))
+                }
+                Agreement::Free => None,
+            }
+        });
+        shared.collect()
+    }
+
     /// How the file of `new` differs, and the values of a process that has taken what it can.
     pub fn compare(&self, running: &Config, new: &Config) -> (Vec<ConfigDifference>, Self) {
         let (theirs, file) = (Self::of(new), new.source.name());
@@ -100,6 +119,12 @@ impl Values {
         }
         (differences, next)
     }
+}
+
+/// The shared values that a process runs with now, if it was started with `config`.
+pub fn shared_now(config: &Config) -> Arc<Shared> {
+    let mut running = config.source.current.lock().unwrap_or_else(PoisonError::into_inner);
+    running.shared.get_or_insert_with(|| Arc::new(Values::of(config).shared())).clone()
 }
 
 fn is_secret(key: &[&str]) -> bool {

@@ -12,7 +12,7 @@ use toml::de::{DeArray, DeString, DeTable, DeValue};
 use super::{at, text_at};
 
 /// What is looked at in the parts of the other processes.
-pub(super) const SECTIONS: [&str; 5] = ["role", "site", "sip", "tier", "balancer"];
+pub(super) const SECTIONS: [&str; 6] = ["role", "site", "sip", "tier", "balancer", "admin"];
 
 /// `place` is that of `[process.NAME]`, where a mistake in what is filled in is told.
 pub(super) fn fill_in<'a>(
@@ -36,7 +36,18 @@ pub(super) fn fill_in<'a>(
     let mut of_site = all.iter().filter(|it| has_role(it, &["engine", "all"]));
     let id = of_site.find_map(|it| at(it, &["site", "id"]));
     if let Some((engines, id)) = engines.zip(id).filter(|_| role == "balancer") {
-        add_engines(part, id, engines, &place);
+        add_to_site(part, id, ("engines", engines), &place);
+        // An address on loopback is of no use to a balancer on another machine.
+        let is_local = |part: &DeTable<'_>, key: &[&str]| {
+            let address = text_at(part, key).and_then(|text| text.parse::<SocketAddr>().ok());
+            address.is_some_and(|address| address.ip().is_loopback())
+        };
+        let (roles, key) = (["state", "engine", "all"], ["admin", "listen"]);
+        let are_in_reach = is_local(part, &["balancer", "inner"])
+            || !all.iter().any(|it| has_role(it, &roles) && is_local(it, &key));
+        if let Some(admins) = addresses(all, &roles, &[&key]).filter(|_| are_in_reach) {
+            add_to_site(part, id, ("admin", admins), &place);
+        }
     }
 }
 
@@ -71,11 +82,11 @@ fn add<'a>(table: &mut DeTable<'a>, path: &[&str], value: DeValue<'a>, place: &R
     }
 }
 
-/// Gives a balancer's entry for site `id` its engines, and makes that entry if there is none.
-fn add_engines<'a>(
+/// Gives a balancer's entry for site `id` a key, and makes that entry if there is none.
+fn add_to_site<'a>(
     part: &mut DeTable<'a>,
     id: &Spanned<DeValue<'a>>,
-    engines: DeValue<'a>,
+    (key, value): (&str, DeValue<'a>),
     place: &Range<usize>,
 ) {
     let number = |value: &DeValue<'_>| value.as_integer().map(ToString::to_string);
@@ -95,6 +106,6 @@ fn add_engines<'a>(
     });
     if let Some(DeValue::Table(site)) = sites.get_mut(index).map(Spanned::get_mut) {
         add(site, &["id"], id.get_ref().clone(), &id.span());
-        add(site, &["engines"], engines, place);
+        add(site, &[key], value, place);
     }
 }

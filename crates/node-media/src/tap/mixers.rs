@@ -38,6 +38,7 @@ const SHUN_FOR: Duration = Duration::from_secs(60);
 const TRIAL: &str = "(trial seat)";
 /// The flag's number is not that of its name, so it is neither listed nor pruned.
 const FLAG: &str = "(refuses seats)";
+const REFUSES: &str = "it has refused a seat: see its `rtp_port_range`";
 
 /// How a mixer stands, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -242,6 +243,17 @@ impl Mixers {
         Ok(rooms)
     }
 
+    /// Asks all mixers whether they take callers. It changes nothing there.
+    pub async fn probe(&self) -> Vec<MixerStatus> {
+        let one = |mixer: usize| async move {
+            let is_flagged =
+                async { self.open(mixer).await?.exists(self.id_and_pin(FLAG).0).await };
+            let error = is_flagged.await.map_or_else(Some, |it| it.then(|| REFUSES.into()));
+            MixerStatus { name: self.name(mixer).into(), site: self.all[mixer].0.site, error }
+        };
+        join_all((0..self.all.len()).map(one)).await
+    }
+
     /// Asks all mixers who is in their rooms, or in `only` that one.
     pub async fn conferences(&self, only: Option<&str>) -> ConferencesReply {
         let answers = join_all((0..self.all.len()).map(|mixer| self.list(mixer, only))).await;
@@ -275,7 +287,7 @@ impl Mixers {
             }
         }
         if janus.exists(self.id_and_pin(FLAG).0).await? {
-            return Ok((rooms, Some("it has refused a seat: see its `rtp_port_range`".into())));
+            return Ok((rooms, Some(REFUSES.into())));
         }
         let (id, pin) = self.id_and_pin(TRIAL);
         Ok((rooms, janus.create((id, TRIAL, &pin)).await.err()))

@@ -2,6 +2,7 @@
 //! `rehome_`, except for the usual ones of a process.
 
 mod applications;
+pub(super) mod conditions;
 mod connections;
 mod directory;
 pub(super) mod forms;

@@ -3,7 +3,6 @@
 //! A balancer asks its sites only when a client requests the overview, and at most twice a second
 //! however many clients do. It keeps no history.
 
-mod alarms;
 pub(super) mod inside;
 mod numbers;
 mod work;
@@ -14,22 +13,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin_api::{
-    HealthState, Overview, ProcessOverview, RouteReply, SiteNumbers, SiteOverview, StatusReply,
+    Finding, HealthState, Overview, ProcessOverview, RouteReply, SiteNumbers, SiteOverview,
+    StatusReply,
 };
-use axum::Router;
 use axum::extract::{Extension, Json, State};
 use axum::http::Method;
-use axum::routing::get;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
+use super::conditions::{self, Monitor, settings};
 use super::remote::{self, Remote, Remotes};
 use super::roles::Access;
 use super::{Ask, Owner, Refusal, answer_to};
-use numbers::{Last, primaries, sum};
+use numbers::sum;
+pub(super) use numbers::{Last, least_protection, primaries};
 
 /// A process that takes longer for an answer is shown without numbers.
 const GATHER_WITHIN: Duration = Duration::from_millis(1_500);
@@ -41,25 +41,23 @@ struct Gatherer {
     address: SocketAddr,
     ca_file: Option<String>,
     remotes: Arc<Remotes>,
+    /// The other balancers.
+    peers: Vec<Remote>,
+    /// Without a token of its own, a balancer shows nothing for which it has used one.
+    is_guarded: bool,
+    monitor: Arc<Monitor>,
+    /// The findings of the last scrape.
+    scraped: Mutex<Vec<Finding>>,
     gathered: Mutex<Gathered>,
 }
 
 #[derive(Default)]
 struct Gathered {
     at: Option<Instant>,
-    sites: Vec<SiteOverview>,
+    /// The sites, the other balancers, and where engines differ.
+    seen: Overview,
     /// The last numbers of each site that has ever answered, and when it did.
     last: BTreeMap<u16, (SiteNumbers, Instant)>,
-}
-
-pub(super) fn routes<S>(
-    owner: &Owner,
-    (address, ca_file): (SocketAddr, Option<String>),
-    remotes: Arc<Remotes>,
-) -> Router<S> {
-    let gatherer =
-        Gatherer { owner: owner.clone(), address, ca_file, remotes, gathered: Mutex::default() };
-    Router::new().route("/v1/overview", get(overview)).with_state(Arc::new(gatherer))
 }
 
 async fn overview(
@@ -67,10 +65,10 @@ async fn overview(
     Extension(role): Extension<Access>,
 ) -> Result<Json<Overview>, Refusal> {
     let away = |error| Refusal { status: 503, error };
-    let own = Source::Own(&gatherer.owner, gatherer.address);
+    let own = Source::Own(&gatherer);
     // The sites come first, since they may take their time and the judgement should be new.
-    let (mut sites, last) = gatherer.sites().await;
-    let status: StatusReply = own.get("/v1/status", Ask::Status).await.map_err(away)?;
+    let (Overview { mut sites, mut balancers, findings, .. }, last) = gatherer.others().await;
+    let status = own.status().await.map_err(away)?;
     let mut route = None;
     match (status.role.as_str(), &status.balancer) {
         ("witness" | "tap", _) => {
@@ -84,6 +82,8 @@ async fn overview(
                 site.engines.retain(|engine| engine.site == site.site);
             }
             route = Some(policy);
+            let (address, status) = (gatherer.address.to_string(), Some(status.clone()));
+            balancers.insert(0, ProcessOverview { address, status, ..Default::default() });
         }
         (_, None) => {
             let site = gather(status.site, &[own]).await;
@@ -98,10 +98,12 @@ async fn overview(
         now_ms: node_base::clock::wall_time().0,
         auto_failover: status.balancer.map(|balancer| balancer.auto_failover),
         route,
+        balancers,
         sites,
+        findings,
         ..Overview::default()
     };
-    alarms::add(&mut overview, &last);
+    conditions::add(&mut overview, &last);
     let judged = overview.route.iter().flat_map(|route| route.health.values());
     overview.steps = judged.flat_map(|health| health.steps.clone()).collect();
     overview.work = overview.sites.iter().flat_map(work::of).collect();
@@ -118,7 +120,15 @@ fn word(state: Option<HealthState>) -> &'static str {
 }
 
 impl Gatherer {
-    async fn sites(&self) -> (Vec<SiteOverview>, Last) {
+    async fn peer(&self, peer: &Remote) -> ProcessOverview {
+        let seen = Source::Remote(peer).look(0, 0).await;
+        let status = seen.status.filter(|_| self.is_guarded || peer.token.is_none());
+        let remedy = "it wants its token: set `peer_token_file` in [balancer]";
+        let error = seen.error.map(|why| why.replace(remote::WANTS_TOKEN, remedy));
+        ProcessOverview { prefix: String::new(), status, error, ..seen }
+    }
+
+    async fn others(&self) -> (Overview, Last) {
         let mut gathered = self.gathered.lock().await;
         if gathered.at.is_none_or(|at| at.elapsed() >= FRESH_FOR) {
             let mut asked = Vec::new();
@@ -126,48 +136,64 @@ impl Gatherer {
                 let sources: Vec<_> = remotes.iter().map(Source::Remote).collect();
                 asked.push(async move { gather(*site, &sources).await });
             }
-            let (sites, now) = (join_all(asked).await, Instant::now());
+            let peers: Vec<_> = self.peers.iter().map(|peer| self.peer(peer)).collect();
+            let (sites, balancers) = tokio::join!(join_all(asked), join_all(peers));
+            let ask = |(site, place): settings::Place, path: String| async move {
+                fetch(&self.remotes[&site][place], &path).await
+            };
+            let (findings, now) = (settings::compare(&sites, ask).await, Instant::now());
             gathered.last.extend(sites.iter().filter_map(|it| Some((it.site, (it.numbers?, now)))));
-            (gathered.at, gathered.sites) = (Some(now), sites);
+            gathered.at = Some(now);
+            gathered.seen = Overview { sites, balancers, findings, ..Overview::default() };
         }
         let last = gathered.last.iter().map(|(site, (it, at))| (*site, (*it, at.elapsed())));
-        (gathered.sites.clone(), last.collect())
+        (gathered.seen.clone(), last.collect())
     }
 }
 
 /// A process that can be asked.
 #[derive(Clone, Copy)]
 enum Source<'a> {
-    Own(&'a Owner, SocketAddr),
+    Own(&'a Gatherer),
     Remote(&'a Remote),
+}
+
+async fn fetch<T: DeserializeOwned>(remote: &Remote, path: &str) -> Result<T, String> {
+    let answer = timeout(GATHER_WITHIN, remote.ask(Method::GET, path, Bytes::new()));
+    let (status, bytes) = answer.await.map_err(|_| "no answer in time")??;
+    if !status.is_success() {
+        return Err(format!("it answers {status}"));
+    }
+    serde_json::from_slice(&bytes).map_err(|error| format!("its answer is unreadable: {error}"))
 }
 
 impl Source<'_> {
     /// `path` and `ask` are the same question in the two forms.
     async fn get<T: DeserializeOwned>(self, path: &str, ask: Ask) -> Result<T, String> {
-        let bytes = match self {
-            Self::Own(owner, _) => answer_to(owner, ask).await.map_err(|it| it.error)?.text.into(),
-            Self::Remote(remote) => {
-                let answer = timeout(GATHER_WITHIN, remote.ask(Method::GET, path, Bytes::new()));
-                match answer.await.map_err(|_| "no answer in time")?? {
-                    (status, bytes) if status.is_success() => bytes,
-                    (status, _) => return Err(format!("it answers {status}")),
-                }
+        match self {
+            Self::Own(own) => {
+                answer_to(&own.owner, ask).await.and_then(|it| it.read()).map_err(|it| it.error)
             }
+            Self::Remote(remote) => fetch(remote, path).await,
+        }
+    }
+
+    async fn status(self) -> Result<StatusReply, String> {
+        let status = match self {
+            Self::Own(own) => own.monitor.status().await.map_err(|it| it.error)?,
+            Self::Remote(remote) => fetch(remote, "/v1/status").await?,
         };
-        serde_json::from_slice(&bytes).map_err(|error| format!("its answer is unreadable: {error}"))
+        Ok(StatusReply { counters: BTreeMap::new(), ..status })
     }
 
     async fn look(self, site: u16, place: usize) -> ProcessOverview {
         let (address, prefix) = match self {
-            Self::Own(_, address) => (address, String::new()),
+            Self::Own(own) => (own.address, String::new()),
             Self::Remote(remote) => (remote.address, remote::prefix(site, place)),
         };
         let (address, mut error) = (address.to_string(), None);
-        let status = match self.get::<StatusReply>("/v1/status", Ask::Status).await {
-            Ok(status) if status.site == site => {
-                Some(StatusReply { counters: BTreeMap::new(), ..status })
-            }
+        let status = match self.status().await {
+            Ok(status) if status.site == site => Some(status),
             Ok(status) => {
                 error = Some(format!("it belongs to site {}", status.site));
                 None

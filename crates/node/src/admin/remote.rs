@@ -28,6 +28,9 @@ const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// Longer than a site waits for its owner, so that its own refusal arrives.
 const PASSED_WITHIN: Duration = Duration::from_secs(8);
 
+pub(super) const WANTS_TOKEN: &str = "it wants its token: in the balancer's file, set \
+    `admin_token` of this site, and `admin.token`";
+
 /// Routes that are passed on, without `/v1/`. A `*` stands for one segment.
 const PASSED: &[(&str, &str)] = &[
     ("GET", "calls"),
@@ -69,6 +72,13 @@ pub(super) fn of(config: &File) -> Remotes {
     sites.collect()
 }
 
+/// The other balancers.
+pub(super) fn peers(config: &File) -> Vec<Remote> {
+    let Some(balancer) = &config.balancer else { return Vec::new() };
+    let token = balancer.peer_token.as_ref().map(|token| &token.0);
+    balancer.peers.0.iter().map(|&address| Remote { address, token: token.cloned() }).collect()
+}
+
 /// What stands before a route to reach a process through the balancer.
 pub(super) fn prefix(site: u16, process: usize) -> String {
     format!("/v1/sites/{site}/{process}")
@@ -91,11 +101,7 @@ impl Remote {
         let answer =
             http::once(stream, head.method(method).uri(path), body, ANSWER_BYTES_MAX).await;
         match answer.map_err(said)? {
-            (StatusCode::UNAUTHORIZED, _) => {
-                Err("it wants its token: in the balancer's file, set \
-                `admin_token` of this site, and `admin.token`"
-                    .into())
-            }
+            (StatusCode::UNAUTHORIZED, _) => Err(WANTS_TOKEN.into()),
             answer => Ok(answer),
         }
     }

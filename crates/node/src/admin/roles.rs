@@ -39,6 +39,7 @@ const READ: &[&str] = &[
     "registrations",
     "resources",
     "route",
+    "settings",
     "sites",
     "statistics",
     "status",

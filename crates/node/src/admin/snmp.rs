@@ -18,11 +18,9 @@ use std::time::Duration;
 use node_config::Config;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
-use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use crate::admin::Inside;
-use crate::event::Event;
 use alarms::Watched;
 use mib::Mib;
 use session::Session;
@@ -40,11 +38,11 @@ pub(crate) trait Master: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Master for T {}
 
 /// Does nothing without `[snmp]`. A daemon that is away keeps no process from starting.
-pub(crate) fn start(config: &Config, owner: &mpsc::Sender<Event>) {
+pub(crate) fn start(config: &Config, inside: Inside) {
     let Some(snmp) = &config.snmp else { return };
     let root = snmp.root().expect("a checked section has a sound `oid`");
     let mib = Mib { root, process: snmp.name_in(config) };
-    let (inside, watched) = (Inside::of(config, owner), Arc::new(Watched::default()));
+    let watched = Arc::new(Watched::default());
     tokio::spawn(watch(inside.clone(), watched.clone()));
     tokio::spawn(serve(snmp.agentx.clone(), mib, inside, watched));
 }

@@ -17,7 +17,7 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     let (owner, mut events) = crate::event::channel();
     let config = node_config::fixtures::node_config("");
     let mixers = node_media::tap::Mixers::of(&config).unwrap();
-    let console = console(&config, address, &owner);
+    let console = console(&config, &Inside::of(&config, address, &owner), &owner);
     start(
         listener,
         owner,
@@ -27,7 +27,9 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
     );
     tokio::spawn(async move {
         while let Some(event) = events.recv().await {
-            if let Event::Admin(ask, answer) = event {
+            if let Event::Users(answer) = event {
+                drop(answer.send(Some(Vec::new())));
+            } else if let Event::Admin(ask, answer) = event {
                 let state =
                     json!({ "version": "1", "body": interface::Body::new("text/xml", DIALOG) });
                 let reply = match ask {

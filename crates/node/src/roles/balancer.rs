@@ -240,6 +240,7 @@ impl BalancerShell {
             | Event::Replied { .. }
             | Event::CdrCopiesWritten { .. }
             | Event::Nudge(_)
+            | Event::Users(_)
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a balancer has no links, no store, no queue and no names");
             }

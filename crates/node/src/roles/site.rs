@@ -419,6 +419,10 @@ impl Site {
                 // Nobody waits while the process ends.
                 let _ended = done.send(());
             }
+            Event::Users(answer) => {
+                let directory = self.engine.as_ref().map(|shell| &shell.responders.directory);
+                drop(answer.send(directory.and_then(|it| it.readings())));
+            }
             Event::Ordered { .. } => debug_assert!(false, "a site gives no orders"),
             Event::Admin(Ask::Tell(tell), answer) if self.engine.is_some() => {
                 give(host, now, self.way_in.tell(now, *tell, answer));

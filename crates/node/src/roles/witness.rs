@@ -80,6 +80,7 @@ impl WitnessShell {
             | Event::Replied { .. }
             | Event::CdrCopiesWritten { .. }
             | Event::Nudge(_)
+            | Event::Users(_)
             | Event::Resolved { .. } => {
                 debug_assert!(false, "a witness has its probes, and nothing else");
             }

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use admin_api::{Level, Overview, StatusReply};
+use admin_api::{Overview, StatusReply};
 use cli::{Client, ClientError};
 use serde_json::{Value, json};
 use sip_message::{Bytes, Method, NameAddr, Request};
@@ -135,7 +135,8 @@ fn the_whole_disaster_is_handled_in_the_console() {
     let front = format!("http://{}", balancer.admin().address);
     let client = Client::new(&front, Some(TOKEN.into())).expect("it is an address");
     let look = || client.get::<Overview>("/v1/overview").ok();
-    wait_for("two healthy sites", PATIENCE, || look().filter(|it| it.level == Level::Good));
+    let is_sound = |it: &Overview| it.findings.iter().all(|it| it.condition == "FailoverOff");
+    wait_for("two healthy sites", PATIENCE, || look().filter(is_sound));
     only_what_the_console_needs_is_passed_on(&front, &client);
     let mut talks: Vec<Talk> = (0..3).map(|_| call(&mut pair)).collect();
     let kept = |calls: u64| {

@@ -20,6 +20,7 @@ mod bulk_wake;
 mod carriers;
 mod cli;
 mod closed;
+mod conditions;
 mod console;
 mod disaster;
 mod disk_faults;

@@ -69,6 +69,11 @@ impl Carrier {
         self.changing().passwords
     }
 
+    /// A keyed digest of the password, by which engines are compared.
+    pub fn password_digest(&self, secret: &vocab::TokenSecret) -> u64 {
+        secret.authenticate(&[b"trunk password", self.changing().password.as_bytes()])
+    }
+
     /// Takes the addresses that its hosts have now.
     pub fn note(&self, now: Instant, found: impl Iterator<Item = IpAddr>) {
         let addresses = &mut self.changing().addresses;

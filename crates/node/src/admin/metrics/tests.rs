@@ -72,7 +72,12 @@ fn whole_page() -> String {
         counters: by(),
         ..StatusReply::default()
     };
-    print(&status, Some(&StatisticsReply { outbound: by(), inbound: by(), ..Default::default() }))
+    let finding = admin_api::Finding { title: "a \"b\" \\\n".into(), ..Default::default() };
+    conditions::print(&[finding])
+        + &print(
+            &status,
+            Some(&StatisticsReply { outbound: by(), inbound: by(), ..Default::default() }),
+        )
 }
 
 /// The names of metrics in a text.

@@ -6,10 +6,10 @@ use std::time::Duration;
 use admin_api::{ProtectionStatus, SiteNumbers, SiteOverview, StatusReply};
 
 /// The last numbers of each site, with their age.
-pub(super) type Last = BTreeMap<u16, (SiteNumbers, Duration)>;
+pub(crate) type Last = BTreeMap<u16, (SiteNumbers, Duration)>;
 
 /// One status for each partition. Of two processes that claim one, the newer view counts.
-pub(super) fn primaries(site: &SiteOverview) -> Vec<&StatusReply> {
+pub(crate) fn primaries(site: &SiteOverview) -> Vec<&StatusReply> {
     let statuses = site.processes.iter().filter_map(|process| process.status.as_ref());
     let mut claims: Vec<_> = statuses.filter_map(|it| Some((it.view.as_ref()?, it))).collect();
     claims.retain(|(view, _)| view.role == "primary");
@@ -19,7 +19,7 @@ pub(super) fn primaries(site: &SiteOverview) -> Vec<&StatusReply> {
 }
 
 /// The protection of the partition that is worst off.
-pub(super) fn least_protection(primaries: &[&StatusReply]) -> Option<ProtectionStatus> {
+pub(crate) fn least_protection(primaries: &[&StatusReply]) -> Option<ProtectionStatus> {
     let all = primaries.iter().filter_map(|status| status.protection.as_ref());
     all.max_by_key(|it| it.unprotected().map(|it| (!it.is_mild(), it.for_ms))).cloned()
 }

@@ -1,6 +1,8 @@
 //! Tests of the console's protection: its Content Security Policy, the refusal of orders from
 //! foreign pages, and what a process without a token refuses.
 
+use std::net::SocketAddr;
+
 use super::*;
 
 async fn exchange(address: SocketAddr, line: &str, headers: &str) -> String {
@@ -68,7 +70,7 @@ async fn a_process_without_a_token_changes_no_user() {
     let (address, (owner, _events)) = (listener.local_addr().unwrap(), crate::event::channel());
     let config =
         node_config::fixtures::node_config("[registrar]\ndomains = ['a.example']\n[users]");
-    let routes = console(&config, address, &owner);
+    let routes = console(&config, &Inside::of(&config, address, &owner), &owner);
     start(listener, owner, routes, None, Tokens::default());
     assert_eq!(ask_http(address, "GET", "/v1/users", None, "").await, 200);
     for method in ["PUT", "DELETE"] {

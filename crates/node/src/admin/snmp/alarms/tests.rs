@@ -5,7 +5,7 @@ use admin_api::Level;
 use super::*;
 
 fn finding(title: &str, level: Level) -> Finding {
-    Finding { level, site: 1, title: title.into(), detail: String::new() }
+    Finding { level, site: 1, title: title.into(), ..Finding::default() }
 }
 
 /// What is told after one more look.

@@ -1,0 +1,37 @@
+//! The names of the conditions. A test compares them with the alert rules and with the manual.
+
+macro_rules! conditions {
+    (with_own_rule { $($own:ident)* } others { $($other:ident)* }) => {
+        /// One kind of finding.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum Condition { $($own,)* $($other,)* }
+
+        impl Condition {
+            /// Those that Prometheus finds in the raw metrics, by a rule of the same name. The
+            /// rule `RehomeCondition` reports all others.
+            pub(crate) const WITH_OWN_RULE: &[&str] = &[$(stringify!($own)),*];
+            pub(super) const NAMES: &[&str] = &[$(stringify!($own),)* $(stringify!($other),)*];
+
+            pub(crate) fn name(self) -> &'static str {
+                Self::NAMES[self as usize]
+            }
+        }
+    };
+}
+
+conditions! {
+    with_own_rule {
+        ProcessDown SiteDead SiteSuspected PeerAway CallsAtRisk Unprotected ProtectionIncomplete
+        ProtectionLapses ProtectionDiffers TakeoverWouldNotFit NotServing EngineDown QueueAway
+        QueueDamaged InboxGrows CertificateEnds CallsFail SetUpSlow Overload Defect NeedsNewer
+        Quarantine AccountingFails RecordsNotSaved CdrsNotCopied RegistrationsNotKept NextHopDown
+        TrunkNotRegistered RelayDown ApplicationFails ServiceSilent ServiceUnknown UsersStale
+        DatabaseAway RecordingsAtRisk RecordingsLost ReplicasShort CoordinationAway TierConflict
+        ProcessBusy FilesShort CaptureLoses
+    }
+    others {
+        SiteRecovering TrafficElsewhere NotSeenInFull OrderInForce NoBackup EngineWithoutState
+        NoNextHop NoRelay MixerDown DiskShort SettingsDiffer BalancerAway WitnessAway FailoverOff
+        SecretDiffers TrunkRefuses
+    }
+}

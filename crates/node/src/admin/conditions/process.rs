@@ -1,0 +1,138 @@
+//! The conditions that one status of a process shows.
+
+use std::collections::BTreeMap;
+
+use admin_api::{HopState, NextHop, StatusReply, TrunkState};
+
+use super::{Condition as C, Found, alarm_if};
+
+const DAY_S: u64 = 86_400;
+const CERTIFICATE_DAYS: u64 = 14;
+const USERS_AGE_MS: u64 = 60_000;
+
+pub(super) fn look(found: &mut Found, status: &StatusReply) {
+    stores(found, status);
+    carriers(found, status);
+    relays(found, status);
+    certificates(found, status);
+    if status.quarantined > 0 {
+        let detail = "They broke their engines and were ended. See `rehome quarantine`.";
+        found.warn(C::Quarantine, "has calls in quarantine", detail);
+    }
+    for port in &status.ports {
+        let troubles = port.addresses.iter();
+        let troubles =
+            troubles.filter_map(|it| Some(format!("{}: {}.", it.url, it.trouble.as_ref()?)));
+        if let Some(detail) = troubles.reduce(|first, next| format!("{first} {next}")) {
+            let what = format!("gets no reply from the {} {}", port.kind, port.name);
+            found.warn(C::ServiceSilent, &what, detail);
+        }
+    }
+    if let Some(it) = status.process.filter(|it| it.open_files > it.files_max / 5 * 4) {
+        let detail =
+            format!("{} of {} are open. Raise `LimitNOFILE=`.", it.open_files, it.files_max);
+        found.warn(C::FilesShort, "is short of open files", detail);
+    }
+}
+
+fn stores(found: &mut Found, status: &StatusReply) {
+    if let Some(queue) = status.queue.as_ref().filter(|queue| queue.away) {
+        let why = queue.why.as_deref().unwrap_or("no reason is known");
+        let detail = format!("Calls of other sites are not protected here: {why}.");
+        found.alarm(C::QueueAway, "cannot use its queue", detail);
+    }
+    if status.database.as_ref().is_some_and(|database| database.away) {
+        let detail = "Messages of the calls that are kept there wait, and then fail.";
+        found.alarm(C::DatabaseAway, "cannot use its database", detail);
+    }
+    if status.engine.is_some_and(|engine| !engine.tier_up) {
+        let detail = "It reaches no state process.";
+        found.alarm(C::EngineWithoutState, "has an engine without state", detail);
+    }
+    if let Some(view) = &status.view {
+        if view.store_away {
+            let detail = "No replica can take over from another until etcd is back.";
+            found.alarm(C::CoordinationAway, "cannot use etcd", detail);
+        }
+        if view.short_for_ms > 0 {
+            let what = format!("lacks a replica of partition {}", view.partition);
+            found.warn(C::ReplicasShort, &what, "Start a state process for that partition.");
+        }
+        if let Some(conflict) = view.conflicts.first() {
+            found.warn(C::TierConflict, "has state processes that do not fit together", conflict);
+        }
+    }
+    if let Some(why) = status.storage.as_ref().and_then(|it| it.mirror_trouble.as_ref()) {
+        found.warn(C::RecordingsAtRisk, "does not mirror its recordings", why);
+    }
+    for source in &status.directory {
+        let age = || format!("{} was last read {} s ago.", source.source, source.age_ms / 1_000);
+        // An LDAP directory is read as seldom as its operator likes.
+        let stale =
+            || (source.age_ms > USERS_AGE_MS && !source.source.starts_with("ldap")).then(age);
+        if let Some(why) = source.trouble.clone().or_else(stale) {
+            found.warn(C::UsersStale, "cannot read its users", why);
+        }
+    }
+}
+
+fn carriers(found: &mut Found, status: &StatusReply) {
+    for trunk in status.trunks.iter().filter(|it| it.state == TrunkState::Unregistered) {
+        let what = format!("is not registered at trunk {}", trunk.name);
+        let why = trunk.problem.clone().unwrap_or_default();
+        found.say(C::TrunkNotRegistered, alarm_if(trunk.failures > 0), &what, why);
+    }
+    let mut groups: BTreeMap<&str, Vec<&NextHop>> = BTreeMap::new();
+    status.next_hops.iter().for_each(|hop| groups.entry(&hop.group).or_default().push(hop));
+    for (group, hops) in groups {
+        let down: Vec<String> = hops.iter().copied().filter_map(trouble).collect();
+        if down.len() == hops.len() {
+            found.alarm(C::NoNextHop, &format!("reaches no next hop of {group}"), down.join(" "));
+        } else if !down.is_empty() {
+            let detail = format!("{} Calls go to the others.", down.join(" "));
+            found.warn(C::NextHopDown, &format!("misses a next hop of {group}"), detail);
+        }
+    }
+}
+
+fn trouble(hop: &NextHop) -> Option<String> {
+    let what = match hop.state {
+        HopState::Unwilling => "answers OPTIONS with 503",
+        HopState::Silent => "does not answer OPTIONS",
+        HopState::NotFound => "is not found in the DNS",
+        HopState::Unknown | HopState::Alive | HopState::Unwatched => return None,
+    };
+    Some(format!("{} {what}.", hop.address.as_ref().unwrap_or(&hop.hop)))
+}
+
+fn relays(found: &mut Found, status: &StatusReply) {
+    let down = status.relays.iter();
+    let down: Vec<_> =
+        down.filter(|it| !matches!(it.state, HopState::Unknown | HopState::Alive)).collect();
+    if !down.is_empty() && down.len() == status.relays.len() {
+        let all: Vec<_> = down.iter().map(|it| format!("{} at {}", it.name, it.control)).collect();
+        let detail =
+            format!("Down: {}. Voicemail and calls that need a relay fail.", all.join(", "));
+        return found.alarm(C::NoRelay, "has no working relay", detail);
+    }
+    for relay in down {
+        let detail = format!("It is at {}. Its calls have moved to the others.", relay.control);
+        found.warn(C::RelayDown, &format!("cannot use the relay {}", relay.name), detail);
+    }
+}
+
+fn certificates(found: &mut Found, status: &StatusReply) {
+    let listeners = status.connections.iter().flat_map(|it| &it.listeners);
+    let listeners = listeners.map(|it| (format!(" for {}", it.listen), it.certificate_ends_in_s));
+    for (whose, left_s) in listeners.chain([(String::new(), status.certificate_ends_in_s)]) {
+        let Some(left_s) = left_s.filter(|it| *it < CERTIFICATE_DAYS * DAY_S) else { continue };
+        let is_urgent = left_s < 2 * DAY_S;
+        let detail = match left_s {
+            0 => "It has expired.".into(),
+            _ if is_urgent => format!("It expires within {} h.", left_s.div_ceil(3_600)),
+            _ => format!("It is valid for {} more days.", left_s / DAY_S),
+        };
+        let what = format!("needs a new certificate{whose}");
+        found.say(C::CertificateEnds, alarm_if(is_urgent), &what, detail);
+    }
+}

@@ -1,0 +1,152 @@
+//! Which status raises which condition, and that rules and manual know the same ones.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::trends::Trends;
+use super::*;
+
+fn status(fields: Value) -> StatusReply {
+    serde_json::from_value(fields).unwrap()
+}
+
+/// The conditions that `look` finds, each with a `!` if it is an alarm.
+fn raised(look: impl FnOnce(&mut Found)) -> String {
+    let mut found = Found::of_site(1);
+    look(&mut found);
+    let mark =
+        |it: &Finding| it.condition.clone() + if it.level == Level::Alarm { "!" } else { "" };
+    found.all.iter().map(mark).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_alert_rules_and_the_manual_have_the_conditions_of_the_list() {
+    let text = |path: &str| {
+        std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+    };
+    let (rules, manual) = (text("deploy/monitoring/alerts.yml"), text("docs/operating/metrics.md"));
+    let rules = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: Rehome"));
+    let listed = Condition::WITH_OWN_RULE.iter().copied().chain(["Condition"]);
+    assert_eq!(rules.collect::<BTreeSet<_>>(), listed.collect());
+    for name in Condition::NAMES {
+        assert!(manual.contains(&format!("| `{name}` |")), "metrics.md lacks {name}");
+    }
+}
+
+#[test]
+fn a_part_that_is_down_is_a_warning_and_the_last_of_its_kind_an_alarm() {
+    use admin_api::HopState::{Alive, NotFound, Silent, Unknown};
+    for (states, expected) in [
+        ([Alive, Unknown], ""),
+        ([Silent, Alive], "NextHopDown RelayDown"),
+        ([Silent, Unknown], "NextHopDown RelayDown"),
+        ([Silent, NotFound], "NoNextHop! NoRelay!"),
+    ] {
+        let status = StatusReply {
+            next_hops: states
+                .map(|state| admin_api::NextHop { state, ..Default::default() })
+                .into(),
+            relays: states
+                .map(|state| admin_api::RelayStatus { state, ..Default::default() })
+                .into(),
+            ..Default::default()
+        };
+        assert_eq!(raised(|found| found.take_from(&status)), expected, "{states:?}");
+    }
+}
+
+#[test]
+fn a_listeners_certificate_and_a_disk_warn_before_they_are_an_alarm() {
+    for (days, free_mib, expected) in [
+        (14, 2_048, ""),
+        (13, 2_047, "CertificateEnds DiskShort"),
+        (1, 63, "CertificateEnds! DiskShort!"),
+    ] {
+        let certificate_ends_in_s = Some(days * 86_400);
+        let listener = admin_api::ListenerStatus { certificate_ends_in_s, ..Default::default() };
+        let status = status(json!({ "connections": { "listeners": [listener] } }));
+        let disk =
+            probes::Disk { folder: "data".into(), free_bytes: free_mib << 20, bytes: 1 << 40 };
+        let look = |found: &mut Found| {
+            process::look(found, &status);
+            probes::look(found, &[disk], &[], "");
+        };
+        assert_eq!(raised(look), expected);
+    }
+    let measured = probes::measure(vec![".".into(), "src".into(), "absent".into()]);
+    assert!(matches!(&measured[..], [one] if one.free_bytes < one.bytes));
+}
+
+#[test]
+fn a_trend_ends_five_minutes_after_its_cause() {
+    let mut trends = Trends::default();
+    for (at_s, dropped, busy, failed, expected) in [
+        (5, 0, 9, 9, ""),
+        (10, 0, 200, 9, ""),
+        (15, 1, 200, 11, "AccountingFails! CallsFail!"),
+        (310, 1, 200, 11, "AccountingFails!"),
+        (315, 1, 200, 11, ""),
+    ] {
+        let status = status(json!({
+            "uptime_ms": at_s * 1_000,
+            "counters": { "accounting_dropped": dropped },
+            "answers": { "by_status": { "486": busy, "503": failed } },
+        }));
+        trends.note(&status);
+        assert_eq!(raised(|found| trends.look(found, &status)), expected, "at {at_s} s");
+    }
+}
+
+#[test]
+fn an_edge_that_could_not_act_on_a_death_is_not_well() {
+    let mut route = admin_api::RouteReply::default();
+    let witness =
+        admin_api::Observation { kind: "witness".into(), silent: true, ..Default::default() };
+    for site in [1, 2] {
+        route.health.entry(site).or_default().observers.push(witness.clone());
+    }
+    let down = json!({ "site": 2, "health": "down" });
+    let overview = json!({
+        "sites": [{ "site": 1 }, { "site": 2 }],
+        "route": route,
+        "balancers": [
+            { "address": "a", "status": { "balancer": { "auto_failover": true } } },
+            { "address": "b", "status": { "balancer": { "engines": [down] } } },
+            { "address": "c", "error": "connection refused" },
+        ],
+    });
+    let found = edge::look(&serde_json::from_value(overview).unwrap());
+    assert_eq!(raised(|it| it.all = found), "EngineDown! FailoverOff BalancerAway! WitnessAway");
+}
+
+#[test]
+fn a_site_that_would_not_listen_to_its_balancer_or_hides_an_engine_is_not_well() {
+    for (second, role, engines, expected) in [
+        ("old", "operate", 1, ""),
+        ("other", "operate", 1, "SecretDiffers!"),
+        ("old", "look", 1, "FailoverOff"),
+        ("old", "operate", 2, "NotSeenInFull"),
+    ] {
+        let secret = |current: &str, second: Option<&str>| admin_api::SecretStatus {
+            current: current.into(),
+            second: second.map(Into::into),
+            ..Default::default()
+        };
+        let status = json!({
+            "engine": { "tier_up": true }, "token_role": role, "secret": secret("new", Some(second))
+        });
+        let all = json!({
+            "auto_failover": true,
+            "balancers": [{ "status": { "secret": secret("old", None) } }],
+            "sites": [{
+                "engines": vec![json!({ "health": "up" }); engines],
+                "processes": [{ "status": status }],
+                "sites": admin_api::SitesReply::default(),
+            }],
+        });
+        let all: Overview = serde_json::from_value(all).unwrap();
+        let found = site::look(&all, &all.sites[0], &[], &Last::new());
+        assert_eq!(raised(|it| it.all = found), expected);
+    }
+}
