@@ -90,6 +90,7 @@ pub const OPENAPI: &str = include_str!("../openapi.json");
 pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/status"),
     ("get", "/v1/health"),
+    ("get", "/v1/ready"),
     ("get", "/v1/sites"),
     ("get", "/v1/overview"),
     ("get", "/v1/settings"),
@@ -106,6 +107,7 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("delete", "/v1/trunks/{name}"),
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
+    ("post", "/v1/calls/{key}/round-trip"),
     ("get", "/v1/cdrs"),
     ("post", "/v1/cdrs/ranks"),
     ("get", "/v1/registrations"),

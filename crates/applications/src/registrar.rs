@@ -44,6 +44,8 @@ pub struct Config {
     pub expires_min: u32,
     /// What is longer is shortened to this, in seconds.
     pub expires_max: u32,
+    /// A 200 names at most so many seconds, so that the phone refreshes long before the expiry.
+    pub refresh: u32,
     /// Bindings of one user. At most [`CONTACTS_MAX`].
     pub contacts_max: usize,
     /// When a user has no room for a new binding, the oldest one goes. Otherwise it is refused.
@@ -62,6 +64,7 @@ impl Default for Config {
             expires_default: 3_600,
             expires_min: 60,
             expires_max: 7_200,
+            refresh: u32::MAX,
             contacts_max: 8,
             evicts: false,
             has_path: false,
@@ -98,7 +101,7 @@ impl Registrar {
     fn register(&self, cx: &mut Cx<'_>, request: &Request) -> Decision {
         let granted = outbound::granted(&request.headers);
         let mut reply = match granted.and_then(|ok| Ok((ok, self.registered(cx, request)?))) {
-            Ok((ok, bindings)) => with_bindings(ok, &bindings),
+            Ok((ok, bindings)) => with_bindings(ok, &bindings, self.config.refresh),
             Err(refusal) => return Decision::Respond(refusal),
         };
         // RFC 3327 §5.3: the answer has the Path of the request.
@@ -351,13 +354,15 @@ fn redirect(cx: &Cx<'_>, request: &Request) -> Decision {
 
 /// Step 8: "The response MUST contain Contact header field values enumerating all current bindings.
 /// Each Contact value MUST feature an "expires" parameter".
-fn with_bindings(mut reply: Reply, bindings: &[Binding]) -> Reply {
+fn with_bindings(mut reply: Reply, bindings: &[Binding], refresh: u32) -> Reply {
     for binding in bindings {
         let mut contact = binding.contact();
         if reply.headers.contains(&HeaderName::FlowTimer) {
             outbound::name_flow(&mut contact, &binding.instance);
         }
-        contact.params.set("expires", Some(&binding.seconds_left().to_string()));
+        contact
+            .params
+            .set("expires", Some(&binding.seconds_left().min(refresh.into()).to_string()));
         reply = reply.with(HeaderName::Contact, contact.print());
     }
     reply

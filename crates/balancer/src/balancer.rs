@@ -70,6 +70,10 @@ pub struct Config {
     pub health: health::Config,
     /// Listeners, and the bounds of connections.
     pub edge: edge::Config,
+    /// What its datagrams name, if not the address that all balancers have in common.
+    pub own_name: Option<edge::OwnName>,
+    /// A request whose Call-ID begins with `rehome-drill-SITE-` goes to that site, even a standby.
+    pub aims_drills: bool,
 }
 
 impl Config {
@@ -91,6 +95,8 @@ impl Config {
             not_sip_per_second_max: 200,
             health: health::Config::default(),
             edge: edge::Config::default(),
+            own_name: None,
+            aims_drills: false,
         }
     }
 
@@ -486,8 +492,17 @@ impl Balancer {
         match (probed, token) {
             (Some(site), _) => self.send_probe(site, message),
             (None, Some(token)) => self.send_home(now, token.site, message),
+            (None, None) if let Some(site) = self.drilled(&scan) => {
+                self.send_to_site(site, None, message)
+            }
             (None, None) => self.begin(now, message, &scan),
         }
+    }
+
+    fn drilled(&self, scan: &Scan<'_>) -> Option<SiteId> {
+        let rest =
+            scan.call_id.filter(|_| self.config.aims_drills)?.strip_prefix(b"rehome-drill-")?;
+        str::from_utf8(rest).ok()?.split_once('-')?.0.parse().ok().map(SiteId)
     }
 
     /// What decides which engine of a site gets a message.
@@ -659,6 +674,8 @@ impl Balancer {
             }
             EdgeFrame::Outbound { to, bytes } => {
                 self.engines.note_from(from);
+                let bytes =
+                    self.config.own_name.as_ref().map(|it| it.apply(&bytes)).unwrap_or(bytes);
                 match self.edge.wants(&bytes) {
                     true => self.send_by_edge(now, to.into(), bytes),
                     false => self.send_outside(to, bytes),

@@ -18,8 +18,12 @@ const HINTS: [&str; 6] = [
 
 /// The default of `--admin` for a command that asks several nodes.
 pub(crate) fn all_by_default() -> &'static str {
-    static NAMED: LazyLock<Option<String>> =
-        LazyLock::new(|| std::env::var("REHOME_ADMIN").ok().filter(|named| !named.is_empty()));
+    static NAMED: LazyLock<Option<String>> = LazyLock::new(|| {
+        std::env::var("REHOME_ADMIN")
+            .ok()
+            .filter(|named| !named.is_empty())
+            .or_else(crate::local::Local::url)
+    });
     NAMED.as_deref().unwrap_or("http://127.0.0.1:8080")
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
+
+use crate::local::Local;
 
 /// Bytes of an answer; a longer one is refused.
 const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -80,6 +83,20 @@ impl Client {
     /// # Errors
     /// When the address makes no sense, or the files of TLS cannot be read.
     pub fn new(url: &str, token: Option<String>) -> Result<Self, ClientError> {
+        let local = url.strip_prefix("https://").and_then(|it| Local::of(it.trim_end_matches('/')));
+        let token = token.or(local.map(|local| local.token.clone()));
+        Self::trusting(url, token, local.map(|local| local.ca_file.as_path()))
+    }
+
+    /// The same with the CAs that count unless `--ca` or `REHOME_CA` names others.
+    ///
+    /// # Errors
+    /// As [`Self::new`].
+    pub fn trusting(
+        url: &str,
+        token: Option<String>,
+        ca_file: Option<&Path>,
+    ) -> Result<Self, ClientError> {
         let secure = url.strip_prefix("https://");
         let host = secure.or(url.strip_prefix("http://")).unwrap_or(url).trim_end_matches('/');
         let is_bad = host.contains('/')
@@ -87,8 +104,10 @@ impl Client {
         if is_bad {
             return Err(ClientError::BadUrl(url.into()));
         }
-        let tls =
-            secure.map(|_| crate::tls::config()).transpose().map_err(ClientError::Declined)?;
+        let tls = secure
+            .map(|_| crate::tls::config(ca_file))
+            .transpose()
+            .map_err(ClientError::Declined)?;
         Ok(Self {
             host: host.into(),
             tls,

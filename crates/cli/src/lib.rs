@@ -8,6 +8,7 @@ pub mod apply;
 pub mod client;
 mod command;
 pub mod demo;
+mod local;
 mod print;
 mod progress;
 mod tls;
@@ -24,6 +25,7 @@ pub use command::steer::{
 pub use command::{
     BackupCommand, Command, DemoArguments, RegisteredArguments, RouteCommand, Target,
 };
+pub use local::Local;
 pub use tls::trust;
 
 /// Runs an operator's command and prints its outcome.

@@ -28,9 +28,10 @@ fn of_environment(name: &str) -> Option<PathBuf> {
 }
 
 /// Trusts the CA that is named, else those of the system. Shows what `REHOME_CERT` names.
-pub(crate) fn config() -> Result<Arc<ClientConfig>, String> {
+pub(crate) fn config(by_default: Option<&Path>) -> Result<Arc<ClientConfig>, String> {
     let mut roots = RootCertStore::empty();
-    match given_ca().map(Path::to_path_buf).or_else(|| of_environment("REHOME_CA")) {
+    let named = given_ca().map(Path::to_path_buf).or_else(|| of_environment("REHOME_CA"));
+    match named.or(by_default.map(Into::into)) {
         Some(file) => roots.add_parsable_certificates(certificates("the CA", &file)?),
         None => roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs),
     };

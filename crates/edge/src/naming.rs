@@ -14,6 +14,32 @@ use crate::scan::{Kind, Scan, first_value, lines_called};
 
 const VIA_UDP: &[u8] = b"SIP/2.0/UDP ";
 
+/// The name of one edge among several, for its datagrams.
+#[derive(Clone, Debug)]
+pub struct OwnName {
+    ours: Bytes,
+    listener: Listener,
+}
+
+impl OwnName {
+    /// `ours` is the `host:port` that engines write. With the `port` 0, none is named.
+    #[must_use]
+    pub fn new(ours: Bytes, host: String, port: u16) -> Self {
+        Self { ours, listener: Listener { transport: Transport::Udp, host: Some(host), port } }
+    }
+
+    /// The message as it leaves through this edge.
+    #[must_use]
+    pub fn apply(&self, message: &[u8]) -> Bytes {
+        let (transport, listener) = (Transport::Udp, Some(&self.listener));
+        Naming { transport, listener, offers_alias: false }.apply(
+            message,
+            &Scan::of(message),
+            &self.ours,
+        )
+    }
+}
+
 /// How the edge is called on one connection.
 #[derive(Clone, Copy)]
 pub(crate) struct Naming<'a> {
@@ -99,4 +125,23 @@ impl Naming<'_> {
 fn range(whole: &[u8], part: &[u8]) -> Range<usize> {
     let start = part.as_ptr().addr() - whole.as_ptr().addr();
     start..start + part.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_datagram_names_its_own_edge_and_leaves_the_addresses_of_users() {
+        let register = |at: &str| {
+            format!(
+                "REGISTER sip:c SIP/2.0\r\nVia: SIP/2.0/UDP {at};branch=z9hG4bK1\r\n\
+                 From: <sip:a@all:5060>\r\nContact: <sip:a@{at};line=c>\r\n\r\n"
+            )
+        };
+        for (port, named) in [(0, "edge2"), (5070, "edge2:5070")] {
+            let own = OwnName::new("all:5060".into(), "edge2".into(), port);
+            assert_eq!(own.apply(register("all:5060").as_bytes()), register(named));
+        }
+    }
 }

@@ -20,6 +20,7 @@ const HEARD_WITHIN: Duration = Duration::from_secs(1);
 pub struct Balancers {
     pub(crate) secret: TokenSecret,
     all: Vec<BalancerSeen>,
+    near: Option<SocketAddr>,
     ours: Bytes,
     pub(crate) bad_frames: u64,
     /// When this process started or last went on after a pause. It could hear nobody before.
@@ -48,7 +49,10 @@ impl BalancerSeen {
 }
 
 impl Balancers {
-    pub(crate) fn new(now: Instant, EdgeConfig { secret, balancers, ours }: EdgeConfig) -> Self {
+    pub(crate) fn new(
+        now: Instant,
+        EdgeConfig { secret, balancers, near, ours }: EdgeConfig,
+    ) -> Self {
         let seen = |address| BalancerSeen {
             address,
             heard_at: None,
@@ -57,7 +61,7 @@ impl Balancers {
             vouched: Vec::new(),
         };
         let all = balancers.into_iter().map(seen).collect();
-        Self { secret, all, ours, bad_frames: 0, awake_at: now }
+        Self { secret, all, near, ours, bad_frames: 0, awake_at: now }
     }
 
     /// Returns whether the ping came from a balancer of the configuration.
@@ -210,8 +214,8 @@ impl Balancers {
             true => is_in_touch(seen),
             false => is_within(seen.heard_at, HEARD_WITHIN, now),
         };
-        let is_its = |seen: &&BalancerSeen| peer.flow.is_some_and(|way| way.edge == seen.address);
-        let its = self.all.iter().filter(heard).find(is_its);
+        let wanted = peer.flow.map(|flow| flow.edge).or(self.near);
+        let its = self.all.iter().filter(heard).find(|seen| Some(seen.address) == wanted);
         let alive = self.all.iter().filter(heard).count();
         // One peer keeps one balancer while the set stays the same.
         let spread = usize::from(peer.addr.port());

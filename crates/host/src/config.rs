@@ -59,6 +59,8 @@ pub struct EdgeConfig {
     pub secret: TokenSecret,
     /// Their inner addresses. Pings from elsewhere are not answered.
     pub balancers: Vec<SocketAddr>,
+    /// The one in this data centre, through which a peer without a flow is reached.
+    pub near: Option<SocketAddr>,
     /// `host:port` as the engine writes it into its own Contact.
     pub ours: Bytes,
 }

@@ -93,6 +93,15 @@ impl<E: EngineCore> Host<E> {
         Ok(OrderReply { accepted: what, calls })
     }
 
+    /// Gives one call to the backup site, which gives it back.
+    pub fn round_trip(&mut self, now: Instant, key: CallKey) -> Ordered {
+        if self.state()?.replica.get(now, key).is_none_or(|story| story.summary.is_dormant) {
+            return Err(Refusal::NotHere(format!("no call {key} lives here")));
+        }
+        self.pending_at(now).for_replica(replica::Input::Order(replica::Order::RoundTrip(key)));
+        Ok(OrderReply { accepted: "it goes to the backup site and back".into(), calls: 1 })
+    }
+
     /// Refuses a site that takes no call at the moment.
     fn may_send_to(&self, now: Instant, to: SiteId) -> Result<(), Refusal> {
         let gate = self.state()?.gate.stats(now);

@@ -136,7 +136,7 @@ fn order_text(order: Order) -> String {
             format!("no slots from partition {} to {}", from.0, to.0)
         }
         Order::Refound => "`refound`".into(),
-        Order::DropQuarantined(_) => format!("{order:?}"),
+        Order::DropQuarantined(_) | Order::RoundTrip(_) => format!("{order:?}"),
     }
 }
 

@@ -389,6 +389,17 @@ fn balancer(config: &Resolved, findings: &mut Findings<'_>) {
             "add [balancer] with `listen`, `inner` and [[balancer.site]]",
         );
     };
+    if let Some(own) = &balancer.advertise {
+        let path = ["balancer", "advertise"];
+        if crate::sections::listeners::host_and_port(own).is_none() {
+            let what = format!("`{own}` is neither a host and a port, nor a name");
+            findings.mistake(&path, what, "write for example \"edge1.example.com\"");
+        }
+        if config.sip.as_ref().is_none_or(|sip| split_host_port(&sip.advertise).is_none()) {
+            let what = "the balancer does not know which address this one replaces".into();
+            findings.mistake(&path, what, "add [sip] with the `advertise` of the engines");
+        }
+    }
     if balancer.site.iter().all(|site| site.engines.is_empty()) {
         findings.mistake(
             &["balancer"],

@@ -472,6 +472,11 @@ pub fn balancer(config: &Config, balancer: &Balancer) -> balancer::Config {
         balancer.site.iter().map(|site| (SiteId(site.id), site.engines.clone())).collect();
     let mut core = balancer::Config::new(sites, secret(config), policy(balancer));
     core.regions = crate::sections::regions::resolved(config);
+    core.own_name = balancer.advertise.as_deref().and_then(|text| {
+        let (host, port) = crate::sections::listeners::host_and_port(text)?;
+        Some(edge::OwnName::new(ours(config), crate::sections::listeners::in_uri(host), port))
+    });
+    core.aims_drills = config.member.is_some();
     core.ping_every = Duration::from_millis(balancer.ping_ms);
     core.down_after = Duration::from_millis(balancer.down_after_ms);
     core.route_memory = Duration::from_millis(64 * config.timers.t1_ms);

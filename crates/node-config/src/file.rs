@@ -190,6 +190,10 @@ pub struct File {
     /// The rooms of the built-in application.
     #[serde(default)]
     pub conference: Vec<applications::conference::Room>,
+    /// The hosts of a deployment, which the crate `deployment` reads.
+    pub deployment: Option<IgnoredAny>,
+    /// Set for the processes that the service of such a host runs.
+    pub member: Option<crate::sections::member::Member>,
     /// Faults that tests may ask for.
     #[serde(default)]
     pub test: Test,

@@ -33,7 +33,8 @@ impl Mistake {
     }
 
     /// A mistake of grammar or type, as the TOML reader found it.
-    pub(super) fn of_toml(file: &str, text: &str, error: &toml::de::Error) -> Self {
+    #[must_use]
+    pub fn of_toml(file: &str, text: &str, error: &toml::de::Error) -> Self {
         let span = error.span().filter(|span| text.is_char_boundary(span.start));
         let line = span.as_ref().map_or(0, |span| line_of_offset(text, span.start));
         let written = line.checked_sub(1).and_then(|index| text.lines().nth(index));

@@ -17,6 +17,7 @@ pub mod database;
 pub mod limits;
 pub mod listeners;
 pub mod media;
+pub mod member;
 pub mod menu;
 pub mod next_hops;
 pub mod notifier;

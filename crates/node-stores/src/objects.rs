@@ -17,7 +17,7 @@ mod remote;
 mod s3;
 mod server;
 pub mod service;
-mod tls;
+pub mod tls;
 mod volume;
 
 use std::collections::BTreeMap;

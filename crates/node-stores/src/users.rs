@@ -14,9 +14,11 @@ mod change;
 mod database;
 pub(crate) mod edit;
 mod emptied;
+mod journal;
 mod ldap;
 mod manage;
 mod postgres;
+mod replicated;
 mod revoked;
 mod rows;
 mod snapshot;
@@ -37,7 +39,9 @@ use sip_message::Uri;
 
 use cache::Cache;
 use database::Database;
+pub use journal::Journal;
 pub use manage::{Listing, Manager, Password, Written, random_password};
+pub use replicated::account_of;
 
 /// The users of an engine. Its threads end soon after it is dropped.
 #[derive(Default)]
@@ -76,6 +80,9 @@ impl Directory {
         }
         for file in section.files() {
             sources.push(watch::file(file, domains.clone())?);
+        }
+        if let Some(member) = &config.member {
+            sources.push(replicated::follow(&member.home, domains.clone())?);
         }
         if let Some(database) = Database::of(section)? {
             let is_remote = section.url.as_ref().is_none_or(|url| !url.starts_with("sqlite:"));
@@ -183,9 +190,13 @@ impl Directory {
         }
     }
 
-    /// The users of each source; `None` until all sources have been read.
+    /// The users of each source that is not replicated; `None` until all have been read.
     pub fn readings(&self) -> Option<Vec<Arc<Accounts>>> {
-        self.sources.iter().map(|source| source.accounts()).collect()
+        self.sources
+            .iter()
+            .filter(|it| it.source != replicated::NAME)
+            .map(|it| it.accounts())
+            .collect()
     }
 
     /// How each source does.

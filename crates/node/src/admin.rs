@@ -8,6 +8,7 @@ mod cdrs;
 mod conditions;
 pub(crate) mod conferences;
 pub(crate) mod end;
+mod forward;
 pub(crate) mod metrics;
 mod origin;
 mod overview;
@@ -89,6 +90,7 @@ pub(crate) enum Ask {
     Retarget(RetargetOrder),
     Sweep(SweepOrder),
     Evacuate(EvacuateOrder),
+    RoundTrip(CallKey),
     Return(ReturnOrder),
     Partitions,
     MoveSlots(MoveOrder),
@@ -201,8 +203,10 @@ pub(crate) fn start(
     more: Router<Owner>,
     boxes: Option<Boxes>,
     tokens: Tokens,
+    config: &Config,
 ) {
-    let router = router(owner, more, boxes, Arc::new(tokens));
+    let tokens = Arc::new(tokens);
+    let router = forward::around(router(owner, more, boxes, tokens.clone()), config, tokens);
     tokio::spawn(bounded::serve(listener, router, bounded::BOUNDS));
 }
 
@@ -211,6 +215,7 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .route("/v1/sites", get(sites))
         .route("/v1/calls", get(calls))
         .route("/v1/calls/{key}", get(call))
+        .route("/v1/calls/{key}/round-trip", post(round_trip))
         .route("/v1/registrations", get(registrations))
         .route("/v1/end", post(end::end))
         .route("/v1/applications", get(applications))
@@ -241,6 +246,7 @@ fn router(owner: Owner, more: Router<Owner>, boxes: Option<Boxes>, tokens: Arc<T
         .layer(middleware::from_fn_with_state(tokens.clone(), tokens::want_operator))
         .merge(page::routes())
         .route("/v1/health", get(health))
+        .route("/v1/ready", get(ready))
         // The layers above do not hold for this route, which checks tokens and sizes itself.
         .route(
             "/v1/applications/{name}/{key}",
@@ -277,6 +283,17 @@ fn respond(answer: Answer) -> Response {
 
 async fn health(State(owner): State<Owner>) -> Response {
     ask(&owner, Ask::Health).await
+}
+
+/// Whether SIP that comes here is served, for whatever steers an address.
+async fn ready(State(owner): State<Owner>) -> Result<Response, Refusal> {
+    let status: admin_api::StatusReply = answer_to(&owner, Ask::Status).await?.read()?;
+    let is_ready = match &status.balancer {
+        Some(it) => it.engines.iter().any(|engine| engine.health == admin_api::Health::Up),
+        None => status.site == 0 || status.state == "serving",
+    };
+    let refusal = || Refusal { status: 503, error: "no engine serves".into() };
+    is_ready.then(|| respond(Body::healthy())).ok_or_else(refusal)
 }
 
 #[derive(Debug, Deserialize)]
@@ -338,6 +355,13 @@ async fn registrations(
 
 async fn call(State(owner): State<Owner>, Path(text): Path<String>) -> Result<Response, Refusal> {
     Ok(ask(&owner, Ask::Call(key(&text)?)).await)
+}
+
+async fn round_trip(
+    State(owner): State<Owner>,
+    Path(text): Path<String>,
+) -> Result<Response, Refusal> {
+    Ok(ask(&owner, Ask::RoundTrip(key(&text)?)).await)
 }
 
 async fn applications(State(owner): State<Owner>) -> Response {

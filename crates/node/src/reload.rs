@@ -173,6 +173,10 @@ impl Changer {
     fn prepare(&mut self, order: ConfigOrder) -> Result<ConfigReply, Refusal> {
         let ConfigOrder { text, process, dry_run } = order;
         let running = &self.running.source;
+        if self.running.member.is_some() {
+            let error = "it belongs to a deployment: apply the file with [deployment] at any host";
+            return Err(Refusal::conflict(error.into()));
+        }
         if process != running.process {
             return Err(Refusal::conflict(match &running.process {
                 Some(name) => format!("its address is that of `{name}` in a site file"),

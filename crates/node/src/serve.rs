@@ -353,8 +353,8 @@ async fn serve_balancer(config: Config, life: Life) -> Result<(), StartError> {
     let mut inner = bind_udp("balancer.inner", balancer.inner, buffer)?;
     inner.hear_refusals().named(|| "`balancer.inner`: refusals cannot be heard".into())?;
     start_admin(&config, &sender).await?;
-    let (sockets, edge) =
-        Sockets::open(&config, balancer.listen.ip()).named(|| "[[listener]]".into())?;
+    let source = config.member.as_ref().map_or(balancer.listen.ip(), |member| member.source);
+    let (sockets, edge) = Sockets::open(&config, source).named(|| "[[listener]]".into())?;
     let setting = balancer::Config { edge, ..node_config::cores::balancer(&config, balancer) };
     let engines = balancer.site.iter().flat_map(|site| site.engines.iter().copied());
     let tunnels = tunnels(&config, End::Balancer, engines);
@@ -403,10 +403,12 @@ async fn serve_site(config: Config, life: Life) -> Result<(), StartError> {
     let (sender, events) = event::channel();
     let tls = config.tls_of_tier().named(|| "[tls] cannot be used".into())?;
     let links = Links { tls, ..links(&config, &sender) };
-    let site_links = site_links(&config, &links)?;
+    let mut site_links = site_links(&config, &links)?;
     let data_dir = config.site.data_dir.as_ref().filter(|_| config.role.has_tier());
     let disk = data_dir.map(|dir| Disk::open(dir)).transpose()?;
     let start = disk.as_ref().map_or(0, |disk| disk.start);
+    let shared = site_links.share_users(&config).await.map_err(io::Error::other);
+    shared.named(|| "the journal of the users cannot be used".into())?;
     let id = engine_id(config.role, start);
     let storage = node_stores::objects::Storage::of(&config).map_err(io::Error::other);
     let _served = storage.named(|| "[storage] cannot be used".into())?;
@@ -444,6 +446,7 @@ fn links(config: &Config, sender: &mpsc::Sender<Event>) -> Links {
         bytes_max: config.limits.link_bytes_max.unwrap_or(LINK_BYTES_MAX),
         tls: None,
         failures: Arc::default(),
+        journal: None,
     }
 }
 
@@ -535,6 +538,7 @@ fn engine_of_host(config: &Config, id: EngineId, core: EngineCore) -> EngineConf
     let edge = config.sip.as_ref().and_then(|sip| sip.edge.as_ref()).map(|edge| EdgeConfig {
         secret: node_config::cores::secret(config),
         balancers: edge.balancers.to_vec(),
+        near: config.member.as_ref().and_then(|member| member.edge),
         ours: node_config::cores::ours(config),
     });
     let tier = config.tier.as_ref();
@@ -619,7 +623,7 @@ async fn start_admin(config: &Config, sender: &mpsc::Sender<Event>) -> Result<()
     let boxes = boxes.named(|| "[storage] cannot be used".into())?;
     let console = admin::console(config, &inside, sender);
     let more = admin::conferences::routes(mixers).merge(console).merge(changes);
-    admin::start(listener, sender.clone(), more, boxes, admin::Tokens::of(config));
+    admin::start(listener, sender.clone(), more, boxes, admin::Tokens::of(config), config);
     Ok(())
 }
 

@@ -13,6 +13,9 @@ pub(crate) const EXAMPLES: &str = "Examples:\n  rehome apply site.toml --dry-run
     rehome apply /etc/rehome/rehome.toml";
 
 pub(crate) fn run(arguments: &Arguments, compiled: &Compiled) -> ExitCode {
+    if deployment::is_deployment(&arguments.file) {
+        return deployment::commands::apply(arguments, compiled);
+    }
     let note = |Mistake { line, what, remedy, .. }| ConfigNote { line: line as u64, what, remedy };
     let source = match Source::open(&arguments.file, None, None, compiled) {
         Ok(source) => source,

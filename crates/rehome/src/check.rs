@@ -41,6 +41,12 @@ pub(crate) fn run(
     options: &Options,
     compiled: &Compiled,
 ) -> ExitCode {
+    if deployment::is_deployment(file) {
+        if options.reach {
+            eprintln!("--reach tries nothing here: `rehome drill` tries a deployment");
+        }
+        return deployment::commands::check(file, options.json, compiled);
+    }
     let mut checked = match Source::open(file, name, role, compiled) {
         Ok(source) if !source.names().is_empty() && role.is_none() => {
             return site::run(&file.display().to_string(), &source, options);

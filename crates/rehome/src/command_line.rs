@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
+use deployment::Home;
 use node_config::Role;
 use node_config::sections::applications::Compiled;
 use node_config::source::Source;
@@ -33,7 +34,8 @@ enum Command {
     /// Runs a node until it is told to end (SIGTERM) or dies.
     ///
     /// After SIGTERM a lone node refuses new calls, and waits up to `limits.drain_s` for the
-    /// others; a second signal ends it at once. SIGHUP reads the configuration again.
+    /// others; a second signal ends it at once. SIGHUP reads the configuration again. Without
+    /// --config it runs the service of this host of a deployment.
     #[command(after_help = "Examples:\n  rehome serve --config site1.toml\n  \
         rehome serve --config site1.toml --role engine\n  \
         rehome serve --config site.toml --name e1")]
@@ -49,6 +51,9 @@ enum Command {
     /// Routes, users, trunks, most limits and the certificates of listeners change at once. What
     /// needs a restart is named. The exit status is 1 if nothing was changed, and 3 if a process
     /// was lost in the middle: run the command again then.
+    ///
+    /// The file of a deployment reaches all its hosts, which restart in turn where that is needed.
+    /// The status 3 then says that a host takes it later.
     #[command(after_help = apply::EXAMPLES)]
     Apply(cli::apply::Arguments),
     /// Plays calls against an application's server, kills what can die, and says what it misses.
@@ -64,6 +69,14 @@ enum Command {
         command: Option<users::Command>,
         #[command(flatten)]
         registered: cli::RegisteredArguments,
+    },
+    #[command(flatten)]
+    Deployment(deployment::commands::Command),
+    /// Becomes a program that ends with its parent.
+    #[command(hide = true, after_help = "Examples:\n  rehome child -- rtpengine --foreground")]
+    Child {
+        /// The program and its arguments.
+        words: Vec<std::ffi::OsString>,
     },
     #[command(flatten)]
     Operator(cli::Command),
@@ -86,7 +99,7 @@ enum Command {
 struct ConfigArguments {
     /// The configuration file (TOML).
     #[arg(long, short)]
-    config: PathBuf,
+    config: Option<PathBuf>,
     #[command(flatten)]
     part: PartArguments,
 }
@@ -139,6 +152,7 @@ impl From<RoleArgument> for Role {
 }
 
 pub(crate) fn run(compiled: &Compiled) -> ExitCode {
+    Home::find().local().into_iter().for_each(cli::Local::adopt);
     let Arguments { command, ca } = Arguments::parse();
     ca.into_iter().for_each(cli::trust);
     match command {
@@ -150,6 +164,8 @@ pub(crate) fn run(compiled: &Compiled) -> ExitCode {
             compiled,
         ),
         Command::Apply(arguments) => apply::run(&arguments, compiled),
+        Command::Deployment(command) => deployment::commands::run(&command, compiled),
+        Command::Child { words } => exit(deployment::service::become_child(&words)),
         Command::Completions { shell } => generate(|mut command| {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut command, "rehome", &mut script);
@@ -179,6 +195,10 @@ fn generate(write: impl FnOnce(clap::Command) -> std::io::Result<()>) -> ExitCod
     }
 }
 
+fn exit(outcome: Result<(), String>) -> ExitCode {
+    u8::from(outcome.inspect_err(|why| eprintln!("{why}")).is_err()).into()
+}
+
 fn serve(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
@@ -187,15 +207,25 @@ fn serve(arguments: &ConfigArguments, compiled: &Compiled) -> ExitCode {
     drop(log.log_internal_errors(false).try_init());
     // If this fails, so does `node::serve`, which then says why.
     drop(node::serve::survive_signals());
-    let file = std::path::absolute(&arguments.config).unwrap_or_else(|_| arguments.config.clone());
-    tracing::info!(version = VERSION, file = %file.display(), pid = std::process::id(), "starting");
     let PartArguments { name, role } = &arguments.part;
-    let source = Source::open(&arguments.config, name.as_deref(), role.map(Role::from), compiled);
-    let (config, warnings) =
-        match source.map_err(|mistake| vec![mistake]).and_then(node_config::load_source) {
-            Ok(loaded) => loaded,
-            Err(mistakes) => return check::complain(&mistakes),
-        };
+    let path = match &arguments.config {
+        Some(path) => path,
+        None if name.is_some() || role.is_some() => return exit(Err("add --config FILE".into())),
+        None => return exit(deployment::service::run(&Home::find(), compiled)),
+    };
+    let file = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+    tracing::info!(version = VERSION, file = %file.display(), pid = std::process::id(), "starting");
+    let source = Source::open(path, name.as_deref(), role.map(Role::from), compiled);
+    let (config, warnings) = match source
+        .map_err(|mistake| vec![mistake])
+        .and_then(node_config::load_source)
+    {
+        Ok(loaded) => loaded,
+        Err(_) if deployment::is_deployment(path) => {
+            return exit(Err("this is the file of a deployment: give it to `rehome init`".into()));
+        }
+        Err(mistakes) => return check::complain(&mistakes),
+    };
     for warning in warnings {
         tracing::warn!("{warning}");
     }

@@ -30,9 +30,16 @@ pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
             common
         }
     };
-    let report = node_config::load(&common.config, None, compiled)
-        .map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
-        .and_then(|(config, _)| carry_out(command, &config))
+    let config = match common.config.as_ref().filter(|file| !deployment::is_deployment(file)) {
+        Some(file) => {
+            node_config::load(file, None, compiled).map(|(config, _)| config).map_err(|mistakes| {
+                mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
+            })
+        }
+        None => deployment::Home::find().config(compiled),
+    };
+    let report = config
+        .and_then(|config| carry_out(command, &config))
         .unwrap_or_else(|text| Report { json: json!({ "error": text }), text, is_good: false });
     let printed = match (common.json, report.is_good) {
         (true, _) => writeln!(io::stdout(), "{}", report.json),

@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tier_protocol::{
     DormantOutcome, GatekeeperView, PutFlags, Return, SiteState, Steering, Tombstone,
 };
-use vocab::{Instant, SiteId, Stamp, ViewNumber};
+use vocab::{CallKey, Epoch, Instant, SiteId, Stamp, ViewNumber};
 
 use crate::calls::Calls;
 use crate::calls::agenda::Kind;
@@ -61,6 +61,8 @@ pub(crate) struct Homes {
     steering: Steering,
     /// The backup site of the configuration.
     configured_backup: Option<SiteId>,
+    /// The call of a drill, which goes to the backup site. It returns with another epoch.
+    round_trip: Option<(CallKey, Epoch)>,
     silences: Silences,
     /// Since when each site that answers has lacked calls of its own.
     lacks_since: BTreeMap<SiteId, Instant>,
@@ -85,6 +87,7 @@ impl Homes {
             waiting: BTreeSet::new(),
             steering: Steering::default(),
             configured_backup: config.backup_to,
+            round_trip: None,
             silences: Silences::default(),
             lacks_since: BTreeMap::new(),
             inbound: BTreeMap::new(),
@@ -143,8 +146,17 @@ impl Homes {
         if !call.is_active() || !call.is_at_boundary() || call.has_ended() || call.is_set_aside() {
             return None;
         }
-        let evacuate_to = self.steering.evacuate_to.filter(|site| Self::wants_calls(cx, *site));
-        self.way_home(cx, call).or(evacuate_to)
+        let is_drilled = self.round_trip.is_some() && self.round_trip == Self::stay_of(call);
+        let away = self.steering.evacuate_to.or(cx.config.backup_to.filter(|_| is_drilled));
+        self.way_home(cx, call).or(away.filter(|site| Self::wants_calls(cx, *site)))
+    }
+
+    pub(crate) fn order_round_trip(&mut self, call: &Call) {
+        self.round_trip = Self::stay_of(call);
+    }
+
+    fn stay_of(call: &Call) -> Option<(CallKey, Epoch)> {
+        call.header().map(|header| (header.key, header.stamp.epoch))
     }
 
     fn way_home(&self, cx: &Context, call: &Call) -> Option<SiteId> {

@@ -138,6 +138,8 @@ pub enum StoreAsk {
 pub enum Order {
     /// Forgets what is kept of a call in quarantine; of all when none is named.
     DropQuarantined(Option<CallKey>),
+    /// Gives one call to the backup site, which wakes it and gives it back.
+    RoundTrip(CallKey),
     /// Slots of this partition go to one that is to be made, by replicas that wait for it.
     MoveSlots(SlotMove),
     /// A move that was ordered and is not done is taken back: the replicas that wait for `to` leave

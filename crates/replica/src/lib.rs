@@ -255,6 +255,7 @@ impl Replica {
     fn order(&mut self, order: Order) {
         match order {
             Order::DropQuarantined(key) => self.partition.drop_quarantined(key),
+            Order::RoundTrip(key) => self.partition.round_trip(key),
             Order::MoveSlots(_) | Order::CancelMove { .. } | Order::Refound => {
                 self.view.order(self.partition.cx_mut(), order);
             }

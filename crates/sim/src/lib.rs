@@ -15,6 +15,7 @@ mod clock;
 mod coordination;
 mod database;
 pub mod deliveries;
+pub mod directories;
 mod drive;
 mod event;
 mod faults;

@@ -12,13 +12,20 @@ const STORM: &str = "deliveries";
 
 /// Plays a scene, or all; whether each went as it must.
 pub(crate) fn play(name: &str, seeds: Range<u64>, keep: bool) -> bool {
+    if name == "directory" {
+        let failed = |seed| Some((seed, sim::directories::run(seed, None).err()?));
+        let all: Vec<_> = seeds.clone().filter_map(failed).collect();
+        all.iter().for_each(|(seed, why)| println!("{name}, seed {seed}: VIOLATION {why}"));
+        println!("{name}, seeds {seeds:?}: {} violations", all.len());
+        return all.is_empty();
+    }
     let scenes = SCENES.iter().filter(|(one, _)| name == "all" || *one == name);
     let scenes: Vec<_> = scenes.collect();
     let has_storm = name == "all" || name == STORM;
     if scenes.is_empty() && !has_storm {
         let names: Vec<&str> = SCENES.iter().map(|(name, _)| *name).collect();
         eprintln!(
-            "error: no scene `{name}`; there are {}, {STORM}, flapping, bills, all",
+            "error: no scene `{name}`; there are {}, {STORM}, directory, flapping, bills, all",
             names.join(", ")
         );
         return false;

@@ -50,6 +50,7 @@ pub(crate) const TEST: &[Program] = &[
     Program { name: "nft", package: "nftables", what_for: "the NAT of a phone" },
     Program { name: "chromium", package: "chromium", what_for: "a phone, and click to call" },
     Program { name: "dnsmasq", package: "dnsmasq-base", what_for: "the names of two edges" },
+    Program { name: "bird", package: "bird2", what_for: "an address that moves" },
     Program { name: "npm", package: "npm", what_for: "the package for TypeScript" },
     COUNTER,
 ];

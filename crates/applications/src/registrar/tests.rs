@@ -286,3 +286,13 @@ fn a_phone_is_not_redirected_to_itself_for_its_voicemail_lamp() {
         assert_eq!(reply(&mut bench, &request).status.code(), status, "{from} {event}");
     }
 }
+
+#[test]
+fn a_phone_that_is_told_to_refresh_early_stays_registered_if_it_is_late() {
+    let (mut bench, domains) = (Bench::new(), vec!["home.test".to_owned()]);
+    let eager = Registrar::new(Config { domains, refresh: 25, ..Config::default() });
+    let Decision::Respond(granted) = bench.initial(&eager, &register(&FIRST)) else { panic!() };
+    assert_eq!(contacts_of(&granted), ["<sip:alice@192.0.2.1>;expires=25"]);
+    bench.advance(&eager, Duration::from_secs(90));
+    assert_eq!(call(&mut bench, "sip:alice@home.test").0, 302);
+}

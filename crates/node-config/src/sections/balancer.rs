@@ -15,6 +15,8 @@ use crate::secrets::Secret;
 pub struct Balancer {
     /// SIP from and to the outside.
     pub listen: SocketAddr,
+    /// What its datagrams name in place of `sip.advertise`: `host:port`, or a name alone.
+    pub advertise: Option<String>,
     /// Frames from and to engines.
     pub inner: SocketAddr,
     /// Time between two pings of an engine.

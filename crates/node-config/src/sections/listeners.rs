@@ -54,6 +54,16 @@ fn identity(certificate: Option<&PathBuf>, key: Option<&PathBuf>) -> Option<Iden
     Some(Identity { certificate: certificate?.clone(), key: key?.clone() })
 }
 
+/// Reads an `advertise` that may be a name alone, which has the port 0.
+pub(crate) fn host_and_port(text: &str) -> Option<(&str, u16)> {
+    let is_name = matches!(Host::parse(&text.to_owned().into()), Some(Host::Name(_)));
+    split_host_port(text).or(is_name.then_some((text, 0)))
+}
+
+pub(crate) fn in_uri(host: &str) -> String {
+    if host.contains(':') { format!("[{host}]") } else { host.into() }
+}
+
 impl Listener {
     pub(crate) fn files(&self) -> Files {
         let first = identity(self.certificate.as_ref(), self.key.as_ref());
@@ -73,16 +83,12 @@ impl Listener {
 
     /// Of `advertise`. A name alone has the port 0: peers find one in its SRV records (RFC 3263).
     pub(crate) fn host_and_port(&self) -> Option<(&str, u16)> {
-        let text = self.advertise.as_deref()?;
-        let is_name = matches!(Host::parse(&text.to_owned().into()), Some(Host::Name(_)));
-        split_host_port(text).or(is_name.then_some((text, 0)))
+        host_and_port(self.advertise.as_deref()?)
     }
 
     /// The listener as phones are told of it.
     pub fn advertised(&self) -> edge::Listener {
         let (host, port) = self.host_and_port().unzip();
-        let in_uri =
-            |host: &str| if host.contains(':') { format!("[{host}]") } else { host.into() };
         let port = port.unwrap_or(self.listen.port());
         edge::Listener { transport: self.transport, host: host.map(in_uri), port }
     }

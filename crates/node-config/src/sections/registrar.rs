@@ -28,6 +28,8 @@ pub struct Registrar {
     pub expires_min_s: Option<u32>,
     /// What is longer is shortened.
     pub expires_max_s: Option<u32>,
+    /// Phones are told to refresh within this, while their bindings last as long as without it.
+    pub refresh_s: Option<std::num::NonZeroU32>,
     /// Bindings of one user.
     pub contacts_max: Option<usize>,
     /// At `contacts_max` the oldest binding goes.
@@ -100,6 +102,7 @@ impl Registrar {
             expires_default: self.expires_default_s.unwrap_or(default.expires_default),
             expires_min: self.expires_min_s.unwrap_or(default.expires_min),
             expires_max: self.expires_max_s.unwrap_or(default.expires_max),
+            refresh: self.refresh_s.map_or(default.refresh, Into::into),
             contacts_max: self.contacts_max.unwrap_or(default.contacts_max),
             evicts: self.evict.unwrap_or(default.evicts),
             has_path: self.path.unwrap_or(default.has_path),

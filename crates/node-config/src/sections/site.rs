@@ -28,3 +28,9 @@ pub struct Site {
     #[serde(default)]
     pub require_encryption: bool,
 }
+
+/// What the status of a process says of a secret with this text.
+#[must_use]
+pub fn fingerprints(text: &str) -> Option<admin_api::SecretStatus> {
+    secret::parse(text).ok().map(|secret| node_base::keyring::status(&secret))
+}

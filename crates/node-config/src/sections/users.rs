@@ -7,7 +7,7 @@ pub(crate) mod check;
 pub mod entries;
 pub mod ldap;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use interface::Relay;
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,25 @@ impl Default for Users {
     }
 }
 
+impl crate::Resolved {
+    /// The folder in which a site with users of its own notes their changes for other sites.
+    #[must_use]
+    pub fn journal_of_users(&self) -> Option<&Path> {
+        let is_site =
+            self.role == crate::Role::All && self.sites.is_some() && self.member.is_none();
+        let is_own = self.users.as_ref().is_some_and(Users::is_own);
+        self.site.data_dir.as_deref().filter(|_| is_site && is_own)
+    }
+}
+
 impl Users {
+    /// Whether Rehome keeps the users on this machine, and no server or other program does.
+    #[must_use]
+    pub fn is_own(&self) -> bool {
+        let is_local = self.url.as_ref().is_none_or(|url| url.starts_with("sqlite:"));
+        is_local && self.ldap.is_none() && self.query.is_none()
+    }
+
     fn own_file(&self) -> Option<UsersFile> {
         self.file.clone().map(|path| UsersFile { path, is_configuration: false })
     }

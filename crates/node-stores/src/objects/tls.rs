@@ -6,6 +6,7 @@
 use std::io;
 use std::sync::Arc;
 
+use node_tls::own::Io;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{AlwaysResolvesClientRawPublicKeys, Resumption};
 use rustls::crypto::{CryptoProvider, ring, verify_tls13_signature_with_raw_key};
@@ -36,10 +37,7 @@ pub(super) async fn is_spoken(stream: &TcpStream) -> io::Result<bool> {
 }
 
 /// `None` if the server does not answer with TLS.
-pub(super) async fn connect(
-    stream: TcpStream,
-    secret: &TokenSecret,
-) -> io::Result<Option<TlsStream<TcpStream>>> {
+pub async fn connect<S: Io>(stream: S, secret: &TokenSecret) -> io::Result<Option<TlsStream<S>>> {
     let (own, known) = keys(secret).map_err(io::Error::other)?;
     let mut config = ClientConfig::builder_with_provider(known.provider.clone())
         .with_protocol_versions(&[&TLS13])
@@ -48,7 +46,8 @@ pub(super) async fn connect(
         .with_custom_certificate_verifier(known)
         .with_client_cert_resolver(Arc::new(AlwaysResolvesClientRawPublicKeys::new(own)));
     config.resumption = Resumption::disabled();
-    let name = ServerName::from(stream.peer_addr()?.ip());
+    // An address is neither sent nor verified.
+    let name = ServerName::from(std::net::Ipv4Addr::UNSPECIFIED);
     match TlsConnector::from(Arc::new(config)).connect(name, stream).await {
         Ok(stream) => Ok(Some(stream.into())),
         Err(error) => match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
@@ -59,10 +58,8 @@ pub(super) async fn connect(
     }
 }
 
-pub(super) async fn accept(
-    stream: TcpStream,
-    secret: &TokenSecret,
-) -> io::Result<TlsStream<TcpStream>> {
+/// The other end of [`connect`].
+pub async fn accept<S: Io>(stream: S, secret: &TokenSecret) -> io::Result<TlsStream<S>> {
     let (own, known) = keys(secret).map_err(io::Error::other)?;
     let mut config = ServerConfig::builder_with_provider(known.provider.clone())
         .with_protocol_versions(&[&TLS13])

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use admin_api::DirectoryStatus;
 use node_base::log::limiter::LogLimiter;
-use node_config::sections::users::account::Accounts;
+use node_config::sections::users::account::{Account, Accounts};
 
 use super::revoked::Changes;
 
 pub(super) struct Cache {
-    source: String,
+    pub(super) source: String,
     /// The engine waits for this lock, so nothing is logged or freed under it.
     state: Mutex<State>,
     /// It is held while two readings are compared, so the engine only tries it.
@@ -126,6 +126,24 @@ impl Cache {
         if users > 0 || old.accounts.is_some() {
             tracing::info!(source = %self.source, users, "the users were read");
         }
+    }
+
+    /// Adds, changes or removes one user.
+    pub(super) fn set(&self, address: &str, account: Option<Account>) {
+        let (mut changes, mut state) = (self.await_changes(), self.state());
+        let accounts = Arc::make_mut(state.accounts.get_or_insert_default());
+        let old = match account {
+            Some(account) => accounts.insert(address.into(), account),
+            None => accounts.remove(address),
+        };
+        drop(state);
+        changes.note_one(address, old.as_ref());
+    }
+
+    /// A source that is followed user by user has no further change.
+    pub(super) fn recover(&self) {
+        self.confirm();
+        let _freed_outside_the_lock = self.state().trouble.take();
     }
 
     /// The source has not changed.

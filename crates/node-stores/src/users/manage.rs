@@ -2,6 +2,7 @@
 //! database themselves, so no server has to run. Every error is a text for the operator.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use admission::Algorithm;
 use applications::ring::Address;
@@ -15,7 +16,8 @@ use serde_json::{Map, Value, json};
 
 use super::change::{Change, Verb, told};
 use super::database::Database;
-use super::{edit, rows};
+use super::{edit, journal, replicated, rows};
+use crate::directory::Store;
 
 /// The users of a configuration. Its methods block, and must not run within an async runtime.
 pub struct Manager {
@@ -24,6 +26,10 @@ pub struct Manager {
     database: Option<Database>,
     /// The `[[user]]` entries of a configuration that is not changed from here.
     fixed: Accounts,
+    /// The directory of a deployment.
+    replicated: Option<Store>,
+    /// The folder in which changes are noted for other sites.
+    journal: Option<PathBuf>,
 }
 
 /// What becomes of the password of a user.
@@ -70,6 +76,16 @@ impl Listing {
             }
         }
         self.sources.push(source);
+    }
+
+    pub(super) fn account(&self, address: &str) -> Option<&Account> {
+        self.users.get(address).map(|(account, _)| account)
+    }
+
+    /// The address of each user, and its value in a directory.
+    #[must_use]
+    pub fn rows(&self) -> Vec<(String, String)> {
+        self.users.iter().map(|(at, (it, _))| (at.clone(), rows::row(at, it).to_string())).collect()
     }
 
     /// The fields of each user but the hashes, with `user`, `source` and `algorithms`.
@@ -147,11 +163,18 @@ impl Manager {
         let (domains, database) = (registrar.domains.clone(), Database::of(section)?);
         let fixed = section.configuration.is_none().then(|| config.user.clone());
         let fixed = entries::accounts(fixed.unwrap_or_default(), &domains).unwrap_or_default();
-        Ok(Self { section: section.clone(), domains, database, fixed })
+        let replicated = config.member.as_ref().map(|it| Store::open(&it.home)).transpose()?;
+        let journal = config.journal_of_users().map(Into::into);
+        Ok(Self { section: section.clone(), domains, database, fixed, replicated, journal })
     }
 
     /// Reads all users as an engine does.
     pub fn list(&mut self) -> Result<Listing, String> {
+        self.read(None)
+    }
+
+    /// With `only`, the listing may lack all other users.
+    fn read(&mut self, only: Option<&str>) -> Result<Listing, String> {
         let mut listing = Listing::default();
         if !self.fixed.is_empty() {
             listing.extend("[[user]]".into(), self.fixed.clone());
@@ -159,6 +182,11 @@ impl Manager {
         for file in self.section.files().filter(|file| !file.is_absent()) {
             listing
                 .extend(file.path.display().to_string(), file.read(&self.domains).map_err(told)?);
+        }
+        if let Some(store) = &self.replicated {
+            let rows = replicated::read(store, only, &self.domains)?;
+            listing.mistakes.extend(rows.mistakes);
+            listing.extend(replicated::NAME.into(), rows.accounts);
         }
         if let Some(database) = self.database.as_mut().filter(|it| !it.is_absent()) {
             let source = database.name.clone();
@@ -184,8 +212,9 @@ impl Manager {
     /// One user, as [`Listing::users`] has it.
     pub fn find(&mut self, user: &str) -> Result<Option<Value>, String> {
         let who = self.change_of(Verb::Update, user);
-        let mut listing = self.list()?;
-        let found = listing.users.remove_entry(&account::address(&who.name, &who.domain));
+        let address = account::address(&who.name, &who.domain);
+        let mut listing = self.read(Some(&address))?;
+        let found = listing.users.remove_entry(&address);
         listing.users = found.into_iter().collect();
         Ok(listing.users().next())
     }
@@ -226,11 +255,39 @@ impl Manager {
         if exists && change.fields.is_empty() {
             return Err("nothing would change: give an option such as --ask-password".into());
         }
-        self.write(&change)
+        let written = self.write(&change)?;
+        self.tell_other_sites(written)
+    }
+
+    fn tell_other_sites(&mut self, written: Written) -> Result<Written, String> {
+        let Some(folder) = self.journal.clone() else { return Ok(written) };
+        let user = &written.user;
+        let noted = self.list().and_then(|all| journal::note(&folder, user, all.account(user)));
+        noted.map_err(|why| format!("{user} was changed here, but not for other sites: {why}"))?;
+        Ok(written)
+    }
+
+    /// Makes a user what another site has made it.
+    pub(super) fn adopt(&mut self, address: &str, account: Option<&Account>) -> Result<(), String> {
+        let own = self.list()?.account(address).cloned();
+        if own.as_ref() == account || self.fixed.contains_key(address) {
+            return Ok(());
+        }
+        let Some(account) = account else { return self.remove_here(address).map(drop) };
+        let mut change = self.change_of(own.map_or(Verb::Add, |_| Verb::Update), address);
+        let row = rows::row(address, account);
+        let columns = rows::COLUMNS.split(", ").filter(|it| !["name", "domain"].contains(it));
+        change.fields = columns.map(|column| (column.into(), row[column].clone())).collect();
+        self.write(&change).map(drop)
     }
 
     /// Removes a user, also from the file or table if the configuration had the same user.
     pub fn remove(&mut self, user: &str) -> Result<Written, String> {
+        let written = self.remove_here(user)?;
+        self.tell_other_sites(written)
+    }
+
+    fn remove_here(&mut self, user: &str) -> Result<Written, String> {
         let change = self.change_of(Verb::Remove, user);
         let was_inline = self.is_inline(&change)?;
         let written = self.write(&change)?;
@@ -266,6 +323,10 @@ impl Manager {
         let user = account::address(&change.name, &change.domain);
         let file = match (self.is_inline(change)?, &mut self.database) {
             (true, _) => self.section.files().next(),
+            (false, None) if let Some(store) = &self.replicated => {
+                replicated::change(store, change)?;
+                return Ok(Written { user, source: replicated::NAME.into(), was_public: false });
+            }
             (false, None) => self.section.files().last(),
             (false, Some(database)) => {
                 database.change(change)?;

@@ -67,6 +67,12 @@ impl Changes {
         }
     }
 
+    /// Notes the change of one user, which is always a decision.
+    pub(super) fn note_one(&mut self, address: &str, old: Option<&Account>) {
+        self.is_blank = false;
+        self.certain.entry(address.into()).or_default().extend(old.map(hashes));
+    }
+
     fn is_unusable(&self, address: &str) -> bool {
         address.rsplit_once('@').is_some_and(|(name, _)| self.unusable.contains(name))
     }

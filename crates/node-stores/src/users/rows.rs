@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use node_config::sections::users::User;
-use node_config::sections::users::account::{Account, Accounts};
+use node_config::sections::users::account::{Account, Accounts, digits};
 use node_config::sections::users::entries::MISTAKES_MAX;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 /// Rows of one query.
 pub(super) const ROWS_MAX: u64 = 2_000_000;
@@ -99,6 +99,18 @@ pub(super) fn account(
     });
     let user: User = serde_json::from_value(row.into()).map_err(|error| error.to_string())?;
     user.account(domains).map_err(|unfit| format!("{}: {}", unfit.what, unfit.remedy))
+}
+
+/// The row that [`account`] reads as this user.
+pub(super) fn row(address: &str, account: &Account) -> Value {
+    let (mut row, (name, domain)) = (json!(account), address.rsplit_once('@').unzip());
+    (row["name"], row["domain"]) = (json!(name), json!(domain));
+    (row["md5"], row["sha256"]) =
+        (json!(account.md5.map(digits)), json!(account.sha256.map(digits)));
+    if let Some(fields) = row.as_object_mut() {
+        fields.retain(|_, value| !value.is_null() && *value != json!([]));
+    }
+    row
 }
 
 /// Tables hold extensions as numbers, numbers as text, lists with commas, and padded text.

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use node_config::sections::users::Users;
-use node_config::sections::users::account::{self, Accounts};
+use node_config::sections::users::account::Accounts;
 use serde_json::json;
 
-use super::rows::Rows;
+use super::rows::{self, Rows};
 
 /// An older reading may have too many users who were removed since.
 const AGE_MAX: Duration = Duration::from_hours(24);
@@ -48,13 +48,7 @@ impl Snapshot {
 
     /// A file that cannot be replaced is removed, because it is out of date.
     pub(super) fn store(&self, accounts: &Accounts) {
-        let rows = accounts.iter().map(|(address, account)| {
-            let (mut row, (name, domain)) = (json!(account), address.rsplit_once('@').unzip());
-            (row["name"], row["domain"]) = (json!(name), json!(domain));
-            row["md5"] = json!(account.md5.map(account::digits));
-            row["sha256"] = json!(account.sha256.map(account::digits));
-            row.to_string()
-        });
+        let rows = accounts.iter().map(|(address, it)| rows::row(address, it).to_string());
         let lines: Vec<String> = std::iter::once(self.source.clone()).chain(rows).collect();
         if let Err(error) =
             node_base::files::atomic::write_keeping_owner(&self.path, &lines.join("\n"))

@@ -29,7 +29,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 const START_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Calls `look` again and again, for as long as somebody else holds `kept`.
-fn repeat(
+pub(super) fn repeat(
     cache: &Arc<Cache>,
     every: Duration,
     mut look: impl FnMut(&Cache) + Send + 'static,

@@ -111,7 +111,7 @@ pub(super) fn routes<S>(remotes: Arc<Remotes>) -> Router<S> {
     Router::new().route("/v1/sites/{site}/{process}/v1/{*route}", any(pass)).with_state(remotes)
 }
 
-fn is_passed(method: &Method, route: &str) -> bool {
+pub(super) fn is_passed(method: &Method, route: &str) -> bool {
     let route = match route.split_once('/') {
         Some((first @ ("calls" | "trunks" | "users"), one)) if !one.contains('/') => {
             format!("{first}/*")

@@ -50,6 +50,7 @@ const READ: &[&str] = &[
 /// Orders, without `/v1/`. A `*` stands for one segment.
 const ORDERS: &[(&str, &str)] = &[
     ("POST", "end"),
+    ("POST", "calls/*/round-trip"),
     ("POST", "route"),
     ("POST", "backup/activate"),
     ("POST", "backup/activate/stop"),

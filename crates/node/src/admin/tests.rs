@@ -24,6 +24,7 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
         crate::admin::conferences::routes(mixers).merge(console),
         None,
         Tokens { operator: token.map(str::to_owned), ..Tokens::default() },
+        &node_config::fixtures::node_config(""),
     );
     tokio::spawn(async move {
         while let Some(event) = events.recv().await {

@@ -4,6 +4,7 @@
 //! `roles`). An application's token opens only the route that posts events to that application.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -12,6 +13,8 @@ use axum::http::{HeaderMap, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use node_config::Config;
+use node_config::sections::member::TOKEN_DIGESTS;
+use node_config::source::applied::digest;
 
 use super::roles::{self, Access};
 use super::{Refusal, bounded, origin, strict};
@@ -28,6 +31,8 @@ pub(crate) struct Tokens {
     pub(super) operator: Option<String>,
     pub(super) by_role: Vec<(Access, String)>,
     pub(super) by_application: BTreeMap<String, String>,
+    /// The file that admits the hosts of a deployment. It changes when one is replaced.
+    pub(super) of_hosts: Option<PathBuf>,
 }
 
 impl Tokens {
@@ -42,7 +47,13 @@ impl Tokens {
             by_application: entries
                 .filter_map(|entry| Some((entry.name.clone(), entry.common.token.clone()?.0)))
                 .collect(),
+            of_hosts: config.member.as_ref().map(|member| member.home.join(TOKEN_DIGESTS)),
         }
+    }
+
+    fn is_of_a_host(&self, given: &str) -> bool {
+        let digests = self.of_hosts.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
+        digests.is_some_and(|all| all.contains(&digest(given)))
     }
 
     /// Admits a request whose token has the role `needed` or a higher one, or is that of
@@ -70,6 +81,7 @@ impl Tokens {
                 let error = format!("this needs the role `{needed}`, and the token has `{role}`");
                 Err(Refusal { status: 403, error })
             }
+            None if self.is_of_a_host(given) => Ok(Access::Administer),
             None => {
                 REFUSED_TOKEN.fetch_add(1, Ordering::Relaxed);
                 let error = "give the token as `Authorization: Bearer`".into();
@@ -85,6 +97,13 @@ pub(super) async fn want_operator(
     mut request: Request,
     next: Next,
 ) -> Result<Response, Refusal> {
+    let role = check(&tokens, &request)?;
+    request.extensions_mut().insert(role);
+    Ok(next.run(request).await)
+}
+
+/// Admits the request of an operator, and says its role.
+pub(super) fn check(tokens: &Tokens, request: &Request) -> Result<Access, Refusal> {
     let needed = roles::needed(request.method(), request.uri().path());
     let role = tokens.admit(request.headers(), needed, None)?;
     if tokens.operator.is_none() {
@@ -93,10 +112,8 @@ pub(super) async fn want_operator(
     if !request.method().is_safe() {
         origin::admit(request.headers())?;
     }
-    bounded::vouch_for(&request);
-    strict::check_query(&request)?;
-    request.extensions_mut().insert(role);
-    Ok(next.run(request).await)
+    bounded::vouch_for(request);
+    strict::check_query(request).map(|()| role)
 }
 
 /// Compares without saying by its time how much of a guess was right. No token is empty.

@@ -139,9 +139,13 @@ async fn set(users: Shared, Path(user): Path<String>, body: Given) -> Result<Sta
         return Err(Refusal::bad(format!("give a password of 1 to {PASSWORD_BYTES_MAX} bytes")));
     }
     let written = users.with(move |manager| {
-        let exists = manager.find(&user).map_err(Refusal::conflict)?.is_some();
-        let password = || Ok(password.map_or(Password::Keep, Password::Set));
-        manager.put(&user, exists, fields(&settings), password).map_err(Refusal::bad)
+        let mut put = || {
+            let exists = manager.find(&user).map_err(Refusal::conflict)?.is_some();
+            let password = || Ok(password.clone().map_or(Password::Keep, Password::Set));
+            manager.put(&user, exists, fields(&settings), password).map_err(Refusal::bad)
+        };
+        // The console asks all sites, so the same user may arrive from another one in between.
+        put().or_else(|_| put())
     });
     let source = written.await?.source;
     tracing::info!(source, "a user was added or changed through the admin API");

@@ -20,6 +20,7 @@ mod half_open;
 mod lease;
 mod secure;
 mod silence;
+mod users;
 
 use std::io;
 use std::net::SocketAddr;
@@ -203,6 +204,8 @@ pub(crate) struct Links {
     /// `None` for links that are not encrypted.
     pub(crate) tls: Option<Arc<Tls>>,
     pub(crate) failures: Arc<LinkFailures>,
+    /// The changes of users, where this site shares them with others.
+    pub(crate) journal: Option<users::Shared>,
 }
 
 impl Links {
@@ -275,8 +278,13 @@ impl Links {
         match dialled {
             Ok(proven) => Ok(proven),
             Err(Failed { why, what }) => {
-                self.failures.note(Direction::Dialled, address, why, &what);
-                Err(io::Error::other(what))
+                // An older release takes a connection for users for that of a stranger.
+                if !lease.is_for_users() {
+                    self.failures.note(Direction::Dialled, address, why, &what);
+                }
+                let is_refused = !matches!(why, Why::Slow);
+                let kind = if is_refused { io::ErrorKind::Other } else { io::ErrorKind::TimedOut };
+                Err(io::Error::new(kind, what))
             }
         }
     }
@@ -297,7 +305,8 @@ impl Links {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let (key, renewed) = (*self.secret.get().current(), lease.get());
-        let side = renewed.map_or_else(|| b"dials".to_vec(), |grant| grant.renewal());
+        let first = if lease.is_for_users() { b"users" } else { b"dials" };
+        let side = renewed.map_or_else(|| first.to_vec(), |grant| grant.renewal());
         let said = within("the hello", async {
             let mut theirs = [0; NONCE];
             stream.read_exact(&mut theirs).await?;
@@ -354,6 +363,10 @@ impl Links {
                     let proven = proven
                         .and_then(|one| Ok((room.try_acquire_owned().map_err(|_| full())?, one)));
                     match proven {
+                        Ok((_held, proven)) if lease.is_for_users() => {
+                            // The end that has dialled tries again.
+                            drop(links.answer_for_users(proven).await);
+                        }
                         Ok((_held, proven)) => {
                             links.leases.add(&lease);
                             links.run::<F>(proven, link, &lease).await;
@@ -400,7 +413,10 @@ impl Links {
         let (theirs, proof) = said.await.map_err(|error| secure::failed(&error))?;
         let key = self.secret.get().accepted().copied().find(|key| {
             let is_proven = |side: &[u8]| proof == proof_of(key, link, side, &ours);
-            if is_proven(b"dials") {
+            if is_proven(b"users") {
+                lease.dedicate_to_users();
+            }
+            if lease.is_for_users() || is_proven(b"dials") {
                 lease.set(Grant { name: ours, key: *key });
                 return true;
             }

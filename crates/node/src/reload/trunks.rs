@@ -105,6 +105,12 @@ fn change(
             other.key
         ));
     }
+    if let Some(member) = &changer.running.member {
+        if !preview {
+            TrunkFile::publish(&member.home, name, order)?;
+        }
+        return Ok(TrunkChange { file: "the directory".into(), written: !preview, ..plan.change });
+    }
     if preview {
         return Ok(plan.change);
     }

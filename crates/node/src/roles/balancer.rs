@@ -282,6 +282,7 @@ impl BalancerShell {
             | Ask::Retarget(_)
             | Ask::Sweep(_)
             | Ask::Evacuate(_)
+            | Ask::RoundTrip(_)
             | Ask::Return(_)
             | Ask::Forget(_) => Err(Refusal::wrong_role("a balancer keeps no calls")),
         }

@@ -119,6 +119,7 @@ impl WitnessShell {
             | Ask::Retarget(_)
             | Ask::Sweep(_)
             | Ask::Evacuate(_)
+            | Ask::RoundTrip(_)
             | Ask::Return(_)
             | Ask::Forget(_) => Err(Refusal::wrong_role(
                 "a witness probes, and does nothing else: see `rehome status`; balancers judge",

@@ -42,9 +42,10 @@ pub(crate) enum Command {
 
 #[derive(Debug, Args)]
 pub(crate) struct Common {
-    /// The configuration of an engine, which says where the users are kept.
+    /// The configuration of an engine, which says where the users are kept. A host of a deployment
+    /// needs none.
     #[arg(long, short)]
-    pub(super) config: PathBuf,
+    pub(super) config: Option<PathBuf>,
     /// Prints one JSON object.
     #[arg(long)]
     pub(super) json: bool,

@@ -51,6 +51,7 @@ mod sctp;
 mod sdk;
 mod servers;
 mod set_up_crash;
+mod shared_users;
 mod signals;
 mod site_file;
 mod site_health;

@@ -30,6 +30,7 @@ mod harness {
 mod carrier;
 mod conference;
 mod connected;
+mod deployment;
 mod ear;
 mod faults;
 mod first_office;

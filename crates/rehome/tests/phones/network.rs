@@ -97,17 +97,17 @@ pub(crate) fn connect(number: u8, line: Line) -> PhoneHost {
     PhoneHost { host, _netns: netns }
 }
 
-fn new_namespace() -> File {
+pub(crate) fn new_namespace() -> File {
     unshare(CloneFlags::CLONE_NEWNET).expect("the tests run as root");
     File::open("/proc/thread-self/ns/net").expect("a thread has a namespace")
 }
 
 /// Runs commands of iproute2, a line each.
-fn ip(commands: &str) {
+pub(crate) fn ip(commands: &str) {
     feed(Command::new("ip").args(["-batch", "-"]), commands);
 }
 
-fn feed(command: &mut Command, text: &str) {
+pub(crate) fn feed(command: &mut Command, text: &str) {
     let mut child = command.stdin(Stdio::piped()).spawn().expect("`xtask test` installs it");
     let written = child.stdin.take().expect("it is piped").write_all(text.as_bytes());
     let status = child.wait().expect("it is our child");

@@ -142,6 +142,14 @@ impl Partition {
         }
     }
 
+    pub(crate) fn round_trip(&mut self, key: CallKey) {
+        let Some(call) = self.calls.get(key) else { return };
+        self.homes.order_round_trip(call);
+        if self.calls.is_free(key) {
+            self.rearm(key);
+        }
+    }
+
     /// Puts a free call into the queues that it belongs into.
     pub(super) fn rearm(&mut self, key: CallKey) {
         let Self { cx, calls, homes, spilling, pushes, .. } = self;

@@ -329,3 +329,14 @@ fn a_gatekeeper_that_was_replaced_is_not_believed() {
     tell(&mut bench, 0, &[], None);
     assert_eq!(knows(&bench), (false, None));
 }
+
+#[test]
+fn a_round_trip_moves_only_its_call() {
+    let mut bench = Bench::with(|config| config.backup_to = Some(THERE));
+    bench.turn(key(1), BOUNDARY, |_| {});
+    bench.turn(key(2), BOUNDARY, |_| {});
+    bench.alive(&[THERE]);
+    let mut said = bench.input(Input::Order(crate::Order::RoundTrip(key(2)))).to_vec();
+    said.extend(bench.pass(ms(300)));
+    assert_eq!(given(&said, THERE).iter().map(|call| call.0).collect::<Vec<_>>(), [key(2)]);
+}

@@ -37,7 +37,7 @@ impl View {
             Order::MoveSlots(slots) => Change::Plan(slots),
             Order::CancelMove { from, to } => Change::Cancel { from, to },
             Order::Refound => Change::Refound,
-            Order::DropQuarantined(_) => return,
+            Order::DropQuarantined(_) | Order::RoundTrip(_) => return,
         };
         let view = self.acting_view(cx);
         let members = view.iter().flat_map(|view| &view.members);

@@ -212,6 +212,7 @@ fn edge(layout: &Layout, secret: &TokenSecret) -> Option<host::EdgeConfig> {
     (layout.front != Front::Foreign).then(|| host::EdgeConfig {
         secret: secret.clone(),
         balancers: (0..layout.balancers()).map(inner_address).collect(),
+        near: None,
         ours: EDGE.to_string().into(),
     })
 }

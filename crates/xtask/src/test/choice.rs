@@ -45,6 +45,9 @@ impl Case {
         if let Some((entry, _)) = self.find(lists::SIMULATED) {
             return Some(("simulated here, and real with --full".into(), entry));
         }
+        if let Some((entry, _)) = self.find(lists::LONG) {
+            return Some(("takes minutes, and runs with --full".into(), entry));
+        }
         let (entry, what) = self.find(lists::NOT_QUICK).filter(|_| form == Form::Quick)?;
         Some((format!("needs {what}"), entry))
     }
@@ -53,13 +56,13 @@ impl Case {
 /// Where the lists and the tests of the whole workspace disagree.
 pub(super) fn mistakes(all: &[Case]) -> Vec<String> {
     let placed = lists::FIRST.iter().chain(lists::LATE).chain(lists::LAST).map(|(entry, _)| *entry);
-    let others = [lists::SIMULATED, lists::PREREQUISITES, lists::NOT_QUICK].concat();
+    let others = [lists::SIMULATED, lists::LONG, lists::PREREQUISITES, lists::NOT_QUICK].concat();
     let entries = placed
         .chain(others.iter().map(|it| it.0))
         .chain([lists::UNIT_FIRST, lists::OF_CORPORA].concat());
     let stale = entries.filter(|entry| !all.iter().any(|case| case.is(entry)));
     let mut mistakes: Vec<_> = stale.map(|entry| format!("`{entry}` names no test")).collect();
-    for (moved, stays) in lists::SIMULATED {
+    for (moved, stays) in [lists::SIMULATED, lists::LONG].concat() {
         let runs = |case: &Case| case.is(stays) && case.left_out(Form::Short, |_| false).is_none();
         if !all.iter().any(runs) {
             mistakes.push(format!("the short form runs no `{stays}` in place of `{moved}`"));

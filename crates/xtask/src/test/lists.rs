@@ -41,6 +41,7 @@ pub(super) const LATE: &[(&str, usize)] = &[
     ("wan_sites::d30", 3),
     // A backup site that waits 300 ms for a processor protects no call.
     ("acknowledged::no_call", 3),
+    ("deployment::", 2),
 ];
 
 /// End-to-end tests that judge real time, and their places. They begin when the simulator has
@@ -90,6 +91,16 @@ pub(super) const SIMULATED: &[(&str, &str)] = &[
     ),
     // `mixed`: the workload `charging`, which finds the planted bug `never-rearms`.
     ("disaster::silent_prepaid", "disaster::so_do_those"),
+];
+
+/// End-to-end tests that only the full form runs, because they take minutes. The second name is as
+/// in [`SIMULATED`].
+pub(super) const LONG: &[(&str, &str)] = &[
+    ("deployment::moving_address_", "deployment::the_page"),
+    ("deployment::dns_", "deployment::the_page"),
+    ("deployment::upkeep::a_drill", "deployment::the_page"),
+    ("deployment::upkeep::a_change", "deployment::the_page"),
+    ("deployment::upkeep::the_file_grows", "deployment::upkeep::a_call"),
 ];
 
 /// Some of its copies are in memory, and some in the database.

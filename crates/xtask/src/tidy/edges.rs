@@ -46,6 +46,23 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ),
     ("user-agent", &["sip-message"]),
     ("connector", &[]),
+    ("directory", &[]),
+    (
+        "deployment",
+        &[
+            "admin-api",
+            "admission",
+            "cli",
+            "connector",
+            "directory",
+            "node-base",
+            "node-config",
+            "node-stores",
+            "node-tls",
+            "sip-message",
+            "user-agent",
+        ],
+    ),
     ("test-support", &[]),
     ("cli", &["admin-api", "connector", "sip-message", "user-agent"]),
     // For tests, benches, `sim` and `testkit`: no process that serves calls runs it.
@@ -67,6 +84,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "sim",
         &[
+            "directory",
             "vocab",
             "sip-message",
             "servlet",
@@ -117,6 +135,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node-stores",
         &[
+            "directory",
             "vocab",
             "replica",
             "sip-message",
@@ -173,6 +192,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "directory",
             "vocab",
             "sip-message",
             "telephone",
@@ -201,6 +221,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "rehome",
         &[
+            "deployment",
             "vocab",
             "sip-message",
             "servlet",
@@ -240,6 +261,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
 /// Crates without sockets, clocks, threads or randomness.
 pub(crate) const CORES: &[&str] = &[
     "admission",
+    "directory",
     "vocab",
     "wire",
     "sip-message",

@@ -36,6 +36,7 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
              PostgreSQL",
             file.display()
         ),
+        None if config.member.is_some() => return,
         None if users.url.is_none() && users.ldap.is_none() && config.user.is_empty() => {
             "there is no user yet: `rehome users add` makes one".into()
         }

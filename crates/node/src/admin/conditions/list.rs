@@ -1,7 +1,9 @@
 //! The names of the conditions. A test compares them with the alert rules and with the manual.
 
 macro_rules! conditions {
-    (with_own_rule { $($own:ident)* } others { $($other:ident)* }) => {
+    (
+        with_own_rule { $($own:ident)* } others { $($other:ident)* } of_hosts { $($host:ident)* }
+    ) => {
         /// One kind of finding.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Condition { $($own,)* $($other,)* }
@@ -10,7 +12,8 @@ macro_rules! conditions {
             /// Those that Prometheus finds in the raw metrics, by a rule of the same name. The
             /// rule `RehomeCondition` reports all others.
             pub(crate) const WITH_OWN_RULE: &[&str] = &[$(stringify!($own)),*];
-            pub(super) const NAMES: &[&str] = &[$(stringify!($own),)* $(stringify!($other),)*];
+            pub(super) const NAMES: &[&str] =
+                &[$(stringify!($own),)* $(stringify!($other),)* $(stringify!($host),)*];
 
             pub(crate) fn name(self) -> &'static str {
                 Self::NAMES[self as usize]
@@ -34,4 +37,6 @@ conditions! {
         NoNextHop NoRelay MixerDown DiskShort SettingsDiffer BalancerAway WitnessAway FailoverOff
         SecretDiffers TrunkRefuses
     }
+    // The crate `deployment` finds these.
+    of_hosts { HostAway HostFails DrillFails }
 }

@@ -5,8 +5,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use admin_api::{MixerStatus, StatusReply};
+use admin_api::{Finding, MixerStatus, StatusReply};
 use node_config::Config;
+use node_config::sections::member::CONDITIONS;
 use node_media::tap::Mixers;
 use tokio::task::spawn_blocking;
 
@@ -31,6 +32,8 @@ struct Seen {
     disks: Vec<probes::Disk>,
     mixers: Vec<MixerStatus>,
     settings: Option<String>,
+    /// What the service of the host has found.
+    of_service: Vec<Finding>,
 }
 
 impl Monitor {
@@ -53,6 +56,14 @@ impl Monitor {
             self.repeat(mixers, |monitor, mixers| async move {
                 let mixers = mixers.probe().await;
                 monitor.seen().mixers = mixers;
+            });
+        }
+        if let Some(member) = config.member.as_ref().filter(|_| !config.role.is_of_site()) {
+            self.repeat(member.home.join(CONDITIONS), |monitor, file| async move {
+                let read =
+                    spawn_blocking(|| serde_json::from_slice(&std::fs::read(file).ok()?).ok());
+                let findings = read.await.ok().flatten();
+                monitor.seen().of_service = findings.unwrap_or_default();
             });
         }
         // Only a balancer compares the settings of engines.
@@ -89,6 +100,7 @@ impl Monitor {
         process::look(&mut found, &status);
         seen.trends.look(&mut found, &status);
         probes::look(&mut found, &seen.disks, &seen.mixers, &self.address);
+        seen.of_service.iter().for_each(|finding| found.add(finding.clone()));
         Ok(StatusReply { conditions: Some(found.all), settings: seen.settings.clone(), ..status })
     }
 }

@@ -71,7 +71,14 @@ async fn a_process_without_a_token_changes_no_user() {
     let config =
         node_config::fixtures::node_config("[registrar]\ndomains = ['a.example']\n[users]");
     let routes = console(&config, &Inside::of(&config, address, &owner), &owner);
-    start(listener, owner, routes, None, Tokens::default());
+    start(
+        listener,
+        owner,
+        routes,
+        None,
+        Tokens::default(),
+        &node_config::fixtures::node_config(""),
+    );
     assert_eq!(ask_http(address, "GET", "/v1/users", None, "").await, 200);
     for method in ["PUT", "DELETE"] {
         let status = ask_http(address, method, "/v1/users/ann", None, r#"{"settings":{}}"#).await;

@@ -4,7 +4,7 @@
 //! locks and views, so the end that has dialled renews its link instead: it proves its new key on a
 //! short connection of its own, and names the link in that proof.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use node_base::keyring::Keyring;
@@ -35,15 +35,27 @@ impl Grant {
 
 /// It is empty until the other end has proven a key.
 #[derive(Default)]
-pub(super) struct Lease(Mutex<Option<Grant>>);
+pub(super) struct Lease {
+    grant: Mutex<Option<Grant>>,
+    is_for_users: AtomicBool,
+}
 
 impl Lease {
+    /// Whether the connection carries changes of users, and no frames.
+    pub(super) fn is_for_users(&self) -> bool {
+        self.is_for_users.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn dedicate_to_users(&self) {
+        self.is_for_users.store(true, Ordering::Relaxed);
+    }
+
     pub(super) fn get(&self) -> Option<Grant> {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.grant.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn set(&self, grant: Grant) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(grant);
+        *self.grant.lock().unwrap_or_else(PoisonError::into_inner) = Some(grant);
     }
 
     /// Completes when its key is no longer the one that signs.

@@ -36,11 +36,11 @@ const SPEAKS_WITHIN: Duration = Duration::from_millis(200);
 
 /// A proven link.
 pub(super) struct Secured {
-    stream: TlsStream<TcpStream>,
+    pub(super) stream: TlsStream<TcpStream>,
     /// The same socket: it can be asked how it is while the stream is read and written.
     socket: OwnedFd,
     /// The sites that the peer may be.
-    named: Vec<SiteId>,
+    pub(super) named: Vec<SiteId>,
 }
 
 impl Secured {

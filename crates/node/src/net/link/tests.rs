@@ -13,7 +13,18 @@ pub(crate) fn links(secret: u8) -> (Links, Receiver<Event>) {
     let (events, inbox) = crate::event::channel();
     let secret = vocab::TokenSecret::new([secret; 32]).into();
     let (failures, leases) = Default::default();
-    (Links { events, secret, leases, bytes_max: LINK_BYTES_MAX, tls: None, failures }, inbox)
+    (
+        Links {
+            events,
+            secret,
+            leases,
+            bytes_max: LINK_BYTES_MAX,
+            tls: None,
+            failures,
+            journal: None,
+        },
+        inbox,
+    )
 }
 
 pub(crate) async fn listen(links: &Links) -> SocketAddr {

@@ -18,6 +18,7 @@ use node_config::secrets::Secret;
 use node_config::source::Source;
 use node_config::source::applied::Applied;
 use node_config::{Checked, Config, Mistake};
+use node_stores::directory::{Contents, Store};
 use serde_json::Value;
 
 use super::text::{self, Keys};
@@ -164,6 +165,28 @@ impl TrunkFile {
             drop(fs::remove_file(password_file));
         }
         Ok(TrunkChange { written: true, ..plan.change })
+    }
+
+    /// Makes a checked change in the directory of a deployment, whose services write the files.
+    pub(super) fn publish(
+        home: &Path,
+        name: &str,
+        order: Option<&TrunkOrder>,
+    ) -> Result<(), Refusal> {
+        let store = Store::open(home).map_err(Refusal::conflict)?;
+        let (mut settings, mut contents) =
+            (store.settings().map_err(Refusal::conflict)?, Contents::new());
+        let trunks = settings.text.parse().ok().and_then(text::trunks).unwrap_or_default();
+        let found = trunks.iter().enumerate().find(|(_, it)| it.get("name") == Some(&name.into()));
+        let mut keys = order.map(|order| order.settings.clone());
+        if let Some((keys, password)) = keys.as_mut().zip(order.and_then(|it| it.password.as_ref()))
+        {
+            let file = format!("trunks/{name}.password");
+            settings.attach(&file, password.as_bytes(), &mut contents);
+            keys.insert(PASSWORD_FILE.into(), file.into());
+        }
+        settings.text = edit(&settings.text, name, found, keys.as_ref())?;
+        store.publish(&settings, &contents).map_err(Refusal::conflict)
     }
 
     fn check(&self, text: String) -> Checked {

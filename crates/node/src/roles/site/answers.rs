@@ -66,6 +66,7 @@ impl Site {
             Ask::Retarget(order) => reply(self.host.retarget(now, order)),
             Ask::Sweep(order) => reply(self.host.sweep(now, order)),
             Ask::Evacuate(order) => reply(self.host.evacuate(now, order)),
+            Ask::RoundTrip(key) => reply(self.host.round_trip(now, key)),
             Ask::Return(order) => reply(self.host.steer_return(now, order)),
             Ask::StopActivating(site) => reply(self.host.stop_activating(now, site)),
             Ask::Delete(order) => reply(self.host.delete(now, order)),

@@ -1,0 +1,196 @@
+//! The commands that make and keep a deployment.
+
+mod apply;
+mod export;
+mod init;
+mod join;
+mod office;
+mod start;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use node_config::sections::applications::Compiled;
+use serde_json::{Value, json};
+
+use crate::entries::Secret;
+use crate::home::{Home, WORKING_COPY};
+use crate::layout::Layout;
+use crate::{Outcome, drill};
+pub use apply::{apply, check};
+
+/// A command for a host of a deployment. Its folder is `REHOME_HOME`, or `/var/lib/rehome/host`.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Makes this machine the first host of a deployment, and says how the others join.
+    ///
+    /// The file may be that of an office, whose users and voicemail are taken over. All is kept in
+    /// REHOME_HOME, or else in /var/lib/rehome/host.
+    #[command(after_help = "Examples:\n  rehome init office.toml\n\nThe file names the hosts:\n  \
+        [deployment]\n  hosts = [\n    { name = \"a\", site = 1, address = \"10.1.0.1\" },\n    \
+        { name = \"b\", site = 2, address = \"10.2.0.1\" },\n    \
+        { name = \"w\", address = \"10.3.0.1\" },\n  ]")]
+    Init {
+        /// The file with `[deployment]`.
+        file: PathBuf,
+        /// How this host begins.
+        #[command(flatten)]
+        first: First,
+    },
+    /// Makes this machine a host of a deployment. An earlier host of that name is shut out.
+    #[command(after_help = "Examples:\n  rehome join a.example.net TOKEN")]
+    Join {
+        /// The host that has made the token.
+        address: String,
+        /// What `rehome init` or `rehome invite` has printed.
+        token: String,
+        /// How this host begins.
+        #[command(flatten)]
+        start: Start,
+    },
+    /// Prints the command by which a new or wiped machine joins. It holds once, for a day.
+    #[command(after_help = "Examples:\n  rehome invite b")]
+    Invite {
+        /// Its name in the deployment's file.
+        host: String,
+        /// Prints one JSON object.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Whether each host has the newest users and settings. The exit status is 1 if one has not.
+    #[command(after_help = "Examples:\n  rehome hosts\n  rehome hosts --json")]
+    Hosts {
+        /// Prints one JSON object.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Proves with test calls that the backup would work. A failure is an alarm.
+    #[command(after_help = "Examples:\n  rehome drill\n  rehome drill --json")]
+    Drill {
+        /// Prints one JSON object.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Saves the deployment's file, the files that travel with it, and the users.
+    #[command(after_help = "Examples:\n  rehome export office.json")]
+    Export {
+        /// Where to. It has passwords and keys, so only its owner can read it.
+        file: PathBuf,
+        /// Prints one JSON object.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Brings an export back: into the running deployment, or else as `init` does.
+    #[command(after_help = "Examples:\n  rehome restore office.json")]
+    Restore {
+        /// What `rehome export` has written.
+        file: PathBuf,
+        /// How this host begins, if it is of no deployment yet.
+        #[command(flatten)]
+        first: First,
+    },
+}
+
+/// The options of a first host.
+#[derive(Debug, Args)]
+pub struct First {
+    /// Which host this is, if the machine has the addresses of several.
+    #[arg(long, value_name = "NAME")]
+    host: Option<String>,
+    #[command(flatten)]
+    start: Start,
+}
+
+/// The options of a new host.
+#[derive(Debug, Args)]
+pub struct Start {
+    /// Does not start the service: run `rehome serve` yourself.
+    #[arg(long)]
+    no_start: bool,
+    /// Prints one JSON object.
+    #[arg(long)]
+    json: bool,
+}
+
+/// What a command has to say, to people and to programs.
+struct Report {
+    text: String,
+    json: Value,
+    status: u8,
+}
+
+fn print(report: Outcome<Report>, as_json: bool) -> ExitCode {
+    match &report {
+        Ok(report) if as_json => println!("{}", report.json),
+        Ok(report) => println!("{}", report.text),
+        Err(error) if as_json => println!("{}", json!({ "error": error })),
+        Err(error) => eprintln!("{error}"),
+    }
+    report.map_or(1, |report| report.status).into()
+}
+
+/// Runs a command, and prints its outcome.
+#[must_use]
+pub fn run(command: &Command, compiled: &Compiled) -> ExitCode {
+    let home = &Home::find();
+    match command {
+        Command::Init { file, first } => {
+            print(init::init(home, file, first, compiled), first.start.json)
+        }
+        Command::Join { address, token, start } => {
+            print(join::join(home, (address, token), start, compiled), start.json)
+        }
+        Command::Invite { host, json } => print(join::invite(home, host), *json),
+        Command::Hosts { json } => print(hosts(home), *json),
+        Command::Drill { json } => print(run_drill(home, *json), *json),
+        Command::Export { file, json } => print(export::export(home, file), *json),
+        Command::Restore { file, first } => {
+            print(export::restore(home, file, first, compiled), first.start.json)
+        }
+    }
+}
+
+fn hosts(home: &Home) -> Outcome<Report> {
+    let store = home.store()?;
+    let (layout, mut text, mut all) = (Layout::of(&store.settings()?)?, String::new(), Vec::new());
+    for host in layout.hosts() {
+        let (result, name, address) = (drill::host(home, host), &host.name, &host.address);
+        let role = if host.site == 0 { "witness".into() } else { format!("site {}", host.site) };
+        let site = Some(host.site).filter(|site| *site != 0);
+        let problem = result.as_ref().err();
+        all.push(json!({ "name": name, "site": site, "address": address, "problem": problem }));
+        text +=
+            &format!("{name:<8} {role:<8} {address:<20} {}\n", result.unwrap_or_else(|why| why));
+    }
+    let (rotates, file) =
+        (Secret::of(&store)?.is_known_to_retired(&store)?, home.path(WORKING_COPY));
+    if rotates {
+        text += "The secret is being rotated. That needs all hosts, and waits for older calls.\n";
+    }
+    text += &format!("To change the deployment, edit {} and `rehome apply` it.", file.display());
+    let status = all.iter().any(|host| !host["problem"].is_null()).into();
+    Ok(Report {
+        text,
+        json: json!({ "hosts": all, "file": file, "rotates_secret": rotates }),
+        status,
+    })
+}
+
+fn run_drill(home: &Home, is_quiet: bool) -> Outcome<Report> {
+    let checks = drill::run(home, &|drill::Check { what, passed, detail }| {
+        if !is_quiet {
+            println!("{:<7}{what}: {detail}", if *passed { "ok" } else { "FAILED" });
+        }
+    })?;
+    let failed = checks.iter().filter(|check| !check.passed).count();
+    let text = match failed {
+        0 => "The drill has passed.".into(),
+        _ => format!("{failed} of {} checks have failed.", checks.len()),
+    };
+    Ok(Report {
+        text,
+        json: json!({ "passed": failed == 0, "checks": checks }),
+        status: (failed > 0).into(),
+    })
+}

@@ -1,0 +1,83 @@
+//! `rehome export` and `rehome restore`: all that an operator would have to type again.
+
+use std::path::Path;
+
+use node_config::sections::applications::Compiled;
+use node_stores::directory::{Contents, Settings, USER};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::office::Office;
+use super::{First, Report, apply, init};
+use crate::home::Home;
+use crate::layout::Layout;
+use crate::proposal::{self, Proposal, Trial};
+use crate::{About as _, Outcome, drill};
+
+const FORMAT: u32 = 1;
+const WAIT_S: u64 = 20;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Export {
+    rehome_export: u32,
+    settings: Settings,
+    contents: Contents,
+    users: Vec<Value>,
+}
+
+pub(super) fn export(home: &Home, file: &Path) -> Outcome<Report> {
+    let store = home.store()?;
+    let Proposal { settings, contents, .. } = Proposal::in_force(&store)?;
+    let users = store.list(USER)?.into_iter().filter(|(user, _)| !user.starts_with(drill::NAME));
+    let users: Vec<_> =
+        users.map(|(user, row)| serde_json::from_str(&row).about(user)).collect::<Outcome<_>>()?;
+    let (count, files, name) = (users.len(), settings.files.len(), file.display());
+    if file.symlink_metadata().is_ok_and(|it| !it.is_file()) {
+        return Err(format!("{name} is no plain file: name one"));
+    }
+    let all =
+        serde_json::to_vec_pretty(&Export { rehome_export: FORMAT, settings, contents, users });
+    node_base::files::atomic::write(file, all.about(&name)?).about(&name)?;
+    let text = format!("{name} has the deployment's file, {files} other files and {count} users.");
+    Ok(Report { text, json: json!({ "file": file, "files": files, "users": count }), status: 0 })
+}
+
+pub(super) fn restore(
+    home: &Home,
+    file: &Path,
+    first: &First,
+    compiled: &Compiled,
+) -> Outcome<Report> {
+    let name = file.display().to_string();
+    let text = std::fs::read(file).and_then(|it| connector::text_file::text(&it)).about(&name)?;
+    let read = serde_json::from_str(&text).about(format!("{name} is no export of Rehome"))?;
+    let Export { rehome_export: FORMAT, mut settings, contents, users } = read else {
+        return Err(format!("{name} is of a newer release of Rehome"));
+    };
+    settings.addresses = Layout::resolve(&name, &settings.text, &settings)?.addresses().clone();
+    let proposal = Proposal { name, settings, contents };
+    let hosts = Trial::new()?.check(&proposal, compiled)?;
+    let domains = proposal::domains(hosts.iter().flat_map(|it| it.configs.values()));
+    let users = users.iter().map(|user| {
+        let account = node_stores::users::account_of(&user.to_string(), &domains);
+        Ok((account.about(format!("the user {}", user["name"]))?.0, user.to_string()))
+    });
+    let users = users.collect::<Outcome<Vec<_>>>()?;
+    if home.name().is_err() {
+        return init::found(
+            home,
+            (&proposal, Office { users, ..Office::default() }),
+            first,
+            compiled,
+        );
+    }
+    let (mut report, count) =
+        (apply::propose(home, &proposal, Some(WAIT_S), compiled)?, users.len());
+    home.store()?
+        .write(users.into_iter().map(|(it, row)| (format!("{USER}{it}"), Some(row))).collect())?;
+    report.text +=
+        &format!("\n{count} users are as in the export. Those who were added since stay.");
+    report.json["users"] = count.into();
+    Ok(report)
+}

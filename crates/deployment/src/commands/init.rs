@@ -1,0 +1,91 @@
+//! `rehome init`: makes the directory of a new deployment at its first host.
+
+use std::path::Path;
+
+use node_config::sections::applications::Compiled;
+use node_stores::directory::{FILE, Store, USER};
+use serde_json::json;
+
+use super::office::{Office, copy_recordings};
+use super::{First, Report, join, start};
+use crate::entries::{Kind as _, Secret};
+use crate::home::{Home, WORKING_COPY};
+use crate::layout::{Host, Layout, is_local};
+use crate::proposal::{Proposal, Trial};
+use crate::{About as _, Outcome, identity, now_s};
+
+pub(super) fn init(
+    home: &Home,
+    file: &Path,
+    first: &First,
+    compiled: &Compiled,
+) -> Outcome<Report> {
+    start::must_be_new(home)?;
+    let office = Office::read(file, compiled)?;
+    let proposal = Proposal::read(file, office.text.clone(), &Proposal::default())?;
+    found(home, (&proposal, office), first, compiled)
+}
+
+pub(super) fn found(
+    home: &Home,
+    (proposal, office): (&Proposal, Office),
+    first: &First,
+    compiled: &Compiled,
+) -> Outcome<Report> {
+    let warnings = proposal.warnings(&Trial::new()?.check(proposal, compiled)?);
+    let layout = Layout::of(&proposal.settings)?;
+    let own = own_host(&layout, first.host.as_deref())?;
+    if office.recordings.is_some() && !layout.has_edge(own) {
+        return Err(format!(
+            "{} keeps no voicemail: run this at the first host of a site",
+            own.name
+        ));
+    }
+    let member =
+        identity::make(home).map_err(|why| format!("{why}\n  remedy: run this with sudo"))?;
+    // An earlier attempt may have left the users of another file.
+    ["", "-wal", "-shm"]
+        .iter()
+        .for_each(|end| drop(std::fs::remove_file(home.path(format!("{FILE}{end}")))));
+    let (store, users) = (Store::open(&home.0)?, office.users.len());
+    let secret = Secret {
+        lines: vec![identity::random()?],
+        is_second_new: false,
+        retired: 0,
+        founded_s: now_s(),
+    };
+    let rows = office.users.into_iter().map(|(user, row)| (format!("{USER}{user}"), Some(row)));
+    store.write(rows.chain([secret.entry(""), member.entry(&own.name)]).collect())?;
+    store.publish(&proposal.settings, &proposal.contents)?;
+    let copy = |from: &Path| copy_recordings(from, &home.path("recordings")).about(from.display());
+    let recordings = office.recordings.as_deref().map_or(Ok(0), copy)?;
+
+    let (mut joins, mut lines) = (json!({}), String::new());
+    for other in layout.hosts().filter(|other| other.name != own.name) {
+        let command = join::invitation(home, &store, own, &other.name)?;
+        lines += &format!("\n  at {}:  {command}", other.name);
+        joins[&other.name] = command.into();
+    }
+    warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+    let started = start::begin(home, store, &own.name, &first.start, compiled)?;
+    let file = home.path(WORKING_COPY);
+    let text = format!(
+        "{started}\nTaken over: {users} users, {recordings} recordings. From now on, edit {}.\n\
+         Within a day, run as root:{lines}",
+        file.display()
+    );
+    let json = json!({
+        "host": own.name, "file": file, "users": users, "recordings": recordings, "join": joins,
+    });
+    Ok(Report { text, json, status: 0 })
+}
+
+fn own_host<'a>(layout: &'a Layout, named: Option<&str>) -> Outcome<&'a Host> {
+    named.map(|name| layout.host(name)).transpose()?;
+    let meant = layout.hosts().filter(|host| named.is_none_or(|name| host.name == name));
+    match meant.filter(|host| is_local(layout.ip(&host.address))).collect::<Vec<_>>()[..] {
+        [own] => Ok(own),
+        [] => Err("this machine does not have the host's `address`: run this there".into()),
+        _ => Err("this machine has the addresses of several hosts: name one with --host".into()),
+    }
+}

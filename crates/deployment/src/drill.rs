@@ -1,0 +1,219 @@
+//! `rehome drill`: shows on the live deployment that either half would work alone. It touches no
+//! call but its own, and dials no outside number.
+
+pub(crate) mod call;
+mod phone;
+
+use std::time::Duration;
+
+use admin_api::{HopState, Overview, StatusReply, TrunkState};
+use node_config::sections::users::account;
+use node_stores::directory::{Store, USER};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::entries::{Drilled, Kind as _, State};
+use crate::home::{self, Home};
+use crate::layout::{Host, Layout, SITES};
+use crate::link::{DrillCall, Link, Request};
+use crate::{About as _, Outcome, identity, now_s, within};
+
+/// The names of the test users begin so, and by the same word balancers know their Call-IDs.
+pub(crate) const NAME: &str = "rehome-drill";
+/// What has just started gets so long to be found in order.
+const PATIENCE_S: u64 = 8;
+/// Each further host of the file waits so much longer for a scheduled drill of those before it.
+const STAND_IN_AFTER_S: u64 = 180;
+
+#[derive(Serialize)]
+pub(crate) struct Check {
+    pub(crate) what: String,
+    pub(crate) passed: bool,
+    /// What was seen, or the cause.
+    pub(crate) detail: String,
+}
+
+/// Runs the drills that `drill_every_s` asks for.
+pub(crate) fn schedule(home: Home) {
+    let started_s = now_s();
+    let is_due = move |home: &Home| -> Outcome<bool> {
+        let (name, store) = (home.name()?, home.store()?);
+        let layout = Layout::of(&store.settings()?)?;
+        let rank = layout.hosts().take_while(|host| host.name != name).count() as u64;
+        let last_s = Drilled::get(&store, "")?.map_or(started_s, |last| last.at_s);
+        let waited_s = now_s().abs_diff(last_s).saturating_sub(rank * STAND_IN_AFTER_S);
+        Ok(layout.drill_every_s.is_some_and(|every| waited_s >= every.get()))
+    };
+    std::thread::spawn(move || {
+        loop {
+            std::thread::sleep(Duration::from_secs(10));
+            if is_due(&home) == Ok(true)
+                && let Err(why) = run(&home, &|_| {})
+            {
+                tracing::error!(why, "the drill cannot be run");
+            }
+        }
+    });
+}
+
+/// Tells `progress` each check when it is done, and leaves the failures in the directory.
+pub(crate) fn run(home: &Home, progress: &dyn Fn(&Check)) -> Outcome<Vec<Check>> {
+    let (store, turn) = (home.store()?, home.open(home::TOKEN)?);
+    turn.lock().about("another drill")?;
+    let settings = store.settings()?;
+    let (layout, mut checks) = (&Layout::of(&settings)?, Vec::new());
+    let mut at_once = |jobs: Vec<(String, Job<'_>)>| {
+        std::thread::scope(|scope| {
+            let all: Vec<_> =
+                jobs.into_iter().map(|(what, job)| (what, scope.spawn(job))).collect();
+            for (what, thread) in all {
+                let result = thread.join().unwrap_or_else(|_| Err("the drill has a defect".into()));
+                let check = Check {
+                    what,
+                    passed: result.is_ok(),
+                    detail: result.unwrap_or_else(|why| why),
+                };
+                progress(&check);
+                checks.push(check);
+            }
+        });
+    };
+    let mut jobs = Vec::new();
+    for it in layout.hosts() {
+        jobs.push(patiently(format!("host {}", it.name), move || host(home, it)));
+    }
+    jobs.extend(SITES.map(|it| patiently(format!("site {it}"), move || site(home, layout, it))));
+    for it in layout.edges() {
+        jobs.push(patiently(format!("edge {}", it.name), move || edge(home, layout, it)));
+    }
+    at_once(jobs);
+    let file: Value = toml::from_str(&settings.text).unwrap_or_default();
+    let domain =
+        file.get("users").or(file.get("user")).and(file["registrar"]["domains"][0].as_str());
+    for edge in layout.edges() {
+        at_once(Vec::from(SITES.map(|site| -> (String, Job<'_>) {
+            let what = format!("call through edge {} to site {site}", edge.name);
+            (what, Box::new(move || order_call(home, layout, (edge, site), domain)))
+        })));
+    }
+    let failures =
+        checks.iter().filter(|it| !it.passed).map(|it| format!("{}: {}", it.what, it.detail));
+    Drilled { at_s: now_s(), failures: failures.collect() }.put(&store, "")?;
+    Ok(checks)
+}
+
+type Job<'a> = Box<dyn FnOnce() -> Outcome<String> + Send + 'a>;
+
+fn patiently<'a>(
+    what: String,
+    check: impl Fn() -> Outcome<String> + Send + 'a,
+) -> (String, Job<'a>) {
+    (what, Box::new(move || within(PATIENCE_S, check)))
+}
+
+fn verdict(faults: Vec<String>, otherwise: String) -> Outcome<String> {
+    if faults.is_empty() { Ok(otherwise) } else { Err(faults.join("; ")) }
+}
+
+/// Whether a host has all changes, and runs with them.
+pub(crate) fn host(home: &Home, host: &Host) -> Outcome<String> {
+    let store = home.store()?;
+    let link = Link::to(home, &store, &host.name);
+    let is_own = host.name == home.name()?;
+    link.and_then(|mut it| if is_own { Ok(()) } else { it.sync(&store) })
+        .about("it is not reached")?;
+    let State { runs, waits, mut problems, .. } =
+        State::get(&store, &host.name)?.unwrap_or_default();
+    if runs != store.settings()?.edition() {
+        problems.push(waits.unwrap_or_else(|| "it does not serve with the newest file yet".into()));
+    }
+    verdict(problems, "has the newest users and settings".into())
+}
+
+fn site(home: &Home, layout: &Layout, site: u16) -> Outcome<String> {
+    let (mut faults, mut seen) = (Vec::new(), String::new());
+    for process in layout.processes_of_site(site) {
+        let it: StatusReply = home.get(process.admin, "/v1/status")?;
+        let is_bad = |state| !matches!(state, HopState::Alive | HopState::Unwatched);
+        let hops = it.next_hops.iter().filter(|hop| is_bad(hop.state));
+        faults.extend(hops.map(|it| format!("{} of `{}` does not answer", it.hop, it.group)));
+        let relays = it.relays.iter().filter(|relay| is_bad(relay.state));
+        faults.extend(relays.map(|relay| format!("the relay `{}` does not answer", relay.name)));
+        let trunks = it
+            .trunks
+            .iter()
+            .filter(|it| !matches!(it.state, TrunkState::Registered | TrunkState::Static));
+        faults.extend(trunks.map(|it| {
+            let why = it.problem.as_deref().unwrap_or("no site says how it stands");
+            format!("the trunk `{}` is not registered: {why}", it.name)
+        }));
+        let silent = it.peers.iter().filter(|(_, peer)| !peer.alive && !it.return_state.is_empty());
+        faults.extend(
+            silent.map(|(site, it)| format!("it has no link to site {site} at {}", it.address)),
+        );
+        let unprotected = it.protection.as_ref().and_then(|it| it.unprotected());
+        faults.extend(unprotected.map(|it| format!("its calls are unprotected: {}", it.why)));
+        if !["", "runs"].contains(&it.return_state.as_str()) {
+            faults.push("it gives no call back until `rehome return start`".into());
+        }
+        if process.role.has_engine() {
+            let hops = it.next_hops.iter().filter(|hop| hop.state == HopState::Alive).count();
+            seen =
+                format!("reaches the other site; next hops: {hops}, relays: {}", it.relays.len());
+        }
+    }
+    verdict(faults, seen)
+}
+
+/// Whether an edge would act on the death of a site.
+fn edge(home: &Home, layout: &Layout, host: &Host) -> Outcome<String> {
+    let admin = layout.processes_of(host)[0].admin;
+    let client = home.client(admin)?.waiting(Duration::from_secs(5));
+    let overview: Overview =
+        client.get("/v1/overview").map_err(|_| format!("no answer from {admin}"))?;
+    let conditions = [
+        "WitnessAway",
+        "BalancerAway",
+        "EngineDown",
+        "SiteDead",
+        "SiteSuspected",
+        "TakeoverWouldNotFit",
+    ];
+    let found =
+        overview.findings.into_iter().filter(|it| conditions.contains(&it.condition.as_str()));
+    verdict(found.map(|it| it.title).collect(), "hears both sites and a witness".into())
+}
+
+/// Makes two users, and has a host call from one to the other. A moving address leads to a chosen
+/// edge only on that edge's own host; an edge's own address is tried from another one.
+fn order_call(
+    home: &Home,
+    layout: &Layout,
+    (edge, site): (&Host, u16),
+    domain: Option<&str>,
+) -> Outcome<String> {
+    let domain = domain.ok_or("no test phone can log in: add [users] and [registrar]")?;
+    let other = layout.edges().find(|it| it.name != edge.name && layout.address.is_none());
+    let (store, own, password) = (home.store()?, home.name()?, identity::random()?);
+    let users = [1, 2].map(|number| format!("{NAME}-{site}-{}{number}-{own}", edge.site));
+    let call = DrillCall { edge: layout.sip(edge), site, users, domain: domain.into(), password };
+    let removals = add_users(&store, &call)?;
+    let caller = &other.unwrap_or(edge).name;
+    let link = Link::to(home, &store, caller).about(format!("host {caller} is not reached"));
+    let result = link.and_then(|mut link| link.ask(&Request::Drill(call)));
+    store.write(removals).and(result)
+}
+
+fn add_users(
+    store: &Store,
+    DrillCall { users, domain, password, .. }: &DrillCall,
+) -> Outcome<Vec<(String, Option<String>)>> {
+    let entries = users.each_ref().map(|name| {
+        let (md5, sha256) = account::hashes(name, domain, password);
+        let (md5, sha256) = (account::digits(md5), account::digits(sha256));
+        let row = json!({ "name": name, "domain": domain, "md5": md5, "sha256": sha256 });
+        (format!("{USER}{}", account::address(name, domain)), Some(row.to_string()))
+    });
+    store.write(entries.to_vec())?;
+    Ok(entries.into_iter().map(|(key, _)| (key, None)).collect())
+}

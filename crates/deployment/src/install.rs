@@ -1,0 +1,114 @@
+//! Writes what the directory says into the files of a home.
+
+use std::collections::BTreeMap;
+use std::time::SystemTime;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use node_base::files::private::create_folder;
+use node_config::secrets::Secret as Text;
+use node_config::sections::applications::Compiled;
+use node_config::sections::member::TOKEN_DIGESTS;
+use node_config::source::Source;
+use node_config::{Config, Mistake, Warning};
+use node_stores::directory::{Contents, Settings, Store};
+
+use crate::entries::{Kind as _, Member, Secret};
+use crate::expand::{Expansion, SECRET};
+use crate::home::{self, Home};
+use crate::layout::{Host, Layout};
+use crate::{About as _, Outcome, identity, told};
+
+pub(crate) const RTPENGINE: &str = "rtpengine.conf";
+pub(crate) const BIRD: &str = "bird.conf";
+/// The settings that the files were written from, for a start while newer ones have a mistake.
+pub(crate) const INSTALLED: &str = "installed.json";
+
+/// What a host is to run.
+pub(crate) struct Installed {
+    pub(crate) edition: String,
+    pub(crate) layout: Layout,
+    pub(crate) host: Host,
+    /// By the name of the process.
+    pub(crate) configs: BTreeMap<&'static str, Config>,
+    pub(crate) warnings: Vec<Warning>,
+    pub(crate) rtpengine: Option<String>,
+    pub(crate) bird: Option<String>,
+}
+
+/// Writes whom this host trusts, and the secret. Says whether the secret has changed.
+pub(crate) fn trust(home: &Home, store: &Store) -> Outcome<bool> {
+    let members = Member::all(store)?;
+    home.write(home::CAS, members.values().map(|it| it.ca.as_str()).collect::<String>())?;
+    home.write(
+        TOKEN_DIGESTS,
+        members.values().map(|it| it.token.clone() + "\n").collect::<String>(),
+    )?;
+    home.write(SECRET, Secret::of(store)?.text())
+}
+
+/// Replaces the site file only if it passes the check, whose messages call it `file`. It changes
+/// the working directory to that of the processes.
+pub(crate) fn settings(
+    home: &Home,
+    (name, file): (&str, &str),
+    (settings, contents): (&Settings, &Contents),
+    compiled: &Compiled,
+) -> Outcome<Installed> {
+    let layout = Layout::of(settings)?;
+    let host = layout.host(name)?.clone();
+    let expansion = Expansion::new(home, settings, &layout, &host);
+    identity::renew(home, &host, layout.ip(&host.address), SystemTime::now())?;
+    write_files(home, settings, contents)?;
+    if let Some(folder) = expansion.folder_of_cdrs().filter(|folder| folder.is_relative()) {
+        create_folder(folder).about(folder.display())?;
+    }
+    let (text, lines) = (expansion.site_file()?, settings.text.lines().count());
+    let (mut configs, mut warnings) = (BTreeMap::new(), Vec::new());
+    for process in layout.processes_of(&host) {
+        let source = Source {
+            path: file.into(),
+            own: file.into(),
+            text: Text(text.clone()),
+            process: Some(process.name.into()),
+            compiled: compiled.clone(),
+            ..Source::default()
+        };
+        let placed =
+            |it: Mistake| Mistake { line: if it.line > lines { 0 } else { it.line }, ..it };
+        let checked = node_config::load_source(source);
+        let (config, more) = checked.map_err(|all| told(all.into_iter().map(placed).collect()))?;
+        configs.insert(process.name, config);
+        warnings
+            .extend(more.into_iter().filter(|it| it.line <= lines && process.role.has_engine()));
+    }
+    let (rtpengine, bird) = (expansion.rtpengine(), expansion.bird());
+    let moving = layout.address.as_ref().filter(|_| layout.has_edge(&host));
+    let local = cli::Local {
+        addresses: layout.processes_near(&host).iter().map(|it| it.admin).collect(),
+        ca_file: home.path(home::CAS),
+        token: home.read(home::TOKEN)?,
+    };
+    home.write(RTPENGINE, rtpengine.as_deref().unwrap_or_default())?;
+    home.write(BIRD, bird.as_deref().unwrap_or_default())?;
+    home.write("address", moving.map(|it| layout.ip(it).to_string()).unwrap_or_default())?;
+    home.write(home::CLI, serde_json::json!(local).to_string())?;
+    home.write(home::PROCESSES, text)?;
+    // An edit that has not been applied yet outlasts a restart.
+    if home.write(INSTALLED, serde_json::json!(settings).to_string())? {
+        home.write(home::WORKING_COPY, &settings.text)?;
+    }
+    Ok(Installed { edition: settings.edition(), layout, host, configs, warnings, rtpengine, bird })
+}
+
+fn write_files(home: &Home, settings: &Settings, contents: &Contents) -> Outcome {
+    for (path, digest) in &settings.files {
+        let content = contents.get(digest).ok_or_else(|| format!("{path} has no content"))?;
+        crate::attachments::check_path(path)?;
+        home.write(
+            &format!("{}/{path}", home::FILES),
+            BASE64_STANDARD.decode(content).about(path)?,
+        )?;
+    }
+    let folder = home.path(home::FILES);
+    create_folder(&folder).and_then(|()| std::env::set_current_dir(&folder)).about(folder.display())
+}

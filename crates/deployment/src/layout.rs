@@ -1,0 +1,285 @@
+//! `[deployment]`: the hosts, and which process listens where.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _, UdpSocket};
+use std::path::Path;
+
+use node_config::source::Source;
+use node_config::{Mistake, Role};
+use node_stores::directory::Settings;
+use serde::Deserialize;
+use toml::Spanned;
+
+use crate::{Outcome, told};
+
+/// The ports, which are the same at every host.
+pub(crate) mod port {
+    pub(crate) const SIP: u16 = 5060;
+    pub(crate) const EDGE_FRAMES: u16 = 6060;
+    pub(crate) const ENGINE_FRAMES: u16 = 6061;
+    pub(crate) const WITNESS: u16 = 6062;
+    pub(crate) const SERVICE: u16 = 7400;
+    pub(crate) const TIER: u16 = 9000;
+    pub(crate) const SITES: u16 = 9100;
+    pub(crate) const STORAGE: u16 = 9300;
+}
+
+pub(crate) const SITES: [u16; 2] = [1, 2];
+/// Each host has a thread and a connection for each other one.
+const HOSTS_MAX: usize = 32;
+
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Layout {
+    /// The address that moves between the edges. Without one, each edge has its own.
+    pub(crate) address: Option<String>,
+    pub(crate) hosts: Vec<Spanned<Host>>,
+    /// By the number of a site: sections that only its engines and state processes get.
+    #[serde(default)]
+    pub(crate) site: BTreeMap<String, toml::Table>,
+    pub(crate) drill_every_s: Option<std::num::NonZeroU64>,
+    #[serde(skip)]
+    addresses: BTreeMap<String, IpAddr>,
+    /// The file names no relays of the operator.
+    #[serde(skip)]
+    pub(crate) runs_relays: bool,
+}
+
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Host {
+    pub(crate) name: String,
+    /// 0 for a witness.
+    #[serde(default)]
+    pub(crate) site: u16,
+    /// Where the other hosts reach it.
+    pub(crate) address: String,
+    /// Where phones do, if that is elsewhere.
+    public: Option<String>,
+    pub(crate) bgp: Option<Bgp>,
+}
+
+/// The BGP session by which an edge announces the moving address.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Bgp {
+    #[serde(rename = "as")]
+    pub(crate) own_as: u32,
+    pub(crate) router: IpAddr,
+    pub(crate) router_as: u32,
+}
+
+/// Where a relay and its tap take orders.
+#[derive(Clone, Copy)]
+pub(crate) struct Relay {
+    pub(crate) control: SocketAddr,
+    pub(crate) tap: SocketAddr,
+    pub(crate) http: SocketAddr,
+}
+
+/// One Rehome process of a host.
+#[derive(Clone, Copy)]
+pub(crate) struct Process<'a> {
+    pub(crate) host: &'a Host,
+    pub(crate) name: &'static str,
+    pub(crate) role: Role,
+    pub(crate) admin: SocketAddr,
+}
+
+#[derive(Deserialize)]
+struct File {
+    deployment: Option<Spanned<Layout>>,
+    media: Option<toml::Value>,
+}
+
+/// Whether a file is that of a deployment. A pipe is not, because it can be read only once.
+#[must_use]
+pub fn is_deployment(file: &Path) -> bool {
+    let source = file.is_file().then(|| Source::read(file).ok()).flatten();
+    source.is_some_and(|source| {
+        let top = toml::de::DeTable::parse_recoverable(source.whole()).0.into_inner();
+        top.contains_key("deployment") && !top.contains_key("process")
+    })
+}
+
+pub(crate) fn mistake(file: &str, text: &str, at: usize, what: String, remedy: &str) -> Mistake {
+    let line = 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count();
+    Mistake { file: file.into(), line, what, remedy: remedy.into() }
+}
+
+pub(crate) fn is_local(ip: IpAddr) -> bool {
+    UdpSocket::bind((ip, 0)).is_ok()
+}
+
+impl Host {
+    pub(crate) fn public(&self) -> &str {
+        self.public.as_deref().unwrap_or(&self.address)
+    }
+}
+
+impl Layout {
+    /// That of settings which have been checked.
+    pub(crate) fn of(settings: &Settings) -> Outcome<Self> {
+        Self::read(crate::home::WORKING_COPY, &settings.text, |it| {
+            settings.addresses.get(it).copied()
+        })
+    }
+
+    /// Looks the names up. One that the DNS does not give keeps its address in `known`.
+    pub(crate) fn resolve(file: &str, text: &str, known: &Settings) -> Outcome<Self> {
+        Self::read(file, text, |name| {
+            let all = (name, 0).to_socket_addrs().into_iter().flatten().map(|it| it.ip());
+            all.min().or(known.addresses.get(name).copied())
+        })
+    }
+
+    fn read(file: &str, text: &str, find: impl Fn(&str) -> Option<IpAddr>) -> Outcome<Self> {
+        let read = toml::from_str(text).map_err(|it| Mistake::of_toml(file, text, &it).to_string());
+        let File { deployment: Some(section), media } = read? else {
+            return Err(format!(
+                "{file} names no hosts\n  remedy: add [deployment], as `rehome init --help` shows"
+            ));
+        };
+        let (top, mut layout, mut found) = (section.span().start, section.into_inner(), Vec::new());
+        layout.runs_relays = media.is_none_or(|media| media.get("relays").is_none());
+        let mut wrong = |at, what, remedy: &str| found.push(mistake(file, text, at, what, remedy));
+        let of_hosts = layout.hosts.iter().flat_map(|it| {
+            [Some(&it.get_ref().address), it.get_ref().public.as_ref()]
+                .map(|name| (it.span().start, name))
+        });
+        for (at, name) in of_hosts.chain([(top, layout.address.as_ref())]) {
+            let Some(name) = name else { continue };
+            match find(name).filter(|ip| !ip.is_unspecified()) {
+                Some(ip) => drop(layout.addresses.insert(name.clone(), ip)),
+                None => wrong(
+                    at,
+                    format!("`{name}` has no address"),
+                    "write an IP address, or a name that the DNS knows, without a port",
+                ),
+            }
+        }
+        layout.check_sites(|what, remedy| wrong(top, what, remedy));
+        for (index, host) in layout.hosts.iter().enumerate() {
+            layout.check_host(index, |what, remedy| wrong(host.span().start, what, remedy));
+        }
+        if found.is_empty() { Ok(layout) } else { Err(told(found)) }
+    }
+
+    fn check_sites(&self, mut wrong: impl FnMut(String, &str)) {
+        for site in SITES {
+            let has = |key| self.site.get(&site.to_string()).is_some_and(|it| it.contains_key(key));
+            match self.of_site(site).count() {
+                0 => wrong(format!("site {site} has no host"), "give one of `hosts` that `site`"),
+                2.. if !has("coordination") || !has("queue") => wrong(
+                    format!("site {site} has several hosts, which need etcd and NATS"),
+                    &format!("add `coordination` and `queue` to [deployment.site.{site}]"),
+                ),
+                _ => {}
+            }
+        }
+        if let Some(key) = self.site.keys().find(|key| !["1", "2"].contains(&key.as_str())) {
+            wrong(format!("there is no site `{key}`"), "write [deployment.site.1], or 2");
+        }
+        if self.hosts.len() > HOSTS_MAX {
+            wrong(format!("there are more than {HOSTS_MAX} hosts"), "use site files for so many");
+        }
+    }
+
+    fn check_host(&self, index: usize, mut wrong: impl FnMut(String, &str)) {
+        let host @ Host { name, site, .. } = self.hosts[index].get_ref();
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+        if !(1..=32).contains(&name.len()) || !name.bytes().all(is_plain) {
+            wrong(format!("{name:?} is no name of a host"), "use up to 32 letters, digits and `-`");
+        }
+        let ip = |host: &Host| self.addresses.get(&host.address);
+        let is_twin = |it: &&Host| it.name == *name || ip(it).is_some() && ip(it) == ip(host);
+        if let Some(twin) = self.hosts().take(index).find(is_twin) {
+            wrong(format!("{name} has the name or address of {}", twin.name), "give each its own");
+        }
+        let is_far = |it: &Host| ip(it).is_some_and(|ip| !ip.is_loopback());
+        if ip(host).is_some_and(IpAddr::is_loopback) && self.hosts().any(is_far) {
+            let remedy = "write its IP address, or take the name out of /etc/hosts";
+            wrong(format!("`{}` is an address of loopback here", host.address), remedy);
+        }
+        if *site > 2 {
+            wrong(format!("there is no site {site}"), "write 1 or 2; a witness has no `site`");
+        }
+        if host.bgp.is_some() && (self.address.is_none() || !self.has_edge(host)) {
+            let remedy = "give `bgp` to the first host of each site, and [deployment] an `address`";
+            wrong(format!("{name} has no moving address to announce"), remedy);
+        }
+    }
+
+    pub(crate) fn addresses(&self) -> &BTreeMap<String, IpAddr> {
+        &self.addresses
+    }
+
+    pub(crate) fn hosts(&self) -> impl Iterator<Item = &Host> {
+        self.hosts.iter().map(Spanned::get_ref)
+    }
+
+    pub(crate) fn host(&self, name: &str) -> Outcome<&Host> {
+        self.hosts().find(|host| host.name == name).ok_or_else(|| {
+            let all: Vec<_> = self.hosts().map(|host| host.name.as_str()).collect();
+            format!("`{name}` is not among the hosts, which are {}", all.join(", "))
+        })
+    }
+
+    pub(crate) fn of_site(&self, site: u16) -> impl Iterator<Item = &Host> {
+        self.hosts().filter(move |host| host.site == site)
+    }
+
+    /// The first host of each site has its edge, its relay and its recordings.
+    pub(crate) fn edges(&self) -> impl Iterator<Item = &Host> {
+        SITES.into_iter().filter_map(|site| self.of_site(site).next())
+    }
+
+    pub(crate) fn has_edge(&self, host: &Host) -> bool {
+        self.edges().any(|edge| edge.name == host.name)
+    }
+
+    /// The address of a name in the section.
+    pub(crate) fn ip(&self, name: &str) -> IpAddr {
+        self.addresses[name]
+    }
+
+    pub(crate) fn at(&self, host: &Host, port: u16) -> SocketAddr {
+        (self.ip(&host.address), port).into()
+    }
+
+    /// The relay of a site, or the tunnel to it, on the loopback of `host`. Hosts that are tried on
+    /// one machine keep to their own addresses, and the others avoid that of a packaged rtpengine.
+    pub(crate) fn relay(&self, host: &Host, site: u16) -> Relay {
+        let own = Some(self.ip(&host.address)).filter(IpAddr::is_loopback);
+        let at = |port| (own.unwrap_or([127, 0, 0, 74].into()), port + 10 * site).into();
+        Relay { control: at(2203), tap: at(2204), http: at(2205) }
+    }
+
+    /// Where the edge of a host takes SIP over UDP.
+    pub(crate) fn sip(&self, host: &Host) -> SocketAddr {
+        (self.ip(self.address.as_deref().unwrap_or(host.public())), port::SIP).into()
+    }
+
+    pub(crate) fn processes_of<'a>(&self, host: &'a Host) -> Vec<Process<'a>> {
+        let mut all = Vec::from_iter(self.has_edge(host).then_some(("edge", Role::Balancer, 8080)));
+        match (host.site, self.of_site(host.site).count()) {
+            (0, _) => all.push(("witness", Role::Witness, 8080)),
+            (_, 1) => all.push(("site", Role::All, 8081)),
+            _ => all.extend([("site", Role::State, 8081), ("engine", Role::Engine, 8082)]),
+        }
+        let process = |(name, role, port)| Process { host, name, role, admin: self.at(host, port) };
+        all.into_iter().map(process).collect()
+    }
+
+    /// All processes, the nearest to `host` first.
+    pub(crate) fn processes_near(&self, host: &Host) -> Vec<Process<'_>> {
+        let mut all: Vec<_> = self.hosts().flat_map(|it| self.processes_of(it)).collect();
+        all.sort_by_key(|it| (it.host.name != host.name, it.host.site != host.site));
+        all
+    }
+
+    /// The engines and state processes of a site.
+    pub(crate) fn processes_of_site(&self, site: u16) -> impl Iterator<Item = Process<'_>> {
+        self.of_site(site).flat_map(|it| self.processes_of(it)).filter(|it| it.role.is_of_site())
+    }
+}

@@ -1,0 +1,177 @@
+//! A connection to the service of a host: requests and replies as JSON within TLS 1.3.
+//!
+//! The service first sends the certificate of its CA in the clear. The client compares it with a
+//! digest, from the directory or from an invitation, and trusts only that CA. It proves itself by
+//! the token in each request.
+
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::time::Duration;
+
+use directory::Message;
+use node_config::source::applied::digest;
+use node_stores::directory::{MESSAGE_BYTES_MAX, Store};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{
+    ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned,
+};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::entries::{Kind as _, Member};
+use crate::home::{Home, TOKEN};
+use crate::layout::{Layout, port};
+use crate::{About as _, Outcome, identity};
+
+/// Bytes of a message of somebody who has proven nothing yet.
+pub(crate) const STRANGER_BYTES_MAX: u32 = 8 << 10;
+/// The refusal that a replaced host gets.
+pub(crate) const RETIRED: &str = "this host was replaced or removed";
+const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Request {
+    /// Its token is an invitation. The reply is the name and the address that it is for.
+    Greet,
+    /// With the same token: becomes that host.
+    Join(Member),
+    /// The reply is the next [`Message`].
+    Sync(Message),
+    /// The reply is how the call went.
+    Drill(DrillCall),
+    /// After the reply, the connection leads to the relay of the host.
+    Tunnel { is_http: bool },
+}
+
+/// The test call that a host is to make.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DrillCall {
+    pub(crate) edge: SocketAddr,
+    pub(crate) site: u16,
+    pub(crate) users: [String; 2],
+    pub(crate) domain: String,
+    pub(crate) password: String,
+}
+
+pub(crate) fn send(stream: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
+    let bytes = serde_json::to_vec(value)?;
+    let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
+    stream.write_all(&[&length.to_be_bytes()[..], &bytes].concat())?;
+    stream.flush()
+}
+
+pub(crate) fn receive<T: DeserializeOwned>(stream: &mut dyn Read, bytes_max: u32) -> io::Result<T> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length).map_err(|error| match error.kind() {
+        io::ErrorKind::WouldBlock => io::Error::other("no answer in time"),
+        io::ErrorKind::UnexpectedEof => io::Error::other("it has closed the connection"),
+        _ => error,
+    })?;
+    let length = Some(u32::from_be_bytes(length)).filter(|length| *length <= bytes_max);
+    let mut bytes = vec![0; length.ok_or(io::ErrorKind::InvalidData)? as usize];
+    stream.read_exact(&mut bytes)?;
+    Ok(serde_json::from_slice(&bytes)?)
+}
+
+fn prepare(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    stream.set_read_timeout(Some(SILENCE_MAX))?;
+    stream.set_write_timeout(Some(SILENCE_MAX))
+}
+
+/// The service's end of a connection.
+pub(crate) fn accept(
+    home: &Home,
+    mut stream: TcpStream,
+) -> Result<StreamOwned<ServerConnection, TcpStream>, Box<dyn std::error::Error>> {
+    prepare(&stream)?;
+    send(&mut stream, &home.read(identity::CA)?)?;
+    let pem = home.read(identity::CERTIFICATE)?.into_bytes();
+    let config = ServerConfig::builder_with_protocol_versions(&[&rustls::version::TLS13])
+        .with_no_client_auth()
+        .with_single_cert(
+            vec![CertificateDer::from_pem_slice(&pem)?],
+            PrivateKeyDer::from_pem_slice(&pem)?,
+        )?;
+    Ok(StreamOwned::new(ServerConnection::new(Arc::new(config))?, stream))
+}
+
+/// What an invitation has of a CA: 128 bits of its digest.
+pub(crate) fn pin(ca: &str) -> String {
+    format!("{:.32}", digest(ca))
+}
+
+/// Whether the host of this name still has this CA.
+pub(crate) fn is_pinned(store: &Store, name: &str, pinned: &str) -> bool {
+    matches!(Member::get(store, name), Ok(Some(member)) if pin(&member.ca) == pinned)
+}
+
+/// The client's end.
+pub(crate) struct Link {
+    pub(crate) stream: StreamOwned<ClientConnection, TcpStream>,
+    address: SocketAddr,
+    pub(crate) pin: String,
+    pub(crate) token: String,
+    heard: Option<Message>,
+}
+
+impl Link {
+    pub(crate) fn open(address: SocketAddr, pin: &str, token: String) -> Outcome<Self> {
+        let connect = || -> Result<_, Box<dyn std::error::Error>> {
+            let mut stream = TcpStream::connect_timeout(&address, CONNECT_WITHIN)?;
+            prepare(&stream)?;
+            let ca: String = receive(&mut stream, STRANGER_BYTES_MAX)?;
+            if self::pin(&ca) != pin {
+                return Err("another host answers there than the one that is expected".into());
+            }
+            let mut roots = RootCertStore::empty();
+            roots.add(CertificateDer::from_pem_slice(ca.as_bytes())?)?;
+            let config =
+                ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+            Ok(StreamOwned::new(
+                ClientConnection::new(config.into(), identity::NAME.try_into()?)?,
+                stream,
+            ))
+        };
+        Ok(Self { stream: connect().about(address)?, address, pin: pin.into(), token, heard: None })
+    }
+
+    /// Connects to a host of the deployment.
+    pub(crate) fn to(home: &Home, store: &Store, name: &str) -> Outcome<Self> {
+        let layout = Layout::of(&store.settings()?)?;
+        let absent = || format!("it has not joined: `rehome invite {name}` gives the command");
+        let member = Member::get(store, name)?.ok_or_else(absent)?;
+        Self::open(
+            layout.at(layout.host(name)?, port::SERVICE),
+            &pin(&member.ca),
+            home.read(TOKEN)?,
+        )
+    }
+
+    pub(crate) fn ask<T: DeserializeOwned>(&mut self, request: &Request) -> Outcome<T> {
+        let is_long = matches!(request, Request::Drill(_));
+        let patience = if is_long { 12 * SILENCE_MAX } else { SILENCE_MAX };
+        self.stream.sock.set_read_timeout(Some(patience)).about(self.address)?;
+        send(&mut self.stream, &(&self.token, request)).about(self.address)?;
+        receive(&mut self.stream, MESSAGE_BYTES_MAX).about(self.address)?
+    }
+
+    /// Exchanges a page each way. Once both have all, it returns the end of the own log.
+    pub(crate) fn exchange(&mut self, store: &Store) -> Outcome<Option<u64>> {
+        let offer = store.offer(self.heard.as_ref())?;
+        let end = offer.end;
+        let heard: Message = self.ask(&Request::Sync(offer))?;
+        store.merge(&heard)?;
+        let heard = self.heard.insert(Message { entries: Vec::new(), ..heard });
+        Ok((heard.is_last() && heard.has_read(end)).then_some(end))
+    }
+
+    /// Exchanges pages until both hosts have all.
+    pub(crate) fn sync(&mut self, store: &Store) -> Outcome {
+        while self.exchange(store)?.is_none() {}
+        Ok(())
+    }
+}

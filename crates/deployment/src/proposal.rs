@@ -1,0 +1,133 @@
+//! A deployment's file on its way into the directory: read with its files, and checked as each
+//! host would check it.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use node_config::Config;
+use node_config::sections::applications::Compiled;
+use node_stores::directory::{Contents, Settings, Store};
+
+use crate::expand::{DERIVED, SECRET};
+use crate::home::{CAS, Home};
+use crate::install::{self, Installed};
+use crate::layout::{Layout, mistake};
+use crate::{About as _, Outcome, attachments, identity, told};
+
+#[derive(Default)]
+pub(crate) struct Proposal {
+    /// What messages call the file.
+    pub(crate) name: String,
+    pub(crate) settings: Settings,
+    pub(crate) contents: Contents,
+}
+
+/// A home that exists only for checks.
+pub(crate) struct Trial(Home);
+
+impl Trial {
+    pub(crate) fn new() -> Outcome<Self> {
+        let name = format!("rehome-check-{:.16}", identity::random()?);
+        let trial = Self(Home(std::env::temp_dir().join(name)));
+        trial.0.write(CAS, identity::make(&trial.0)?.ca)?;
+        trial.0.write(SECRET, identity::random()?)?;
+        Ok(trial)
+    }
+
+    /// What each host would run.
+    pub(crate) fn check(
+        &self,
+        proposal: &Proposal,
+        compiled: &Compiled,
+    ) -> Outcome<Vec<Installed>> {
+        let Proposal { name, settings, contents } = proposal;
+        let (layout, before) = (Layout::of(settings)?, std::env::current_dir());
+        let all = layout
+            .hosts()
+            .map(|it| install::settings(&self.0, (&it.name, name), (settings, contents), compiled));
+        let all = all.collect();
+        std::env::set_current_dir(before.unwrap_or_else(|_| "/".into()))
+            .about("the working directory")?;
+        all
+    }
+}
+
+impl Drop for Trial {
+    fn drop(&mut self) {
+        drop(std::fs::remove_dir_all(&self.0.0));
+    }
+}
+
+/// The domains of the users.
+pub(crate) fn domains<'a>(mut configs: impl Iterator<Item = &'a Config>) -> Vec<String> {
+    let registrar = configs.find_map(|it| it.users.as_ref().and(it.registrar.as_ref()));
+    registrar.map(|it| it.domains.clone()).unwrap_or_default()
+}
+
+impl Proposal {
+    pub(crate) fn in_force(store: &Store) -> Outcome<Self> {
+        let settings = store.settings()?;
+        Ok(Self {
+            name: crate::home::WORKING_COPY.into(),
+            contents: store.contents(&settings)?,
+            settings,
+        })
+    }
+
+    /// A file that `text` names is sought beside `file`, and then in what is `known`.
+    pub(crate) fn read(file: &Path, text: String, known: &Self) -> Outcome<Self> {
+        let name = file.display().to_string();
+        let addresses = Layout::resolve(&name, &text, &known.settings)?.addresses().clone();
+        refuse_derived(&name, &text)?;
+        let values = toml::from_str(&text).about(&name)?;
+        let (mut settings, mut contents) =
+            (Settings { text, addresses, ..Settings::default() }, Contents::new());
+        let folder = file.parent().unwrap_or(file);
+        for (_, path) in attachments::named(&values).into_iter().filter(|it| !it.1.starts_with('/'))
+        {
+            attachments::check_path(path)?;
+            if folder.join(path).exists() {
+                attachments::attach(folder, path, &mut settings, &mut contents)?;
+                continue;
+            }
+            for (path, digest) in
+                known.settings.files.iter().filter(|it| Path::new(it.0).starts_with(path))
+            {
+                settings.files.insert(path.clone(), digest.clone());
+                contents.extend(known.contents.get(digest).map(|it| (digest.clone(), it.clone())));
+            }
+        }
+        Ok(Self { name, settings, contents })
+    }
+
+    pub(crate) fn warnings(&self, hosts: &[Installed]) -> BTreeSet<String> {
+        let of_file = hosts.iter().flat_map(|it| &it.warnings).map(ToString::to_string);
+        let mut all: BTreeSet<_> = of_file.collect();
+        let values = toml::from_str(&self.settings.text).unwrap_or_default();
+        for (_, path) in attachments::named(&values).into_iter().filter(|it| it.1.starts_with('/'))
+        {
+            all.insert(format!("each host needs its own {path}: only a relative path travels"));
+        }
+        if hosts.iter().all(|it| it.host.site != 0) {
+            all.insert("failover needs a witness: add a third host, without `site`".into());
+        }
+        all
+    }
+}
+
+fn refuse_derived(file: &str, text: &str) -> Outcome {
+    let document = toml_edit::Document::parse(text).about(file)?;
+    let found = DERIVED.iter().filter_map(|key| {
+        let item = key.split('.').try_fold(document.as_item(), |item, word| item.get(word))?;
+        let remedy = match *key {
+            "coordination" | "queue" => "move it to [deployment.site.1] or [deployment.site.2]",
+            _ => {
+                "remove it; after `rehome init`, edit the deployment.toml that `rehome hosts` names"
+            }
+        };
+        let what = format!("`{key}` follows from [deployment]");
+        Some(mistake(file, text, item.span().map_or(0, |span| span.start), what, remedy))
+    });
+    let found: Vec<_> = found.collect();
+    if found.is_empty() { Ok(()) } else { Err(told(found)) }
+}

@@ -1,0 +1,155 @@
+//! The service of a host: keeps its files as the directory says, and its processes running.
+
+mod child;
+mod conditions;
+mod peers;
+mod rollout;
+mod rotation;
+mod server;
+mod supervisor;
+mod tunnel;
+
+use std::time::{Duration, Instant, SystemTime};
+
+use nix::sys::signal::{SigSet, Signal};
+use nix::sys::signalfd::{SfdFlags, SignalFd};
+use node_config::sections::applications::Compiled;
+use node_stores::directory::{LOOK_EVERY, Settings, Store};
+
+use crate::entries::{Kind as _, Retired, Secret, State};
+use crate::home::{self, Home};
+use crate::install::{self, Installed};
+use crate::{About as _, Outcome, drill, identity, link};
+pub use child::become_child;
+use peers::Peers;
+use supervisor::Supervisor;
+
+/// A start waits at most so long for changes that are still arriving.
+const CATCH_UP_S: u64 = 30;
+const REVIEW_EVERY: Duration = Duration::from_millis(500);
+/// Settings that this host has refused may only lack a file.
+const RETRY_EVERY: Duration = Duration::from_secs(5);
+const PID: &str = "service.pid";
+
+struct Service<'a> {
+    home: &'a Home,
+    compiled: &'a Compiled,
+    store: Store,
+    peers: Peers,
+    installed: Installed,
+    supervisor: Supervisor,
+    state: State,
+    /// Why the newest settings are not installed.
+    refusal: Option<String>,
+}
+
+/// Runs until SIGTERM or SIGINT.
+pub fn run(home: &Home, compiled: &Compiled) -> Outcome {
+    let (name, store, lock) = (home.name()?, home.store()?, home.open(home::NAME)?);
+    lock.try_lock().map_err(|_| format!("the service of {} runs already", home.0.display()))?;
+    home.write(PID, format!("{}\n", std::process::id()))?;
+    let endings = SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]);
+    endings.thread_block().about("signals")?;
+    let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
+    let endings = SignalFd::with_flags(&endings, flags).about("signals")?;
+
+    let last = serde_json::from_str(&home.read(install::INSTALLED)?).about(install::INSTALLED)?;
+    let installed = install_from(home, &store, &store.settings()?, compiled)
+        .or_else(|_| install_from(home, &store, &last, compiled))?;
+    server::start(home, &installed)?;
+    let (peers, supervisor) = (Peers::default(), Supervisor::new(home)?);
+    peers.follow(home, &installed);
+    drop(crate::within(CATCH_UP_S, || peers.all_tried()));
+    tunnel::start(home);
+    drill::schedule(home.clone());
+    tracing::info!(host = name, "the service runs");
+
+    let (state, refusal) = Default::default();
+    let mut service =
+        Service { home, compiled, store, peers, installed, supervisor, state, refusal };
+    let (token, mut position) = (identity::make(home)?.token, None);
+    let (mut follow_at, mut review_at) = (Instant::now(), Instant::now());
+    while !matches!(endings.read_signal(), Ok(Some(_))) {
+        if let Ok(Some(_)) = Retired::get(&service.store, &token) {
+            let remedy = format!("to use it again, delete {} and join", home.0.display());
+            return Err(format!("{}: {remedy}", link::RETIRED));
+        }
+        let (now, end) = (Instant::now(), service.store.end().ok());
+        if std::mem::replace(&mut position, end) != end || now >= follow_at {
+            (service.refusal, follow_at) = (service.follow().err(), now + RETRY_EVERY);
+        }
+        service.supervisor.keep_running(&service.installed);
+        if now >= review_at {
+            // A full disk must not end the processes, which go on with their calls.
+            let reviewed = service.review().inspect_err(|why| tracing::error!("{why}"));
+            review_at = Instant::now() + if reviewed.is_ok() { REVIEW_EVERY } else { RETRY_EVERY };
+        }
+        std::thread::sleep(LOOK_EVERY);
+    }
+    Ok(())
+}
+
+fn install_from(
+    home: &Home,
+    store: &Store,
+    settings: &Settings,
+    compiled: &Compiled,
+) -> Outcome<Installed> {
+    let names = (&*home.name()?, home::WORKING_COPY);
+    install::settings(home, names, (settings, &store.contents(settings)?), compiled)
+}
+
+impl Service<'_> {
+    /// Brings the files up to the directory, and has the processes read them.
+    fn follow(&mut self) -> Outcome {
+        let Installed { host, layout, .. } = &self.installed;
+        identity::renew(self.home, host, layout.ip(&host.address), SystemTime::now())?;
+        if install::trust(self.home, &self.store)? {
+            self.supervisor.reload(&self.installed);
+        }
+        let settings = self.store.settings()?;
+        self.state.seen = settings.edition();
+        if self.state.seen != self.installed.edition {
+            self.installed = install_from(self.home, &self.store, &settings, self.compiled)?;
+            self.peers.follow(self.home, &self.installed);
+            self.supervisor.reload(&self.installed);
+            tracing::info!("the deployment's file has changed");
+        }
+        Ok(())
+    }
+
+    /// Does the next step of a restart or a rotation, and tells the others how this host does.
+    fn review(&mut self) -> Outcome {
+        let Self { home, store, installed, supervisor, state, .. } = self;
+        let (away, secret, states) = (self.peers.away(), Secret::of(store)?, State::all(store)?);
+        let is_settled = state.runs == installed.edition && state.secret == secret.digest();
+        state.waits = None;
+        if !is_settled || secret.lines.len() > 1 || supervisor.is_outdated() {
+            let processes = installed.layout.processes_of(&installed.host);
+            let running = processes.iter().filter(|it| supervisor.has(it.name));
+            let statuses = running.map(|it| home.get(it.admin, "/v1/status"));
+            let statuses = statuses.collect::<Outcome<Vec<_>>>().unwrap_or_default();
+            rotation::report(&secret, &statuses, state);
+            if supervisor.is_outdated() {
+                let hosts = installed.layout.hosts().map(|host| host.name.as_str());
+                let before = hosts.take_while(|name| *name != installed.host.name);
+                let before = before.filter(|name| !away.contains_key(*name));
+                state.waits = rollout::obstacle(&installed.edition, before, &states, &statuses);
+                if state.waits.is_none() {
+                    supervisor.restart_outdated();
+                }
+            } else if rollout::serves(&statuses) {
+                state.runs.clone_from(&installed.edition);
+            }
+        }
+        let problems: Vec<_> = self.refusal.iter().cloned().chain(supervisor.problems()).collect();
+        problems
+            .iter()
+            .filter(|it| !state.problems.contains(it))
+            .for_each(|it| tracing::warn!("{it}"));
+        state.problems = problems;
+        state.put(store, &installed.host.name)?;
+        rotation::advance(store, installed, &secret, &states)?;
+        conditions::write(home, store, installed, &away)
+    }
+}

@@ -1,0 +1,89 @@
+//! Keeps this host's directory level with that of each other host, by one thread for each.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use node_stores::directory::LOOK_EVERY;
+
+use crate::entries::{Kind as _, Retired};
+use crate::home::Home;
+use crate::install::Installed;
+use crate::link::{self, Link};
+use crate::{Outcome, identity};
+
+/// A host is asked so often without a change, and after a failure.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// How the last exchange with each host went; `None` before the first.
+type Results = BTreeMap<String, Option<Outcome>>;
+
+#[derive(Clone, Default)]
+pub(super) struct Peers(Arc<Mutex<Results>>);
+
+impl Peers {
+    fn results(&self) -> MutexGuard<'_, Results> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Begins with the hosts that are new, and ends with those that are gone.
+    pub(super) fn follow(&self, home: &Home, Installed { layout, host, .. }: &Installed) {
+        let mut results = self.results();
+        results.retain(|name, _| layout.host(name).is_ok());
+        for other in layout.hosts().filter(|other| other.name != host.name) {
+            let (peers, home, name) = (self.clone(), home.clone(), other.name.clone());
+            results.entry(name.clone()).or_insert_with(|| {
+                std::thread::spawn(move || {
+                    while peers.note(&name, peers.converse(&home, &name)) {
+                        std::thread::sleep(HEARTBEAT);
+                    }
+                });
+                None
+            });
+        }
+    }
+
+    /// Says whether the host is still followed.
+    fn note(&self, host: &str, result: Outcome) -> bool {
+        let Some(before) = self.results().get_mut(host).map(|it| it.replace(result.clone())) else {
+            return false;
+        };
+        match result {
+            _ if before.is_some_and(|before| before.is_ok() == result.is_ok()) => {}
+            Ok(()) => tracing::info!(host, "the directory is shared with a host"),
+            Err(why) => tracing::warn!(host, why, "the directory is not shared with a host"),
+        }
+        true
+    }
+
+    fn converse(&self, home: &Home, name: &str) -> Outcome {
+        let store = home.store()?;
+        let mut link = Link::to(home, &store, name)?;
+        while link::is_pinned(&store, name, &link.pin) {
+            let exchanged = link.exchange(&store);
+            if exchanged.as_ref().is_err_and(|why| why == link::RETIRED) {
+                Retired(home.name()?).put(&store, &identity::make(home)?.token)?;
+            }
+            let Some(told) = exchanged? else { continue };
+            self.note(name, Ok(()));
+            let since = Instant::now();
+            while since.elapsed() < HEARTBEAT && store.end()? == told {
+                std::thread::sleep(LOOK_EVERY);
+            }
+        }
+        Err("it has been replaced".into())
+    }
+
+    pub(super) fn all_tried(&self) -> Outcome {
+        self.results().values().all(Option::is_some).then_some(()).ok_or_else(String::new)
+    }
+
+    /// The hosts that cannot be reached, and why.
+    pub(super) fn away(&self) -> BTreeMap<String, String> {
+        self.results()
+            .clone()
+            .into_iter()
+            .filter_map(|(name, it)| Some((name, it?.err()?)))
+            .collect()
+    }
+}

@@ -1,0 +1,128 @@
+//! Answers the other hosts, and admits a machine that has an invitation.
+
+use std::collections::VecDeque;
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+use node_base::log::limiter::LogLimiter;
+use node_config::source::applied::digest;
+use node_stores::directory::{MESSAGE_BYTES_MAX, Store};
+use serde_json::{Value, json};
+
+use super::tunnel;
+use crate::entries::{Invitation, Kind as _, Member, Retired, State};
+use crate::home::Home;
+use crate::install::Installed;
+use crate::layout::{Layout, port};
+use crate::link::{self, Request};
+use crate::{About as _, Outcome, drill, identity, now_s};
+
+/// Connections that have proven nothing. The oldest makes room, so they keep no host out.
+const STRANGERS_MAX: usize = 64;
+
+pub(super) fn start(home: &Home, installed: &Installed) -> Outcome {
+    let address = installed.layout.at(&installed.host, port::SERVICE);
+    let listener = TcpListener::bind(address).about(format!("TCP {address} cannot be bound"))?;
+    let (home, log) = (home.clone(), LogLimiter::default());
+    let mut strangers: VecDeque<Weak<TcpStream>> = VecDeque::new();
+    std::thread::spawn(move || {
+        loop {
+            let Ok((handle, stream)) =
+                listener.accept().and_then(|(it, _)| Ok((it.try_clone()?, it)))
+            else {
+                std::thread::sleep(Duration::from_secs(1));
+                continue;
+            };
+            strangers.retain(|it| it.strong_count() > 0);
+            if strangers.len() >= STRANGERS_MAX
+                && let Some(oldest) = strangers.pop_front()
+            {
+                drop(oldest.upgrade().map(|it| it.shutdown(Shutdown::Both)));
+                if let Some(left_out) = log.admit() {
+                    tracing::warn!(left_out, "strangers crowd the port of the service");
+                }
+            }
+            let (handle, home) = (Arc::new(handle), home.clone());
+            strangers.push_back(Arc::downgrade(&handle));
+            // The other end reports a failure, and tries again.
+            drop(
+                std::thread::Builder::new()
+                    .spawn(move || drop(converse(&home, stream, Some(handle)))),
+            );
+        }
+    });
+    Ok(())
+}
+
+fn converse(
+    home: &Home,
+    stream: TcpStream,
+    mut as_stranger: Option<Arc<TcpStream>>,
+) -> Result<(), Box<dyn std::error::Error>> {
+    let (mut stream, store) = (link::accept(home, stream)?, home.store()?);
+    loop {
+        let bytes_max =
+            as_stranger.as_ref().map_or(MESSAGE_BYTES_MAX, |_| link::STRANGER_BYTES_MAX);
+        let (token, request): (String, Request) = link::receive(&mut stream, bytes_max)?;
+        let reply = answer(home, &store, &token, &request);
+        link::send(&mut stream, &reply)?;
+        reply?;
+        as_stranger = None;
+        if let Request::Tunnel { is_http } = request {
+            let layout = Layout::of(&store.settings()?)?;
+            let own = layout.host(&home.name()?)?;
+            let counts = || answer(home, &store, &token, &request).is_ok();
+            return Ok(tunnel::far_end(
+                &mut stream,
+                layout.relay(own, own.site),
+                is_http,
+                &counts,
+            )?);
+        }
+    }
+}
+
+fn answer(home: &Home, store: &Store, token: &str, request: &Request) -> Outcome<Value> {
+    match request {
+        Request::Greet => {
+            let (name, layout) =
+                (invitation(home, store, token)?.0, Layout::of(&store.settings()?)?);
+            Ok(json!((&name, layout.ip(&layout.host(&name)?.address))))
+        }
+        Request::Join(member) => admit(home, store, token, member).map(|()| Value::Null),
+        _ if Retired::get(store, &digest(token))?.is_some() => Err(link::RETIRED.into()),
+        _ if Member::all(store)?.values().all(|it| it.token != digest(token)) => {
+            Err("it has not heard yet that this host has joined".into())
+        }
+        Request::Sync(heard) => {
+            store.merge(heard).and_then(|()| Ok(json!(store.offer(Some(heard))?)))
+        }
+        Request::Tunnel { .. } => Ok(Value::Null),
+        Request::Drill(call) => drill::call::make(home, store, call).map(Into::into),
+    }
+}
+
+/// Only the host that has made an invitation takes it, so it cannot be used at two hosts at once.
+fn invitation(home: &Home, store: &Store, token: &str) -> Outcome<(String, Invitation)> {
+    let is_ours = token.starts_with(&link::pin(&home.read(identity::CA)?));
+    let is_valid = |it: &Invitation| is_ours && it.token == digest(token) && now_s() < it.until_s;
+    let found = Invitation::all(store)?.into_iter().find(|(_, it)| is_valid(it));
+    found.ok_or_else(|| "the token is wrong or has expired: `rehome invite` makes another".into())
+}
+
+fn admit(home: &Home, store: &Store, token: &str, new: &Member) -> Outcome {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let (name, mut invitation) = invitation(home, store, token)?;
+    match invitation.used_by.replace(new.token.clone()) {
+        Some(user) if user == new.token => return Ok(()),
+        Some(_) => return Err(format!("the token is used: `rehome invite {name}` makes another")),
+        None => {}
+    }
+    let mut changes = vec![invitation.entry(&name), new.entry(&name), State::removal(&name)];
+    let old = Member::get(store, &name)?.filter(|old| old != new);
+    changes.extend(old.map(|old| Retired(name.clone()).entry(&old.token)));
+    tracing::info!(host = name, "a host joins");
+    store.write(changes)
+}

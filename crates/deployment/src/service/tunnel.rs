@@ -1,0 +1,217 @@
+//! Carries orders to the relay and the tap of another host within TLS.
+//!
+//! rtpengine asks for no password, and is told the keys of SRTP. So it listens on loopback, and
+//! each other host has the same ports on its own loopback, which lead there.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read as _};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::ops::DerefMut;
+use std::os::fd::{AsFd as _, BorrowedFd};
+use std::time::{Duration, Instant};
+
+use nix::poll::{PollFd, PollFlags, poll};
+use node_base::log::limiter::LogLimiter;
+use node_stores::directory::Store;
+use rustls::{ConnectionCommon, SideData, StreamOwned};
+
+use crate::home::Home;
+use crate::layout::{Layout, Relay, SITES};
+use crate::link::{Link, Request};
+use crate::{About as _, Outcome};
+
+/// Engines probe ten times a second. A new connection is quicker than the back-off of TCP.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
+const HTTP_SILENCE_MAX: Duration = Duration::from_secs(60);
+const RETRY_AFTER: Duration = Duration::from_millis(300);
+/// How often either end looks whether the other still belongs to the deployment.
+const RECHECK_EVERY: Duration = Duration::from_secs(1);
+/// Orders that wait for their reply, each on a socket. The engine repeats one that finds no room.
+const SOCKETS_MAX: usize = 512;
+
+/// Whether a datagram is for the tap, and the socket of the engine that it is from or for.
+type Route = (bool, SocketAddr);
+
+/// Either end of a TLS connection.
+pub(super) trait Stream: io::Read + io::Write {
+    /// Waits briefly. Says whether the stream has bytes, and then the same of each other socket.
+    fn ready(&self, others: &[BorrowedFd<'_>]) -> io::Result<Vec<bool>>;
+}
+
+impl<C: DerefMut<Target = ConnectionCommon<S>>, S: SideData> Stream for StreamOwned<C, TcpStream> {
+    fn ready(&self, others: &[BorrowedFd<'_>]) -> io::Result<Vec<bool>> {
+        let all = [self.sock.as_fd()].into_iter().chain(others.iter().copied());
+        let mut all: Vec<_> = all.map(|it| PollFd::new(it, PollFlags::POLLIN)).collect();
+        let is_decrypted = !self.conn.wants_read();
+        poll(&mut all, if is_decrypted { 0_u16 } else { 500 })?;
+        let mut ready: Vec<_> = all.iter().map(|it| it.any() == Some(true)).collect();
+        ready[0] |= is_decrypted;
+        Ok(ready)
+    }
+}
+
+fn send(stream: &mut dyn Stream, route: Route, datagram: &[u8]) -> io::Result<()> {
+    let mut frame = Vec::new();
+    crate::link::send(&mut frame, &(route, datagram.len()))?;
+    stream.write_all(&[&frame, datagram].concat())?;
+    stream.flush()
+}
+
+fn receive(stream: &mut dyn Stream) -> io::Result<(Route, Vec<u8>)> {
+    let (route, length): (Route, u16) = crate::link::receive(stream, 100)?;
+    let mut datagram = vec![0; length.into()];
+    stream.read_exact(&mut datagram).map(|()| (route, datagram))
+}
+
+/// Ends a loop when the other end is silent, or has ceased to count.
+struct Watch<'a> {
+    heard_at: Instant,
+    checked_at: Instant,
+    counts: &'a dyn Fn() -> bool,
+}
+
+impl<'a> Watch<'a> {
+    fn new(counts: &'a dyn Fn() -> bool) -> Self {
+        Self { heard_at: Instant::now(), checked_at: Instant::now(), counts }
+    }
+
+    fn goes_on(&mut self, silence_max: Duration) -> bool {
+        let is_due = self.checked_at.elapsed() > RECHECK_EVERY;
+        self.checked_at = if is_due { Instant::now() } else { self.checked_at };
+        self.heard_at.elapsed() < silence_max && (!is_due || (self.counts)())
+    }
+}
+
+/// Keeps a tunnel to each relay of another host.
+pub(super) fn start(home: &Home) {
+    for (site, home) in SITES.map(|site| (site, home.clone())) {
+        std::thread::spawn(move || {
+            loop {
+                // The engine reports a relay that it cannot reach.
+                let pause = match home.store().and_then(|store| connect(&home, &store, site)) {
+                    Ok(false) => SILENCE_MAX,
+                    Ok(true) | Err(_) => RETRY_AFTER,
+                };
+                std::thread::sleep(pause);
+            }
+        });
+    }
+}
+
+/// The other host that has the relay of a site, and the ports that stand for it here.
+fn far_relay(home: &Home, store: &Store, site: u16) -> Outcome<Option<(String, Relay)>> {
+    let layout = Layout::of(&store.settings()?)?;
+    let own = layout.host(&home.name()?)?;
+    let far = layout.of_site(site).next().filter(|it| it.name != own.name && own.site != 0);
+    Ok(far.filter(|_| layout.runs_relays).map(|it| (it.name.clone(), layout.relay(own, site))))
+}
+
+/// Carries datagrams until the connection fails. Says whether a tunnel is needed at all.
+fn connect(home: &Home, store: &Store, site: u16) -> Outcome<bool> {
+    let Some((name, relay)) = far_relay(home, store, site)? else { return Ok(false) };
+    let mut link = Link::to(home, store, &name)?;
+    link.ask::<()>(&Request::Tunnel { is_http: false })?;
+    let pin = link.pin.clone();
+    let open_http = |local: TcpStream| {
+        let (home, name) = (home.clone(), name.clone());
+        std::thread::spawn(move || {
+            let mut link = Link::to(&home, &home.store()?, &name)?;
+            link.ask::<()>(&Request::Tunnel { is_http: true })?;
+            splice(&mut link.stream, local, &|| true).about(name)
+        });
+    };
+    let counts = || crate::link::is_pinned(store, &name, &pin);
+    near_end(&mut link.stream, relay, &open_http, &counts).about(&name).map(|()| true)
+}
+
+fn near_end(
+    stream: &mut dyn Stream,
+    relay: Relay,
+    open_http: &dyn Fn(TcpStream),
+    counts: &dyn Fn() -> bool,
+) -> io::Result<()> {
+    let sockets = [UdpSocket::bind(relay.control)?, UdpSocket::bind(relay.tap)?];
+    let (http, mut area, mut watch) =
+        (TcpListener::bind(relay.http)?, vec![0; 65_535], Watch::new(counts));
+    while watch.goes_on(SILENCE_MAX) {
+        let ready = stream.ready(&[sockets[0].as_fd(), sockets[1].as_fd(), http.as_fd()])?;
+        if ready[0] {
+            let ((is_tap, engine), datagram) = receive(stream)?;
+            watch.heard_at = Instant::now();
+            drop(sockets[usize::from(is_tap)].send_to(&datagram, engine));
+        }
+        for (index, socket) in sockets.iter().enumerate().filter(|(index, _)| ready[1 + index]) {
+            let (length, engine) = socket.recv_from(&mut area)?;
+            send(stream, (index == 1, engine), &area[..length])?;
+        }
+        if ready[3] {
+            open_http(http.accept()?.0);
+        }
+    }
+    Ok(())
+}
+
+/// Serves a tunnel at the host of the relay.
+pub(super) fn far_end(
+    stream: &mut dyn Stream,
+    relay: Relay,
+    is_http: bool,
+    counts: &dyn Fn() -> bool,
+) -> io::Result<()> {
+    if is_http {
+        return splice(stream, TcpStream::connect(relay.http)?, counts);
+    }
+    let mut sockets: BTreeMap<Route, (UdpSocket, Instant)> = BTreeMap::new();
+    let log = LogLimiter::default();
+    let (mut area, mut watch) = (vec![0; 65_535], Watch::new(counts));
+    while watch.goes_on(SILENCE_MAX) {
+        let ready =
+            stream.ready(&sockets.values().map(|(it, _)| it.as_fd()).collect::<Vec<_>>())?;
+        let mut is_ready = ready[1..].iter();
+        for (route, (socket, _)) in sockets.extract_if(.., |_, _| is_ready.next() == Some(&true)) {
+            let length = socket.recv(&mut area)?;
+            send(stream, route, &area[..length])?;
+        }
+        sockets.retain(|_, (_, asked_at)| asked_at.elapsed() < SILENCE_MAX);
+        if !ready[0] {
+            continue;
+        }
+        let (route, datagram) = receive(stream)?;
+        watch.heard_at = Instant::now();
+        let known = sockets.remove(&route).map(|(socket, _)| Ok(socket));
+        if sockets.len() >= SOCKETS_MAX {
+            if let Some(left_out) = log.admit() {
+                tracing::warn!(left_out, "too many orders of another host wait for the relay");
+            }
+            continue;
+        }
+        let socket = known.unwrap_or_else(|| UdpSocket::bind((relay.control.ip(), 0)))?;
+        drop(socket.send_to(&datagram, if route.0 { relay.tap } else { relay.control }));
+        sockets.insert(route, (socket, watch.heard_at));
+    }
+    Ok(())
+}
+
+/// Copies both ways. HTTP takes turns, so a write that waits holds up nothing else.
+fn splice(
+    stream: &mut dyn Stream,
+    mut local: TcpStream,
+    counts: &dyn Fn() -> bool,
+) -> io::Result<()> {
+    let (mut area, mut watch) = (vec![0; 65_535], Watch::new(counts));
+    local.set_nodelay(true)?;
+    local.set_write_timeout(Some(HTTP_SILENCE_MAX))?;
+    while watch.goes_on(HTTP_SILENCE_MAX) {
+        let (length, to): (_, &mut dyn io::Write) = match stream.ready(&[local.as_fd()])?[..] {
+            [true, _] => (stream.read(&mut area)?, &mut local),
+            [_, true] => (local.read(&mut area)?, &mut *stream),
+            _ => continue,
+        };
+        if length == 0 {
+            break;
+        }
+        to.write_all(&area[..length]).and_then(|()| to.flush())?;
+        watch.heard_at = Instant::now();
+    }
+    Ok(())
+}

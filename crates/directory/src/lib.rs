@@ -1,0 +1,127 @@
+//! The directory: a map that every host has in full, and that any of them may change at any time.
+//!
+//! A host keeps the newest [`Entry`] of each key in its [`Log`], in the order of their arrival
+//! there. Two hosts take turns to send a [`Message`], which says how far its sender has read the
+//! other log, and has the next page of its own. So a change costs the same at any size, and also
+//! travels by way of a third host. Messages may be lost, repeated or late.
+//!
+//! The caller runs each function in one transaction, and sends only what is committed.
+//! Deliberately absent: a leader or a majority, because the last host must still take changes.
+
+use serde::{Deserialize, Serialize};
+
+/// Positions follow the wall clock, so that a log which is restored from a backup uses none twice.
+const POSITIONS_PER_MS: u64 = 1_000;
+
+/// One state of a key. Of two entries of a key, the greater one wins.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Entry {
+    /// What the entry is about.
+    pub key: String,
+    /// Counts additions and removals, so that a removal beats any edit that has not seen it.
+    pub generation: u64,
+    /// The wall clock of the writer, or just after the entry that this one replaced there.
+    pub time_ms: u64,
+    /// `None` in a tombstone, which is kept for good.
+    pub value: Option<String>,
+}
+
+/// The durable copy of one host.
+pub trait Log {
+    /// Why the disk has failed.
+    type Error;
+
+    /// A number that no other log has, not even an earlier one of the same host.
+    fn id(&self) -> u64;
+    /// The highest position; 0 in an empty log.
+    fn end(&self) -> Result<u64, Self::Error>;
+    /// The entry of a key.
+    fn get(&self, key: &str) -> Result<Option<Entry>, Self::Error>;
+    /// The first entries behind a position, in their order; at least one, if there is one.
+    fn after(&self, position: u64) -> Result<Vec<(u64, Entry)>, Self::Error>;
+    /// Replaces the entry of a key.
+    fn put(&mut self, position: u64, entry: &Entry) -> Result<(), Self::Error>;
+    /// How far another log has been read; 0 if not at all.
+    fn cursor(&self, log: u64) -> Result<u64, Self::Error>;
+    /// Notes how far another log has been read.
+    fn set_cursor(&mut self, log: u64, position: u64) -> Result<(), Self::Error>;
+}
+
+/// What two hosts send each other in turn.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Message {
+    /// The sender's log.
+    pub log: u64,
+    /// The end of that log.
+    pub end: u64,
+    /// The receiver's log, and how far the sender has read it.
+    pub cursor: Option<(u64, u64)>,
+    /// The entries are those behind this position.
+    pub after: u64,
+    /// The position of the last of them.
+    pub until: u64,
+    /// One page of the sender's log.
+    pub entries: Vec<Entry>,
+}
+
+impl Message {
+    /// Whether its receiver has all that its sender has.
+    #[must_use]
+    pub fn is_last(&self) -> bool {
+        self.until == self.end
+    }
+
+    /// Whether its sender has read the receiver's log up to `end`.
+    #[must_use]
+    pub fn has_read(&self, end: u64) -> bool {
+        self.cursor.is_some_and(|(_, position)| position >= end)
+    }
+}
+
+/// Sets a key, or removes it. The new entry beats all that this host has seen.
+pub fn write<L: Log>(
+    log: &mut L,
+    now_ms: u64,
+    key: &str,
+    value: Option<String>,
+) -> Result<(), L::Error> {
+    // An unknown key counts as present, because a site's own file of users may have it.
+    let (generation, time_ms, was_present) =
+        log.get(key)?.map_or((0, 0, true), |it| (it.generation, it.time_ms, it.value.is_some()));
+    let generation = generation.saturating_add((was_present != value.is_some()).into());
+    let time_ms = now_ms.max(time_ms.saturating_add(1));
+    append(log, now_ms, &Entry { key: key.into(), generation, time_ms, value })
+}
+
+fn append<L: Log>(log: &mut L, now_ms: u64, entry: &Entry) -> Result<(), L::Error> {
+    log.put((log.end()? + 1).max(now_ms * POSITIONS_PER_MS), entry)
+}
+
+/// The next message for the host from which `heard` has come last.
+pub fn offer<L: Log>(log: &L, heard: Option<&Message>) -> Result<Message, L::Error> {
+    let mut message = Message { log: log.id(), end: log.end()?, ..Message::default() };
+    let Some(heard) = heard else { return Ok(message) };
+    message.cursor = Some((heard.log, log.cursor(heard.log)?));
+    if let Some((_, position)) = heard.cursor.filter(|(id, _)| *id == log.id()) {
+        // A cursor beyond the end is from before this log was restored.
+        message.after = if position > message.end { 0 } else { position };
+        let page = log.after(message.after)?;
+        message.until = page.last().map_or(message.after, |(position, _)| *position);
+        message.entries = page.into_iter().map(|(_, entry)| entry).collect();
+    }
+    Ok(message)
+}
+
+/// Keeps what is newer in a message of another host.
+pub fn merge<L: Log>(log: &mut L, now_ms: u64, message: &Message) -> Result<(), L::Error> {
+    for entry in &message.entries {
+        if log.get(&entry.key)?.is_none_or(|known| known < *entry) {
+            append(log, now_ms, entry)?;
+        }
+    }
+    // A page that was meant for an earlier log of this host would leave a gap.
+    if message.after < message.until && message.after <= log.cursor(message.log)? {
+        log.set_cursor(message.log, message.until)?;
+    }
+    Ok(())
+}

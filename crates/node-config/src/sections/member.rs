@@ -1,0 +1,44 @@
+//! `[member]`: what the service of a deployment's host tells the processes that it runs. No
+//! operator writes this section.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+
+use serde::Deserialize;
+
+use crate::file::Role;
+
+/// In the home: the SHA-256 of each host's admin token, one in a line.
+pub const TOKEN_DIGESTS: &str = "token-digests";
+/// In the home: the findings of the service, as JSON.
+pub const CONDITIONS: &str = "conditions.json";
+
+/// `[member]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Member {
+    /// The folder of the host, with its copy of the directory.
+    pub home: PathBuf,
+    /// The site of the host; 0 at a witness.
+    pub site: u16,
+    /// The `balancer.inner` of this site's edge.
+    pub edge: Option<SocketAddr>,
+    /// Where an edge opens connections from: replies to a moving address may reach another host.
+    pub source: IpAddr,
+    /// All processes of the deployment, the nearest first.
+    pub processes: Vec<Process>,
+    /// A digest of the files that are read only at the start, so that a change restarts them.
+    pub read_once: String,
+}
+
+/// One of `member.processes`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Process {
+    /// Its `admin.listen`.
+    pub admin: SocketAddr,
+    /// What it does.
+    pub role: Role,
+    /// The site of its host.
+    pub site: u16,
+}

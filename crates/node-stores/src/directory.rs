@@ -1,0 +1,202 @@
+//! This host's copy of the directory, in SQLite. Every method blocks.
+//!
+//! The service, the engine and the commands of a host all open the same file, so a change needs no
+//! running process. Whoever follows the changes asks for those behind a position.
+
+mod settings;
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use directory::{Entry, Log, Message};
+use node_base::clock::wall_time;
+use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
+
+pub use settings::{Contents, Settings};
+
+/// The name of the file.
+pub const FILE: &str = "directory.sqlite";
+/// The key of a user is this and `name@domain`. Its value is the user's row, as JSON.
+pub const USER: &str = "user/";
+/// Bytes of one message between hosts: a page, and the largest value.
+pub const MESSAGE_BYTES_MAX: u32 = 16 << 20;
+/// How often those who follow the file look at it.
+pub const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+const PAGE_BYTES: usize = 256 << 10;
+/// A writer waits so long for another one, which may be restoring all users.
+const BUSY_MAX: Duration = Duration::from_secs(30);
+const SCHEMA: i64 = 1;
+const CREATE: &str = "
+    CREATE TABLE entries (position INTEGER PRIMARY KEY, key TEXT NOT NULL UNIQUE,
+        generation INTEGER NOT NULL, time_ms INTEGER NOT NULL, value TEXT);
+    CREATE TABLE cursors (log INTEGER PRIMARY KEY, position INTEGER NOT NULL);
+    CREATE TABLE own (id INTEGER NOT NULL);";
+
+/// An open copy. Each error is a text that names the file.
+pub struct Store {
+    connection: Connection,
+    path: PathBuf,
+    id: u64,
+}
+
+/// The tables within a transaction.
+pub(crate) struct Tables<'a>(&'a Connection, u64);
+
+impl Store {
+    /// Opens the copy in `folder`, and makes it if there is none.
+    pub fn open(folder: &Path) -> Result<Self, String> {
+        let path = folder.join(FILE);
+        let failed = |error| format!("{}: {error}", path.display());
+        let mut connection = crate::sqlite::open(&path).map_err(failed)?;
+        if prepare(&mut connection).map_err(failed)? != SCHEMA {
+            return Err(format!("{} is of a newer release of Rehome", path.display()));
+        }
+        let id = connection.query_row("SELECT id FROM own", [], |row| number(row, 0));
+        Ok(Self { id: id.map_err(failed)?, connection, path })
+    }
+
+    fn within<T>(
+        &self,
+        behaviour: TransactionBehavior,
+        work: impl FnOnce(&mut Tables<'_>) -> rusqlite::Result<T>,
+    ) -> Result<T, String> {
+        let done =
+            rusqlite::Transaction::new_unchecked(&self.connection, behaviour).and_then(|it| {
+                let result = work(&mut Tables(&it, self.id))?;
+                it.commit().map(|()| result)
+            });
+        done.map_err(|error| format!("{}: {error}", self.path.display()))
+    }
+
+    pub(crate) fn read<T>(
+        &self,
+        work: impl FnOnce(&mut Tables<'_>) -> rusqlite::Result<T>,
+    ) -> Result<T, String> {
+        self.within(TransactionBehavior::Deferred, work)
+    }
+
+    pub(crate) fn change<T>(
+        &self,
+        work: impl FnOnce(&mut Tables<'_>) -> rusqlite::Result<T>,
+    ) -> Result<T, String> {
+        self.within(TransactionBehavior::Immediate, work)
+    }
+
+    /// The position of the last change.
+    pub fn end(&self) -> Result<u64, String> {
+        self.read(|log| log.end())
+    }
+
+    /// The value of a key, unless it is removed.
+    pub fn get(&self, key: &str) -> Result<Option<String>, String> {
+        self.read(|log| Ok(log.get(key)?.and_then(|entry| entry.value)))
+    }
+
+    /// The keys that begin with `prefix`, without it, and their values.
+    pub fn list(&self, prefix: &str) -> Result<Vec<(String, String)>, String> {
+        let sql = "SELECT substr(key, length(?1) + 1), value FROM entries
+            WHERE key >= ?1 AND key < ?1 || char(1114111) AND value IS NOT NULL ORDER BY key";
+        self.read(|log| {
+            log.0.prepare_cached(sql)?.query_map([prefix], |it| it.try_into())?.collect()
+        })
+    }
+
+    /// Sets and removes keys: all of them durably, or none.
+    pub fn write(&self, changes: Vec<(String, Option<String>)>) -> Result<(), String> {
+        let (now_ms, mut changes) = (wall_time().0, changes.into_iter());
+        self.change(|log| changes.try_for_each(|(key, it)| directory::write(log, now_ms, &key, it)))
+    }
+
+    /// See [`directory::offer`].
+    pub fn offer(&self, heard: Option<&Message>) -> Result<Message, String> {
+        self.read(|log| directory::offer(log, heard))
+    }
+
+    /// See [`directory::merge`].
+    pub fn merge(&self, message: &Message) -> Result<(), String> {
+        match message.after < message.until {
+            true => self.change(|log| directory::merge(log, wall_time().0, message)),
+            false => Ok(()),
+        }
+    }
+}
+
+/// Makes the tables of a new file, and returns the file's schema.
+fn prepare(connection: &mut Connection) -> rusqlite::Result<i64> {
+    let schema = |it: &Connection| it.query_row("PRAGMA user_version", [], |row| row.get(0));
+    connection.busy_timeout(BUSY_MAX)?;
+    connection.execute_batch("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL")?;
+    if schema(connection)? == 0 {
+        let first = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+        if schema(&first)? == 0 {
+            let id = RandomState::new().hash_one(wall_time().0) >> 1 | 1;
+            let rest = format!("INSERT INTO own VALUES ({id}); PRAGMA user_version = {SCHEMA}");
+            first.execute_batch(&format!("{CREATE} {rest}"))?;
+        }
+        first.commit()?;
+    }
+    schema(connection)
+}
+
+fn number(row: &Row<'_>, column: usize) -> rusqlite::Result<u64> {
+    row.get(column).map(i64::cast_unsigned)
+}
+
+fn entry(row: &Row<'_>) -> rusqlite::Result<Entry> {
+    let (generation, time_ms) = (number(row, 2)?, number(row, 3)?);
+    Ok(Entry { key: row.get(1)?, generation, time_ms, value: row.get(4)? })
+}
+
+impl Log for Tables<'_> {
+    type Error = rusqlite::Error;
+
+    fn id(&self) -> u64 {
+        self.1
+    }
+
+    fn end(&self) -> rusqlite::Result<u64> {
+        let sql = "SELECT coalesce(max(position), 0) FROM entries";
+        self.0.prepare_cached(sql)?.query_row([], |row| number(row, 0))
+    }
+
+    fn get(&self, key: &str) -> rusqlite::Result<Option<Entry>> {
+        self.0
+            .prepare_cached("SELECT * FROM entries WHERE key = ?")?
+            .query_row([key], entry)
+            .optional()
+    }
+
+    fn after(&self, position: u64) -> rusqlite::Result<Vec<(u64, Entry)>> {
+        let sql = "SELECT * FROM entries WHERE position > ? ORDER BY position";
+        let mut statement = self.0.prepare_cached(sql)?;
+        let (mut rows, mut page, mut bytes) =
+            (statement.query([position.cast_signed()])?, vec![], 0);
+        while bytes < PAGE_BYTES
+            && let Some(row) = rows.next()?
+        {
+            let entry = entry(row)?;
+            bytes += entry.key.len() + entry.value.as_ref().map_or(0, String::len);
+            page.push((number(row, 0)?, entry));
+        }
+        Ok(page)
+    }
+
+    fn put(&mut self, position: u64, entry: &Entry) -> rusqlite::Result<()> {
+        let [position, generation, time_ms] =
+            [position, entry.generation, entry.time_ms].map(u64::cast_signed);
+        let row = (position, &entry.key, generation, time_ms, &entry.value);
+        self.0.prepare_cached("REPLACE INTO entries VALUES (?, ?, ?, ?, ?)")?.execute(row).map(drop)
+    }
+
+    fn cursor(&self, log: u64) -> rusqlite::Result<u64> {
+        let sql = "SELECT coalesce(max(position), 0) FROM cursors WHERE log = ?";
+        self.0.prepare_cached(sql)?.query_row([log.cast_signed()], |row| number(row, 0))
+    }
+
+    fn set_cursor(&mut self, log: u64, position: u64) -> rusqlite::Result<()> {
+        let row = [log, position].map(u64::cast_signed);
+        self.0.prepare_cached("REPLACE INTO cursors VALUES (?, ?)")?.execute(row).map(drop)
+    }
+}

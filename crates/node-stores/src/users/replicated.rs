@@ -1,0 +1,80 @@
+//! The users in the directory of a deployment. An engine follows it entry by entry, so that a
+//! change costs the same however many users there are.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use directory::Log as _;
+use node_config::sections::users::account::{self, Account};
+use serde_json::{Map, Value, json};
+
+use super::cache::Cache;
+use super::change::{Change, Verb};
+use super::rows::{self, Rows};
+use crate::directory::{LOOK_EVERY, Store, USER};
+
+/// What messages call this source.
+pub(super) const NAME: &str = "the directory";
+
+fn fields(row: &str) -> Map<String, Value> {
+    serde_json::from_str(row).unwrap_or_default()
+}
+
+/// The user of an entry and its address, or what is wrong with it.
+pub fn account_of(row: &str, domains: &[String]) -> Result<(String, Account), String> {
+    rows::account(fields(row), domains)
+}
+
+/// Reads all users, or only the one with this address.
+pub(super) fn read(store: &Store, only: Option<&str>, domains: &[String]) -> Result<Rows, String> {
+    let mut rows = Rows::default();
+    let push = |row: String| rows.push(fields(&row), domains);
+    match only {
+        Some(address) => store.get(&format!("{USER}{address}"))?.into_iter().for_each(push),
+        None => store.list(USER)?.into_iter().map(|(_, row)| row).for_each(push),
+    }
+    Ok(rows)
+}
+
+/// The user is read and written in one transaction, so that an edit undoes no removal.
+pub(super) fn change(store: &Store, change: &Change) -> Result<(), String> {
+    let key = format!("{USER}{}", account::address(&change.name, &change.domain));
+    let is_done = store.change(|log| {
+        let old = log.get(&key)?.and_then(|entry| entry.value);
+        if old.is_some() == (change.verb == Verb::Add) {
+            return Ok(false);
+        }
+        let mut row = fields(&old.unwrap_or_default());
+        row.extend([("name".into(), json!(change.name)), ("domain".into(), json!(change.domain))]);
+        row.extend(change.fields.clone());
+        row.retain(|_, value| !value.is_null());
+        let value = (change.verb != Verb::Remove).then(|| Value::from(row).to_string());
+        directory::write(log, node_base::clock::wall_time().0, &key, value).map(|()| true)
+    });
+    if is_done? { Ok(()) } else { Err(change.refusal()) }
+}
+
+/// Reads all users, and follows their changes.
+pub(super) fn follow(folder: &Path, domains: Vec<String>) -> Result<Arc<Cache>, String> {
+    let (store, cache) = (Store::open(folder)?, Cache::new(NAME.into()));
+    let mut position = store.end()?;
+    let all = read(&store, None, &domains)?;
+    cache.replace_by_rows(all.accounts, all.left_out, all.unusable);
+    super::watch::repeat(&cache, LOOK_EVERY, move |cache| {
+        loop {
+            let page = match store.read(|log| log.after(position)) {
+                Ok(page) if page.is_empty() => return cache.recover(),
+                Ok(page) => page,
+                Err(why) => return cache.fail(why),
+            };
+            for (at, entry) in page {
+                position = at;
+                if let Some(address) = entry.key.strip_prefix(USER) {
+                    let user = entry.value.and_then(|row| account_of(&row, &domains).ok());
+                    cache.set(address, user.map(|(_, account)| account));
+                }
+            }
+        }
+    })?;
+    Ok(cache)
+}

@@ -1,0 +1,136 @@
+//! Passes a request that this role cannot answer to the nearest process that can, so that every
+//! command works at every admin address of a deployment.
+//!
+//! The caller's own token goes along. A balancer outside a deployment uses those of its sites, and
+//! so passes on only what its console may read there.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::request::Parts;
+use axum::http::{Method, StatusCode, header};
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
+use connector::http::Connection;
+use node_config::{Config, Role};
+use node_tls::own::{Io, connect_admin};
+use tokio::time::timeout;
+
+use super::remote::{self, Remote};
+use super::{Refusal, Tokens, tokens};
+
+const CONNECT_WITHIN: Duration = Duration::from_millis(1_500);
+const ANSWER_WITHIN: Duration = Duration::from_secs(7);
+/// Enough for the state of a resource one way, and for a voicemail the other way.
+const BODY_BYTES_MAX: usize = 16 << 20;
+
+struct Forwarder {
+    role: Role,
+    /// The site of this host; `None` outside a deployment.
+    site: Option<u16>,
+    /// The nearest first, each with its role and its site.
+    others: Vec<(Remote, Role, u16)>,
+    tokens: Arc<Tokens>,
+}
+
+pub(super) fn around(router: Router, config: &Config, tokens: Arc<Tokens>) -> Router {
+    let mut others = Vec::new();
+    if let Some(member) = &config.member {
+        let all = member.processes.iter();
+        others.extend(all.map(|it| (Remote { address: it.admin, token: None }, it.role, it.site)));
+    } else if config.role == Role::Balancer {
+        for (site, all) in remote::of(config) {
+            others.extend(all.into_iter().map(|remote| (remote, Role::All, site)));
+        }
+    }
+    let site = config.member.as_ref().map(|member| member.site);
+    let forwarder = Arc::new(Forwarder { role: config.role, site, others, tokens });
+    router.layer(middleware::from_fn_with_state(forwarder, pass))
+}
+
+impl Forwarder {
+    /// Who is asked in turn; nobody if this process answers itself.
+    fn candidates(&self, method: &Method, route: &str) -> Vec<&Remote> {
+        let is_balancer = |role| role == Role::Balancer;
+        let (answers, is_of_site): (fn(Role) -> bool, bool) = match route.split('/').next() {
+            Some("route" | "overview" | "cdrs") if self.role == Role::Witness => {
+                (is_balancer, false)
+            }
+            Some("sites") if self.role == Role::Witness => (is_balancer, false),
+            Some("route") => (is_balancer, false),
+            Some("resources") if route == "resources" => (Role::has_tier, false),
+            Some("calls" | "registrations") => (Role::has_tier, false),
+            Some("users" | "trunks" | "end" | "applications" | "resources" | "voicemail") => {
+                (Role::has_engine, false)
+            }
+            Some("backup" | "replication" | "evacuate" | "return") => (Role::has_tier, true),
+            Some("partitions" | "quarantine" | "statistics") => (Role::has_tier, true),
+            Some(_) | None => return Vec::new(),
+        };
+        let is_read = method == Method::GET;
+        // An order that means "this site" must never reach the other one.
+        let may_go_to = |site| match self.site {
+            None => is_read && remote::is_passed(method, route),
+            Some(own) => !is_of_site || own == site || own == 0 && is_read,
+        };
+        let all = self.others.iter().filter(|_| !answers(self.role));
+        all.filter(|(_, role, site)| answers(*role) && may_go_to(*site)).map(|it| &it.0).collect()
+    }
+}
+
+async fn pass(
+    State(forwarder): State<Arc<Forwarder>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Refusal> {
+    let route = request.uri().path().strip_prefix("/v1/").unwrap_or_default();
+    let candidates = forwarder.candidates(request.method(), route);
+    if candidates.is_empty() {
+        return Ok(next.run(request).await);
+    }
+    tokens::check(&forwarder.tokens, &request)?;
+    let (head, body) = request.into_parts();
+    let body = axum::body::to_bytes(body, BODY_BYTES_MAX).await;
+    let body = body.map_err(|error| Refusal::bad(format!("the body cannot be read: {error}")))?;
+    let (mut refused, mut silent) = (None, Vec::new());
+    for remote in candidates {
+        let Ok(Ok(stream)) = timeout(CONNECT_WITHIN, connect_admin(remote.address)).await else {
+            silent.push(remote.address);
+            continue;
+        };
+        match timeout(ANSWER_WITHIN, ask(stream, remote, &head, body.clone())).await {
+            // In a site of several processes, another one may hold the call or keep the gate.
+            Ok(Some(it))
+                if [StatusCode::NOT_FOUND, StatusCode::CONFLICT].contains(&it.status()) =>
+            {
+                refused.get_or_insert(it);
+            }
+            Ok(Some(answer)) => return Ok(answer),
+            // An order may have been carried out, so it goes nowhere else.
+            Ok(None) | Err(_) => return Err(unanswered(&[remote.address])),
+        }
+    }
+    refused.ok_or_else(|| unanswered(&silent))
+}
+
+fn unanswered(by: &[SocketAddr]) -> Refusal {
+    Refusal { status: 502, error: format!("this is passed on, and no answer comes from {by:?}") }
+}
+
+async fn ask(stream: Box<dyn Io>, to: &Remote, head: &Parts, body: Bytes) -> Option<Response> {
+    let mut request = Request::builder().method(&head.method).uri(&head.uri);
+    let headers = request.headers_mut()?;
+    headers.clone_from(&head.headers);
+    headers.remove(header::TRANSFER_ENCODING);
+    if let Some(token) = &to.token {
+        headers.insert(header::AUTHORIZATION, format!("Bearer {token}").parse().ok()?);
+    }
+    let mut connection = Connection::over(stream).await.ok()?;
+    let answer = connection.exchange(request.body(body.into()).ok()?, BODY_BYTES_MAX).await;
+    let (head, body) = answer.ok()?.into_parts();
+    Some((head, body?).into_response())
+}

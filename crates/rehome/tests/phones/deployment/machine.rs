@@ -1,0 +1,170 @@
+//! A host of a deployment: a network namespace 10 ms from the router, so 40 ms there and back from
+//! any other host.
+
+use std::fs::File;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use tun_rs::{DeviceBuilder, SyncDevice};
+
+use crate::harness::child::Owned;
+use crate::harness::netns::{self, Host};
+use crate::harness::program::{self, Ran};
+use crate::harness::stage::Stage;
+use crate::harness::{let_pass, wait_until};
+use crate::network::{feed, ip, new_namespace};
+
+const DELAY: Duration = Duration::from_millis(10);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    /// As by a loss of power: no connection is closed.
+    Killed,
+    Frozen,
+    CutOff,
+}
+
+pub(super) struct Machine {
+    pub(super) name: &'static str,
+    pub(super) home: PathBuf,
+    pub(super) host: Host,
+    folder: PathBuf,
+    program: PathBuf,
+    is_cut: Arc<AtomicBool>,
+    /// The service, where the test has started it and not `init` or `join`.
+    service: Option<Owned>,
+    _netns: File,
+}
+
+fn carry(from: Arc<SyncDevice>, to: Arc<SyncDevice>, is_cut: Arc<AtomicBool>) {
+    let (sender, under_way) = mpsc::channel();
+    thread::spawn(move || {
+        let mut area = vec![0; 65_536];
+        while let Ok(length) = from.recv(&mut area) {
+            if !is_cut.load(Ordering::Relaxed) {
+                drop(sender.send((Instant::now(), area[..length].to_vec())));
+            }
+        }
+    });
+    thread::spawn(move || {
+        for (sent_at, packet) in under_way {
+            let_pass(DELAY.saturating_sub(sent_at.elapsed()));
+            drop(to.send(&packet));
+        }
+    });
+}
+
+impl Machine {
+    /// It has the addresses `10.NUMBER.0.1` and `PUBLIC.1`, and its router has `PUBLIC.254`.
+    pub(super) fn connect(stage: &Stage, name: &'static str, number: u8, public: &str) -> Self {
+        let netns = thread::spawn(new_namespace).join().expect("the tests run as root");
+        let path = format!("/proc/{}/fd/{}", std::process::id(), netns.as_raw_fd());
+        let (host, line) = (Host::new(path, [10, number, 0, 1].into()), format!("line{number}"));
+        let open = || Arc::new(DeviceBuilder::new().name(&line).build_sync().expect("a tun"));
+        let (outer, inner, private) = (open(), netns::on(Some(&host), open), host.ip);
+        ip(&format!("addr add {public}.254/24 dev {line}\nroute add {private} dev {line}\n"));
+        netns::on(Some(&host), || {
+            ip(&format!(
+                "link set lo up\naddr add {public}.1/24 dev {line}\naddr add {private} dev lo\n\
+                 route add default dev {line}\nroute add 10.0.0.0/8 dev {line} src {private}\n"
+            ));
+        });
+        let is_cut = Arc::<AtomicBool>::default();
+        carry(outer.clone(), inner.clone(), is_cut.clone());
+        carry(inner, outer, is_cut.clone());
+        let (home, folder, program) =
+            (stage.path(name), stage.folder().into(), stage.program(name));
+        Self { name, home, host, folder, program, is_cut, service: None, _netns: netns }
+    }
+
+    /// One with the address `127.0.NUMBER.1` in the network of this thread.
+    pub(super) fn on_loopback(stage: &Stage, name: &'static str, number: u8) -> Self {
+        let _netns = File::open("/proc/thread-self/ns/net").expect("a thread has a namespace");
+        let host = Host::new("/proc/thread-self/ns/net".into(), [127, 0, number, 1].into());
+        let (home, folder, program) =
+            (stage.path(name), stage.folder().into(), stage.program(name));
+        stage.write("resolv.conf", "");
+        Self { name, home, host, folder, program, is_cut: Arc::default(), service: None, _netns }
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mount = r#"mount --bind resolv.conf /etc/resolv.conf && exec "$0" "$@""#;
+        let mut command = Command::new("unshare");
+        command
+            .args(["--mount", "sh", "-c", mount])
+            .arg(&self.program)
+            .args(line.split_whitespace());
+        command.env("REHOME_HOME", &self.home).current_dir(&self.folder);
+        command
+    }
+
+    pub(super) fn rehome(&self, line: &str) -> Ran {
+        netns::on(Some(&self.host), || program::run(&mut self.command(line)))
+    }
+
+    /// Drops what these matches of nftables say, on its way in and out; nothing else.
+    pub(super) fn block(&self, matches: &[&str]) {
+        let rules: String = matches.iter().map(|it| format!("{it} drop\n")).collect();
+        let chain =
+            |hook| format!("chain c{hook} {{\ntype filter hook {hook} priority 0;\n{rules}}}\n");
+        let text =
+            format!("flush ruleset\ntable ip wall {{\n{}{}}}\n", chain("input"), chain("output"));
+        netns::on(Some(&self.host), || feed(Command::new("nft").args(["-f", "-"]), &text));
+    }
+
+    /// Signals the service and all that it runs.
+    fn signal(&self, signal: &str) {
+        if let Ok(pid) = std::fs::read_to_string(self.home.join("service.pid")) {
+            program::run(Command::new("kill").args([signal, "--", &format!("-{}", pid.trim())]));
+        }
+    }
+
+    fn kill(&mut self) {
+        self.signal("-KILL");
+        self.service = None;
+        drop(std::fs::remove_file(self.home.join("service.pid")));
+    }
+
+    pub(super) fn suffer(&mut self, fault: Fault) {
+        self.is_cut.store(fault != Fault::Frozen, Ordering::Relaxed);
+        match fault {
+            Fault::Killed => self.kill(),
+            Fault::Frozen => self.signal("-STOP"),
+            Fault::CutOff => {}
+        }
+    }
+
+    pub(super) fn recover(&mut self, fault: Fault) {
+        self.is_cut.store(false, Ordering::Relaxed);
+        self.signal("-CONT");
+        if fault == Fault::Killed {
+            let log = File::options().append(true).open(self.home.join("service.log"));
+            let mut serve = self.command("serve");
+            serve.process_group(0).stderr(log.expect("it has run before"));
+            self.service =
+                Some(Owned(netns::on(Some(&self.host), || serve.spawn()).expect("it starts")));
+        }
+    }
+
+    /// Kills it, and gives it an empty disk. Returns the old one.
+    pub(super) fn wipe(&mut self) -> PathBuf {
+        self.kill();
+        let bind = || std::net::TcpListener::bind((self.host.ip, 7400)).is_ok();
+        wait_until("its end", super::SOON, || netns::on(Some(&self.host), bind));
+        let old = self.home.with_extension("old");
+        std::fs::rename(&self.home, &old).expect("the test's folder is writable");
+        old
+    }
+}
+
+impl Drop for Machine {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
