@@ -204,6 +204,14 @@ fn order_call(
     store.write(removals).and(result)
 }
 
+/// Removes the users of a drill that ended with this host. A full disk must not stop a start.
+pub(crate) fn remove_users(store: &Store, host: &str) {
+    let prefix = format!("{USER}{NAME}-");
+    let left = store.list(&prefix).unwrap_or_default().into_iter();
+    let own = left.filter(|(user, _)| user.contains(&format!("-{host}@")));
+    drop(store.write(own.map(|(user, _)| (format!("{prefix}{user}"), None)).collect()));
+}
+
 fn add_users(
     store: &Store,
     DrillCall { users, domain, password, .. }: &DrillCall,

@@ -9,8 +9,10 @@ use node_base::files::{atomic, private};
 use node_config::Config;
 use node_config::sections::applications::Compiled;
 use node_config::source::Source;
+use node_config::source::applied::digest;
 use node_stores::directory::Store;
 
+use crate::entries::{Kind as _, Retired};
 use crate::{About as _, Outcome, told};
 
 /// Where the unit `rehome-host` has it.
@@ -48,7 +50,7 @@ impl Home {
 
     /// The configuration by which commands keep the users. It changes the working directory.
     pub fn config(&self, compiled: &Compiled) -> Outcome<Config> {
-        self.name()?;
+        self.store_of_member()?;
         std::env::set_current_dir(self.path(FILES)).about(self.0.display())?;
         let source = Source::open(&self.path(PROCESSES), None, None, compiled);
         let source = source.map_err(|mistake| mistake.to_string())?;
@@ -73,6 +75,15 @@ impl Home {
 
     pub(crate) fn store(&self) -> Outcome<Store> {
         self.name().and_then(|_| Store::open(&self.0))
+    }
+
+    /// The same for a change, which would reach nobody from a host that is shut out.
+    pub(crate) fn store_of_member(&self) -> Outcome<Store> {
+        let store = self.store()?;
+        match Retired::get(&store, &digest(&self.read(TOKEN)?))? {
+            Some(_) => Err("this host was replaced or removed: use another one".into()),
+            None => Ok(store),
+        }
     }
 
     pub(crate) fn read(&self, file: &str) -> Outcome<String> {

@@ -22,6 +22,13 @@ pub(crate) mod port {
     pub(crate) const TIER: u16 = 9000;
     pub(crate) const SITES: u16 = 9100;
     pub(crate) const STORAGE: u16 = 9300;
+    /// That of an edge or a witness. The next two are those of the site's processes.
+    pub(crate) const ADMIN: u16 = 8080;
+
+    /// Whether a host listens there for TCP.
+    pub(crate) fn is_taken(port: u16) -> bool {
+        [SERVICE, TIER, SITES, STORAGE, ADMIN, ADMIN + 1, ADMIN + 2].contains(&port)
+    }
 }
 
 pub(crate) const SITES: [u16; 2] = [1, 2];
@@ -261,13 +268,18 @@ impl Layout {
     }
 
     pub(crate) fn processes_of<'a>(&self, host: &'a Host) -> Vec<Process<'a>> {
-        let mut all = Vec::from_iter(self.has_edge(host).then_some(("edge", Role::Balancer, 8080)));
+        let mut all = Vec::from_iter(self.has_edge(host).then_some(("edge", Role::Balancer, 0)));
         match (host.site, self.of_site(host.site).count()) {
-            (0, _) => all.push(("witness", Role::Witness, 8080)),
-            (_, 1) => all.push(("site", Role::All, 8081)),
-            _ => all.extend([("site", Role::State, 8081), ("engine", Role::Engine, 8082)]),
+            (0, _) => all.push(("witness", Role::Witness, 0)),
+            (_, 1) => all.push(("site", Role::All, 1)),
+            _ => all.extend([("site", Role::State, 1), ("engine", Role::Engine, 2)]),
         }
-        let process = |(name, role, port)| Process { host, name, role, admin: self.at(host, port) };
+        let process = |(name, role, place)| Process {
+            host,
+            name,
+            role,
+            admin: self.at(host, port::ADMIN + place),
+        };
         all.into_iter().map(process).collect()
     }
 

@@ -2,6 +2,7 @@
 //! host would check it.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::path::Path;
 
 use node_config::Config;
@@ -11,7 +12,7 @@ use node_stores::directory::{Contents, Settings, Store};
 use crate::expand::{DERIVED, SECRET};
 use crate::home::{CAS, Home};
 use crate::install::{self, Installed};
-use crate::layout::{Layout, mistake};
+use crate::layout::{Layout, mistake, port};
 use crate::{About as _, Outcome, attachments, identity, told};
 
 #[derive(Default)]
@@ -80,38 +81,50 @@ impl Proposal {
         let addresses = Layout::resolve(&name, &text, &known.settings)?.addresses().clone();
         refuse_derived(&name, &text)?;
         let values = toml::from_str(&text).about(&name)?;
+        refuse_own_ports(&values).about(&name)?;
         let (mut settings, mut contents) =
             (Settings { text, addresses, ..Settings::default() }, Contents::new());
         let folder = file.parent().unwrap_or(file);
         for (_, path) in attachments::named(&values).into_iter().filter(|it| !it.1.starts_with('/'))
         {
             attachments::check_path(path)?;
-            if folder.join(path).exists() {
-                attachments::attach(folder, path, &mut settings, &mut contents)?;
-                continue;
-            }
             for (path, digest) in
                 known.settings.files.iter().filter(|it| Path::new(it.0).starts_with(path))
             {
                 settings.files.insert(path.clone(), digest.clone());
                 contents.extend(known.contents.get(digest).map(|it| (digest.clone(), it.clone())));
             }
+            if folder.join(path).exists() {
+                attachments::attach(folder, path, &mut settings, &mut contents)?;
+            }
         }
         Ok(Self { name, settings, contents })
     }
 
     pub(crate) fn warnings(&self, hosts: &[Installed]) -> BTreeSet<String> {
-        let of_file = hosts.iter().flat_map(|it| &it.warnings).map(ToString::to_string);
+        let of_file = hosts.iter().flat_map(|it| &it.warnings).map(|it| it.what.clone());
         let mut all: BTreeSet<_> = of_file.collect();
         let values = toml::from_str(&self.settings.text).unwrap_or_default();
         for (_, path) in attachments::named(&values).into_iter().filter(|it| it.1.starts_with('/'))
         {
             all.insert(format!("each host needs its own {path}: only a relative path travels"));
         }
+        if domains(hosts.iter().flat_map(|it| it.configs.values())).is_empty() {
+            all.insert("no drill can pass without [users] and [registrar]".into());
+        }
         if hosts.iter().all(|it| it.host.site != 0) {
             all.insert("failover needs a witness: add a third host, without `site`".into());
         }
         all
+    }
+}
+
+fn refuse_own_ports(file: &serde_json::Value) -> Outcome {
+    let listeners = file["listener"].as_array().into_iter().flatten();
+    let mut all = listeners.filter_map(|it| it["listen"].as_str()?.parse::<SocketAddr>().ok());
+    match all.find(|listen| port::is_taken(listen.port())) {
+        Some(at) => Err(format!("the hosts need the port of the listener {at}: choose another")),
+        None => Ok(()),
     }
 }
 

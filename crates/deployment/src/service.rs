@@ -61,6 +61,7 @@ pub fn run(home: &Home, compiled: &Compiled) -> Outcome {
     peers.follow(home, &installed);
     drop(crate::within(CATCH_UP_S, || peers.all_tried()));
     tunnel::start(home);
+    drill::remove_users(&store, &name);
     drill::schedule(home.clone());
     tracing::info!(host = name, "the service runs");
 
@@ -134,7 +135,16 @@ impl Service<'_> {
                 let hosts = installed.layout.hosts().map(|host| host.name.as_str());
                 let before = hosts.take_while(|name| *name != installed.host.name);
                 let before = before.filter(|name| !away.contains_key(*name));
-                state.waits = rollout::obstacle(&installed.edition, before, &states, &statuses);
+                let site = installed.host.site;
+                let mut backup = installed.layout.of_site(3 - site);
+                // `away` lags by seconds, but only a living host reports the new edition.
+                let lives = |name| {
+                    !away.contains_key(name)
+                        && states.get(name).is_some_and(|it| it.seen == installed.edition)
+                };
+                let is_alone = site != 0 && !backup.any(|host| lives(&host.name));
+                state.waits =
+                    rollout::obstacle(&installed.edition, before, &states, &statuses, is_alone);
                 if state.waits.is_none() {
                     supervisor.restart_outdated();
                 }
@@ -142,7 +152,15 @@ impl Service<'_> {
                 state.runs.clone_from(&installed.edition);
             }
         }
-        let problems: Vec<_> = self.refusal.iter().cloned().chain(supervisor.problems()).collect();
+        let overruled =
+            Some(home.path(install::OVERRULED)).filter(|file| file.exists()).map(|it| {
+                let file = it.display();
+                format!(
+                    "a concurrent change has replaced {file}: apply what you miss, and delete that"
+                )
+            });
+        let problems: Vec<_> =
+            self.refusal.iter().cloned().chain(overruled).chain(supervisor.problems()).collect();
         problems
             .iter()
             .filter(|it| !state.problems.contains(it))

@@ -3,7 +3,7 @@
 //! A host keeps the newest [`Entry`] of each key in its [`Log`], in the order of their arrival
 //! there. Two hosts take turns to send a [`Message`], which says how far its sender has read the
 //! other log, and has the next page of its own. So a change costs the same at any size, and also
-//! travels by way of a third host. Messages may be lost, repeated or late.
+//! travels by way of a third host. A conversation must end when either host restarts.
 //!
 //! The caller runs each function in one transaction, and sends only what is committed.
 //! Deliberately absent: a leader or a majority, because the last host must still take changes.
@@ -20,10 +20,21 @@ pub struct Entry {
     pub key: String,
     /// Counts additions and removals, so that a removal beats any edit that has not seen it.
     pub generation: u64,
+    /// The time of the last [`Weight::Heavy`] change in the history of this entry.
+    pub heavy_ms: u64,
     /// The wall clock of the writer, or just after the entry that this one replaced there.
     pub time_ms: u64,
     /// `None` in a tombstone, which is kept for good.
     pub value: Option<String>,
+}
+
+/// Decides between two edits that have not seen each other, before their times do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Weight {
+    /// Any edit.
+    Plain,
+    /// One that a later plain edit must not undo, such as a new password.
+    Heavy,
 }
 
 /// The durable copy of one host.
@@ -84,13 +95,16 @@ pub fn write<L: Log>(
     now_ms: u64,
     key: &str,
     value: Option<String>,
+    weight: Weight,
 ) -> Result<(), L::Error> {
     // An unknown key counts as present, because a site's own file of users may have it.
-    let (generation, time_ms, was_present) =
-        log.get(key)?.map_or((0, 0, true), |it| (it.generation, it.time_ms, it.value.is_some()));
+    let (generation, heavy_ms, time_ms, was_present) = log
+        .get(key)?
+        .map_or((0, 0, 0, true), |it| (it.generation, it.heavy_ms, it.time_ms, it.value.is_some()));
     let generation = generation.saturating_add((was_present != value.is_some()).into());
     let time_ms = now_ms.max(time_ms.saturating_add(1));
-    append(log, now_ms, &Entry { key: key.into(), generation, time_ms, value })
+    let heavy_ms = if weight == Weight::Heavy { time_ms } else { heavy_ms };
+    append(log, now_ms, &Entry { key: key.into(), generation, heavy_ms, time_ms, value })
 }
 
 fn append<L: Log>(log: &mut L, now_ms: u64, entry: &Entry) -> Result<(), L::Error> {
@@ -101,7 +115,8 @@ fn append<L: Log>(log: &mut L, now_ms: u64, entry: &Entry) -> Result<(), L::Erro
 pub fn offer<L: Log>(log: &L, heard: Option<&Message>) -> Result<Message, L::Error> {
     let mut message = Message { log: log.id(), end: log.end()?, ..Message::default() };
     let Some(heard) = heard else { return Ok(message) };
-    message.cursor = Some((heard.log, log.cursor(heard.log)?));
+    let read = if heard.until > 0 { heard.until } else { log.cursor(heard.log)? };
+    message.cursor = Some((heard.log, read));
     if let Some((_, position)) = heard.cursor.filter(|(id, _)| *id == log.id()) {
         // A cursor beyond the end is from before this log was restored.
         message.after = if position > message.end { 0 } else { position };
@@ -119,8 +134,9 @@ pub fn merge<L: Log>(log: &mut L, now_ms: u64, message: &Message) -> Result<(), 
             append(log, now_ms, entry)?;
         }
     }
-    // A page that was meant for an earlier log of this host would leave a gap.
-    if message.after < message.until && message.after <= log.cursor(message.log)? {
+    // Earlier pages lack the keys that have moved behind them. If that log were restored now, those
+    // would be back in their old places, so only a whole reading outlasts the conversation.
+    if message.after < message.until && message.is_last() {
         log.set_cursor(message.log, message.until)?;
     }
     Ok(())

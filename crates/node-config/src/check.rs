@@ -269,7 +269,7 @@ fn gathering(config: &Resolved, findings: &mut Findings<'_>) {
 
 fn accounting(config: &Resolved, findings: &mut Findings<'_>) {
     let Some(accounting) = &config.accounting else { return };
-    if !config.role.has_engine() {
+    if !config.role.has_engine() && config.member.is_none() {
         findings.mistake(
             &["accounting"],
             format!("role `{}` sees no call end", config.role.as_str()),

@@ -9,7 +9,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use directory::{Entry, Log, Message};
+use directory::{Entry, Log, Message, Weight};
 use node_base::clock::wall_time;
 use rusqlite::{Connection, OptionalExtension as _, Row, TransactionBehavior};
 
@@ -30,7 +30,8 @@ const BUSY_MAX: Duration = Duration::from_secs(30);
 const SCHEMA: i64 = 1;
 const CREATE: &str = "
     CREATE TABLE entries (position INTEGER PRIMARY KEY, key TEXT NOT NULL UNIQUE,
-        generation INTEGER NOT NULL, time_ms INTEGER NOT NULL, value TEXT);
+        generation INTEGER NOT NULL, heavy_ms INTEGER NOT NULL, time_ms INTEGER NOT NULL,
+        value TEXT);
     CREATE TABLE cursors (log INTEGER PRIMARY KEY, position INTEGER NOT NULL);
     CREATE TABLE own (id INTEGER NOT NULL);";
 
@@ -105,8 +106,9 @@ impl Store {
 
     /// Sets and removes keys: all of them durably, or none.
     pub fn write(&self, changes: Vec<(String, Option<String>)>) -> Result<(), String> {
-        let (now_ms, mut changes) = (wall_time().0, changes.into_iter());
-        self.change(|log| changes.try_for_each(|(key, it)| directory::write(log, now_ms, &key, it)))
+        self.change(|log| {
+            changes.into_iter().try_for_each(|(key, it)| log.write(&key, it, Weight::Plain))
+        })
     }
 
     /// See [`directory::offer`].
@@ -145,8 +147,19 @@ fn number(row: &Row<'_>, column: usize) -> rusqlite::Result<u64> {
 }
 
 fn entry(row: &Row<'_>) -> rusqlite::Result<Entry> {
-    let (generation, time_ms) = (number(row, 2)?, number(row, 3)?);
-    Ok(Entry { key: row.get(1)?, generation, time_ms, value: row.get(4)? })
+    let (generation, heavy_ms, time_ms) = (number(row, 2)?, number(row, 3)?, number(row, 4)?);
+    Ok(Entry { key: row.get(1)?, generation, heavy_ms, time_ms, value: row.get(5)? })
+}
+
+impl Tables<'_> {
+    pub(crate) fn write(
+        &mut self,
+        key: &str,
+        value: Option<String>,
+        weight: Weight,
+    ) -> rusqlite::Result<()> {
+        directory::write(self, wall_time().0, key, value, weight)
+    }
 }
 
 impl Log for Tables<'_> {
@@ -184,10 +197,13 @@ impl Log for Tables<'_> {
     }
 
     fn put(&mut self, position: u64, entry: &Entry) -> rusqlite::Result<()> {
-        let [position, generation, time_ms] =
-            [position, entry.generation, entry.time_ms].map(u64::cast_signed);
-        let row = (position, &entry.key, generation, time_ms, &entry.value);
-        self.0.prepare_cached("REPLACE INTO entries VALUES (?, ?, ?, ?, ?)")?.execute(row).map(drop)
+        let [position, generation, heavy_ms, time_ms] =
+            [position, entry.generation, entry.heavy_ms, entry.time_ms].map(u64::cast_signed);
+        let row = (position, &entry.key, generation, heavy_ms, time_ms, &entry.value);
+        self.0
+            .prepare_cached("REPLACE INTO entries VALUES (?, ?, ?, ?, ?, ?)")?
+            .execute(row)
+            .map(drop)
     }
 
     fn cursor(&self, log: u64) -> rusqlite::Result<u64> {

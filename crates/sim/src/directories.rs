@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
-use directory::{Entry, Log, Message};
+use directory::{Entry, Log, Message, Weight};
 
 use crate::rng::Rng;
 
@@ -136,18 +136,20 @@ impl World {
         self.now_ms += 1 + rng.below(1_000);
         let here = rng.pick(&[0, 1, 2]);
         let (there, host) = ((here + rng.pick(&[1, 2])) % HOSTS, &mut self.hosts[here]);
-        match rng.below(100) {
+        let action = rng.below(100);
+        match action {
             0 => host.disk = Disk { id: rng.next(), bug: host.disk.bug, ..Disk::default() },
-            1 => host.backup = host.disk.clone(),
-            2 => host.disk = host.backup.clone(),
-            3..6 => host.heard = Default::default(),
+            1 => host.disk = host.backup.clone(),
+            2..4 => {}
+            4..6 => host.backup = host.disk.clone(),
             6..9 => drop(self.cut.insert((here, there))),
             9..13 => drop(self.cut.remove(&(here, there))),
             13..28 => {
                 let key = rng.below(KEYS).to_string();
                 let value = rng.chance(700).then(|| self.now_ms.to_string());
                 let (before, now_ms) = (host.disk.entry(&key), self.now_ms + host.clock_ahead_ms);
-                let Ok(()) = directory::write(&mut host.disk, now_ms, &key, value);
+                let weight = rng.pick(&[Weight::Plain, Weight::Heavy]);
+                let Ok(()) = directory::write(&mut host.disk, now_ms, &key, value, weight);
                 self.replaced.extend(host.disk.entry(&key).zip(before));
             }
             28..60 => self.under_way.push((here, there, self.offer(here, there))),
@@ -161,6 +163,15 @@ impl World {
                 }
             }
         }
+        if action < 4 {
+            self.restart(here);
+        }
+    }
+
+    fn restart(&mut self, host: usize) {
+        self.hosts[host].heard = Default::default();
+        self.hosts.iter_mut().for_each(|other| other.heard[host] = None);
+        self.under_way.retain(|(from, to, _)| *from != host && *to != host);
     }
 
     fn offer(&self, from: usize, to: usize) -> Message {

@@ -1,7 +1,7 @@
 //! `rehome check` and `rehome apply` for the file of a deployment.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use admin_api::ConfigDifference;
@@ -14,7 +14,7 @@ use serde_json::json;
 use super::office::Office;
 use super::{Report, print};
 use crate::entries::{Kind as _, Member, Retired, State};
-use crate::home::Home;
+use crate::home::{FILES, Home};
 use crate::install::Installed;
 use crate::layout::Layout;
 use crate::link::Link;
@@ -45,10 +45,29 @@ pub fn apply(arguments: &cli::apply::Arguments, compiled: &Compiled) -> ExitCode
             return Err("this file reaches every host: leave out --without and --admin".into());
         }
         let text = Source::read(file).map_err(|mistake| mistake.to_string())?.text.0;
-        let proposal = Proposal::read(file, text, &Proposal::in_force(&store)?)?;
+        let known = Proposal::in_force(&store)?;
+        let mut proposal = Proposal::read(file, text, &known)?;
+        keep_newer_files(&home, file, &known, &mut proposal)?;
         propose(&home, &proposal, (!dry_run).then_some(*wait_s), compiled)
     });
     print(report, *json)
+}
+
+/// A file that was left beside `file` must not undo what has been applied since at another host.
+fn keep_newer_files(home: &Home, file: &Path, known: &Proposal, new: &mut Proposal) -> Outcome {
+    let time = |path: PathBuf| path.metadata().and_then(|it| it.modified()).ok();
+    for (path, digest) in &mut new.settings.files {
+        if let Some(in_force) = known.settings.files.get(path).filter(|it| *it != digest)
+            && time(file.with_file_name(path)) < time(home.path(FILES).join(path))
+            && home.store()?.has_had(digest)?
+        {
+            eprintln!(
+                "warning: {path} here is an earlier one, and is left out unless you touch it"
+            );
+            digest.clone_from(in_force);
+        }
+    }
+    Ok(())
 }
 
 /// Without `wait_s`, it only says what would change.
@@ -58,11 +77,12 @@ pub(super) fn propose(
     wait_s: Option<u64>,
     compiled: &Compiled,
 ) -> Outcome<Report> {
-    let (store, trial) = (home.store()?, Trial::new()?);
+    let (store, trial) = (home.store_of_member()?, Trial::new()?);
     let (old, after) = (Proposal::in_force(&store)?, trial.check(new, compiled)?);
     let layout = Layout::of(&new.settings)?;
     layout.host(&home.name()?).map_err(|why| format!("{why}: remove it at another host"))?;
-    refuse_harm(&store, &Layout::of(&old.settings)?, &after)?;
+    refuse_harm_to_hosts(home, &store, &Layout::of(&old.settings)?, &layout)?;
+    refuse_harm_to_users(&store, &after)?;
     let before = trial.check(&old, compiled).unwrap_or_default();
     let differences = differences((&old, &before), (new, &after));
     let (known, mut text) = (old.warnings(&before), String::new());
@@ -80,16 +100,19 @@ pub(super) fn propose(
     for (name, gone) in Member::all(&store)?.iter().filter(|(it, _)| layout.host(it).is_err()) {
         store.write(vec![Retired(name.clone()).entry(&gone.token), Member::removal(name)])?;
     }
-    let mut hosts = BTreeMap::new();
+    let (mut hosts, mut wait_s) = (BTreeMap::new(), wait_s);
     for name in layout.hosts().map(|host| &host.name) {
+        let began = std::time::Instant::now();
         eprintln!("waiting for {name} ...");
         let problem = await_host(home, &store, name, &new.settings.edition(), wait_s).err();
         text += &format!("{name}: {}\n", problem.as_deref().unwrap_or("serves with it"));
+        // Those behind a host that has run out of time wait for that one.
+        wait_s = if began.elapsed().as_secs() >= wait_s { 1 } else { wait_s };
         hosts.insert(name, problem);
     }
     let (outcome, status, last) = match hosts.values().all(Option::is_none) {
         true => ("applied", 0, "The file is applied."),
-        false => ("partly", 3, "The file is stored, and each host takes it when it can."),
+        false => ("partly", 3, "The file is stored. Each host takes it when its obstacle is gone."),
     };
     let json = json!({ "outcome": outcome, "differences": differences, "problems": hosts });
     Ok(Report { text: text + last, json, status })
@@ -104,14 +127,27 @@ fn await_host(home: &Home, store: &Store, name: &str, edition: &str, wait_s: u64
     })
 }
 
-fn refuse_harm(store: &Store, old: &Layout, new: &[Installed]) -> Outcome {
-    for Installed { host, .. } in new {
-        let moves = old.host(&host.name).is_ok_and(|old| old.site != host.site);
-        if moves && Member::get(store, &host.name)?.is_some() {
-            let remedy = "give it another name, wipe it, and let it join again";
-            return Err(format!("{} cannot change its site\n  remedy: {remedy}", host.name));
+fn refuse_harm_to_hosts(home: &Home, store: &Store, old: &Layout, new: &Layout) -> Outcome {
+    for name in Member::all(store)?.keys() {
+        let Ok(was) = old.host(name) else { continue };
+        let what = match new.host(name) {
+            Ok(is) if is.site != was.site => {
+                let remedy = "stop it, give it another name, wipe it, and let it join again";
+                return Err(format!("{name} cannot change its site\n  remedy: {remedy}"));
+            }
+            Ok(is) if new.ip(&is.address) == old.ip(&was.address) => continue,
+            Ok(_) => "gives it another address",
+            Err(_) => "would shut it out for good",
+        };
+        if Link::to(home, store, name).is_ok() {
+            let remedy = "if you mean that, stop its service first";
+            return Err(format!("host {name} runs, and this file {what}\n  remedy: {remedy}"));
         }
     }
+    Ok(())
+}
+
+fn refuse_harm_to_users(store: &Store, new: &[Installed]) -> Outcome {
     let domains = proposal::domains(new.iter().flat_map(|it| it.configs.values()));
     let is_served =
         |user: &str| domains.iter().any(|it| user.ends_with(&format!("@{}", it.to_lowercase())));
@@ -122,6 +158,13 @@ fn refuse_harm(store: &Store, old: &Layout, new: &[Installed]) -> Outcome {
         )),
         None => Ok(()),
     }
+}
+
+/// `[deployment]` in one line, without the sections of the sites, which may have secrets.
+fn hosts_of(text: &str) -> Option<String> {
+    let mut section = text.parse::<toml::Table>().ok()?.remove("deployment")?;
+    section.as_table_mut()?.remove("site");
+    Some(section.to_string())
 }
 
 /// Each key once, whichever processes it concerns.
@@ -148,5 +191,13 @@ fn differences(
         after: Some("a new content".into()),
         ..ConfigDifference::default()
     });
-    all.into_values().chain(files).collect()
+    let [before, after] = [old, new].map(|it| hosts_of(&it.settings.text));
+    let key = "deployment".into();
+    let hosts = (before != after).then(|| ConfigDifference {
+        key,
+        before,
+        after,
+        ..ConfigDifference::default()
+    });
+    hosts.into_iter().chain(all.into_values()).chain(files).collect()
 }

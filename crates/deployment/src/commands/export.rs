@@ -55,6 +55,10 @@ pub(super) fn restore(
     let Export { rehome_export: FORMAT, mut settings, contents, users } = read else {
         return Err(format!("{name} is of a newer release of Rehome"));
     };
+    if let Ok(present) = home.store().and_then(|store| store.settings()) {
+        settings.text = with_hosts_of(&present.text, &settings.text).about(&name)?;
+        settings.addresses = present.addresses;
+    }
     settings.addresses = Layout::resolve(&name, &settings.text, &settings)?.addresses().clone();
     let proposal = Proposal { name, settings, contents };
     let hosts = Trial::new()?.check(&proposal, compiled)?;
@@ -80,4 +84,15 @@ pub(super) fn restore(
         &format!("\n{count} users are as in the export. Those who were added since stay.");
     report.json["users"] = count.into();
     Ok(report)
+}
+
+/// The exported text with the present `[deployment]`, since hosts may have been replaced meanwhile.
+fn with_hosts_of(present: &str, exported: &str) -> Result<String, toml_edit::TomlError> {
+    let section = |text: &str| text.parse::<toml::Table>().ok()?.remove("deployment");
+    let Some(hosts) = section(present).filter(|it| Some(it) != section(exported).as_ref()) else {
+        return Ok(exported.into());
+    };
+    let mut rest: toml_edit::DocumentMut = exported.parse()?;
+    rest.remove("deployment");
+    Ok(format!("{rest}\n{}", toml::Table::from_iter([("deployment".into(), hosts)])))
 }

@@ -35,6 +35,9 @@ impl Office {
             return Ok(Self { text, ..Self::default() });
         }
         let (config, _) = node_config::load(file, None, compiled).map_err(told)?;
+        if config.admin.as_ref().is_some_and(|admin| admin.token.is_some()) {
+            eprintln!("note: each host has its own admin.token, in place of that of the office");
+        }
         let mut office = Self::default();
         let mut gone = [&DERIVED[..], &OF_A_LONE_NODE].concat();
         if let Some(users) = config.users.as_ref().filter(|users| users.is_own()) {

@@ -51,15 +51,20 @@ fn talk(
     let path = format!("/v1/calls/{}", find(home, keepers[0], call)?);
     let epoch = |story: &CallStory| story.stamp.split(", lock").next().map(str::to_owned);
     let before = epoch(&home.get(keepers[0], &path)?);
-    for keeper in keepers {
+    // A replica keeps one such order, so that of another drill may replace this one.
+    let order = |keeper: &SocketAddr| {
         home.client(*keeper)?
             .post::<OrderReply>(&format!("{path}/round-trip"), &())
-            .about(keeper)?;
-    }
+            .about(keeper)
+            .map(drop)
+    };
     within(PATIENCE_S, || {
         phones.turn();
         match home.get(keepers[0], &path)? {
-            story if epoch(&story) == before => Err("the other site does not take the call".into()),
+            story if epoch(&story) == before => keepers
+                .iter()
+                .try_for_each(order)
+                .and(Err("the other site does not take the call".into())),
             story if story.call.dormant => Err("the other site does not give the call back".into()),
             _ => Ok(()),
         }

@@ -14,7 +14,11 @@ pub(super) fn obstacle<'a>(
     mut before: impl Iterator<Item = &'a str>,
     states: &BTreeMap<String, State>,
     statuses: &[StatusReply],
+    is_alone: bool,
 ) -> Option<String> {
+    if is_alone {
+        return Some("the other site is away, and nobody would serve during a restart".into());
+    }
     if let Some(host) = before.find(|host| states.get(*host).is_none_or(|it| it.runs != edition)) {
         return Some(format!("{host} restarts first"));
     }
@@ -57,7 +61,7 @@ mod tests {
                 peers: [(1, Peer { alive, state: "serving".into(), ..Peer::default() })].into(),
                 ..StatusReply::default()
             };
-            obstacle("new", ["a"].into_iter(), &states, &[status]).is_some()
+            obstacle("new", ["a"].into_iter(), &states, &[status], false).is_some()
         };
         assert!(waits("old", 0, true) && waits("new", 1, false));
         assert!(!waits("new", 1, true) && !waits("new", 0, false));

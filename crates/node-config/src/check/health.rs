@@ -29,7 +29,7 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     }
     backups(balancer, findings);
     if balancer.auto_failover {
-        failing_over(balancer, findings);
+        failing_over(balancer, config.member.is_some(), findings);
     }
 }
 
@@ -47,8 +47,8 @@ fn backups(balancer: &Balancer, findings: &mut Findings<'_>) {
     }
 }
 
-fn failing_over(balancer: &Balancer, findings: &mut Findings<'_>) {
-    if !balancer.peers.0.is_empty() {
+fn failing_over(balancer: &Balancer, is_member: bool, findings: &mut Findings<'_>) {
+    if !balancer.peers.0.is_empty() && !is_member {
         findings.warning(
             &["balancer", "peers"],
             "several balancers need a witness at a third place. Without one, a site that is lost \

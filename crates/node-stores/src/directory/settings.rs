@@ -11,6 +11,7 @@ use super::Store;
 const SETTINGS: &str = "settings";
 /// The key of a file's content is this and its digest.
 const CONTENT: &str = "content/";
+const HISTORY_MAX: usize = 100;
 
 /// One entry has all of it, so that no host combines the parts of two changes.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +22,8 @@ pub struct Settings {
     pub files: BTreeMap<String, String>,
     /// What each host name stood for when the file was applied, so that a start needs no DNS.
     pub addresses: BTreeMap<String, std::net::IpAddr>,
+    /// The editions that this one was made after, the newest first.
+    pub after: Vec<String>,
 }
 
 /// The contents of files in Base64, by their digests.
@@ -34,10 +37,19 @@ impl Settings {
         contents.insert(digest(&content), content);
     }
 
-    /// A digest of all of it.
+    /// Whether the writer of these had not seen `other`, whose change is lost then.
+    #[must_use]
+    pub fn overrules(&self, other: &Self) -> bool {
+        let lost = other.edition();
+        // A host that was away for longer than the history cannot tell.
+        let is_related = other.after.iter().any(|edition| self.after.contains(edition));
+        is_related && self.edition() != lost && !self.after.contains(&lost)
+    }
+
+    /// A digest of all but its history.
     #[must_use]
     pub fn edition(&self) -> String {
-        digest(&serde_json::json!(self).to_string())
+        digest(&serde_json::json!((&self.text, &self.files, &self.addresses)).to_string())
     }
 }
 
@@ -57,6 +69,11 @@ impl Store {
         all.collect()
     }
 
+    /// Whether a file has ever had the content with this digest.
+    pub fn has_had(&self, digest: &str) -> Result<bool, String> {
+        Ok(self.get(&format!("{CONTENT}{digest}"))?.is_some())
+    }
+
     /// Replaces the settings. Earlier contents stay: a change behind a cut may still name them.
     pub fn publish(&self, settings: &Settings, contents: &Contents) -> Result<(), String> {
         let mut changes = Vec::new();
@@ -64,6 +81,9 @@ impl Store {
             let key = format!("{CONTENT}{digest}");
             changes.extend(self.get(&key)?.is_none().then(|| (key, Some(content.clone()))));
         }
+        let earlier =
+            self.settings().into_iter().flat_map(|it| [it.edition()].into_iter().chain(it.after));
+        let settings = Settings { after: earlier.take(HISTORY_MAX).collect(), ..settings.clone() };
         changes.push((SETTINGS.into(), Some(serde_json::json!(settings).to_string())));
         self.write(changes)
     }

@@ -1,5 +1,6 @@
 //! A change of one user, as files and databases take it.
 
+use directory::Weight;
 use node_config::Mistake;
 use serde_json::{Map, Value};
 
@@ -20,6 +21,11 @@ pub(super) struct Change {
 }
 
 impl Change {
+    /// Behind a cut link, an edit of another field must not bring an old password back.
+    pub(super) fn weight(&self) -> Weight {
+        if self.fields.contains_key("md5") { Weight::Heavy } else { Weight::Plain }
+    }
+
     /// What to say when the user is there and should not be, or the other way round.
     pub(super) fn refusal(&self) -> String {
         let Self { name, domain, .. } = self;

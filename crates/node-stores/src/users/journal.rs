@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use directory::{Entry, Log as _, Message};
+use directory::{Entry, Log as _, Message, Weight};
 use node_config::Config;
 use node_config::sections::users::account::Account;
 
@@ -16,14 +16,19 @@ use crate::directory::{FILE, Store, USER};
 const APPLIED: u64 = 0;
 
 /// Notes how a user stands after a change, if a server has made a journal in `folder`.
-pub(super) fn note(folder: &Path, address: &str, account: Option<&Account>) -> Result<(), String> {
+pub(super) fn note(
+    folder: &Path,
+    address: &str,
+    account: Option<&Account>,
+    weight: Weight,
+) -> Result<(), String> {
     if !folder.join(FILE).exists() {
         return Ok(());
     }
     let (key, row) = (format!("{USER}{address}"), account.map(|it| rows::row(address, it)));
     Store::open(folder)?.change(|log| {
         let is_applied = log.cursor(APPLIED)? == log.end()?;
-        directory::write(log, node_base::clock::wall_time().0, &key, row.map(|it| it.to_string()))?;
+        log.write(&key, row.map(|it| it.to_string()), weight)?;
         if is_applied { log.set_cursor(APPLIED, log.end()?) } else { Ok(()) }
     })
 }

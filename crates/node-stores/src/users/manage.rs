@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use admission::Algorithm;
 use applications::ring::Address;
+use directory::Weight;
 use node_config::Config;
 use node_config::sections::ring::slips::Office;
 use node_config::sections::users::Users;
@@ -156,7 +157,8 @@ impl Manager {
     /// Fails if the configuration has no users.
     pub fn of(config: &Config) -> Result<Self, String> {
         let (Some(section), Some(registrar)) = (&config.users, &config.registrar) else {
-            let remedy = "add [users] with `file = \"users.toml\"`, and [registrar] with `domains`";
+            let file = if config.member.is_some() { "" } else { " with `file = \"users.toml\"`" };
+            let remedy = format!("add [users]{file}, and [registrar] with `domains`");
             return Err(format!("the configuration has no users: {remedy}"));
         };
         node_tls::own::adopt(config.tls.as_ref()).map_err(|error| format!("[tls]: {error}"))?;
@@ -256,13 +258,14 @@ impl Manager {
             return Err("nothing would change: give an option such as --ask-password".into());
         }
         let written = self.write(&change)?;
-        self.tell_other_sites(written)
+        self.tell_other_sites(written, change.weight())
     }
 
-    fn tell_other_sites(&mut self, written: Written) -> Result<Written, String> {
+    fn tell_other_sites(&mut self, written: Written, weight: Weight) -> Result<Written, String> {
         let Some(folder) = self.journal.clone() else { return Ok(written) };
         let user = &written.user;
-        let noted = self.list().and_then(|all| journal::note(&folder, user, all.account(user)));
+        let noted =
+            self.list().and_then(|all| journal::note(&folder, user, all.account(user), weight));
         noted.map_err(|why| format!("{user} was changed here, but not for other sites: {why}"))?;
         Ok(written)
     }
@@ -284,7 +287,7 @@ impl Manager {
     /// Removes a user, also from the file or table if the configuration had the same user.
     pub fn remove(&mut self, user: &str) -> Result<Written, String> {
         let written = self.remove_here(user)?;
-        self.tell_other_sites(written)
+        self.tell_other_sites(written, Weight::Plain)
     }
 
     fn remove_here(&mut self, user: &str) -> Result<Written, String> {

@@ -49,7 +49,7 @@ pub(super) fn change(store: &Store, change: &Change) -> Result<(), String> {
         row.extend(change.fields.clone());
         row.retain(|_, value| !value.is_null());
         let value = (change.verb != Verb::Remove).then(|| Value::from(row).to_string());
-        directory::write(log, node_base::clock::wall_time().0, &key, value).map(|()| true)
+        log.write(&key, value, change.weight()).map(|()| true)
     });
     if is_done? { Ok(()) } else { Err(change.refusal()) }
 }
@@ -77,4 +77,43 @@ pub(super) fn follow(folder: &Path, domains: Vec<String>) -> Result<Arc<Cache>, 
         }
     })?;
     Ok(cache)
+}
+
+#[cfg(test)]
+mod tests {
+    use test_support::scratch::Scratch;
+
+    use super::*;
+
+    #[test]
+    fn a_later_edit_behind_a_cut_undoes_neither_a_new_password_nor_a_removal() {
+        let folders = ["directory-a", "directory-b"].map(Scratch::new);
+        let [a, b] = &folders.each_ref().map(|it| Store::open(it.path()).unwrap());
+        let make = |at, verb, name: &str, row| {
+            change(
+                at,
+                &Change { verb, name: name.into(), domain: "x".into(), fields: fields(row) },
+            )
+            .unwrap();
+        };
+        let meet = || {
+            let mut heard = None;
+            for (from, to) in [(a, b), (b, a)].repeat(2) {
+                to.merge(heard.insert(from.offer(heard.clone().as_ref()).unwrap())).unwrap();
+            }
+        };
+        ["al", "bo"].iter().for_each(|name| make(a, Verb::Add, name, r#"{"md5": "old"}"#));
+        meet();
+        make(a, Verb::Update, "al", r#"{"md5": "new"}"#);
+        make(a, Verb::Remove, "bo", "{}");
+        ["al", "bo"]
+            .repeat(2)
+            .iter()
+            .for_each(|name| make(b, Verb::Update, name, r#"{"ring_s": 9}"#));
+        meet();
+        for host in [a, b] {
+            let [(_, only)] = &host.list(USER).unwrap()[..] else { panic!("bo is back") };
+            assert_eq!(fields(only)["md5"], "new");
+        }
+    }
 }

@@ -57,7 +57,8 @@ pub(super) fn warn(
         domain: user.domain.as_ref().unwrap_or(first).to_ascii_lowercase(),
     });
     let users: Vec<Address> = users.collect();
-    let are_all = config.users.as_ref().is_some_and(|it| it.file.is_none() && it.url.is_none());
+    let are_all = config.member.is_none()
+        && config.users.as_ref().is_some_and(|it| it.file.is_none() && it.url.is_none());
     let office = Office { config, ring, rules, is_nobody: &|it| are_all && !users.contains(it) };
     for (index, (user, address)) in config.user.iter().zip(&users).enumerate() {
         let mut warn =

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::machine::Machine;
+use super::machine::{Fault, Machine};
 use super::outage::{Moment, Pair};
 use super::world::{OLD_MESSAGE, Recipe, World};
 use super::{PASSING, SOON};
@@ -187,5 +187,49 @@ fn the_file_grows_to_a_site_of_two_hosts() {
         join(c);
         c.rehome("drill").succeeded();
         assert_has(&c.rehome("partitions").succeeded(), &["a        c"]);
+    });
+}
+
+#[test]
+fn mistakes_of_an_operator_cost_no_host_and_no_change() {
+    office::test("deployment_mistakes", |stage| {
+        let mut world = World::as_printed(stage, Recipe::Dns);
+        let [a, b, w] = &world.hosts;
+        let apply = |at: &Machine, from: &str, to: &str| {
+            stage.write("new.toml", &read(at, "deployment.toml").replace(from, to));
+            at.rehome("apply new.toml --wait-s 5").printed()
+        };
+        assert_has(&apply(a, "\"b\"", "\"berlin\""), &["host b runs", "shut it out"]);
+        assert_has(&apply(a, "10.2.0.1", "10.2.0.44"), &["another address"]);
+        assert_has(&apply(a, ":5061", ":8081"), &["need the port"]);
+        a.rehome("export all.json").succeeded();
+        assert_has(&apply(a, "= 3600", "= 7200"), &["drill_every_s = 7200"]);
+        a.rehome("restore all.json").succeeded();
+        assert_has(&read(b, "deployment.toml"), &["7200"]);
+        std::thread::scope(|scope| {
+            [a, w].map(|it| scope.spawn(|| it.rehome("drill").succeeded())).len()
+        });
+
+        stage.write("b/carrier.password", "newer");
+        b.rehome("apply b/deployment.toml").succeeded();
+        stage.write("w/deployment.toml", "an edit");
+        assert_has(&apply(a, "456", "450"), &["carrier.password here is an earlier one"]);
+        assert_eq!(
+            [read(w, "files/carrier.password"), read(w, "unapplied.toml")],
+            ["newer", "an edit"]
+        );
+
+        world.hosts[1].suffer(Fault::CutOff);
+        world.wait(0, "status", |it| it["conditions"].to_string().contains("HostAway"));
+        let [a, b, _] = &world.hosts;
+        apply(b, "450", "451");
+        assert_has(
+            &apply(a, "voicemail =", "accounting.file = 'cdrs'\nvoicemail ="),
+            &["a: the other site is away"],
+        );
+        world.hosts[1].recover(Fault::CutOff);
+        world.wait(2, "hosts", |it| it.to_string().contains("overruled.toml"));
+        assert_has(&read(&world.hosts[1], "overruled.toml"), &["451"]);
+        wait_until("the restart", SOON, || world.hosts[1].home.join("files/cdrs").exists());
     });
 }
