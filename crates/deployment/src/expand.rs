@@ -14,8 +14,10 @@ use crate::layout::{Bgp, Host, Layout, Process, Relay, SITES, port};
 use crate::{About as _, Outcome, identity};
 
 pub(crate) const SECRET: &str = "secret.hex";
+const SYSTEM_CAS: [&str; 2] =
+    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
 /// Keys that follow from `[deployment]`, and that its file must not have.
-pub(crate) const DERIVED: [&str; 22] = [
+pub(crate) const DERIVED: [&str; 27] = [
     "role",
     "each",
     "member",
@@ -24,7 +26,12 @@ pub(crate) const DERIVED: [&str; 22] = [
     "tier",
     "coordination",
     "queue",
-    "tls",
+    "tls.cert_file",
+    "tls.key_file",
+    "tls.ca_file",
+    "tls.name",
+    "tls.allow_plain",
+    "tls.admin_mutual",
     "tap",
     "site.id",
     "site.data_dir",
@@ -119,6 +126,8 @@ impl<'a> Expansion<'a> {
     fn common(&self, process: Process<'_>) -> Value {
         let Self { home, layout, host, settings, .. } = self;
         let certificate = home.path(identity::CERTIFICATE);
+        // No CA of a host has signed the certificate of etcd or PostgreSQL.
+        let system_cas = SYSTEM_CAS.into_iter().find(|file| std::path::Path::new(file).is_file());
         let ours = layout.address.as_deref().or(layout.edges().next().map(Host::public));
         let other = |it: &Process<'_>| {
             let role = it.role.as_str();
@@ -142,7 +151,12 @@ impl<'a> Expansion<'a> {
             "sites": self.file.get("sites").map(|_| json!({
                 "listen": layout.at(host, port::SITES),
             })),
-            "tls": { "cert_file": certificate, "key_file": certificate, "ca_file": home.path(CAS) },
+            "tls": {
+                "cert_file": certificate,
+                "key_file": certificate,
+                "ca_file": home.path(CAS),
+                "servers_ca_file": system_cas.map(|it| self.unless_set("/tls/servers_ca_file", it)),
+            },
             "admin": { "listen": process.admin, "token_file": home.path(TOKEN) },
             "member": {
                 "home": home.0,

@@ -360,7 +360,9 @@ async fn call(State(owner): State<Owner>, Path(text): Path<String>) -> Result<Re
 async fn round_trip(
     State(owner): State<Owner>,
     Path(text): Path<String>,
+    body: Given,
 ) -> Result<Response, Refusal> {
+    strict::without_fields(body)?;
     Ok(ask(&owner, Ask::RoundTrip(key(&text)?)).await)
 }
 
@@ -452,9 +454,7 @@ async fn cancel_move(State(owner): State<Owner>, body: Given) -> Result<Response
 
 async fn refound(State(owner): State<Owner>, body: Given) -> Result<Response, Refusal> {
     // It needs no body. One that names a partition must not seem to choose it.
-    if body.is_ok_and(|Json(body)| body.as_object().is_some_and(|fields| !fields.is_empty())) {
-        return Err(Refusal::bad("this order has no fields, so nothing was done".into()));
-    }
+    strict::without_fields(body)?;
     Ok(ask(&owner, Ask::Refound).await)
 }
 

@@ -18,6 +18,9 @@ use crate::client::{Client, ClientError};
 use crate::print;
 use crate::progress::Progress;
 
+/// An edge that has passed an order on passes this on too, where it would give its own judgement.
+const OF_SITE: &str = "/v1/sites?of=site";
+
 /// Pause between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// A node that is silent for so long is looked at no longer.
@@ -202,7 +205,7 @@ pub(super) fn evacuate(arguments: &EvacuateArguments) -> Result<String, ClientEr
     if !wait {
         return target.print(&accepted, print::order);
     }
-    let reply = wait_for(&client, "/v1/sites", &accepted, evacuated)?;
+    let reply = wait_for(&client, OF_SITE, &accepted, evacuated)?;
     target.print(&reply, print::sites)
 }
 
@@ -232,7 +235,7 @@ pub(super) fn steer_return(command: &ReturnCommand) -> Result<String, ClientErro
     if !wait {
         return target.print(&accepted, print::order);
     }
-    let reply = wait_for(&client, "/v1/sites", &accepted, returned)?;
+    let reply = wait_for(&client, OF_SITE, &accepted, returned)?;
     target.print(&reply, print::sites)
 }
 
@@ -266,20 +269,20 @@ fn retarget(arguments: &RetargetArguments) -> Result<String, ClientError> {
     if !wait {
         return target.print(&accepted, print::order);
     }
-    let reply = wait_for(&client, "/v1/sites", &accepted, |sites| retargeted(*to, sites))?;
+    let reply = wait_for(&client, OF_SITE, &accepted, |sites| retargeted(*to, sites))?;
     target.print(&reply, print::sites)
 }
 
 fn sweep(arguments: &SweepArguments) -> Result<String, ClientError> {
     let SweepArguments { site, wait, target } = arguments;
     let client = target.client()?;
-    let before: SitesReply = client.get("/v1/sites")?;
+    let before: SitesReply = client.get(OF_SITE)?;
     let order = SweepOrder { site: *site };
     let accepted: OrderReply = client.post("/v1/replication/sweep", &order)?;
     if !wait {
         return target.print(&accepted, print::order);
     }
-    let reply = wait_for(&client, "/v1/sites", &accepted, |sites| swept(&before, sites))?;
+    let reply = wait_for(&client, OF_SITE, &accepted, |sites| swept(&before, sites))?;
     target.print(&reply, print::sites)
 }
 

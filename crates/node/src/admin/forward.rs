@@ -11,7 +11,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
-use axum::http::{Method, StatusCode, header};
+use axum::http::{Method, StatusCode, Uri, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
@@ -54,12 +54,14 @@ pub(super) fn around(router: Router, config: &Config, tokens: Arc<Tokens>) -> Ro
 
 impl Forwarder {
     /// Who is asked in turn; nobody if this process answers itself.
-    fn candidates(&self, method: &Method, route: &str) -> Vec<&Remote> {
+    fn candidates(&self, method: &Method, uri: &Uri) -> Vec<&Remote> {
+        let route = uri.path().strip_prefix("/v1/").unwrap_or_default();
         let is_balancer = |role| role == Role::Balancer;
         let (answers, is_of_site): (fn(Role) -> bool, bool) = match route.split('/').next() {
             Some("route" | "overview" | "cdrs") if self.role == Role::Witness => {
                 (is_balancer, false)
             }
+            Some("sites") if uri.query() == Some("of=site") => (Role::has_tier, true),
             Some("sites") if self.role == Role::Witness => (is_balancer, false),
             Some("route") => (is_balancer, false),
             Some("resources") if route == "resources" => (Role::has_tier, false),
@@ -87,8 +89,7 @@ async fn pass(
     request: Request,
     next: Next,
 ) -> Result<Response, Refusal> {
-    let route = request.uri().path().strip_prefix("/v1/").unwrap_or_default();
-    let candidates = forwarder.candidates(request.method(), route);
+    let candidates = forwarder.candidates(request.method(), request.uri());
     if candidates.is_empty() {
         return Ok(next.run(request).await);
     }

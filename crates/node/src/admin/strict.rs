@@ -26,6 +26,14 @@ pub(crate) fn given<T: DeserializeOwned>(body: Given) -> Result<T, Refusal> {
     read.map_err(|error| Refusal::bad(format!("the body does not fit this order: {error}")))
 }
 
+/// For an order that needs no body.
+pub(super) fn without_fields(body: Given) -> Result<(), Refusal> {
+    if body.is_ok_and(|Json(body)| body.as_object().is_some_and(|fields| !fields.is_empty())) {
+        return Err(Refusal::bad("this order has no fields, so nothing was done".into()));
+    }
+    Ok(())
+}
+
 pub(super) fn check_query(request: &Request) -> Result<(), Refusal> {
     let uri = request.uri();
     let is_read =

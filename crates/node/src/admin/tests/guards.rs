@@ -89,7 +89,9 @@ async fn a_process_without_a_token_changes_no_user() {
 #[tokio::test(flavor = "current_thread")]
 async fn without_a_token_nothing_is_read_under_a_foreign_name() {
     let address = server(None).await;
-    for (method, path) in admin_api::ROUTES.iter().filter(|it| it.1 != "/v1/health") {
+    for (method, path) in
+        admin_api::ROUTES.iter().filter(|it| !["/v1/health", "/v1/ready"].contains(&it.1))
+    {
         let line = format!("{} {}", method.to_uppercase(), path.replace(['{', '}'], ""));
         let reply = exchange(address, &line, "Host: page.example:8080\r\n").await;
         assert!(reply.starts_with("HTTP/1.0 403"), "{line}");

@@ -44,6 +44,7 @@ fn a_call_outlasts_a_rolling_restart_and_a_host_that_joins_anew() {
                 w.rehome(&format!("{line} --admin https://{admin}")).succeeded();
             }
         }
+        a.rehome("replication sweep --wait").succeeded();
         let far_relay = cli::Client::new("127.0.0.74:2225", None).expect("it is an address");
         assert_eq!(
             netns::on(Some(&a.host), || far_relay.text("GET", "/ping", "")).expect("a tunnel"),
