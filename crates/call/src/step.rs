@@ -59,11 +59,9 @@ impl Call {
             }
             Input::Response { response, source } => stepper.on_response(response, source),
             Input::Replied(replied) => {
-                if stepper
-                    .call
-                    .local
-                    .on_flow_reply(replied, &stepper.env, &mut stepper.effects)
-                    .is_none()
+                let Stepper { call, env, effects, .. } = stepper;
+                if call.local.on_flow_reply(replied, env, effects).is_none()
+                    && call.local.on_binding_reply(replied, env, effects).is_none()
                 {
                     stepper.news.push_back(News::Replied(replied.clone()));
                 }

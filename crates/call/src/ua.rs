@@ -9,6 +9,7 @@ pub(crate) mod flow_recovery;
 pub(crate) mod invite;
 pub(crate) mod next_hop;
 pub(crate) mod prack;
+pub(crate) mod rebinding;
 pub(crate) mod refresh;
 pub(crate) mod retry;
 pub(crate) mod trunk_login;

@@ -59,18 +59,14 @@ impl Stepper<'_> {
     /// A 2xx was never acknowledged: "the dialog is confirmed, but the session SHOULD be
     /// terminated. This is accomplished with a BYE" (§13.3.1.4).
     fn on_no_ack(&mut self, id: u16, leg: Option<u16>) {
-        let mut is_initial = true;
         if let Some(server_tx) = self.call.local.server_tx_mut(id) {
-            (server_tx.unacknowledged, is_initial) = (None, server_tx.is_initial);
+            server_tx.unacknowledged = None;
         }
         let Some(leg) = leg.and_then(|leg| self.call.crossing.leg(leg)) else { return };
         let id = leg.id;
         match leg.state {
             LegState::Leaving => self.say_bye(id, None),
-            LegState::Confirmed if !is_initial => {
-                end_for_silence(self, id, EndReason::Lost);
-            }
-            LegState::Opening | LegState::Confirmed => self.end_pair(id, EndReason::Lost),
+            LegState::Opening | LegState::Confirmed => end_for_silence(self, id, EndReason::Lost),
         }
     }
 
@@ -97,6 +93,9 @@ impl Stepper<'_> {
             ClientMachine::Other(machine) => machine.step(now, client::Input::Due, timers),
         };
         self.effects.carry_out(&outcome);
+        if outcome.send.is_some() {
+            client_tx.look_for_binding(&self.env, &mut self.effects);
+        }
         if outcome.event == Some(Event::Timeout) {
             return self.on_timeout(index);
         }

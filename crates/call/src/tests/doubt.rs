@@ -74,11 +74,15 @@ fn a_reinvite_without_ack_ends_the_call_only_after_the_doubt() {
 }
 
 #[test]
-fn a_first_invite_without_ack_ends_the_call_in_spite_of_the_doubt() {
-    let mut world = World::with(Setting { may_be_replaced: true, ..setting() });
-    let to_bob = world.calls();
-    let _ = world.response(ok(&to_bob));
-    assert!(hangs_up(&mut world, 33));
+fn a_first_invite_without_ack_ends_the_call_only_after_the_doubt() {
+    for may_be_replaced in [false, true] {
+        let mut world = World::with(Setting { may_be_replaced, ..setting() });
+        let to_bob = world.calls();
+        let _ = world.response(ok(&to_bob));
+        assert_eq!(hangs_up(&mut world, 100), !may_be_replaced);
+        world.setting.may_be_replaced = false;
+        assert_eq!(hangs_up(&mut world, 100), may_be_replaced);
+    }
 }
 
 #[test]

@@ -68,7 +68,10 @@ impl ClientTransaction {
             }
             return true;
         }
-        let Some(recovery) = &mut self.flow_recovery else { return false };
+        let Some(recovery) = &mut self.flow_recovery else {
+            self.follow_rebinding(from, crossing, env, effects);
+            return false;
+        };
         if is_unreached(response) {
             // The Contact of a user led nowhere, but the phone may still register.
             let (waits, peer) = (
@@ -211,7 +214,7 @@ impl ClientTransaction {
         Some(())
     }
 
-    fn question_id(&self, env: &Env<'_>) -> QuestionId {
+    pub(super) fn question_id(&self, env: &Env<'_>) -> QuestionId {
         let parts =
             [&b"flow"[..], &env.key.0, &self.branch().to_be_bytes(), self.method().as_bytes()];
         QuestionId(env.setting.secret.call_key(&parts))

@@ -162,3 +162,32 @@ fn a_phone_is_found_at_the_site_that_has_taken_over_its_call_and_its_registratio
     backup.send(&mut bob, &mut dialog, Method::Ack);
     assert_eq!([backup.heard(&bob), backup.heard(&new)], ["100 200", "ACK"]);
 }
+
+#[test]
+fn a_udp_dialog_follows_its_phone_to_a_new_mapping_of_the_same_nat() {
+    let behind = |nat: [u8; 4], port| Phone {
+        peer: SocketAddr::from((nat, port)).into(),
+        ..Phone::on_udp("ann", ([10, 0, 0, 5], 5060).into())
+    };
+    for (first, nat) in [(Info, [203, 0, 113, 7]), (Bye, [203, 0, 113, 7]), (Bye, [203, 0, 113, 8])]
+    {
+        let (mut office, mut alice) = (Office::new(), Phone::on_udp("alice", ALICE));
+        let mut ann = behind([203, 0, 113, 7], 40_001);
+        office.register(&mut ann, "");
+        let [mut dialog, _] = office.call(&mut alice, ANN, &ann);
+        let old = std::mem::replace(&mut ann.peer, behind(nat, 40_002).peer);
+        office.register(&mut ann, "");
+        office.send(&mut alice, &mut dialog, first.clone());
+        office.after(2);
+        assert_eq!(office.take(old).len(), 3, "the old mapping may still be the right one");
+        if old.addr.ip() != ann.peer.addr.ip() {
+            assert_eq!(office.heard(&ann), "", "another network may have the same private address");
+            continue;
+        }
+        office.accept(&ann, first.clone());
+        if first == Info {
+            office.send(&mut alice, &mut dialog, Bye);
+            office.accept(&ann, Bye);
+        }
+    }
+}

@@ -133,7 +133,9 @@ fn a_change_reaches_both_sites_among_100_000_restored_users() {
             stage.write("all.json", &export.to_string());
             a.rehome("restore all.json").succeeded();
             wait_until("all users", 3 * SOON, || engines_have(users));
-            world.hosts.iter().for_each(|host| drop(host.rehome("hosts")));
+            // The hosts still offer each other the restored entries, and a drill waits for that.
+            world.wait(0, "drill", |it| it["passed"] == true);
+            wait_until("the drill's users to go", SOON, || engines_have(users));
             let (mut commands, mut slowest) = (Duration::ZERO, Duration::ZERO);
             for number in 1..=20 {
                 let began = Instant::now();
@@ -144,7 +146,7 @@ fn a_change_reaches_both_sites_among_100_000_restored_users() {
             }
             let mean = commands / 20;
             stage.say(&format!(
-                "{users} users: command {mean:.0?}, at both sites within {slowest:.0?}"
+                "{users} users: command {mean:.0?}, at both sites within {slowest:.1?}"
             ));
         }
     });

@@ -37,14 +37,14 @@ os.dup2(2, 1)
 
 
 def tone_file(settings):
-    """Writes five minutes of the phone's tone, soft enough for five of them to be mixed."""
+    """Writes ten minutes of the phone's tone, soft enough for five of them to be mixed."""
     path = pathlib.Path(settings["folder"]) / "tone.wav"
     path.parent.mkdir(parents=True, exist_ok=True)
     step = 2 * math.pi * settings["tone"] / 8000
     second = struct.pack("<8000h", *(round(6000 * math.sin(step * at)) for at in range(8000)))
     with wave.open(str(path), "wb") as file:
         file.setparams((1, 2, 8000, 0, "NONE", ""))
-        file.writeframes(second * 300)
+        file.writeframes(second * 600)
     return str(path)
 
 
