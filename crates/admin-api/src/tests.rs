@@ -174,7 +174,8 @@ fn the_schemas_of_the_console_have_the_fields_of_the_types() {
     check("KeyChange", &KeyChange::default());
     check("UsersReply", &UsersReply::default());
     check("UserLine", &UserLine::default());
-    check("UserSettings", &UserSettings::default());
+    let (numbers, login) = (Some(Vec::new()), Some(String::new()));
+    check("UserSettings", &UserSettings { numbers, login, ..UserSettings::default() });
     check("UserOrder", &UserOrder::default());
 }
 

@@ -48,6 +48,12 @@ pub struct UserSettings {
     pub ring_s: Option<u32>,
     /// When the sound goes through a relay: `never`, `nat` or `always`.
     pub relay: Option<String>,
+    /// The user's extensions and public numbers. When absent in an order, they stay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub numbers: Option<Vec<String>>,
+    /// What phones log in with; empty for the name. When absent in an order, it stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login: Option<String>,
 }
 
 /// Body of `PUT /v1/users/{user}`, which adds the user or replaces the user's settings.

@@ -132,7 +132,7 @@ pub(crate) fn check_from(
 }
 
 /// Writes who sent a first request into it, for peers and for its call.
-pub(crate) fn assert(headers: &mut Headers, identity: &mut Identity) {
+pub(crate) fn assert(headers: &mut Headers, identity: &mut Identity, with_number: Option<String>) {
     let lines = headers.get_all(&HeaderName::Privacy);
     let mut wishes = lines.flat_map(|line| line.split(|byte| b";,".contains(byte)));
     identity.is_withheld =
@@ -142,7 +142,10 @@ pub(crate) fn assert(headers: &mut Headers, identity: &mut Identity) {
         remove(headers, &PERSONAL);
     }
     if let Some(user) = &identity.user {
-        headers.set(HeaderName::PAssertedIdentity, ["<", user, ">"].concat());
+        headers.set(
+            HeaderName::PAssertedIdentity,
+            with_number.unwrap_or_else(|| ["<", user, ">"].concat()),
+        );
     }
     identity.write(headers);
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use sip_message::{Host, Uri};
 use telephone::{Number, Plan};
 
+use crate::destination::Dialled;
 use crate::digest::Algorithm;
 use crate::peers::Peers;
 use crate::user::{Bounds, Name};
@@ -144,10 +145,16 @@ impl Config {
         self.own_hosts.iter().find(|own| {
             own.equivalent(host) && !edge.equivalent(host) && self.domain_of(uri).is_none()
         })?;
-        let text = uri.to_string();
-        let (user, place) = text.split_once('@')?;
-        let rest = place.find([';', '?']).map_or("", |at| &place[at..]);
-        format!("{user}@{edge}{rest}").parse().ok()
+        telephone::at_host(uri, &edge.to_string())
+    }
+
+    /// What a user of `domain` means by a URI of ours, if that is another URI. A public number
+    /// takes the routes of the own domain, whichever host the phone has written.
+    #[must_use]
+    pub fn as_meant_in(&self, domain: &str, uri: &Uri) -> Option<Uri> {
+        let is_outside = || Dialled::by(uri).number().is_some_and(|it| !self.is_short(it));
+        let is_other = self.domain_of(uri).is_none_or(|named| named != domain && is_outside());
+        (self.is_ours(uri) && is_other).then(|| telephone::at_host(uri, domain))?
     }
 
     /// Whether a user with this `dial` may call a URI outside the office.

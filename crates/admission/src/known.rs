@@ -85,7 +85,12 @@ impl Known {
         self.users.take(key);
         self.nobodies.take(key);
         match user {
-            Some(user) => self.users.put(key, (now, user)),
+            Some(user) => {
+                if user.name != name.name {
+                    self.users.put(self.key(&user.own_name()), (now, user.clone()));
+                }
+                self.users.put(key, (now, user));
+            }
             None => self.nobodies.put(key, now),
         }
     }
@@ -114,6 +119,21 @@ impl Known {
                 Err(refusal.retry_after(Duration::from_secs(5 + arrived.id % 6)).into())
             }
             Some(_) | None => Err(Stop::Waits(Question::WhoIs(name.clone()), until)),
+        }
+    }
+
+    /// The user however old the answer is, for an emergency call, which waits only briefly.
+    pub(crate) fn last_heard_of(
+        &self,
+        arrived: &Arrived,
+        name: &Name,
+    ) -> Result<Option<&User>, Stop> {
+        let (key, until) = (self.key(name), arrived.since + PATIENCE);
+        match self.users.get(key) {
+            None if self.nobodies.get(key).is_none() && arrived.now < until => {
+                Err(Stop::Waits(Question::WhoIs(name.clone()), until))
+            }
+            heard => Ok(heard.map(|(_, user)| &**user)),
         }
     }
 

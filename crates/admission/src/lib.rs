@@ -20,6 +20,7 @@ mod ims;
 mod known;
 mod login;
 mod nonce;
+mod numbers;
 mod parties;
 mod peers;
 mod quota;

@@ -123,7 +123,10 @@ impl Login {
         let user = known.user(arrived, &name, stats)?;
         let hash = user.as_ref().and_then(|user| user.hashes.by(algorithm));
         let stand_in = if algorithm == Algorithm::Md5 { &NO_HASH[..32] } else { NO_HASH };
-        let is_right = fields.prove(algorithm, hash.unwrap_or(stand_in), &request.method.as_str());
+        let long = user.as_ref().filter(|_| name.name.contains('@'));
+        let proven = long.and_then(|user| user.with_domain.by(algorithm)).or(hash);
+        let is_right =
+            fields.prove(algorithm, proven.unwrap_or(stand_in), &request.method.as_str());
         match (&user, hash) {
             (Some(user), Some(hash)) if is_right => {
                 if outlasts_its_login(request) {
@@ -134,7 +137,7 @@ impl Login {
                     Algorithm::Md5 => stats.proven_md5 += 1,
                     Algorithm::Sha256 => stats.proven_sha256 += 1,
                 }
-                return Ok((name, user.clone()));
+                return Ok((user.own_name(), user.clone()));
             }
             (Some(_), Some(_)) => stats.wrong_passwords += 1,
             (Some(user), None)
@@ -229,7 +232,12 @@ impl Login {
     fn content(&self, request: &Request, arrived: &Arrived) -> u64 {
         let id = arrived.id.to_be_bytes();
         let mut parts = Vec::with_capacity(8);
-        parts.extend([&b"content"[..], &id, request.uri.as_bytes(), &request.body]);
+        parts.extend([&b"content"[..], &id, request.uri.as_bytes()]);
+        // baresip raises the version in the `o=` line with each retransmission.
+        let body = &request.body[..];
+        let origin = memchr::memmem::find(body, b"\no=").map_or(body.len(), |at| at + 1);
+        let end = memchr::memchr2(b'\r', b'\n', &body[origin..]).map_or(origin, |at| origin + at);
+        parts.extend([&body[..origin], &body[end..]]);
         let asking = request.headers.iter().filter(|(name, _)| {
             matches!(name, HeaderName::Contact | HeaderName::Expires | HeaderName::ReferTo)
         });

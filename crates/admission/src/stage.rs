@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use interface::identity::Identity;
+use interface::identity::{self, Identity};
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, StatusCode, Uri};
 use vocab::{Instant, LabelKind, Peer, TokenSecret};
 
@@ -16,6 +16,7 @@ use crate::destination::{Dialled, allows};
 use crate::emergency::{self, Strangers};
 use crate::known::{Known, Nearness};
 use crate::login::{Login, sender};
+use crate::numbers::{self, Owners};
 use crate::peers::TrustedPeer;
 use crate::quota;
 use crate::stats::Stats;
@@ -120,6 +121,9 @@ impl Admission {
         arrived: &Arrived,
         stats: &mut Stats,
     ) -> Result<Admitted, Stop> {
+        if Peer::from(arrived.source).is_hairpin() {
+            return self.of_hairpin(request, arrived, stats);
+        }
         let config = self.config.clone();
         let peer = config.peers.on_line(arrived.source, trunk::line(request));
         let is_open = self.is_open_to(arrived.source);
@@ -127,6 +131,14 @@ impl Admission {
             && let Some(uri) = trunk::called_in_to(request)
         {
             request.uri = uri;
+        }
+        if let Some(trunk) = peer.and_then(|peer| peer.trunk.as_ref()) {
+            if let Some(format) = trunk.format {
+                trunk::normalise(request, format, config.plan);
+            }
+            if let Some(uri) = self.owners(arrived).called_by_trunk(&request.uri)? {
+                request.uri = uri;
+            }
         }
         let emergency = emergency::number(request, &config).filter(|_| !arrived.is_for_a_dialog);
         // The REGISTER of an IMS core tells of a registration there, and makes none here.
@@ -162,7 +174,7 @@ impl Admission {
             claims::align_to(request, arrived.is_for_a_dialog, &config);
         }
         self.clean(&mut request.headers, arrived.source);
-        claims::assert(&mut request.headers, identity);
+        claims::assert(&mut request.headers, identity, admitted.asserted.take());
         if identity.is_proven {
             self.login.write_fingerprint(request);
         }
@@ -184,8 +196,13 @@ impl Admission {
         arrived: &Arrived,
         stats: &mut Stats,
     ) -> Result<(), Stop> {
-        if request.method == Method::Refer && !self.is_open_to(arrived.source) {
+        // Only a REFER that another call has passed through the hairpin has an identity already.
+        if request.method == Method::Refer
+            && !self.is_open_to(arrived.source)
+            && !request.headers.contains(&identity::HEADER)
+        {
             let target = referred_to(request)?;
+            let mut identity = Identity { is_barred: true, ..Identity::default() };
             if !self.config.is_ours(&target) || Dialled::by(&target) != Dialled::Name {
                 let (_, admitted) = self.reach(request, &target, arrived, stats)?;
                 if let Some(uri) =
@@ -193,17 +210,52 @@ impl Admission {
                 {
                     request.headers.set(HeaderName::ReferTo, format!("<{uri}>"));
                 }
+                identity = admitted.identity;
             }
+            identity.write(&mut request.headers);
         }
         self.clean(&mut request.headers, arrived.source);
         Ok(())
+    }
+
+    fn owners<'a>(&'a self, arrived: &'a Arrived) -> Owners<'a> {
+        Owners { config: &self.config, known: &self.known, arrived }
+    }
+
+    /// Another call has said who this is. A transfer counts against the bounds of its user.
+    fn of_hairpin(
+        &self,
+        request: &mut Request,
+        arrived: &Arrived,
+        stats: &mut Stats,
+    ) -> Result<Admitted, Stop> {
+        let config = &*self.config;
+        let identity = Identity::of(&request.headers).filter(|it| it.dialled_by.is_some());
+        let mut identity = identity.ok_or_else(|| forbidden("Not From A Call"))?;
+        identity.is_emergency = emergency::number(request, config).is_some();
+        identity.is_barred &= !identity.is_emergency && !arrived.is_for_a_dialog;
+        let mut admitted = Admitted::default();
+        if let Some(uri) = identity.user.as_ref().filter(|_| identity.is_proven)
+            && let Some(name) = uri.parse().ok().and_then(|uri| config.name_of(&uri))
+        {
+            let user = self.known.user(arrived, &name, stats)?;
+            let user = user.ok_or_else(|| forbidden("User Is Gone"))?;
+            let number = user.number.as_ref().map(|it| format!(", <tel:{it}>")).unwrap_or_default();
+            request.headers.set(HeaderName::PAssertedIdentity, format!("<{uri}>{number}"));
+            let is_counted = user.bounds != Bounds::default() && !identity.is_emergency;
+            admitted
+                .quotas
+                .extend(is_counted.then(|| Quota::new(LabelKind::User, uri, user.bounds)));
+        }
+        identity.write(&mut request.headers);
+        Ok(Admitted { identity, ..admitted })
     }
 
     fn of_peer(&self, request: &Request, peer: &TrustedPeer) -> Admitted {
         let is_barred = !self.config.lets_peer_dial(peer, &request.uri);
         let asserted = claims::asserted(&request.headers);
         let identity = Identity { asserted, is_barred, ..Identity::default() };
-        Admitted { identity, bounds: peer.bounds, quotas: Vec::new() }
+        Admitted { identity, bounds: peer.bounds, ..Admitted::default() }
     }
 
     fn prove(
@@ -267,15 +319,21 @@ impl Admission {
             Method::Refer => Some(referred_to(request)?),
             _ => None,
         };
-        let (name, admitted) = match target {
+        let before = *stats;
+        let ((name, user), mut admitted) = match target {
             Some(target) => self.reach(request, &target, arrived, stats)?,
             None => {
                 let (name, user) = self.prove(request, arrived, stats)?;
                 let admitted = proven(&name, &user);
-                (name, admitted)
+                ((name, user), admitted)
             }
         };
+        let meant = self.owners(arrived).meant_by(request, &name.domain);
+        if let Some(uri) = meant.inspect_err(|_| *stats = before)? {
+            request.uri = uri;
+        }
         let config = &*self.config;
+        admitted.asserted = numbers::asserted(&mut request.headers, &user, config);
         claims::check_from(&mut request.headers, &name, (config, config.wrong_from), stats)?;
         Ok(admitted)
     }
@@ -287,7 +345,7 @@ impl Admission {
         target: &Uri,
         arrived: &Arrived,
         stats: &mut Stats,
-    ) -> Result<(Name, Admitted), Stop> {
+    ) -> Result<((Name, Arc<User>), Admitted), Stop> {
         let before = *stats;
         let (name, user) = self.prove(request, arrived, stats)?;
         let mut admitted = proven(&name, &user);
@@ -312,7 +370,7 @@ impl Admission {
             }
             admitted.identity.is_barred = true;
         }
-        Ok((name, admitted))
+        Ok(((name, user), admitted))
     }
 
     /// Whether the target is for an application to answer: a name, an extension, or a user.
@@ -363,13 +421,16 @@ impl Admission {
             && self.known.nearness(arrived, &name, sender, true, stats)? != Nearness::Elsewhere
         {
             by_address.identity.user = Some(name.uri().to_string());
+            let number = self.known.last_heard_of(arrived, &name)?.and_then(|it| it.number.clone());
+            by_address.asserted = number.map(|number| format!("<{}>, <tel:{number}>", name.uri()));
         }
         let has_credentials = self.login.has_credentials(request);
         let refusal = match has_credentials.then(|| self.prove(request, arrived, stats)) {
             Some(Ok((name, user))) => {
                 let rules = (&*config, WrongFrom::Corrected);
+                let asserted = numbers::asserted(&mut request.headers, &user, &config);
                 claims::check_from(&mut request.headers, &name, rules, stats)?;
-                return Ok(proven(&name, &user));
+                return Ok(Admitted { asserted, ..proven(&name, &user) });
             }
             Some(Err(waits @ Stop::Waits(..))) => return Err(waits),
             Some(Err(refusal)) => Some(refusal),
@@ -416,7 +477,7 @@ fn proven(name: &Name, user: &User) -> Admitted {
         false => name.uri().to_string(),
     });
     let identity = Identity { user: uri, is_proven: true, ..Identity::default() };
-    Admitted { identity, bounds: user.bounds, quotas: Vec::new() }
+    Admitted { identity, bounds: user.bounds, ..Admitted::default() }
 }
 
 /// RFC 3515 §2.4.1: "A REFER request MUST contain exactly one Refer-To header field value."

@@ -3,6 +3,7 @@
 mod calling;
 mod ims;
 mod logging_in;
+mod numbers;
 mod trunks;
 
 use std::net::SocketAddr;
@@ -110,12 +111,19 @@ impl Office {
 
     fn answer(&mut self, question: Question, until: Instant) {
         match (question, &self.users) {
-            (Question::WhoIs(name), Some(users)) => {
+            (Question::WhoIs(asked), Some(users)) => {
+                let mut name = asked.clone();
+                if name.name == "77" {
+                    name.name = "bob".into();
+                }
+                let numbers = ["+4930777", "+4930778"].iter().filter(|_| name.name == "bob");
+                let numbers = numbers.map(|it| (*it).into()).collect();
                 let mut hashes = Hashes::of(&name.name, &name.domain, RIGHT);
                 hashes.md5.take_if(|_| name.name == "modern");
                 let dial = if name.name == "bob" { vec!["+44".into()] } else { Vec::new() };
-                let user = User { hashes, dial, domain: name.domain.clone(), ..User::default() };
-                self.stage.is(self.now, &name, users.contains(&&*name.name).then(|| user.into()));
+                let (is_known, Name { name, domain }) = (users.contains(&&*name.name), name);
+                let user = User { name, domain, hashes, dial, numbers, ..User::default() };
+                self.stage.is(self.now, &asked, is_known.then(|| user.into()));
             }
             (Question::WhereIs(name), Some(_)) => self.stage.is_at(self.now, &name, &[]),
             (_, None) => self.now = until,
@@ -204,5 +212,5 @@ fn the_host_of_a_listener_is_ours_in_the_uri_and_any_host_in_the_first_route() {
             + "Route: <sip:edge1.test:5061;transport=tls;lr>\n";
         assert_eq!(office.send_as(DESK, &text, "alice", RIGHT), status);
     }
-    assert!(office.shows("INVITE sip:bob@sip.test;user=ip "));
+    assert!(office.shows("INVITE sip:bob@d.test;user=ip "));
 }

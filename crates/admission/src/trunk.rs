@@ -5,7 +5,8 @@ use std::fmt::Debug;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use sip_message::{Request, Uri};
+use sip_message::{HeaderName, NameAddr, Request, Uri};
+use telephone::{Format, Number, Plan};
 
 /// The addresses that the DNS gives for a carrier. The shell keeps them up to date.
 pub trait Found: Debug + Send + Sync {
@@ -20,6 +21,8 @@ pub struct TrunkPeer {
     pub found: Arc<dyn Found>,
     /// The number that was called is in To, and the Request-URI names the account.
     pub is_called_in_to: bool,
+    /// How it writes numbers; `None` if they are passed on as they come.
+    pub format: Option<Format>,
 }
 
 /// The name of the trunk whose registered Contact a request was sent to.
@@ -36,4 +39,26 @@ pub(crate) fn called_in_to(request: &Request) -> Option<Uri> {
     let (scheme, user) = (request.uri.scheme(), to.user()?);
     let rest = request.uri.as_bytes()[scheme.len() + 1..].splitn(2, |byte| *byte == b'@').last()?;
     Uri::parse(&[scheme, b":", user, b"@", rest].concat().into()).ok()
+}
+
+/// Writes the called and the calling number with `+`.
+pub(crate) fn normalise(request: &mut Request, format: Format, plan: Plan) {
+    let with_plus = |uri: &Uri| {
+        let number = Number::in_uri(uri, plan)?.sent_as(format);
+        telephone::with_number(uri, &number.canonical()).filter(|_| number.is_public())
+    };
+    if let Some(uri) = with_plus(&request.uri) {
+        request.uri = uri;
+    }
+    // From has to go back in the responses as it came, so the number is asserted beside it.
+    let asserted = request.headers.addresses(HeaderName::PAssertedIdentity).unwrap_or_default();
+    let mut all =
+        if asserted.is_empty() { Vec::from_iter(request.headers.from()) } else { asserted };
+    if let Some(first) = all.first_mut()
+        && let Some(uri) = with_plus(&first.uri).filter(|it| it.as_bytes() != first.uri.as_bytes())
+    {
+        *first = NameAddr::new(uri);
+        let lines: Vec<_> = all.iter().map(NameAddr::print).collect();
+        request.headers.set(HeaderName::PAssertedIdentity, lines.join(&b", "[..]));
+    }
 }

@@ -36,7 +36,7 @@ impl Name {
 /// One user.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct User {
-    /// The user part of the address, and the name to log in with.
+    /// The user part of the address.
     pub name: String,
     /// In lower case. It is the realm, too.
     pub domain: String,
@@ -46,6 +46,20 @@ pub struct User {
     pub bounds: Bounds,
     /// Destinations besides the home prefixes; see [`read_destination`](crate::read_destination).
     pub dial: Vec<String>,
+    /// The MD5 hash for the login name `name@domain`, where the password itself is known.
+    pub with_domain: Hashes,
+    /// The public numbers that the user may show, with their `+`.
+    pub numbers: Vec<String>,
+    /// The one that is shown unless the phone or the trunk names another.
+    pub number: Option<String>,
+}
+
+impl User {
+    /// The directory finds a user by a number or a login name, too. This is its own name.
+    #[must_use]
+    pub fn own_name(&self) -> Name {
+        Name { name: self.name.clone(), domain: self.domain.clone() }
+    }
 }
 
 /// Hashes of `name:domain:password` in lower-case hexadecimal (RFC 7616 §3.4.2).

@@ -36,6 +36,8 @@ pub struct Admitted {
     pub bounds: Bounds,
     /// Each of these must have room for its call.
     pub quotas: Vec<Quota>,
+    /// The P-Asserted-Identity of a user, if it has a number.
+    pub asserted: Option<String>,
 }
 
 /// The bounds on the calls that have one label.

@@ -7,9 +7,16 @@ pub mod faulty;
 pub mod lamp;
 pub mod lines;
 pub mod menu;
+pub mod mwi;
 pub mod notifier;
 pub mod packages;
 pub mod redirect;
 pub mod registrar;
 pub mod ring;
+pub mod transfer;
 pub mod voicemail;
+
+/// A parameter or a header of a URI without its escapes.
+fn unescaped(text: &str) -> Option<String> {
+    Some(percent_encoding::percent_decode_str(text).decode_utf8().ok()?.into())
+}

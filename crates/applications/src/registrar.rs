@@ -50,6 +50,8 @@ pub struct Config {
     pub contacts_max: usize,
     /// When a user has no room for a new binding, the oldest one goes. Otherwise it is refused.
     pub evicts: bool,
+    /// Apps are woken by a push, and are told so (RFC 8599 §5.6.1).
+    pub has_push: bool,
     /// Path is kept, and named in the answer (RFC 3327). Otherwise it is ignored.
     pub has_path: bool,
     /// Every request for a user gets a 302. Otherwise only an INVITE does, by which the service
@@ -67,6 +69,7 @@ impl Default for Config {
             refresh: u32::MAX,
             contacts_max: 8,
             evicts: false,
+            has_push: false,
             has_path: false,
             redirects: true,
         }
@@ -104,6 +107,13 @@ impl Registrar {
             Ok((ok, bindings)) => with_bindings(ok, &bindings, self.config.refresh),
             Err(refusal) => return Decision::Respond(refusal),
         };
+        if self.config.has_push
+            && let Some(contact) = request.headers.parsed_contact()
+            && let Some(Some(provider)) = contact.uri.param("pn-provider")
+        {
+            let capability = [b"*;+sip.pns=\"", &provider[..], b"\""].concat();
+            reply.headers.push(HeaderName::parse(b"Feature-Caps"), capability);
+        }
         // RFC 3327 §5.3: the answer has the Path of the request.
         for path in request.headers.get_all(&HeaderName::Path).filter(|_| self.config.has_path) {
             reply.headers.push(HeaderName::Path, path.clone());

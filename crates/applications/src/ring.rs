@@ -2,7 +2,7 @@
 //! takes is forwarded, and at last refused with the reason.
 //!
 //! All that it knows comes from two services: who is a user, and which phones are registered.
-//! Deliberately absent: keeping a message for later, and following the redirect of a phone.
+//! Deliberately absent: keeping a message for later.
 
 mod address;
 mod forward;
@@ -58,6 +58,8 @@ pub struct Ring {
     pub has_relays: bool,
     /// What calls show of the users who get them; see [`Ring::deployed`].
     pub shown: Option<Shown>,
+    /// The service that wakes a sleeping app (RFC 8599).
+    pub push: Option<String>,
     /// Without it, users forward their calls anywhere.
     #[serde(skip)]
     pub may_dial: Option<MayDial>,
@@ -100,9 +102,10 @@ impl Application for Ring {
             let user = self.local(&request.caller.uri).filter(|_| request.caller.proven);
             hunt.lamp = Some(Lamp::of_callee(request, user.map(|user| user.resource())));
         }
+        hunt.from = self.caller_id(request);
+        hunt.called = called.as_ref().map(Address::uri).unwrap_or_default();
         hunt.ahead.extend(called.map(|dialled| {
-            let named = self.owner_of(&dialled.name);
-            let to = named.and_then(|target| self.target(target, &dialled));
+            let to = self.owner(&dialled);
             Stop { is_dialled: to.is_none(), to: to.unwrap_or(dialled.uri()), ..Stop::default() }
         }));
         // The reply begins the hunt.
@@ -162,6 +165,7 @@ impl Turn<'_, '_> {
                 self.on_user(entry(reply))
             }
             Event::Replied("user", reply) => self.on_user(entry(reply)),
+            Event::Replied("redirect", reply) => self.follow_redirect(entry(reply)),
             Event::Replied("phones", Ok(found)) => self.on_phones(found),
             // A registration that cannot be read now is not the same as none.
             Event::Replied("phones", Err(_)) => self.missed(Miss::Unreadable),
@@ -187,6 +191,9 @@ impl Turn<'_, '_> {
             return self.leave_office();
         }
         let entry = entry.unwrap_or_default();
+        if !self.hunt.reach(&entry) {
+            return self.missed(Miss::Loop);
+        }
         self.hunt.at.ring_s = entry.ring_s;
         self.hunt.is_in_order = entry.ring.as_deref() == Some("in_order");
         if !self.hunt.is_message {

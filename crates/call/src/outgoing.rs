@@ -2,7 +2,7 @@
 //!
 //! 1. [`policy`]: may its sender make Rehome send this there?
 //! 2. the headers that applications have set, which are the operator's word;
-//! 3. the caller's identity as its trunk wants it, and the mark for the STIR/SHAKEN signature;
+//! 3. the caller's identity for a trunk or the hairpin, and the mark for the STIR/SHAKEN signature;
 //! 4. TLS for `sips`.
 //!
 //! It is then printed for its transaction. Media and PRACK follow at the end of the step, because
@@ -11,6 +11,7 @@
 pub(crate) mod address;
 mod caller_id;
 pub(crate) mod compose;
+pub(crate) mod hairpin;
 mod party;
 pub(crate) mod plain_bye;
 pub(crate) mod policy;
@@ -84,6 +85,7 @@ pub(crate) fn request(step: &mut Stepper<'_>, launch: &mut Launch) -> Staged {
         step.env.setting,
     );
     if !is_in_dialog {
+        hairpin::prepare(&mut step.call.crossing, leg, &mut step.dials_as, outgoing);
         stir_shaken::mark(step, leg, purpose, &mut outgoing.request);
     }
     let has_way = is_in_dialog || sips::secure(step.call, purpose, outgoing);

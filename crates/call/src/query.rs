@@ -14,6 +14,7 @@ pub(crate) mod routes;
 pub(crate) mod schema;
 pub(crate) mod status;
 pub(crate) mod summary;
+mod transferee;
 pub(crate) mod veto;
 
 use vocab::Peer;

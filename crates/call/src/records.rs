@@ -2,6 +2,7 @@
 //! trunks, subscriptions and resources.
 
 pub(crate) mod bindings;
+mod mwi;
 mod outage;
 pub mod registrations;
 pub(crate) mod resource;

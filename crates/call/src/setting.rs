@@ -43,6 +43,8 @@ const BYE_CHALLENGERS_MAX: usize = 64;
 /// the lowest version that can read it: fields that an older version may pass over do not raise it.
 /// No record has schema 5: it announces [`Input::Resume`](crate::Input::Resume).
 pub const SCHEMA: u32 = 5;
+/// The engines that announce this schema know the hairpin.
+const SCHEMA_HAIRPIN: u32 = 5;
 
 /// In place of the number of a servlet: no servlet hears of this leg or request.
 pub(crate) const NO_SERVLET: u16 = u16::MAX;
@@ -223,6 +225,18 @@ impl Setting {
     /// Whether an address is trusted more than the phones of users are.
     pub(crate) fn is_trusted(&self, address: std::net::SocketAddr) -> bool {
         self.rules.as_ref().is_some_and(|it| it.has_users() && it.peers.at(address).is_some())
+    }
+
+    /// Whether calls may go through the hairpin. Older engines would send those to the network.
+    pub(crate) fn moves_calls(&self) -> bool {
+        self.schema_max >= SCHEMA_HAIRPIN && self.deployed(interface::identity::TRANSFER).is_some()
+    }
+
+    /// Whether an application that dials this URI means a user or a route of ours.
+    pub(crate) fn is_hairpinned(&self, uri: &sip_message::Uri) -> bool {
+        uri.port().is_none_or(|port| port == self.edge.port)
+            && self.rules.as_ref().is_some_and(|rules| rules.domain_of(uri).is_some())
+            && self.moves_calls()
     }
 
     /// What the wall clock shows at a moment, in milliseconds since 1970.

@@ -28,6 +28,10 @@ pub(crate) struct Stepper<'a> {
     pub(crate) is_aimed: bool,
     /// How the phone that has that dialog is reached.
     pub(crate) aimed_at: Option<Destination>,
+    /// Who the next INVITE through the hairpin is admitted as.
+    pub(crate) dials_as: Option<Box<interface::identity::Identity>>,
+    /// The Contact of the 3xx that is this step's input.
+    pub(crate) redirection: Option<Bytes>,
     pub(crate) effects: Outbox,
     /// A servlet has just named the next hop of the leg that is about to begin.
     pub(crate) routed: Option<Routed>,
@@ -83,6 +87,8 @@ pub(crate) fn stepper<'a>(call: &'a mut Call, now: Instant, setting: &'a Setting
         call,
         is_aimed: false,
         aimed_at: None,
+        dials_as: None,
+        redirection: None,
         effects: Outbox::default(),
         routed: None,
         has_media: false,

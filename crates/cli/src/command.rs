@@ -111,7 +111,7 @@ pub enum Command {
     /// Ask a balancer, or name the engines of all sites. Those that do not answer are named on
     /// stderr, and the exit status is then 3.
     #[command(after_help = "Examples:\n  rehome cdrs --admin http://127.0.9.1:8080 --from 2h\n  \
-        rehome cdrs --from 2026-11-01 --to 2026-12-01 --json > november.jsonl\n  \
+        rehome cdrs --from 2026-11-01 --to 2026-12-01 --csv > november.csv\n  \
         rehome cdrs --admin http://10.0.0.5:8080,http://10.1.0.5:8080")]
     Cdrs(CdrsArguments),
     /// Ends a call, a registration or a subscription, or all of a user's. Any engine takes it.

@@ -11,6 +11,7 @@ pub mod demo;
 mod local;
 mod print;
 mod progress;
+pub mod sheet;
 mod tls;
 
 use std::process::ExitCode;

@@ -88,6 +88,8 @@ pub struct Engine {
     /// When the input came that is being worked.
     pub(crate) now: Instant,
     pub(crate) delayed: Delayed,
+    /// What calls have sent to [`vocab::HAIRPIN`]. It is empty again when an input is handled.
+    pub(crate) hairpinned: std::collections::VecDeque<Bytes>,
     pub(crate) takes: Takes,
     pub(crate) on_step: Option<OnStep>,
     pub(crate) planted: Option<Planted>,
@@ -122,6 +124,7 @@ impl Engine {
             own_answers: VecDeque::new(),
             now: Instant(0),
             delayed: Delayed::default(),
+            hairpinned: std::collections::VecDeque::new(),
             takes: Takes::All,
             on_step: None,
             planted: None,
@@ -144,6 +147,7 @@ impl Engine {
         }
         prune(self, now);
         match input {
+            Input::Datagram { source, .. } if source.is_hairpin() => self.stats.malformed += 1,
             Input::Datagram { source, bytes, offered_by } => {
                 let origin = offered_by.map_or(Origin::Outside, Origin::Offered);
                 let mark = receipt::wanted(source, &bytes);
@@ -205,12 +209,16 @@ impl Engine {
             Input::Changed(config) => self.change(now, *config),
             Input::Wake => self.on_wake(now),
         }
-        self.serve_lookups(now);
-        while entering::go_on(self, now) {
+        loop {
             self.serve_lookups(now);
-        }
-        if sending::is_due(self, now) {
-            sending::serve(self, now);
+            while entering::go_on(self, now) {
+                self.serve_lookups(now);
+            }
+            if sending::is_due(self, now) {
+                sending::serve(self, now);
+            }
+            let Some(bytes) = self.hairpinned.pop_front() else { return };
+            self.on_datagram(now, (vocab::HAIRPIN.into(), None), bytes, Origin::Outside);
         }
     }
 

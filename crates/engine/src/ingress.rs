@@ -102,7 +102,7 @@ fn take_request(
         // The forwarder noted the source, below its own Via.
         Origin::Forwarded(_) => is_admitted = forward::take_hop_off(&mut request, &setting.secret),
     }
-    if !is_admitted {
+    if !is_admitted && !source.is_hairpin() {
         request.headers.remove(&interface::identity::HEADER);
     }
     let identity = identify(&request, &setting.secret);
@@ -138,6 +138,8 @@ fn take_response(
             Some((to, bytes)) => Ingress::Through(to, bytes),
             None => Ingress::Stray,
         },
+        // A record that only nudges another one has no transaction for the response.
+        Returning::Stray if source.is_hairpin() => Ingress::Nothing,
         Returning::Stray => Ingress::Stray,
     }
 }

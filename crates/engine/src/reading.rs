@@ -216,7 +216,7 @@ impl Engine {
         let Content::Sip(Message::Request(request), _) = &mut arrival.content else { return };
         let secret = &self.config.setting.secret;
         let aim = match found {
-            Found::Record(record) => step::aim(of, &record, request, now, secret),
+            Found::Record(record) => step::aim(of, &record, request, now, &self.config.setting),
             Found::Nothing => Aim::Nobody,
             Found::Unknown => Aim::Unreadable,
         };

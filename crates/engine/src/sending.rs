@@ -34,6 +34,7 @@ pub(crate) fn send(engine: &mut Engine, to: Destination, bytes: Bytes) {
     match to {
         // The ACK of the engine's own 503.
         Destination::Peer(to) if to.addr == NOBODY => {}
+        Destination::Peer(to) if to.is_hairpin() => engine.hairpinned.push_back(bytes),
         Destination::Peer(to) => {
             // A dialog knows a carrier by its address, and certificates seldom have one. If the
             // connection has to be opened again, the name of that next hop is what it proves.

@@ -15,7 +15,7 @@ use interface::host::said;
 use sip_message::{Message, Request};
 use tier_protocol::quarantine::shortened;
 use tier_protocol::{Hint, Phase, Record, RecordHeader, SCHEMA_WHOLE, Veto};
-use vocab::{CallKey, Instant, Label, TokenSecret};
+use vocab::{CallKey, Instant, Label};
 
 use crate::arrival::{Arrival, Content};
 use crate::bounds::{Bounds, Hindrance};
@@ -256,12 +256,17 @@ pub(crate) fn aim(
     record: &Record,
     request: &Request,
     now: Instant,
-    secret: &TokenSecret,
+    setting: &call::Setting,
 ) -> Aim {
+    let secret = &setting.secret;
     let aimed = catch_unwind(AssertUnwindSafe(|| {
         let (call, _) = decode(of, record, now)?;
         let aimed = call.aim(request, secret);
-        Ok::<_, Failure>(aimed.map(|aimed| (call.way_to(&aimed, secret), aimed)))
+        let way = |aimed: &Request| match call.takes_itself(aimed, setting) {
+            true => Some(vocab::HAIRPIN.into()),
+            false => call.way_to(aimed, secret),
+        };
+        Ok::<_, Failure>(aimed.map(|aimed| (way(&aimed), aimed)))
     }));
     match aimed {
         Ok(Ok(Some((to, request)))) => Aim::At(Box::new(request), to),

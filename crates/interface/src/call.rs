@@ -63,6 +63,13 @@ impl<S> Call<'_, S> {
         self.container.replacing(leg)
     }
 
+    /// At `Failed` after a 3xx: the URI of its first Contact. Nobody has checked whether the callee
+    /// may dial that.
+    #[must_use]
+    pub fn redirection(&self) -> Option<String> {
+        self.container.redirection()
+    }
+
     /// Decides about a caller that still waits, also after a leg has failed.
     pub fn decide(&mut self, begin: Begin) -> Result<(), Refused> {
         self.container.act(match begin {
@@ -95,7 +102,14 @@ impl<S> Call<'_, S> {
     /// Lets two legs talk. A leg may be linked with many that ring: the first one to answer wins,
     /// and the others are cancelled. Whomever either leg talked with before is put on hold.
     pub fn link(&mut self, one: &str, other: &str) -> Result<(), Refused> {
-        self.container.act(Action::Link { one: one.into(), other: other.into() })
+        self.link_keeping(one, other, &[])
+    }
+
+    /// As [`Self::link`], but the legs in `keep` outlive the other one. At `Ended` such a leg needs
+    /// something to wait for, or it ends after all.
+    pub fn link_keeping(&mut self, one: &str, other: &str, keep: &[&str]) -> Result<(), Refused> {
+        let keep = keep.iter().map(|leg| (*leg).into()).collect();
+        self.container.act(Action::Link { one: one.into(), other: other.into(), keep })
     }
 
     /// Answers the request of [`Event::Request`](crate::Event::Request), or a caller that waits.

@@ -94,6 +94,11 @@ pub trait Container {
     fn replacing(&self, _leg: &str) -> Option<crate::Target> {
         None
     }
+
+    /// See [`Call::redirection`].
+    fn redirection(&self) -> Option<String> {
+        None
+    }
 }
 
 /// What came of a callback.

@@ -26,6 +26,12 @@ pub const FINGERPRINT: &str = "fingerprint";
 /// and perhaps a space and an attestation; these become part of the caller's identity.
 pub const VERDICT: &str = "Rehome-Verstat";
 
+/// The application that carries out a REFER in the place of a party that cannot.
+pub const TRANSFER: &str = "rehome.transfer";
+
+/// The application that sends MWI to phones which do not subscribe.
+pub const MWI: &str = "rehome.mwi";
+
 /// The text of one word in the value of the header.
 #[must_use]
 pub fn word<'a>(value: &'a [u8], name: &str) -> Option<&'a str> {
@@ -51,6 +57,8 @@ pub struct Identity {
     pub asserted: Option<String>,
     /// The URI of the party whose dialog the request replaces or joins.
     pub replaces_at: Option<String>,
+    /// The application of another call that has dialled this one through the hairpin.
+    pub dialled_by: Option<String>,
     /// The address that it came from.
     pub source: Option<IpAddr>,
     /// The user gave a password. In an emergency, the address of the user's phone is enough.
@@ -80,6 +88,7 @@ impl Identity {
                 ("peer", name) => identity.peer = Some(name.into()),
                 ("asserted", uri) => identity.asserted = Some(uri.into()),
                 ("replaces-at", uri) => identity.replaces_at = Some(uri.into()),
+                ("dialled-by", name) => identity.dialled_by = Some(name.into()),
                 ("source", address) => identity.source = address.parse().ok(),
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
@@ -99,6 +108,7 @@ impl Identity {
             ("peer=", self.peer.as_deref()),
             ("asserted=", self.asserted.as_deref()),
             ("replaces-at=", self.replaces_at.as_deref()),
+            ("dialled-by=", self.dialled_by.as_deref()),
             ("source=", source.as_deref()),
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),

@@ -205,6 +205,9 @@ pub enum Action {
         one: String,
         /// The name of another leg.
         other: String,
+        /// Those of the two that outlive the other one.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        keep: Vec<String>,
     },
     /// Answers the request of this step, or the waiting caller.
     Answer {

@@ -342,6 +342,7 @@ fn applications(config: &Config) -> Vec<Arc<dyn Application>> {
     all.extend(registrar.map(|section| -> Arc<dyn Application> {
         let mut settings = section.resolved();
         settings.redirects = config.users.is_none();
+        settings.has_push = config.ring.as_ref().is_some_and(|ring| ring.push.is_some());
         Arc::new(Registrar::new(settings))
     }));
     let Some(header) = config.test.panic_on.as_deref().filter(|_| config.test.allow_faults) else {

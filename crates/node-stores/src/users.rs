@@ -9,11 +9,14 @@
 //! a file, a database or LDAP ────► a thread ─► Cache ─┴─► applications (`interface::USERS`)
 //! ```
 
+mod aliases;
+mod assigned;
 mod cache;
 mod change;
 mod database;
 pub(crate) mod edit;
 mod emptied;
+mod import;
 mod journal;
 mod ldap;
 mod manage;
@@ -29,7 +32,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use admin_api::DirectoryStatus;
-use admission::{Bounds, Name};
+use admission::{Bounds, Hashes, Name};
+use applications::ring::Address;
 use call::{Question, Replied, Whom};
 use node_config::Config;
 use node_config::sections::users::account::{self, Account, Accounts};
@@ -37,8 +41,10 @@ use node_config::sections::users::{Users, entries};
 use serde_json::{Value, json};
 use sip_message::Uri;
 
+use assigned::Assigned;
 use cache::Cache;
 use database::Database;
+pub use import::{Imported, Sheet};
 pub use journal::Journal;
 pub use manage::{Listing, Manager, Password, Written, random_password};
 pub use replicated::account_of;
@@ -50,6 +56,7 @@ pub struct Directory {
     domains: Vec<String>,
     /// The first that has a user counts.
     sources: Vec<Arc<Cache>>,
+    assigned: Assigned,
     known: u64,
     unknown: u64,
     unanswered: u64,
@@ -58,7 +65,8 @@ pub struct Directory {
 }
 
 enum Found {
-    User(Account),
+    /// With its address.
+    User(String, Box<Account>),
     Nobody,
     /// The database has not answered since this process started.
     NotYet,
@@ -91,7 +99,8 @@ impl Directory {
                 folder.map(|it| snapshot::Snapshot::new(it, &database.name, section, &domains));
             sources.push(watch::database(database, domains.clone(), snapshot)?);
         }
-        Ok(Self { section: section.clone(), domains, sources, ..Self::default() })
+        let assigned = Assigned::of(config);
+        Ok(Self { section: section.clone(), domains, sources, assigned, ..Self::default() })
     }
 
     /// Takes the `[[user]]` entries and the bounds of a changed configuration. It reads no file.
@@ -111,40 +120,62 @@ impl Directory {
         } else {
             first.replace(accounts);
         }
-        self.section = section.clone();
+        (self.section, self.assigned) = (section.clone(), Assigned::of(config));
     }
 
+    /// The user who has this name, number or login name.
     fn find(&mut self, name: &str, domain: &str) -> Found {
-        let address = account::address(name, domain);
         let is_ours = self.domains.iter().any(|ours| ours.eq_ignore_ascii_case(domain));
-        for source in self.sources.iter().filter(|_| is_ours) {
+        let found = match is_ours.then(|| self.at(account::address(name, domain))) {
+            Some(Found::User(address, account)) => Found::User(address, account),
+            Some(missing) => self.owner(name, domain).map_or(missing, |owner| self.at(owner)),
+            None => Found::Nobody,
+        };
+        *match found {
+            Found::User(..) => &mut self.known,
+            Found::Nobody => &mut self.unknown,
+            Found::NotYet => &mut self.unanswered,
+        } += 1;
+        found
+    }
+
+    fn at(&self, address: String) -> Found {
+        for source in &self.sources {
             match source.with(|accounts| accounts.get(&address).cloned()) {
-                Some(Some(account)) => {
-                    self.known += 1;
-                    return Found::User(account);
-                }
+                Some(Some(account)) => return Found::User(address, account.into()),
                 Some(None) if !source.is_restored() => {}
-                Some(None) | None => {
-                    self.unanswered += 1;
-                    return Found::NotYet;
-                }
+                Some(None) | None => return Found::NotYet,
             }
         }
-        self.unknown += 1;
         Found::Nobody
+    }
+
+    fn owner(&self, name: &str, domain: &str) -> Option<String> {
+        let keys = [Some(account::address(name, domain)), self.assigned.key(name, domain)];
+        let listed = |key: &String| self.sources.iter().find_map(|source| source.owner(key));
+        let with_domain = name.split_once('@').filter(|(_, its)| *its == domain);
+        self.assigned
+            .owner(name, domain)
+            .or_else(|| keys.iter().flatten().find_map(listed))
+            .or_else(|| with_domain.map(|_| name.into()))
     }
 
     /// What the engine is told of somebody who logs in; nothing while it cannot be known.
     pub fn who_is(&mut self, name: Name) -> Option<engine::Input> {
-        let account = match self.find(&name.name, &name.domain) {
-            Found::User(account) => account,
+        let (address, account) = match self.find(&name.name, &name.domain) {
+            Found::User(address, account) => (address, *account),
             Found::Nobody => return Some(engine::Input::Is(name, None)),
             Found::NotYet => return None,
         };
+        let (own, domain) = address.rsplit_once('@')?;
+        let public = || account.numbers.iter().filter(|number| number.starts_with('+'));
         let user = admission::User {
-            name: name.name.clone(),
-            domain: name.domain.clone(),
+            name: own.into(),
+            domain: domain.into(),
             hashes: revoked::hashes(&account),
+            with_domain: Hashes { md5: account.md5_with_domain.map(account::digits), sha256: None },
+            numbers: public().chain(self.assigned.numbers_of(&address)).cloned().collect(),
+            number: public().next().cloned(),
             bounds: Bounds {
                 calls_max: account.calls_max.or(Some(self.section.calls_max)),
                 calls_per_minute: account.calls_per_minute.or(Some(self.section.calls_per_minute)),
@@ -178,10 +209,22 @@ impl Directory {
         let is_outside = name.starts_with('+')
             || self.section.home_prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
         match self.find(&name, &domain) {
-            Found::User(Account { forward, ring, ring_s, relay, dial, .. }) => Some(json!({
-                "known": true, "forward": forward, "ring": ring, "ring_s": ring_s, "relay": relay,
-                "dial": dial,
-            })),
+            Found::User(address, account) => {
+                let Account { forward, ring, ring_s, relay, dial, numbers, .. } = *account;
+                let mut entry = json!({
+                    "known": true, "forward": forward, "ring": ring, "ring_s": ring_s,
+                    "relay": relay, "dial": dial,
+                });
+                if address != account::address(&name, &domain) {
+                    let (name, domain) = address.rsplit_once('@')?;
+                    entry["owner"] =
+                        Address { name: name.into(), domain: domain.into() }.uri().into();
+                }
+                if let Some(number) = numbers.into_iter().find(|number| number.starts_with('+')) {
+                    entry["number"] = number.into();
+                }
+                Some(entry)
+            }
             Found::NotYet if !is_outside => None,
             Found::NotYet | Found::Nobody => Some(json!({
                 "known": false, "forward": [], "ring": "all", "ring_s": null, "relay": null,

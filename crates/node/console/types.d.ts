@@ -201,6 +201,8 @@ export interface Settings {
   ring: string | null;
   ring_s: number | null;
   relay: string | null;
+  numbers?: string[];
+  login?: string;
 }
 
 export interface User {

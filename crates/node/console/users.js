@@ -92,7 +92,8 @@ function edit(overview, user, done) {
     spellcheck: "false",
     placeholder: user ? "stays as it is" : "",
   });
-  const [forward, dial] = [text(old?.forward), text(old?.dial)];
+  const [forward, dial, numbers] = [text(old?.forward), text(old?.dial), text(old?.numbers)];
+  const login = h("input", { autocapitalize: "off", value: old?.login ?? "" });
   const [ringS, callsMax, perMinute] = [
     number(old?.ring_s),
     number(old?.calls_max),
@@ -111,6 +112,8 @@ function edit(overview, user, done) {
   const content = [
     !user && field("Name, or name@domain", name),
     h("div", { class: "fields" }, field("Password", password), generate),
+    field("Logs in as (if that differs)", login),
+    field("Own numbers and extensions (with commas)", numbers),
     field("Forward to (users or numbers, with commas)", forward),
     field("May also dial numbers that begin with", dial),
     h(
@@ -150,6 +153,9 @@ function edit(overview, user, done) {
       calls_per_minute: given(perMinute),
       relay: old?.relay ?? null,
     };
+    // An engine of an older release knows neither key.
+    if (numbers.value || old?.numbers) settings.numbers = list(numbers);
+    if (login.value || old?.login) settings.login = login.value.trim();
     await change(overview, who, "PUT", { settings, password: password.value || null }).finally(
       done,
     );

@@ -1,6 +1,7 @@
 //! `rehome users add`, `list`, `remove` and `check`: asks for passwords and prints what was done.
 
 mod arguments;
+mod sheets;
 
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::process::ExitCode;
@@ -26,9 +27,11 @@ struct Report {
 pub(crate) fn run(command: &Command, compiled: &Compiled) -> ExitCode {
     let common = match command {
         Command::Add(add) => &add.common,
-        Command::List(common) | Command::Remove { common, .. } | Command::Check { common, .. } => {
-            common
-        }
+        Command::List(common)
+        | Command::Export(common)
+        | Command::Import { common, .. }
+        | Command::Remove { common, .. }
+        | Command::Check { common, .. } => common,
     };
     let config = match common.config.as_ref().filter(|file| !deployment::is_deployment(file)) {
         Some(file) => {
@@ -64,6 +67,8 @@ fn carry_out_on(command: &Command, config: &Config) -> Result<Report, String> {
     match command {
         Command::Add(arguments) => add(arguments, users),
         Command::Remove { user, .. } => Ok(written(&users.remove(user)?, "removed from")),
+        Command::Import { file, dry_run, .. } => sheets::import(file, *dry_run, config, users),
+        Command::Export(_) => Ok(sheets::export(users.list()?.users().collect())),
         Command::List(_) => {
             let listing = users.list()?;
             listing.mistakes.iter().for_each(|mistake| eprintln!("warning: {mistake}"));
@@ -155,7 +160,9 @@ fn table(users: &[Value]) -> String {
         return "there is no user yet: `rehome users add` makes one".into();
     }
     let mut lines = vec![String::new(); 1 + users.len()];
-    for key in KEYS.split(' ') {
+    let used =
+        ["numbers", "login"].into_iter().filter(|key| users.iter().any(|it| !it[key].is_null()));
+    for key in KEYS.split(' ').chain(used) {
         let cells = std::iter::once(key.to_owned()).chain(users.iter().map(|it| cell(&it[key])));
         let cells: Vec<String> = cells.collect();
         let width = cells.iter().map(|cell| cell.chars().count()).max().unwrap_or(0);

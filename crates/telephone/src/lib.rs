@@ -16,10 +16,12 @@
 mod number;
 mod plan;
 mod spelling;
+mod uri;
 
-pub use number::Number;
+pub use number::{Format, Number};
 pub use plan::Plan;
 pub use spelling::{NumberError, is_dash, trim};
+pub use uri::{at_host, with_number};
 
 #[cfg(test)]
 mod tests;

@@ -10,6 +10,9 @@ use crate::spelling::{self, NumberError, Source};
 /// A service code with so many digits has a number in it, as in `*67 900 555 0100`.
 const CODE_WITH_NUMBER_DIGITS_MIN: usize = 6;
 
+/// No public number has fewer digits, with its country code.
+const PUBLIC_DIGITS_MIN: usize = 7;
+
 /// A number, an extension or a service code, or a prefix of those. Two are equal if they are
 /// spellings of one number. A text without separators is borrowed, so a call allocates nothing.
 #[derive(Clone, Debug)]
@@ -19,6 +22,19 @@ pub struct Number<'a> {
     scope: Scope,
     /// Where the significant digits begin in `keys`.
     start: usize,
+}
+
+/// How a carrier writes public numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    /// `+4930123456`.
+    Plus,
+    /// `4930123456`.
+    Digits,
+    /// `004930123456`.
+    International,
+    /// `030123456`, and `0044...` abroad.
+    National,
 }
 
 impl<'a> Number<'a> {
@@ -107,6 +123,38 @@ impl<'a> Number<'a> {
         match self.keys.starts_with('+') && self.start == 1 + code.len() {
             true => self.keys().into(),
             false => ["+", code, self.significant()].concat().into(),
+        }
+    }
+
+    /// Whether it has a form with `+`, unlike an extension or a service code.
+    #[must_use]
+    pub fn is_public(&self) -> bool {
+        self.scope != Scope::Local
+    }
+
+    /// The number as a carrier wants it. One that is not public stays as it is.
+    #[must_use]
+    pub fn written(&self, format: Format) -> String {
+        let canonical = self.canonical();
+        let Some(digits) = canonical.strip_prefix('+') else { return canonical.into() };
+        match format {
+            Format::Plus => canonical.into(),
+            Format::Digits => digits.into(),
+            Format::International => [self.plan.prefix(Scope::International), digits].concat(),
+            Format::National => [self.plan.prefix(self.scope), self.significant()].concat(),
+        }
+    }
+
+    /// The number that a carrier with this format means by these keys.
+    #[must_use]
+    pub fn sent_as(self, format: Format) -> Self {
+        let lacks_plus = format == Format::Digits
+            && self.keys.len() >= PUBLIC_DIGITS_MIN
+            && !self.keys.starts_with('0')
+            && self.keys.bytes().all(|key| key.is_ascii_digit());
+        match lacks_plus {
+            true => Self::new(format!("+{}", self.keys).into(), self.plan, Length::Whole),
+            false => self,
         }
     }
 

@@ -125,6 +125,15 @@ impl Plan {
         str::from_utf8(&self.code[..self.length.into()]).expect("a country code is digits")
     }
 
+    /// What is dialled in front of the significant digits.
+    pub(crate) fn prefix(self, scope: Scope) -> &'static str {
+        match scope {
+            Scope::Local => "",
+            Scope::National => self.rules.trunk,
+            Scope::International => self.rules.international,
+        }
+    }
+
     /// The scope of these keys, and their significant digits.
     pub(crate) fn split(self, keys: &str, length: Length) -> (Scope, &str) {
         if let Some(digits) = keys.strip_prefix('+').or_else(|| self.behind_exit(keys)) {

@@ -11,7 +11,7 @@ pub mod token;
 
 pub use id::{CallKey, EngineId, PartitionId, ReplicaId, SLOTS, SiteId, Slot};
 pub use label::{Label, LabelKind};
-pub use peer::{Connection, FLOW_GONE, Flow, Mark, NO_CONNECTION, Peer, Transport};
+pub use peer::{Connection, FLOW_GONE, Flow, HAIRPIN, Mark, NO_CONNECTION, Peer, Transport};
 pub use stamp::{Epoch, LockToken, Stamp, Version, ViewNumber};
 pub use time::{Instant, WallTime};
 pub use token::{SigningKey, Token, TokenKind, TokenSecret};

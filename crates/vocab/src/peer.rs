@@ -5,10 +5,15 @@
 //! with.
 
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::num::NonZeroU64;
 
 use siphasher::sip::SipHasher13;
+
+/// Stands for Rehome itself as the peer of a leg: the engine takes what is sent there as its own
+/// input (decision 50). It lies in the discard prefix of RFC 6666, so no real peer has it.
+pub const HAIRPIN: SocketAddr =
+    SocketAddr::new(IpAddr::V6(Ipv6Addr::new(0x100, 0, 0, 0, 0, 0, 0, 1)), 5060);
 
 /// The reason phrase of the 430 with which an edge answers a request for a connection that it does
 /// not have.
@@ -124,6 +129,12 @@ pub struct Peer {
 }
 
 impl Peer {
+    /// Whether it is [`HAIRPIN`], with whichever port a Via has named.
+    #[must_use]
+    pub fn is_hairpin(self) -> bool {
+        self.addr.ip() == HAIRPIN.ip()
+    }
+
     /// The same way to another address.
     #[must_use]
     pub fn at(self, addr: SocketAddr) -> Self {

@@ -80,8 +80,8 @@ export class Call<State = Record<string, unknown>> {
   }
 
   /** Lets two legs talk. Of many that ring, the first one to answer wins. */
-  link(one: string, other: string): void {
-    this.actions.push({ type: "link", one, other });
+  link(one: string, other: string, options: { keep?: string[] } = {}): void {
+    this.actions.push({ type: "link", one, other, ...options });
   }
 
   /** Answers the request of this event, or the waiting caller. */

@@ -103,6 +103,8 @@ export interface LinkAction {
   one: string;
   /** The name of another leg. */
   other: string;
+  /** Those of the two that outlive the other one. */
+  keep?: string[];
 }
 
 /** Answers the request of this step, or the waiting caller. */

@@ -214,3 +214,15 @@ fn a_nonce_is_good_while_its_secret_is_accepted_and_stale_afterwards() {
     assert_eq!(office.register(DESK, "alice", RIGHT), PASSES);
     assert!(!office.refusal[0].contains("stale"));
 }
+
+#[test]
+fn a_retransmission_may_change_the_version_of_its_sdp_and_nothing_else() {
+    let mut office = Office::new(config());
+    let text = office.request("INVITE sip:bob@d.test", "alice");
+    let text = office.signed(DESK, &text, "alice", RIGHT) + "Content-Type: application/sdp\n";
+    let statuses = [(1, 4000), (2, 4000), (2, 4002)].map(|(version, port)| {
+        office
+            .send(DESK, &format!("{text}\nv=0\no=- 1 {version} IN IP4 x\nm=audio {port} RTP/AVP 0"))
+    });
+    assert_eq!(statuses, [PASSES, PASSES, 407]);
+}

@@ -16,7 +16,7 @@ fn two_accounts_with_one_carrier_are_told_apart_by_their_contacts() {
     let found = Arc::new(ABROAD.parse::<SocketAddr>().unwrap().ip());
     let trunks = [("one", false), ("two", true)].map(|(name, is_called_in_to)| TrustedPeer {
         name: name.into(),
-        trunk: Some(TrunkPeer { found: found.clone(), is_called_in_to }),
+        trunk: Some(TrunkPeer { format: None, found: found.clone(), is_called_in_to }),
         ..TrustedPeer::default()
     });
     let mut office = Office::new(Config { peers: Peers(trunks.into()), ..config() });

@@ -1,7 +1,7 @@
 //! Whom a request asks for, and what the targets of `forward` stand for (RFC 3261 §19.1).
 
 use interface::Request;
-use sip_message::Uri;
+use sip_message::{NameAddr, Uri};
 use telephone::{Number, Plan};
 
 use super::Ring;
@@ -10,6 +10,9 @@ use super::Ring;
 pub const VOICEMAIL: &str = "voicemail";
 /// Bytes of a target; the state of a call holds several.
 const BYTES_MAX: usize = 256;
+
+/// A number with fewer digits is an extension.
+const PUBLIC_DIGITS_MIN: usize = 7;
 
 /// A name or number at a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,13 +102,54 @@ impl Ring {
         self.numbers.get(name).or_else(by_number)
     }
 
+    /// The URI that `numbers` has for an address. Without a domain, the target of an extension is
+    /// in the domain that was dialled, and that of a public number in the first one.
+    #[must_use]
+    pub fn owner(&self, dialled: &Address) -> Option<String> {
+        let target = self.owner_of(&dialled.name)?;
+        let is_public =
+            dialled.name.bytes().filter(u8::is_ascii_digit).count() >= PUBLIC_DIGITS_MIN;
+        let domain = self.domains.first().filter(|_| is_public).unwrap_or(&dialled.domain).clone();
+        self.target(target, &Address { name: dialled.name.clone(), domain })
+    }
+
+    /// The From of an outside caller in the form that a phone can call back: softphones dial that
+    /// URI as it is, and only one in their own domain leads to the routes.
+    pub(super) fn caller_id(&self, request: &Request) -> Option<String> {
+        let is_withheld =
+            request.header("Privacy").is_some_and(|it| !it.eq_ignore_ascii_case("none"));
+        let from = request.header("From").filter(|it| it.len() <= BYTES_MAX && !is_withheld)?;
+        let from = NameAddr::parse(&from.to_owned().into()).ok()?;
+        let number = Number::in_uri(&from.uri, self.plan)?;
+        if number.keys().len() < PUBLIC_DIGITS_MIN || self.local(&from.uri.to_string()).is_some() {
+            return None;
+        }
+        // A trunk with a format has its caller asserted with `+`.
+        let asserted = &request.caller.user;
+        let is_same =
+            number.is_written(asserted) || asserted.strip_prefix('+') == Some(number.keys());
+        let uri = is_same.then(|| telephone::with_number(&from.uri, asserted)).flatten();
+        let uri = telephone::at_host(uri.as_ref().unwrap_or(&from.uri), super::hunt::DOMAIN)?;
+        let shown = NameAddr { display: from.display.clone(), ..NameAddr::new(uri) };
+        String::from_utf8(shown.print().into()).ok()
+    }
+
+    /// The target that a phone means by the Contact of its redirect. Phones write any of our hosts.
+    pub(super) fn redirected_to(&self, contact: &str, user: &Address) -> Option<String> {
+        let own = Address::of(contact).filter(|it| {
+            it.domain == self.host || it.is_number() && self.domains.contains(&it.domain)
+        });
+        let own = own.map(|it| Address { domain: user.domain.clone(), ..it }.uri());
+        self.forwarded_to(own.as_deref().unwrap_or(contact), user)
+    }
+
     /// The URI that a call of this user is forwarded to. A number of `numbers` stands for its
     /// owner: through the trunk it would come back as a new call, and hide a loop.
     #[must_use]
     pub fn forwarded_to(&self, text: &str, user: &Address) -> Option<String> {
         let uri = self.target(text, user)?;
         let number = self.local(&uri).filter(|_| !is_voicemail(&uri));
-        number.and_then(|it| self.target(self.owner_of(&it.name)?, &it)).or(Some(uri))
+        number.and_then(|it| self.owner(&it)).or(Some(uri))
     }
 
     /// Whether a request for this Contact could come back to be rung again.

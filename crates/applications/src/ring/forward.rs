@@ -13,14 +13,25 @@ pub(super) const OUTSIDE: &str = "outside";
 impl Turn<'_, '_> {
     /// The targets of this user come before the remaining ones of whoever forwarded to it.
     pub(super) fn plan_forwards(&mut self, entry: &Entry) {
+        let (ring, Some(user)) = (self.ring, Address::of(&self.hunt.at.to)) else { return };
+        self.plan(entry.forward.iter().filter_map(|text| ring.forwarded_to(text, &user)), entry);
+    }
+
+    /// The forward key of a phone counts like the first target of its user's `forward`.
+    pub(super) fn follow_redirect(&mut self, entry: Option<Entry>) -> Result<(), Refused> {
+        let target = self.hunt.redirect.take();
+        self.plan(target.into_iter(), &entry.unwrap_or_default());
+        self.missed(Miss::Unreachable)
+    }
+
+    fn plan(&mut self, targets: impl Iterator<Item = String>, entry: &Entry) {
         let Self { ring, hunt, .. } = self;
-        let Some(user) = Address::of(&hunt.at.to) else { return };
         let room = TARGETS_MAX.saturating_sub(hunt.behind.len() + hunt.ahead.len());
-        let targets = entry.forward.iter().filter_map(|text| ring.forwarded_to(text, &user));
         let stops = targets.take(room).map(|to| Stop {
             is_barred: ring.may_dial.as_ref().is_some_and(|may| !may(&entry.dial, &to)),
             to,
             is_dialled: false,
+            number: None,
             by: hunt.behind.len().checked_sub(1),
             ring_s: entry.ring_s,
         });
@@ -91,7 +102,9 @@ impl Turn<'_, '_> {
             Miss::NoAnswer => "no-answer",
             _ => "unavailable",
         };
-        self.call.header(leg, "Diversion", Some(&format!("<{}>;reason={reason}", user.to)))
+        let numbered = user.number.clone().zip(Address::of(&user.to));
+        let uri = numbered.map_or(user.to.clone(), |(name, it)| Address { name, ..it }.uri());
+        self.call.header(leg, "Diversion", Some(&format!("<{uri}>;reason={reason}")))
     }
 
     /// Whoever has sent the call out of the office pays for it.

@@ -9,11 +9,17 @@ use crate::lamp::Lamp;
 /// Targets of one call: the user who was called, and those of all who forward it. `last` follows.
 pub(super) const TARGETS_MAX: usize = 16;
 
+/// Stands for the domain of whoever is rung.
+pub(super) const DOMAIN: &str = "domain.invalid";
+
 /// What the directory says of a name.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Entry {
     pub(super) known: bool,
+    /// The URI of the user, if the name is one of its numbers.
+    pub(super) owner: Option<String>,
+    pub(super) number: Option<String>,
     pub(super) forward: Vec<String>,
     pub(super) ring: Option<String>,
     pub(super) ring_s: Option<u32>,
@@ -28,7 +34,7 @@ pub struct Hunt {
     pub(super) is_message: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_sips: bool,
-    /// The caller has logged in.
+    /// The caller is a phone that has logged in, and was not transferred.
     pub(super) is_from_user: bool,
     /// The caller's address and Contact, by [`mark`].
     pub(super) caller: Option<u32>,
@@ -48,6 +54,15 @@ pub struct Hunt {
     pub(super) miss: Miss,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) lamp: Option<Lamp>,
+    /// The From that phones are shown, with [`DOMAIN`] as its host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) from: Option<String>,
+    /// The URI that the caller has asked for.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) called: String,
+    /// Where a phone of `at` has sent the call, while the rights of its user are looked up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) redirect: Option<String>,
 }
 
 /// One target of a call.
@@ -61,6 +76,9 @@ pub(super) struct Stop {
     pub(super) by: Option<usize>,
     /// That user may not call it, unless it is a user.
     pub(super) is_barred: bool,
+    /// The public number of its user.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) number: Option<String>,
     pub(super) ring_s: Option<u32>,
 }
 
@@ -70,7 +88,7 @@ impl Hunt {
         Self {
             is_message: request.method == "MESSAGE",
             is_sips: request.uri.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("sips:")),
-            is_from_user: request.caller.proven,
+            is_from_user: request.caller.proven && request.header("Referred-By").is_none(),
             caller: mark(&request.caller.uri),
             contact: NameAddr::parse(&contact.into()).ok().and_then(|it| mark(&it.uri.to_string())),
             ..Self::default()
@@ -92,6 +110,21 @@ impl Hunt {
             }
         }
         false
+    }
+
+    /// Notes whose number the present target is; `false` if that user has been tried.
+    pub(super) fn reach(&mut self, entry: &Entry) -> bool {
+        if let Some(owner) = &entry.owner {
+            if self.behind.iter().any(|tried| tried.to == *owner) {
+                return false;
+            }
+            (self.at.to, self.at.is_dialled) = (owner.clone(), false);
+        }
+        self.at.number.clone_from(&entry.number);
+        if let Some(last) = self.behind.last_mut() {
+            last.clone_from(&self.at);
+        }
+        true
     }
 
     pub(super) fn forwarder(&self, stop: &Stop) -> Option<&Stop> {

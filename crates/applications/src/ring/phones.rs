@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use interface::{Begin, CALLER, REGISTRATIONS, Refused, Target, Value, json};
 use serde::Deserialize as _;
+use sip_message::Uri;
 
-use super::Turn;
-use super::hunt::{Miss, hash, mark};
+use super::hunt::{DOMAIN, Miss, hash, mark};
+use super::{Address, Turn, ask_user};
 use crate::registrar::CONTACTS_MAX;
 
 /// Longer than an engine looks for a record at other sites.
@@ -69,7 +70,7 @@ impl Turn<'_, '_> {
         if self.hunt.ringing == 0 { self.missed(Miss::Unreachable) } else { Ok(()) }
     }
 
-    fn ring_once(&mut self, phone: Target) -> Result<(), Refused> {
+    fn ring_once(&mut self, mut phone: Target) -> Result<(), Refused> {
         let rung = &mut self.hunt.rung;
         let name = hash([&phone.uri, phone.via.as_deref().unwrap_or("")].concat().as_bytes());
         if rung.contains(&name) || rung.len() == CONTACTS_MAX {
@@ -80,10 +81,38 @@ impl Turn<'_, '_> {
         if self.ring.may_lead_back(&phone.uri) {
             self.call.header(&leg, RINGING, Some("1"))?;
         }
+        let shown = self.hunt.from.as_ref().zip(Address::of(&self.hunt.at.to));
+        phone.caller_id = shown.map(|(from, user)| from.replace(DOMAIN, &user.domain));
+        self.push(&phone.uri);
         // A phone that cannot be dialled does not keep the others from ringing.
         if self.call.dial(&leg, phone.to(&self.hunt.at.to), time).is_ok() {
             self.hunt.ringing += 1;
             self.call.link(CALLER, &leg)?;
+            if !self.hunt.called.is_empty() && self.hunt.called != self.hunt.at.to {
+                let called = format!("<{}>", self.hunt.called);
+                let _rings_without = self.call.header(&leg, "P-Called-Party-ID", Some(&called));
+            }
+        }
+        Ok(())
+    }
+
+    /// Has an app woken that sleeps. Its INVITE waits for its next REGISTER (RFC 8599 §5.6.2).
+    fn push(&mut self, contact: &str) -> Option<()> {
+        let (service, uri) = (self.ring.push.as_ref()?, contact.parse::<Uri>().ok()?);
+        let text = |name| crate::unescaped(str::from_utf8(uri.param(name)??).ok()?);
+        let body = json!({
+            "provider": text("pn-provider")?, "prid": text("pn-prid")?, "param": text("pn-param"),
+            "user": self.hunt.at.to, "call": self.call.id(),
+        });
+        self.call.ask(&format!("push-{}", self.hunt.rung.len()), service, body, WITHIN).ok()
+    }
+
+    fn drop_phones(&mut self) -> Result<(), Refused> {
+        self.hunt.ringing = 0;
+        for leg in (1..=self.hunt.rung.len()).map(leg) {
+            if self.call.leg(&leg).is_some() {
+                self.call.drop_leg(&leg)?;
+            }
         }
         Ok(())
     }
@@ -91,18 +120,21 @@ impl Turn<'_, '_> {
     pub(super) fn on_phone_failed(&mut self, status: u16) -> Result<(), Refused> {
         let Some(ringing) = self.hunt.ringing.checked_sub(1) else { return Ok(()) };
         self.hunt.ringing = ringing;
-        // A user who follows a redirect stays within the own bounds. A trunk has none.
+        // A user's phone follows a redirect itself, within its own bounds. A trunk has none.
+        let contact = self.call.redirection().filter(|_| !self.hunt.is_from_user);
+        if let Some((contact, user)) = contact.zip(Address::of(&self.hunt.at.to))
+            && let Some(target) = self.ring.redirected_to(&contact, &user)
+        {
+            self.hunt.redirect = Some(target);
+            self.drop_phones()?;
+            return ask_user(self.call, "redirect", &self.hunt.at.to);
+        }
         let is_followed = status < 400 && self.hunt.is_from_user;
         let miss = if is_followed { Miss::Redirected } else { Miss::of(status) };
         self.hunt.miss = self.hunt.miss.max(miss);
         // RFC 3261 §21.6: it is the person who says no, not one phone.
         if matches!(status, 600 | 603) {
-            self.hunt.ringing = 0;
-            for leg in (1..=self.hunt.rung.len()).map(leg) {
-                if self.call.leg(&leg).is_some() {
-                    self.call.drop_leg(&leg)?;
-                }
-            }
+            self.drop_phones()?;
             self.missed(miss)
         } else if ringing > 0 || self.hunt.miss == Miss::Redirected {
             // When no leg is left, the caller gets the redirect as the best of the failures.

@@ -12,7 +12,9 @@ impl Ring {
     #[must_use]
     pub fn deployed(self) -> Deployed {
         let more = self.shown.map(|_| [EventKind::Ringing, EventKind::Ended, EventKind::TakenOver]);
+        let push = self.push.clone();
         let mut deployed = Deployed::of(self);
+        deployed.services.extend(push);
         deployed.events.extend(more.into_iter().flatten());
         deployed
     }

@@ -57,7 +57,8 @@ message! {
         has_used_sound: bool = 24,
         key: String = 48,
         affinities: Vec<Affinity> = 49,
-        newer: Bytes = 50 as Rest,
+        kept: Vec<Bytes> = 72,
+        newer: Bytes = 73 as Rest,
     }
 }
 

@@ -156,6 +156,7 @@ message! {
         reached: Bytes = 5,
         referred_by: Bytes = 6,
         identity: Admitted = 7 as Words,
+        is_unbilled: bool = 72,
     }
 }
 
@@ -221,7 +222,7 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
     let Leg { dialogs, sdp, sdp_offset, is_update_allowed, min_se_s, timer, is_early, .. } = leg;
     let Leg { answered_at, is_challenging, has_news, refers, newer, .. } = leg;
     let Leg { cdr, is_steered, keeps_origin, has_sound, glare_until, edits, streams, .. } = leg;
-    let Leg { trunk, is_routed, duration_max_s, .. } = leg;
+    let Leg { trunk, is_routed, duration_max_s, lacks_refer, remote_sdp, spares_peer, .. } = leg;
     let is_ours = &(*side == Side::Uac);
     write_each!(
         0, out,
@@ -242,7 +243,8 @@ pub(super) fn write_leg(leg: &Leg, peer: Option<&Leg>, out: &mut Writer<'_>) {
         is_challenging: bool = 18, has_news: bool = 19, refers: Vec<Refer> = 20,
         cdr: Option<Box<CdrData>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
-        streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73
+        streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
+        lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76
     );
     out.put(newer);
 }
@@ -259,7 +261,8 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         cdr: Option<Box<CdrData>> = 21, is_steered: bool = 22, keeps_origin: bool = 23,
         has_sound: bool = 24, glare_until: Option<Instant> = 25, edits: Vec<Edit> = 26,
         streams: u8 = 27, trunk: String = 40, is_routed: bool = 72, duration_max_s: u32 = 73,
-        newer: Bytes = 74 as Rest
+        lacks_refer: bool = 74, remote_sdp: Bytes = 75, spares_peer: bool = 76,
+        newer: Bytes = 77 as Rest
     );
     if dialogs.is_empty() {
         return Err(DecodeError::Missing { what: "dialog of a leg" });
@@ -299,6 +302,9 @@ pub(super) fn read_leg(from: &Reader<'_>, earlier: &[Leg]) -> Result<Leg, Decode
         edits,
         streams,
         is_routed,
+        lacks_refer,
+        remote_sdp,
+        spares_peer,
         newer,
     })
 }

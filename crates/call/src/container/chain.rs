@@ -10,6 +10,7 @@ mod answered_caller;
 mod begin;
 mod dial;
 mod events;
+mod hairpin;
 mod legs;
 mod media_verbs;
 mod publishing;
@@ -18,6 +19,7 @@ mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod told;
+mod transfer;
 
 use std::collections::BTreeMap;
 
@@ -186,12 +188,16 @@ impl Applications {
     /// Each answered phone, and the phone that it is to talk with.
     fn wanted_links(&mut self, crossing: &mut Crossing, env: &Env<'_>) -> Vec<(u16, Option<u16>)> {
         let mut wanted = Vec::new();
+        let keeps_any = self.members.iter().any(|member| !member.kept.is_empty());
         for at in 0..self.members.len() {
             for index in 0..self.members[at].ends.len() {
                 let end = &self.members[at].ends[index];
                 let (To::Leg { leg }, LegState::Answered) = (end.to, end.state) else { continue };
                 let (far, uri) = (self.talks_with(at, &end.name), end.uri.clone());
                 wanted.push((leg, far));
+                if let Some(leg) = crossing.leg_mut(leg) {
+                    leg.spares_peer = keeps_any && self.spares(at, &end.name);
+                }
                 if let Some(far) = far {
                     self.ensure_cdr(at, leg, crossing, env);
                     cdr::note_reached(crossing, far, uri);

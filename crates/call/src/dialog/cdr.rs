@@ -18,6 +18,8 @@ pub(crate) struct CdrData {
     pub(crate) referred_by: Bytes,
     /// Kept also where nothing is written down.
     pub(crate) identity: Admitted,
+    /// Another leg, of this record or beyond a hairpin, has the CDR of this call.
+    pub(crate) is_unbilled: bool,
 }
 
 impl CdrData {

@@ -76,6 +76,12 @@ pub(crate) struct Leg {
     pub(crate) edits: Vec<Edit>,
     /// A route or a servlet has named its next hop. It is only noted for the policy stage.
     pub(crate) is_routed: bool,
+    /// The peer has sent an Allow without REFER.
+    pub(crate) lacks_refer: bool,
+    /// The peer's own last SDP, while no linked leg has it.
+    pub(crate) remote_sdp: Bytes,
+    /// An application keeps the linked leg when this one ends.
+    pub(crate) spares_peer: bool,
     pub(crate) newer: Bytes,
 }
 
@@ -137,8 +143,31 @@ impl Leg {
             glare_until: None,
             edits: Vec::new(),
             is_routed: false,
+            lacks_refer: false,
+            remote_sdp: Bytes::new(),
+            spares_peer: false,
             newer: Bytes::new(),
         }
+    }
+
+    /// Whether an author's servlet has it, which expects its two legs to stay together.
+    pub(crate) fn is_of_servlet(&self) -> bool {
+        (crate::setting::FIRST_NAMED..crate::setting::PROXY).contains(&self.application)
+    }
+
+    /// Whether its peer is another call of Rehome.
+    pub(crate) fn is_hairpin(&self) -> bool {
+        self.dialogs.iter().any(|dialog| dialog.at == Some(vocab::HAIRPIN))
+    }
+
+    /// Whether a carrier may be behind it. Many refuse an INVITE without an offer.
+    pub(crate) fn needs_offer(&self) -> bool {
+        !self.trunk.is_empty() || self.is_hairpin()
+    }
+
+    /// Whether Rehome carries out REFER and Replaces in the place of its peer.
+    pub(crate) fn is_anchored(&self) -> bool {
+        !self.trunk.is_empty() || self.lacks_refer
     }
 
     pub(crate) fn dialog(&self, fork: u16) -> Option<&Dialog> {

@@ -79,6 +79,9 @@ impl Dialog {
             self.at = is_held.then_some(heard.addr).or(self.at);
             self.ignores_routes = is_held && !self.routes.is_empty();
         }
+        if heard.is_hairpin() {
+            self.at = Some(vocab::HAIRPIN);
+        }
     }
 
     /// Whether the first route, and not the peer's own address, says where requests go.

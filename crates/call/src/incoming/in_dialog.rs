@@ -13,6 +13,7 @@ use crate::query::Known;
 use crate::roles::b2bua::prack;
 use crate::setting::Env;
 use crate::setting::extensions::unsupported;
+use crate::state::call::Call;
 use crate::state::local::Local;
 use crate::state::news::News;
 use crate::stepper::Stepper;
@@ -125,7 +126,8 @@ impl Stepper<'_> {
             return refusal.send(self, request, key, source, (id, fork), application);
         }
         let is_bye = request.method == Method::Bye;
-        let is_passed_first = is_bye && self.known().is_passed_first(peer, request);
+        let is_passed_first =
+            is_bye && !leg.spares_peer && self.known().is_passed_first(peer, request);
         let server_tx = match is_bye && !is_passed_first {
             true => serve_at_once(self, request, key, source, (id, fork), application),
             false => self.serve(request, key, source, Some((id, fork)), application),
@@ -133,7 +135,7 @@ impl Stepper<'_> {
         let Some(server_tx) = server_tx else {
             return self.refuse(request, source, Answer::new(StatusCode::BAD_REQUEST));
         };
-        note_request(self, request, (id, fork));
+        note_request(self.call, &self.env, request, (id, fork));
         self.call.crossing.hear(id, fork, reply_peer(request, source), None, self.env.setting);
         if is_bye && !is_passed_first {
             // §15.1.2: "the UAS core … MUST generate a 2xx response to the BYE", at once: the other
@@ -160,7 +162,7 @@ impl Stepper<'_> {
             if is_provisional {
                 self.call.local.bound_pending(server_tx, &self.env);
             }
-        } else if is_steered {
+        } else if is_steered || self.known().transferee(id, request).is_some() {
             self.call.crossing.note_streams(id, &request.body);
             self.news.push_back(News::Request {
                 leg: id,
@@ -175,7 +177,8 @@ impl Stepper<'_> {
 
     /// The other leg hears of the BYE; what this leg still waits for is answered (§15.1.2).
     fn on_bye(&mut self, id: u16, request: &Request) {
-        let peer = self.call.crossing.leg(id).and_then(|leg| leg.peer);
+        let leg = self.call.crossing.leg(id);
+        let peer = leg.filter(|leg| !leg.spares_peer).and_then(|leg| leg.peer);
         self.detach(id, StatusCode::REQUEST_TERMINATED);
         // Who has left does not wait for a 2xx either.
         let mut server_txs = self.call.local.server_txs.iter_mut();
@@ -201,12 +204,12 @@ impl Local {
     }
 }
 
-fn note_request(step: &mut Stepper<'_>, request: &Request, (leg, fork): (u16, u16)) {
+fn note_request(call: &mut Call, env: &Env<'_>, request: &Request, (leg, fork): (u16, u16)) {
     // Both phones often refresh at the same moment, which announces no further request.
     if !is_refresh(request) {
-        step.call.local.note_request(step.env.now, step.env.setting.timers.t1 * 2);
+        call.local.note_request(env.now, env.setting.timers.t1 * 2);
     }
-    if let Some(dialog) = step.call.crossing.dialog_mut(leg, fork) {
+    if let Some(dialog) = call.crossing.dialog_mut(leg, fork) {
         dialog.remote_cseq = request.headers.cseq().ok().map(|cseq| cseq.number);
     }
 }

@@ -7,8 +7,8 @@ use vocab::Peer;
 
 use crate::dialog::leg::LegState;
 use crate::message::answer::{self, Answer};
+use crate::message::contact;
 use crate::message::fields::{is_challenge, kept_request, to_tag};
-use crate::message::sdp;
 use crate::outgoing::{address, policy};
 use crate::records::bindings::keep_alive;
 use crate::records::subscription;
@@ -73,7 +73,7 @@ impl Stepper<'_> {
             &mut self.call.crossing,
             &self.env,
             &mut self.effects,
-        ) && !address::absorbs(self, index, response)
+        ) && !address::absorbs(self.call, &mut self.effects, index, response)
         {
             self.call.local.client_txs[index].answered_by(source);
             take(self, index, response);
@@ -164,11 +164,12 @@ impl Stepper<'_> {
             (true, _) if asked.is_absorbed => {}
             (true, _) => self.on_ringing(server_tx, callee, fork, response),
             (false, true) => {
-                if server_tx.is_none() {
-                    let offer = sdp::of(&response.headers, &response.body);
-                    self.call.local.client_txs[index].sdp_before = Some(offer);
-                }
                 self.on_answered(server_tx, callee, fork, response);
+                if server_tx.is_none()
+                    && third_party::on_answered(self.call, &self.env, index, response)
+                {
+                    self.acknowledge(index, None);
+                }
             }
             (false, false) => {
                 let mut answer = self.call.crossing.relayed_answer(peer, response, &self.env);
@@ -283,6 +284,10 @@ fn take(step: &mut Stepper<'_>, index: usize, response: &Response) {
     if outcome.event == Some(Event::Response) {
         match trunk_login::judge(step, index, response) {
             Verdict::Passes => {
+                if matches!(response.status.code(), 301 | 302) {
+                    let request = &step.call.local.client_txs[index].request().bytes;
+                    step.redirection = contact::redirection(&response.headers, request);
+                }
                 let policed =
                     policy::in_place_of(step.call, index, response, &step.env, &mut step.effects);
                 step.on_answer(index, policed.as_deref().unwrap_or(response));

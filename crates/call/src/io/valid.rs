@@ -110,6 +110,9 @@ pub(crate) fn callee(target: &Target) -> Result<Callee, Refused> {
     let hop = match &target.via {
         _ if on.is_some() => on.as_ref().map(|line| Destination::Peer(line.peer)),
         None => destination(first),
+        Some(via) if target.replaces.is_some() && via.parse() == Ok(vocab::HAIRPIN) => {
+            Some(vocab::HAIRPIN.into())
+        }
         // The name of a group of next hops need not be a valid host name.
         Some(group) if !group.is_empty() && !group.contains([':', '.', ' ']) => {
             Some(at(Host::Name(line(group)?), 5060))

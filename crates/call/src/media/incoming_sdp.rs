@@ -70,10 +70,13 @@ impl Media<'_> {
         }
         let (setting, from) = (self.env.setting, source.addr.ip().to_canonical());
         phone.profile = profile_of(&said).or(phone.profile);
-        phone.from = from.to_string();
-        phone.is_behind_nat |= is_behind_nat(&said, from);
-        phone.is_untrusted =
-            !phone.is_routed && setting.has_users() && !setting.is_trusted(source.addr);
+        // The SDP of a hairpin names the other call's relay, which has checked its own phone.
+        if !source.is_hairpin() {
+            phone.from = from.to_string();
+            phone.is_behind_nat |= is_behind_nat(&said, from);
+            phone.is_untrusted =
+                !phone.is_routed && setting.has_users() && !setting.is_trusted(source.addr);
+        }
         phone.streams = u8::try_from(sdp::streams(&said)).unwrap_or(u8::MAX);
         if is_offer {
             phone.offer = said;

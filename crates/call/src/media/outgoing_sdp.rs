@@ -132,6 +132,9 @@ impl Media<'_> {
                     phone.profile = route.profile;
                 }
                 phone.guess_by_contact(&target);
+                if leg.is_hairpin() {
+                    phone.profile = Some(Profile::Rtp);
+                }
                 true
             }
             SdpRole::ReInvite | SdpRole::Update => true,
@@ -259,8 +262,10 @@ impl Media<'_> {
     /// A phone that knows a relay is put on hold there: it may not understand another description.
     fn is_alone_at_relay(&mut self, leg: u16, described: &[u8]) -> bool {
         let knows_relay = !self.sound.phone(leg).sent.is_empty();
+        // The relay's offer takes the place of the stand-in with which a carrier is called.
+        let is_called = self.crossing.leg(leg).is_some_and(|leg| leg.is_opening_callee());
         self.has_or_wants_session(leg, None)
-            || knows_relay && sdp::is_on_hold(described) && self.lack().is_none()
+            || (is_called || knows_relay && sdp::is_on_hold(described)) && self.lack().is_none()
     }
 
     fn order_for_held(&mut self, a: u16, b: Option<u16>, task: Task) {

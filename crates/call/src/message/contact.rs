@@ -95,3 +95,11 @@ pub(crate) fn uri_of(headers: &Headers) -> Option<Bytes> {
         None => Some(contact.uri.as_bytes().clone()),
     }
 }
+
+/// The first Contact of a 3xx that is not where `request` went (RFC 3261 §8.1.3.4).
+pub(crate) fn redirection(headers: &Headers, request: &Bytes) -> Option<Bytes> {
+    let asked = Uri::parse(&request.slice_ref(request.split(|it| *it == b' ').nth(1)?)).ok()?;
+    let mut all = headers.contacts().ok()?.into_iter().map(|it| it.uri);
+    let other = all.find(|it| (it.user(), it.host()) != (asked.user(), asked.host()))?;
+    Some(other.without_headers().as_bytes().clone())
+}

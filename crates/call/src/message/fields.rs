@@ -111,3 +111,8 @@ pub(crate) fn user_of(request: &Request) -> Bytes {
 pub(crate) fn fingerprint_of(request: &Request) -> u32 {
     word(request, identity::FINGERPRINT).and_then(|it| it.parse().ok()).unwrap_or(0)
 }
+
+/// Whether the sender has listed its methods, and REFER is not among them.
+pub(crate) fn lacks_refer(headers: &Headers) -> bool {
+    headers.contains(&HeaderName::Allow) && !headers.has_option_tag(&HeaderName::Allow, "REFER")
+}

@@ -91,6 +91,12 @@ pub(crate) fn instance(written: &[u8]) -> String {
     text.split(";reg-id=").next().unwrap_or_default().into()
 }
 
+/// Whether a Contact, or a request for it, has the address of a push (RFC 8599 §4.1.2).
+pub(crate) fn is_woken_by_push(text: &[u8]) -> bool {
+    let first_line = text.split(|byte| *byte == b'\r').next().unwrap_or_default();
+    memchr::memmem::find(first_line, b";pn-prid=").is_some()
+}
+
 /// The number of a peer's connection.
 pub(crate) fn number(peer: Peer) -> Option<u64> {
     Some(peer.connection()?.0.get())

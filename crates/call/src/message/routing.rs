@@ -29,6 +29,10 @@ pub(crate) struct TargetRoute {
 }
 
 impl TargetRoute {
+    pub(crate) fn hairpin() -> Self {
+        Self { to: vocab::HAIRPIN.into(), path: Vec::new(), is_behind_nat: true, peer_flow: None }
+    }
+
     /// Whether no other way leads to the callee, whatever routes the caller has brought along.
     pub(crate) fn is_the_only(&self) -> bool {
         let has_flow = matches!(self.to, Destination::Peer(Peer { flow: Some(_), .. }));
@@ -115,7 +119,7 @@ pub(crate) fn destination(uri: &Uri) -> Option<Destination> {
 fn names_a_peer(host: &Host, port: u16) -> bool {
     let is_for_many = host.ip().map(|ip| ip.to_canonical()).is_some_and(|ip| match ip {
         IpAddr::V4(ip) => ip.is_unspecified() || ip.is_multicast() || ip.is_broadcast(),
-        IpAddr::V6(ip) => ip.is_unspecified() || ip.is_multicast(),
+        IpAddr::V6(ip) => ip.is_unspecified() || ip.is_multicast() || ip == vocab::HAIRPIN.ip(),
     });
     port != 0 && !is_for_many
 }

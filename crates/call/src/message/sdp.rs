@@ -12,7 +12,9 @@ use std::ops::Range;
 use bytes::{Bytes, BytesMut};
 use sip_message::{HeaderName, Headers, sdp};
 
-pub(crate) use own::{continued, is_on_hold, offer_without_sound, on_hold, streams, without_sound};
+pub(crate) use own::{
+    continued, is_on_hold, offer_without_sound, on_hold, resumed, streams, without_sound,
+};
 
 /// Parts of a multipart body that are looked at.
 const PARTS_MAX: usize = 16;

@@ -12,6 +12,7 @@ use sip_message::{HeaderName, Response, StatusCode};
 use vocab::Instant;
 
 use crate::io::input_output::{Changed, Effect};
+use crate::io::outbox::Outbox;
 use crate::message::destination::{Choice, Destination, TransportAddress};
 use crate::message::fields::kept_request;
 use crate::query::Known;
@@ -19,7 +20,6 @@ use crate::setting::Setting;
 use crate::state::call::Call;
 use crate::state::client_transaction::ClientMachine;
 use crate::state::next_hop::{ATTEMPTS_MAX, FALLBACK_T1, REGISTER_FALLBACK_T1, Tried};
-use crate::stepper::Stepper;
 use crate::transaction::Packet;
 
 /// A request other than INVITE goes to the next address when it is repeated after so much silence.
@@ -297,13 +297,17 @@ impl Call {
 }
 
 /// Notes a response. `true`: it is a 503 that nobody hears of, because the next address is asked.
-pub(crate) fn absorbs(step: &mut Stepper<'_>, index: usize, response: &Response) -> bool {
-    let Some(tried) = &mut step.call.local.client_txs[index].tried else { return false };
+pub(crate) fn absorbs(
+    call: &mut Call,
+    effects: &mut Outbox,
+    index: usize,
+    response: &Response,
+) -> bool {
+    let Some(tried) = &mut call.local.client_txs[index].tried else { return false };
     tried.has_answered = true;
-    let moves =
-        response.status == StatusCode::SERVICE_UNAVAILABLE && step.call.movable(index).is_some();
+    let moves = response.status == StatusCode::SERVICE_UNAVAILABLE && call.movable(index).is_some();
     if moves {
-        step.effects.send(step.call.local.client_txs[index].request().clone());
+        effects.send(call.local.client_txs[index].request().clone());
     }
     moves
 }

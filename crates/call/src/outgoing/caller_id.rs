@@ -1,9 +1,11 @@
 //! Writes who calls in the way that a carrier wants it (RFC 3325 §9, RFC 3323 §4.1.1.3).
 //!
 //! P-Asserted-Identity can be believed here, since admission has removed what a stranger asserted.
-//! From counts as far as its [`Claim`] goes. Numbers are not converted between formats.
+//! From counts as far as its [`Claim`] goes. All numbers get the format of the trunk.
 
+use interface::identity::TRANSFER;
 use sip_message::{HeaderName, Headers, NameAddr, Request, Uri};
+use telephone::Number;
 
 use super::stir_shaken;
 use crate::dialog::leg::{ANONYMOUS, Leg};
@@ -39,6 +41,9 @@ impl Claim {
         match author.and_then(Leg::identity).filter(|it| it.user.is_none()) {
             None => Self::Checked,
             Some(identity) if identity.peer.is_some() => Self::OfPeer,
+            // A transfer shows the party that was moved, who may be anybody.
+            Some(identity) if identity.dialled_by.as_deref() == Some(TRANSFER) => Self::OfPeer,
+            Some(identity) if identity.dialled_by.is_some() => Self::Checked,
             Some(_) => Self::OfStranger,
         }
     }
@@ -50,15 +55,26 @@ pub(super) fn present(
     claim: Claim,
     leg: &mut Leg,
     request: &mut Request,
+    rules: Option<&admission::Config>,
 ) -> Option<()> {
+    request.uri = formatted(trunk, request.uri.clone());
+    let is_local = |uri: &Uri| rules.is_some_and(|rules| rules.domain_of(uri).is_some());
     let headers = &mut request.headers;
     let from = headers.from().ok()?;
     let asserted = headers.addresses(HeaderName::PAssertedIdentity).unwrap_or_default();
+    // Admission writes a user's number before the address if the phone has chosen it, else behind.
+    let (chosen, usual) = match &asserted[..] {
+        _ if claim != Claim::Checked => (None, None),
+        [number, user] if is_local(&user.uri) => (public_number(&number.uri), None),
+        [user, number] if is_local(&user.uri) => (None, public_number(&number.uri)),
+        _ => (None, None),
+    };
     let asserted = || asserted.iter().map(|address| &address.uri);
-    let forwarder = divert(trunk, headers);
+    let forwarder = divert(trunk, headers, is_local);
     let of_from = of_user(trunk, &from.uri).filter(|_| claim == Claim::Checked);
-    let own = of_from.clone().or_else(|| asserted().find_map(|uri| of_user(trunk, uri)));
-    let own = own.or(forwarder).or(trunk.number.clone());
+    let of_from = of_from.map(|listed| chosen.clone().unwrap_or(listed));
+    let own = of_from.clone().or(chosen).or_else(|| asserted().find_map(|uri| of_user(trunk, uri)));
+    let own = own.or(usual).or(forwarder).or(trunk.number.clone());
     let shown = of_from
         .or_else(|| public_number(&from.uri).filter(|_| claim != Claim::OfStranger))
         .or_else(|| asserted().find_map(|uri| of_user(trunk, uri).or_else(|| public_number(uri))));
@@ -107,12 +123,13 @@ fn withhold(from: &NameAddr, headers: &mut Headers) -> bool {
 }
 
 /// Names the user who has forwarded the call by a number of the account, and returns that number.
-fn divert(trunk: &Trunk, headers: &mut Headers) -> Option<String> {
+fn divert(trunk: &Trunk, headers: &mut Headers, is_local: impl Fn(&Uri) -> bool) -> Option<String> {
     let name = HeaderName::parse(b"Diversion");
     let mut all = headers.addresses(name.clone()).ok()?;
     let last = all.first_mut()?;
     let main = || trunk.number.clone().filter(|_| public_number(&last.uri).is_none());
-    let number = of_user(trunk, &last.uri).or_else(main)?;
+    let owned = || public_number(&last.uri).filter(|_| is_local(&last.uri));
+    let number = of_user(trunk, &last.uri).or_else(owned).or_else(main)?;
     last.uri = uri_of(trunk, &number)?;
     headers.set(name, all.iter().map(NameAddr::print).collect::<Vec<_>>().join(&b", "[..]));
     Some(number)
@@ -131,5 +148,13 @@ fn public_number(uri: &Uri) -> Option<String> {
 
 fn uri_of(trunk: &Trunk, number: &str) -> Option<Uri> {
     let uri = Uri::sip(Some(number), trunk.account.host()?.clone(), trunk.account.port());
-    Some(if number.starts_with('+') { uri.with_param("user", Some("phone")) } else { uri })
+    let uri = if number.starts_with('+') { uri.with_param("user", Some("phone")) } else { uri };
+    Some(formatted(trunk, uri))
+}
+
+fn formatted(trunk: &Trunk, uri: Uri) -> Uri {
+    let written = trunk.format.and_then(|(format, plan)| {
+        Some(Number::in_uri(&uri, plan).filter(Number::is_public)?.written(format))
+    });
+    written.and_then(|number| telephone::with_number(&uri, &number)).unwrap_or(uri)
 }

@@ -19,9 +19,12 @@ use crate::message::fields::{kept_request, untagged};
 use crate::message::routing::Outgoing;
 use crate::setting::Env;
 use crate::state::call::Call;
+use crate::state::chain::To;
 use crate::state::client_transaction::Purpose;
 use crate::state::server_transaction::ServerTransaction;
 use crate::stepper::Stepper;
+
+const RING: &str = "rehome.ring";
 
 /// A message on its way from one party to another.
 struct Passage<'a> {
@@ -114,7 +117,12 @@ pub(crate) fn in_place_of(
         false => phones::in_response(&passage, response),
     };
     judged.unwrap_or_else(|objection| {
-        object(objection, env, effects);
+        // The application that rings phones follows their redirects itself.
+        let chain = &call.crossing.chain;
+        let ringer = chain.find(To::Leg { leg: client_tx.leg }).map(|(at, _)| &chain.members[at]);
+        if !(response.status.is_redirection() && ringer.is_some_and(|it| it.name == RING)) {
+            object(objection, env, effects);
+        }
         Some(failure_for(response))
     })
 }

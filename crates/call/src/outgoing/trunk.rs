@@ -76,7 +76,7 @@ pub(crate) fn prepare(
             return is_aimed.then(Box::default);
         };
         leg.trunk.clone_from(&trunk.name);
-        caller_id::present(trunk, claim, leg, &mut outgoing.request);
+        caller_id::present(trunk, claim, leg, &mut outgoing.request, setting.rules.as_deref());
         if trunk.has_password {
             offer_prack(setting, &mut outgoing.request);
         }

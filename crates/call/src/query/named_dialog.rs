@@ -14,12 +14,13 @@ use bytes::{Bytes, BytesMut};
 use interface::Target;
 use interface::identity::{self, Identity};
 use sip_message::{HeaderName, Headers, Method, NameAddr, Request, Uri};
-use vocab::{CallKey, Peer, Token, TokenKind, TokenSecret};
+use vocab::{CallKey, HAIRPIN, Peer, Token, TokenKind, TokenSecret};
 
 use crate::dialog::Dialog;
 use crate::dialog::leg::{Leg, LegState};
 use crate::message::destination::Destination;
 use crate::message::routing::hop;
+use crate::setting::Setting;
 use crate::state::call::Call;
 
 /// The headers, in the order in which they decide which call is read.
@@ -27,6 +28,8 @@ static NAMING: [HeaderName; 3] = [HeaderName::Replaces, HeaderName::Join, Header
 
 /// RFC 3891 §3: a tag of 0 stands for "no tag", as peers of RFC 2543 have.
 const NO_TAG: &[u8] = b"0";
+
+pub(crate) const EARLY_ONLY: &str = "early-only";
 
 /// What one of the headers says.
 struct Name<'a> {
@@ -147,8 +150,27 @@ impl Call {
         dialog.reach(&hop(&Uri::parse(&dialog.target).ok()?, &dialog.routes)?)
     }
 
+    /// Whether `aimed` replaces a dialog in whose peer's place Rehome does that. It then goes
+    /// through the hairpin into this call.
+    #[must_use]
+    pub fn takes_itself(&self, aimed: &Request, setting: &Setting) -> bool {
+        let leg = Name::of(&aimed.headers, &NAMING[0]).and_then(|name| {
+            let (ours, token) = name.token(&setting.secret)?;
+            Some(self.end_of(&name, ours, &token, &setting.secret)?.0)
+        });
+        leg.is_some_and(|leg| is_replaced_here(leg, setting))
+    }
+
+    /// The leg that an INVITE from [`through_hairpin`] is for.
+    pub(crate) fn leg_named_by(&self, uri: &Uri, secret: &TokenSecret) -> Option<&Leg> {
+        let token = secret.read(uri.user()?).filter(|it| it.salt == self.crossing.salt)?;
+        let has_it = |leg: &&Leg| leg.dialogs.iter().any(|it| it.local_tag == token.ordinal);
+        self.crossing.legs.iter().filter(|leg| leg.site == token.site).find(has_it)
+    }
+
     /// The target of an INVITE that replaces the newest dialog of a leg.
-    pub(crate) fn replacing(&self, leg: u16, secret: &TokenSecret) -> Option<Target> {
+    pub(crate) fn replacing(&self, leg: u16, setting: &Setting) -> Option<Target> {
+        let secret = &setting.secret;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let uri_of = |address: &Bytes| Some(NameAddr::parse(address).ok()?.uri.to_string());
         let leg = self.crossing.leg(leg)?;
@@ -165,6 +187,9 @@ impl Call {
         }
         if let Some(peer_flow) = &dialog.peer_flow {
             target.edge = Some(peer_flow.to_string());
+        }
+        if is_replaced_here(leg, setting) {
+            (target.via, target.edge) = (Some(HAIRPIN.to_string()), None);
         }
         target.replaces = Some(format!(
             "{};to-tag={};from-tag={}{}",
@@ -220,6 +245,19 @@ impl Call {
         };
         (leg.state != LegState::Leaving).then_some((leg, dialog))
     }
+}
+
+fn is_replaced_here(leg: &Leg, setting: &Setting) -> bool {
+    setting.moves_calls() && (leg.is_anchored() || leg.is_hairpin()) && !leg.is_of_servlet()
+}
+
+/// The Request-URI that takes the place of an aimed Replaces. Our tag in it leads the INVITE and
+/// its CANCEL into the record of that dialog.
+pub(crate) fn through_hairpin(aimed: &Headers) -> Option<Uri> {
+    let name = Name::of(aimed, &NAMING[0])?;
+    let uri = Uri::sip(Some(str::from_utf8(name.tag(1)?).ok()?), "rehome.invalid", None);
+    let is_early = name.params.iter().any(|(it, _)| it.eq_ignore_ascii_case(EARLY_ONLY.as_bytes()));
+    Some(if is_early { uri.with_param(EARLY_ONLY, None) } else { uri })
 }
 
 /// A tag as it stands in these headers.

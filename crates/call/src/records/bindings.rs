@@ -70,6 +70,7 @@ pub(crate) fn change(
             newer: Bytes::new(),
         };
         kept.ping_at = keep_alive::of(&kept, setting).map(|pings| now + pings.every);
+        super::mwi::tell(&kept.phone.user, made_by, env, effects);
         state.phones.reserve_exact(1);
         state.phones.insert(0, kept);
     }
@@ -91,6 +92,8 @@ fn is_at_source(phone: &Phone, request: &Request, source: SocketAddr, setting: &
     };
     let host = source.ip().to_canonical();
     match first.as_ref().and_then(destination) {
+        // An application that dials this Contact would call any number at the operator's cost.
+        Some(_) if first.as_ref().is_some_and(|uri| setting.is_hairpinned(uri)) => true,
         Some(_) if is_believed => false,
         Some(Destination::Peer(named)) if named.addr.ip().to_canonical() == host => {
             // A phone that has learned its public address still has the private one in its Via.

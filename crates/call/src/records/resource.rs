@@ -164,6 +164,9 @@ fn take(
     let is_void = stored.is_none() && resource.bodies().next().is_none();
     let (call, is_repeated) =
         (resource.version.to_string(), resource.version == version || is_void);
+    if !is_repeated {
+        super::mwi::on_change(&resource.name, resource.version, env, effects);
+    }
     *stored = Some(resource);
     for _ in 0..evicted {
         let text = format!("{:?} is full, so its oldest publication is removed", told.key);

@@ -5,6 +5,7 @@ mod bye;
 pub(crate) mod prack;
 pub(crate) mod responses;
 
+use interface::identity;
 use servlet::{EndReason, OutboundLeg, Side};
 use sip_message::{HeaderName, Headers, Method, Request, Response, StatusCode};
 
@@ -186,6 +187,12 @@ impl Stepper<'_> {
             header_rules::pass_request(&request.headers, &mut made.headers);
             if !is_withheld_from(&stepper.call.crossing, peer) {
                 stepper.known().describe(request, &mut made.headers);
+            }
+            // The call beyond a hairpin may carry out a REFER, with the rights proven here.
+            if let Some(identity) = request.headers.get(&identity::HEADER)
+                && stepper.call.crossing.leg(peer).is_some_and(Leg::is_hairpin)
+            {
+                made.headers.set(identity::HEADER.clone(), identity.clone());
             }
             stepper.call.crossing.pass_subscription(request, peer, &mut made.headers);
             stepper.known().propose_session(peer, &request.method, &mut made.headers);

@@ -4,6 +4,9 @@
 //! re-INVITE, and that one's answer comes back in the ACK. A phone without anybody to talk with has
 //! a session without sound. [`connect`] compares the legs with what is wanted after each step, so
 //! that another engine or site goes on from wherever the work stopped.
+//!
+//! A carrier is never asked for an offer. It is called with a stand-in, and its answer then goes to
+//! the other phone as a refresh with new SDP, whose answer comes back in the same way.
 
 use std::time::Duration;
 
@@ -19,8 +22,10 @@ use crate::message::fields::kept_request;
 use crate::message::header_rules::Edit;
 use crate::message::routing::{Outgoing, TargetRoute};
 use crate::message::sdp;
-use crate::outgoing::Launch;
+use crate::outgoing::{Launch, trunk};
+use crate::setting::Env;
 use crate::setting::{NO_SERVLET, extensions};
+use crate::state::call::Call;
 use crate::state::client_transaction::Purpose;
 use crate::state::crossing::Crossing;
 use crate::state::news::News;
@@ -30,12 +35,13 @@ use crate::ua::invite::{acknowledge_offer, describe};
 /// The pause after a 491, within the range of RFC 3261 §14.1.
 const AFTER_GLARE: Duration = Duration::from_millis(2_600);
 
-/// Calls a phone for nobody who waits. `called` is the URI of the To header.
-pub(crate) fn call_without_offer(
+/// Calls a phone for nobody who waits. `called` is the URI of the To header, and `partner` the leg
+/// that it is going to talk with.
+pub(crate) fn call(
     step: &mut Stepper<'_>,
     [uri, called]: [&Uri; 2],
     way: &TargetRoute,
-    from: Bytes,
+    (from, partner): (Bytes, Option<u16>),
     edits: &[Edit],
     forwards: u8,
 ) -> Option<u16> {
@@ -53,6 +59,12 @@ pub(crate) fn call_without_offer(
     let branch = step.call.fresh_branch();
     let (mut request, _) =
         step.known().along_dialog(&leg, &leg.dialogs[0], Method::Invite, 1, branch)?;
+    if leg.is_hairpin() || trunk::at(step.env.setting, &way.to).is_some() {
+        let known = partner.and_then(|partner| step.call.crossing.sdp_of(partner));
+        leg.sdp = known.unwrap_or_else(sdp::offer_without_sound);
+        describe(&mut request.headers, &leg.sdp);
+        request.body = leg.sdp.clone();
+    }
     step.call.crossing.legs.push(leg);
     request.headers.set(HeaderName::MaxForwards, forwards.to_string());
     step.known().propose_session(id, &Method::Invite, &mut request.headers);
@@ -69,6 +81,27 @@ pub(crate) fn call_without_offer(
     Some(id)
 }
 
+/// The INVITE of [`call`] has its 2xx. Says whether the ACK needs no SDP, and so can leave.
+pub(crate) fn on_answered(
+    call: &mut Call,
+    env: &Env<'_>,
+    index: usize,
+    response: &Response,
+) -> bool {
+    let client_tx = &mut call.local.client_txs[index];
+    let described = sdp::of(&response.headers, &response.body);
+    if kept_request(&client_tx.request().bytes).is_none_or(|invite| invite.body.is_empty()) {
+        client_tx.sdp_before = Some(described);
+        return false;
+    }
+    if let Some(leg) = call.crossing.leg_mut(client_tx.leg)
+        && described.len() <= env.setting.limits.sdp_bytes_max
+    {
+        leg.remote_sdp = described;
+    }
+    true
+}
+
 /// Whether a leg can be sent a re-INVITE now.
 fn is_free(step: &Stepper<'_>, id: u16) -> bool {
     let (local, leg) = (&step.call.local, step.call.crossing.leg(id));
@@ -79,6 +112,11 @@ fn is_free(step: &Stepper<'_>, id: u16) -> bool {
 
 /// Brings each answered phone nearer to talking with the one that `wanted` names, or with nobody.
 pub(crate) fn connect(step: &mut Stepper<'_>, wanted: &[(u16, Option<u16>)]) {
+    for &(id, far) in wanted {
+        if step.call.crossing.leg(id).is_some_and(|leg| leg.peer != far) {
+            step.call.crossing.keep_remote_sdp(id);
+        }
+    }
     for &(id, far) in wanted {
         if step.call.crossing.leg_mut(id).is_some_and(|leg| leg.part(far, step.env.now)) {
             step.refresh(id);
@@ -160,8 +198,27 @@ fn invite_for(step: &mut Stepper<'_>, id: u16, far: u16) -> Option<()> {
         step.call.crossing.note_streams(far, &offer);
         reinvite(step, id, Purpose::Relay { server_tx }, &offer);
     } else if is_free(step, far) {
-        reinvite(step, id, Purpose::Own, &Bytes::new());
+        join_answered(step, id, far);
     }
+    Some(())
+}
+
+/// A phone that can make an offer is asked for one. Between two others, a known SDP serves as that.
+fn join_answered(step: &mut Stepper<'_>, one: u16, other: u16) -> Option<()> {
+    let crossing = &mut step.call.crossing;
+    let is_phone = |id: &u16| crossing.leg(*id).is_some_and(|leg| !leg.needs_offer());
+    let asked = [one, other].into_iter().find(is_phone);
+    // The newer leg has the newer SDP.
+    let pairs = [(one.min(other), one.max(other)), (one.max(other), one.min(other))];
+    let known = pairs.into_iter().find_map(|(to, of)| Some((to, crossing.sdp_of(of)?)));
+    let Some((to, offer)) = known.filter(|_| asked.is_none()) else {
+        reinvite(step, asked.unwrap_or(one), Purpose::Own, &Bytes::new());
+        return Some(());
+    };
+    crossing.join(one, other);
+    let leg = crossing.leg_mut(to)?;
+    (leg.sdp, leg.has_news) = (sdp::continued(&leg.sdp, &offer, leg.streams), true);
+    step.refresh(to);
     Some(())
 }
 
@@ -171,6 +228,7 @@ impl Crossing {
             if let Some(leg) = self.leg_mut(id) {
                 (leg.peer, leg.has_news) = (Some(peer), false);
                 (leg.has_sound, leg.keeps_origin) = (true, true);
+                leg.remote_sdp.clear();
                 // Linked dialogs have the same number.
                 leg.dialogs[0].fork = 0;
             }
@@ -280,6 +338,7 @@ pub(crate) fn answer_here(
     if let Some(leg) = leg.filter(|_| answer.status.is_success()) {
         let (id, offer) = (leg.id, sdp::of(&request.headers, &request.body));
         let is_invite = request.method == Method::Invite;
+        let is_kept = leg.needs_offer() && leg.peer.is_none() && !offer.is_empty();
         // What a waiting caller was sent last is the early media of a callee that has gone.
         let is_first = leg.sdp.is_empty() || leg.state == LegState::Opening;
         if answer.body.is_empty()
@@ -294,6 +353,12 @@ pub(crate) fn answer_here(
         }
         if is_invite && leg.state == LegState::Opening {
             step.call.crossing.confirm_caller(id, 0, &step.env);
+        }
+        if is_kept
+            && offer.len() <= step.env.setting.limits.sdp_bytes_max
+            && let Some(leg) = step.call.crossing.leg_mut(id)
+        {
+            leg.remote_sdp = offer;
         }
         step.call.crossing.grant_session(id, request, &mut answer.headers, &step.env);
         answer.body = step.call.crossing.pass_body(id, &answer.headers, &answer.body, &step.env);

@@ -25,6 +25,8 @@ pub struct Trunk {
     pub register: Option<Register>,
     /// Which headers carry the caller's number.
     pub caller: CallerProfile,
+    /// How it wants numbers, and how they are dialled; `None` if they leave as they are.
+    pub format: Option<(telephone::Format, telephone::Plan)>,
     /// The number of callers who have none of their own.
     pub number: Option<String>,
     /// The numbers of users, by `name@domain` with the domain in lower case.

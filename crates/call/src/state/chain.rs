@@ -47,6 +47,8 @@ pub(crate) struct Member {
     pub(crate) counter: u32,
     pub(crate) ends: Vec<End>,
     pub(crate) links: Vec<(String, String)>,
+    /// The linked legs that outlive their partners.
+    pub(crate) kept: Vec<Bytes>,
     pub(crate) timers: BTreeMap<String, Instant>,
     /// Events that it has yet to hear, the oldest first.
     pub(crate) waiting: Vec<Waiting>,
@@ -249,6 +251,15 @@ impl Applications {
         self.talks_with(other, &name)
     }
 
+    /// Whether the end of this leg stops at a kept leg, on its way along the links.
+    pub(crate) fn spares(&self, at: usize, name: &str) -> bool {
+        let member = &self.members[at];
+        member.partners(name).iter().filter_map(|partner| member.end(partner)).any(|end| {
+            member.keeps(&end.name)
+                || self.across(at, end.to).is_some_and(|(other, name)| self.spares(other, &name))
+        })
+    }
+
     pub(crate) fn has_open(&self, at: usize, kind: OpenKind) -> bool {
         self.questions.iter().any(|open| open.kind == kind && open.member == self.members[at].id)
     }
@@ -295,6 +306,20 @@ impl Member {
         both.filter(|(one, _)| *one == name).map(|(_, other)| other.clone()).collect()
     }
 
+    pub(crate) fn is_built_in(&self) -> bool {
+        self.name.starts_with("rehome.")
+    }
+
+    pub(crate) fn keeps(&self, name: &str) -> bool {
+        self.kept.iter().any(|kept| kept == name)
+    }
+
+    /// Of the legs of a link, those in `keep` outlive the other one from now on.
+    pub(crate) fn keep_of(&mut self, link: [String; 2], keep: &[String]) {
+        self.kept.retain(|kept| link.iter().all(|leg| kept != leg));
+        self.kept.extend(link.into_iter().filter(|leg| keep.contains(leg)).map(Bytes::from));
+    }
+
     pub(crate) fn unlink(&mut self, name: &str) {
         self.links.retain(|(one, other)| one != name && other != name);
     }
@@ -302,6 +327,7 @@ impl Member {
     pub(crate) fn remove(&mut self, name: &str) -> Option<End> {
         let index = self.ends.iter().position(|end| end.name == name)?;
         self.unlink(name);
+        self.kept.retain(|kept| kept != name);
         self.sent.retain(|sent| sent.leg != name);
         Some(self.ends.remove(index))
     }

@@ -120,6 +120,9 @@ impl Crossing {
                 caller.dialogs.retain(|dialog| dialog.fork == 0 || !forks.contains(&dialog.fork));
             }
         }
+        if let Some(peer) = self.leg(id).and_then(|leg| leg.peer) {
+            self.keep_remote_sdp(peer);
+        }
         self.legs.retain(|leg| leg.id != id);
         for leg in &mut self.legs {
             if leg.peer == Some(id) {

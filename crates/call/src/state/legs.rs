@@ -22,6 +22,20 @@ impl Crossing {
         }
     }
 
+    /// The last SDP of a leg's peer without its hold, if that is known.
+    pub(crate) fn sdp_of(&self, id: u16) -> Option<Bytes> {
+        let leg = self.leg(id)?;
+        let passed = leg.peer.and_then(|peer| self.leg(peer)).map(|peer| &peer.sdp);
+        Some(sdp::resumed(passed.unwrap_or(&leg.remote_sdp))).filter(|it| !it.is_empty())
+    }
+
+    /// A leg is about to lose its link, and with that the only copy of its peer's SDP.
+    pub(crate) fn keep_remote_sdp(&mut self, id: u16) -> Option<()> {
+        self.leg(id).filter(|leg| leg.is_steered && leg.needs_offer())?.peer?;
+        self.leg_mut(id)?.remote_sdp = self.sdp_of(id)?;
+        Some(())
+    }
+
     /// A message of a peer within its dialog: requests go where it came from, where that counts.
     pub(crate) fn hear(
         &mut self,

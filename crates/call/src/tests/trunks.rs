@@ -41,6 +41,7 @@ impl Application for Routes {
 
 fn world() -> World {
     let trunk = Trunk {
+        format: None,
         name: "carrier".into(),
         account: "sip:acme@c.test".parse().expect("a URI"),
         has_password: true,

@@ -35,12 +35,16 @@ impl Cdr {
                 ([b"<", &dialled[..], b">"].concat().into(), dialled)
             }
         };
+        let from = match cdr.identity.get().uri().filter(|_| leg.side == Side::Uac) {
+            Some(transferor) => format!("<{transferor}>").into(),
+            None => leg.remote.clone(),
+        };
         let peer_flow = leg.dialogs.first().and_then(|dialog| dialog.peer_flow.as_ref());
         Self {
             key,
             salt: crossing.salt,
             leg: leg.id,
-            from: leg.remote.clone(),
+            from,
             to,
             call_id: step.known().call_id(leg),
             begun_at: cdr.begun_at.unwrap_or(crossing.begun_at),
@@ -101,6 +105,24 @@ pub(crate) fn note_reached(crossing: &mut Crossing, leg: u16, uri: Bytes) {
     }
 }
 
+/// Moves the CDR of a caller who is about to leave to the callee that stays, so that its bill and
+/// its longest duration last as long as the carrier's call.
+pub(crate) fn hand_over(crossing: &mut Crossing, caller: u16, callee: u16) -> Option<()> {
+    let heir = crossing.leg(callee).filter(|leg| leg.side == Side::Uac && leg.cdr.is_none())?;
+    let reached = contact_of_callee(heir).unwrap_or_default();
+    let leg = crossing.leg_mut(caller).filter(|leg| leg.side == Side::Uas)?;
+    let (times, own) = ((leg.answered_at, leg.duration_max_s), leg.cdr.as_mut()?);
+    let mut cdr = own.clone();
+    (own.origin, own.payer, own.is_unbilled) = (None, Bytes::new(), true);
+    if cdr.dialled.is_empty() {
+        cdr.dialled = uri_of(&leg.local);
+    }
+    cdr.reached = reached;
+    let heir = crossing.leg_mut(callee)?;
+    (heir.cdr, (heir.answered_at, heir.duration_max_s)) = (Some(cdr), times);
+    Some(())
+}
+
 impl Known<'_> {
     /// Whether a peer opened the leg by an INVITE, or it stands for the caller of a program's call.
     fn is_callers(&self, leg: &Leg) -> bool {
@@ -134,7 +156,9 @@ impl Stepper<'_> {
             self.ended_by = Bytes::from_static(if is_callers { b"caller" } else { b"callee" });
         }
         if is_callers {
-            self.accounts.push(Cdr::of(self, leg, why));
+            if leg.cdr.as_ref().is_none_or(|cdr| !cdr.is_unbilled || !cdr.payer.is_empty()) {
+                self.accounts.push(Cdr::of(self, leg, why));
+            }
         } else if let Some(contact) = contact_of_callee(leg)
             && let Some(caller) = leg.peer.and_then(|peer| self.call.crossing.leg_mut(peer))
             && caller.side == Side::Uas

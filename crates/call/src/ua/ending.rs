@@ -18,7 +18,9 @@ const SUSPENDED_FOR: Duration = Duration::from_secs(10);
 impl Stepper<'_> {
     /// Ends a leg and the one that is linked with it.
     pub(crate) fn end_pair(&mut self, id: u16, why: EndReason) {
-        let peer = self.call.crossing.leg(id).and_then(|leg| leg.peer);
+        let leg = self.call.crossing.leg(id);
+        let peer =
+            leg.filter(|it| !it.spares_peer || why == EndReason::Ended).and_then(|it| it.peer);
         self.end_leg(id, why, None);
         if let Some(peer) = peer {
             self.end_leg(peer, why, None);

@@ -21,7 +21,7 @@ use crate::io::outside::{Notice, NoticeKind, QuestionId, Replied};
 use crate::message::answer::Answer;
 use crate::message::destination::Destination;
 use crate::message::fields::{is_flow_gone, is_unreached, kept_request};
-use crate::message::flow::{PeerFlow, connected, edge_of, number};
+use crate::message::flow::{PeerFlow, connected, edge_of, is_woken_by_push, number};
 use crate::message::routing::destination;
 use crate::setting::{Env, Setting};
 use crate::state::client_transaction::{Cancel, ClientTransaction};
@@ -176,7 +176,8 @@ impl ClientTransaction {
     ) -> Option<Answer> {
         let recovery =
             self.flow_recovery.as_ref().filter(|it| it.due_at.is_some_and(|at| at <= env.now))?;
-        let wait = env.setting.timers.t1 * if self.is_in_dialog { WAIT_WITHIN } else { WAIT_FIRST };
+        let is_patient = self.is_in_dialog || is_woken_by_push(&self.request().bytes);
+        let wait = env.setting.timers.t1 * if is_patient { WAIT_WITHIN } else { WAIT_FIRST };
         if !is_lost(self) || env.now < recovery.sent_at + wait && self.cancel == Cancel::No {
             self.look_for_flow(env, effects);
             return None;

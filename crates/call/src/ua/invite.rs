@@ -10,7 +10,7 @@ use crate::dialog::admitted::Admitted;
 use crate::dialog::cdr::CdrData;
 use crate::dialog::leg::Leg;
 use crate::message::destination::Destination;
-use crate::message::fields::{CSEQ_MAX, from_tag, kept_request, to_tag, untagged};
+use crate::message::fields::{CSEQ_MAX, from_tag, kept_request, lacks_refer, to_tag, untagged};
 use crate::message::routing::{Outgoing, caller_target, forward_routes};
 use crate::message::{flow, header_rules, sdp};
 use crate::outgoing::compose::aside;
@@ -35,7 +35,10 @@ impl Stepper<'_> {
         let mut cdr =
             self.env.setting.accounts.then(|| CdrData::of(request, served.asked != 0)).flatten();
         if let Some(identity) = headers.get(&interface::identity::HEADER) {
-            cdr.get_or_insert_default().identity = Admitted::from_stored(identity.clone());
+            let cdr = cdr.get_or_insert_default();
+            cdr.identity = Admitted::from_stored(identity.clone());
+            cdr.is_unbilled = served.peer().is_some_and(vocab::Peer::is_hairpin)
+                && cdr.identity.get().dialled_by.as_deref() != Some(interface::identity::TRANSFER);
         }
         let mut dialog = Dialog {
             remote_tag: Some(from_tag(headers)?),
@@ -53,6 +56,7 @@ impl Stepper<'_> {
             call_id: Some(headers.call_id().ok()?.clone()),
             dialogs: vec![dialog],
             is_update_allowed: headers.has_option_tag(&HeaderName::Allow, "UPDATE"),
+            lacks_refer: self.env.setting.moves_calls() && lacks_refer(headers),
             cdr,
             trunk: of_caller(self.env.setting, request),
             ..Leg::open(id, self.env.setting.here, Side::Uas, application, addresses)

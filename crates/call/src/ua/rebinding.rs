@@ -20,7 +20,8 @@ use crate::setting::applications::record_of;
 use crate::state::client_transaction::{ClientMachine, ClientTransaction};
 use crate::state::crossing::Crossing;
 use crate::state::local::Local;
-use crate::transaction::{client, invite_client};
+use crate::transaction::client::{Client, State::Trying};
+use crate::transaction::invite_client::{InviteClient, State::Calling};
 
 /// The registrar is asked once the retransmission interval has grown to so many T1, so that a
 /// single lost datagram costs no lookup.
@@ -34,15 +35,10 @@ fn is_rebound(old: Peer, new: Peer) -> bool {
 impl ClientTransaction {
     /// The destination and the request, if that goes straight to a user's UDP phone in vain.
     fn unanswered(&self, env: &Env<'_>) -> Option<(Peer, Request)> {
-        let repeat = match &self.machine {
-            ClientMachine::Invite(it) => match &it.state {
-                invite_client::State::Calling { repeat, .. } => repeat,
-                _ => return None,
-            },
-            ClientMachine::Other(it) => match &it.state {
-                client::State::Trying { repeat, .. } => repeat,
-                _ => return None,
-            },
+        let (ClientMachine::Invite(InviteClient { state: Calling { repeat, .. }, .. })
+        | ClientMachine::Other(Client { state: Trying { repeat, .. }, .. })) = &self.machine
+        else {
+            return None;
         };
         let Destination::Peer(to) = self.request().to else { return None };
         let is_overdue = repeat.interval >= env.setting.timers.t1 * ASKED_FROM_T1;

@@ -12,9 +12,23 @@ use jiff::{Span, Timestamp, civil};
 use super::Target;
 use crate::client::{Client, ClientError};
 use crate::print::steers;
+use crate::sheet;
 
 /// The exit status when some of those that were asked did not answer.
 const INCOMPLETE: u8 = 3;
+const COLUMNS: [&str; 11] = [
+    "ended",
+    "seconds",
+    "payer",
+    "from",
+    "dialled",
+    "reached",
+    "why",
+    "status",
+    "ended_by",
+    "referred_by",
+    "id",
+];
 
 /// `rehome cdrs`
 #[derive(Clone, Debug, Args)]
@@ -37,6 +51,9 @@ pub struct CdrsArguments {
     /// Prints a line of JSON for each call, with all fields of the accounting files.
     #[arg(long)]
     pub json: bool,
+    /// Prints CSV for a spreadsheet, with times in UTC.
+    #[arg(long, conflicts_with = "json")]
+    pub csv: bool,
 }
 
 /// A time as people write it, in ms since 1970.
@@ -107,7 +124,7 @@ pub(crate) fn run(arguments: &CdrsArguments) -> ExitCode {
 }
 
 fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) -> io::Result<()> {
-    let CdrsArguments { from, to, admin, token, json } = arguments.clone();
+    let CdrsArguments { from, to, admin, token, json, csv } = arguments.clone();
     if to.is_some() && to < from {
         return Err(io::Error::other("--to is before --from: swap them"));
     }
@@ -119,7 +136,14 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
     let (mut calls, mut talk_ms) = (0_u64, 0);
     loop {
         let page = sources.page(&query).ok_or_else(|| io::Error::other("no node lists CDRs"))?;
+        if csv && query.cursor.is_none() {
+            out.write_all(sheet::titles(&COLUMNS).as_bytes())?;
+        }
         for cdr in &page.cdrs {
+            if csv {
+                out.write_all(csv_of(cdr).as_bytes())?;
+                continue;
+            }
             if calls == 0 && !json {
                 writeln!(out, "{}", row(["ended", "seconds", "why", "site", "payer", "dialled"]))?;
             }
@@ -132,7 +156,7 @@ fn list(arguments: &CdrsArguments, sources: &mut Sources, out: &mut impl Write) 
             break;
         }
     }
-    if !json {
+    if !json && !csv {
         writeln!(out, "calls: {calls}, seconds: {}", seconds(talk_ms))?;
     }
     out.flush()
@@ -161,6 +185,14 @@ fn row_of(cdr: &CdrLine) -> String {
     row([&ended.to_string(), &duration, &why, &site, text("payer"), text("dialled")])
 }
 
+/// Seconds are rounded up, because spreadsheets disagree about the decimal point.
+fn csv_of(cdr: &CdrLine) -> String {
+    let mut fields = serde_json::json!(cdr);
+    fields["seconds"] = duration_ms(cdr).map(|ms| ms.div_ceil(1_000)).into();
+    let ended = Timestamp::from_second((cdr.ended_ms / 1_000) as i64).unwrap_or_default();
+    format!("{},{}", ended.strftime("%F %T"), sheet::row(&COLUMNS[1..], &fields))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -172,6 +204,14 @@ mod tests {
         let texts = ["1970-01-02", "1970-01-02 08:00", "1970-01-02T08:00+01:00", "2h", "1d ago"];
         assert_eq!(texts.map(hours), [24, 32, 31, 46, 24].map(Some));
         assert_eq!(["soon", "17", "1970-13-01"].map(hours), [None; 3]);
+    }
+
+    #[test]
+    fn a_caller_cannot_put_a_formula_into_the_csv() {
+        let line = r#"{"id": "a", "epoch": {"n": 1, "site": 2}, "why": "bye", "ended_ms": 62050,
+            "answered_ms": 1000, "from": "=1+1"}"#;
+        let row = csv_of(&serde_json::from_str(line).unwrap());
+        assert_eq!(row.trim_end(), r#"1970-01-01 00:01:02,62,,"'=1+1",,,"bye",,,,"a""#);
     }
 
     #[test]

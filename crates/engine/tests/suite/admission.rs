@@ -26,7 +26,8 @@ fn world(site: u16) -> World {
 }
 
 fn tell_of_alice(world: &mut World) {
-    let user = User { hashes: Hashes::of("alice", "home.test", "right"), ..User::default() };
+    let hashes = Hashes::of("alice", "home.test", "right");
+    let user = User { name: "alice".into(), domain: "home.test".into(), hashes, ..User::default() };
     let name = Name { name: "alice".into(), domain: "home.test".into() };
     world.input(GUARDED, Input::Is(name, Some(user.into())));
 }

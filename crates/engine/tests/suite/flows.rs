@@ -54,6 +54,7 @@ impl Phone {
         let mut dialog = self.dialog(&format!("sip:{name}@home.test"));
         let mut request = dialog.request(&mut self.agent, Method::Register);
         let mut via = request.headers.via_top().expect("a Via").expect("one");
+        via.set_param("rport", None);
         via.transport = self.peer.transport.name().into();
         request.headers.set(HeaderName::Via, via.print());
         request.headers.set(HeaderName::Contact, format!("<sip:{name}@{at}>{params}"));

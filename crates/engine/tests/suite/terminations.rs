@@ -60,7 +60,14 @@ fn begin(
 ) -> Response {
     let bounds = Bounds { calls_max: Some(9), ..Bounds::default() };
     let (hashes, dial) = (hashes(user, password), vec!["*".into()]);
-    let known = User { hashes, bounds, dial, ..User::default() };
+    let known = User {
+        name: user.into(),
+        domain: "home.test".into(),
+        hashes,
+        bounds,
+        dial,
+        ..User::default()
+    };
     world.input(ENGINE, Input::Is(name(user), Some(known.into())));
     send(world, what, 1, "");
     let headers = responses(world.take(ALICE)).remove(0).headers;

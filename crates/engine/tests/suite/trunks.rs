@@ -33,6 +33,7 @@ fn registering() -> (World, Request) {
     let members = ["192.0.2.101:5060", "192.0.2.102:5060"];
     let mut world = crate::next_hops::world("carrier", &members, |world| {
         world.config.setting.trunks = vec![Trunk {
+            format: None,
             name: "carrier".into(),
             account: "sip:acme@carrier.example".parse().expect("a URI"),
             has_password: false,

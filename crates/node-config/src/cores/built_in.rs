@@ -5,7 +5,9 @@
 //! operator's application named `ring` or `menu` does not collide with a built-in one.
 
 use applications::conference::Conference;
+use applications::mwi::Mwi;
 use applications::redirect::Redirect;
+use applications::transfer::Transfer;
 use call::Setting;
 use interface::host::Deployed;
 
@@ -27,6 +29,12 @@ fn chain(config: &Config) -> Vec<Deployed> {
         crate::sections::ring::application(config).map(applications::ring::Ring::deployed),
         // Voicemail takes whom nobody has answered.
         crate::sections::voicemail::application(config).map(Deployed::of),
+        // No request passes these two: the container calls them.
+        config.notifier.as_ref().filter(|it| it.unsolicited_mwi).map(|_| Deployed::of(Mwi)),
+        config
+            .users
+            .as_ref()
+            .map(|_| Deployed::of(Transfer { has_relays: config.media.is_some() })),
     ];
     all.into_iter().flatten().collect()
 }

@@ -40,6 +40,8 @@ pub struct Section {
     pub lamp_s: u32,
     /// Subscriptions that one user has at once; 0 for no bound.
     pub subscriptions_max: u32,
+    /// Phones are told of their voicemail without a subscription.
+    pub unsolicited_mwi: bool,
 }
 
 impl Default for Section {
@@ -52,6 +54,7 @@ impl Default for Section {
             expires_max_s: None,
             pickup: "**".into(),
             lamp_s: 600,
+            unsolicited_mwi: false,
             subscriptions_max: 1_000,
         }
     }

@@ -106,7 +106,7 @@ impl Registrar {
             contacts_max: self.contacts_max.unwrap_or(default.contacts_max),
             evicts: self.evict.unwrap_or(default.evicts),
             has_path: self.path.unwrap_or(default.has_path),
-            redirects: default.redirects,
+            ..default
         }
     }
 

@@ -25,18 +25,20 @@ pub struct Ring {
     pub last: Option<String>,
     /// The user who is rung for each of these numbers.
     pub numbers: BTreeMap<String, String>,
+    /// The service that is asked to wake a sleeping app (RFC 8599).
+    pub push: Option<String>,
 }
 
 impl Default for Ring {
     fn default() -> Self {
-        Self { ring_s: 30, last: None, numbers: BTreeMap::new() }
+        Self { ring_s: 30, last: None, numbers: BTreeMap::new(), push: None }
     }
 }
 
 /// The application; `None` without users.
 pub fn application(config: &Resolved) -> Option<ring::Ring> {
     let (_users, registrar) = (config.users.as_ref()?, config.registrar.as_ref()?);
-    let Ring { ring_s, last, numbers } = config.ring.clone().unwrap_or_default();
+    let Ring { ring_s, last, numbers, push } = config.ring.clone().unwrap_or_default();
     let domains: Vec<String> = registrar.domains.iter().map(|it| it.to_ascii_lowercase()).collect();
     let own = config.sip.as_ref().and_then(|sip| Address::of(&format!("sip:{}", sip.advertise)));
     let routes = config.b2bua.iter().flat_map(|b2bua| &b2bua.routes);
@@ -55,6 +57,7 @@ pub fn application(config: &Resolved) -> Option<ring::Ring> {
         ring_s,
         last: last.or(Some(VOICEMAIL.into())).filter(|last| last != REFUSE),
         numbers,
+        push,
         has_voicemail: config.voicemail.is_some(),
         has_relays: config.media.is_some(),
         shown: super::notifier::lines(config).map(|lines| lines.shown),
@@ -77,6 +80,10 @@ pub(crate) fn check(config: &Resolved, findings: &mut Findings<'_>) {
     if !(1..=RING_S_MAX).contains(&section.ring_s) {
         let what = format!("ring_s = {} is not from 1 to {RING_S_MAX}", section.ring_s);
         findings.mistake(&["ring", "ring_s"], what, "30 is the default");
+    }
+    if let Some(name) = section.push.as_ref().filter(|name| !config.service.contains_key(*name)) {
+        let remedy = format!("add [service.{name}] with the `url` of your push gateway");
+        findings.mistake(&["ring", "push"], format!("there is no service `{name}`"), &remedy);
     }
     let Some(domain) = ring.domains.first() else { return };
     let user = Address { name: "user".into(), domain: domain.clone() };

@@ -59,6 +59,8 @@ pub struct Trunk {
     /// Which headers carry the caller's number.
     #[serde(default)]
     pub caller: CallerProfile,
+    /// How the carrier writes numbers; they pass as they are when absent.
+    pub format: Option<Format>,
     /// The number of callers who have none of their own.
     pub number: Option<String>,
     /// The numbers of users.
@@ -90,6 +92,32 @@ pub enum Transport {
     Tls,
     /// A plain association of SCTP.
     Sctp,
+}
+
+/// `trunk.format`.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Format {
+    /// `+4930123456`.
+    #[serde(rename = "+e164")]
+    PlusE164,
+    /// `4930123456`.
+    E164,
+    /// `004930123456`.
+    International,
+    /// `030123456`.
+    National,
+}
+
+impl From<Format> for telephone::Format {
+    fn from(format: Format) -> Self {
+        match format {
+            Format::PlusE164 => Self::Plus,
+            Format::E164 => Self::Digits,
+            Format::International => Self::International,
+            Format::National => Self::National,
+        }
+    }
 }
 
 /// `trunk.called`.
@@ -130,12 +158,13 @@ impl Trunk {
     /// What the admission stage knows of it.
     pub(super) fn peer(&self) -> TrustedPeer {
         let is_called_in_to = self.called == Called::To;
+        let format = self.format.map(Into::into);
         TrustedPeer {
             name: self.name.clone(),
             networks: self.networks(),
             bounds: Bounds { calls_max: self.calls_max, calls_per_minute: self.calls_per_minute },
             dial: self.dial.clone(),
-            trunk: Some(TrunkPeer { found: self.carrier.clone(), is_called_in_to }),
+            trunk: Some(TrunkPeer { found: self.carrier.clone(), is_called_in_to, format }),
             ..TrustedPeer::default()
         }
     }
@@ -159,6 +188,7 @@ impl Trunk {
                 ping_every: (self.watch_s > 0).then(|| Duration::from_secs(self.watch_s)),
             }),
             caller: self.caller,
+            format: self.format.map(|format| (format.into(), config.plan)),
             number: self.number.clone(),
             numbers: numbers.collect(),
         })

@@ -100,10 +100,15 @@ impl Users {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct User {
-    /// What stands before the `@` of the address, and what a phone logs in with.
+    /// What stands before the `@` of the address.
     pub name: String,
     /// One of `registrar.domains`; the first when absent.
     pub domain: Option<String>,
+    /// What phones log in with; `name` when absent.
+    pub login: Option<String>,
+    /// The user's extensions, and public numbers with `+`. Calls show the first public one.
+    #[serde(default)]
+    pub numbers: Vec<String>,
     /// The password in plain text.
     pub password: Option<Secret>,
     /// A file that holds the password and nothing else.

@@ -8,6 +8,7 @@ use admin_api::DirectoryStatus;
 use node_base::log::limiter::LogLimiter;
 use node_config::sections::users::account::{Account, Accounts};
 
+use super::aliases::Aliases;
 use super::revoked::Changes;
 
 pub(super) struct Cache {
@@ -21,6 +22,7 @@ pub(super) struct Cache {
 
 struct State {
     accounts: Option<Arc<Accounts>>,
+    aliases: Aliases,
     left_out: u64,
     /// They are those of an earlier run.
     is_restored: bool,
@@ -34,6 +36,7 @@ impl Cache {
         let trouble = Some("it has not answered yet".into());
         let state = State {
             accounts: None,
+            aliases: Aliases::default(),
             left_out: 0,
             is_restored: false,
             confirmed: Instant::now(),
@@ -56,6 +59,11 @@ impl Cache {
         self.state().accounts.as_deref().map(look)
     }
 
+    /// The address of the user who has this number or login name.
+    pub(super) fn owner(&self, alias: &str) -> Option<String> {
+        self.state().aliases.owner(alias).map(Into::into)
+    }
+
     pub(super) fn accounts(&self) -> Option<Arc<Accounts>> {
         self.state().accounts.clone()
     }
@@ -68,8 +76,9 @@ impl Cache {
     /// Takes the users of an earlier run, unless the source has answered. Its trouble stays, so no
     /// registration is ended on their word.
     pub(super) fn restore(&self, accounts: Accounts, age: Duration) {
-        let (mut state, users) = (self.state(), accounts.len());
+        let (aliases, mut state, users) = (Aliases::of(&accounts), self.state(), accounts.len());
         if state.accounts.is_none() {
+            state.aliases = aliases;
             (state.accounts, state.is_restored) = (Some(Arc::new(accounts)), true);
             state.confirmed = Instant::now().checked_sub(age).unwrap_or(state.confirmed);
             drop(state);
@@ -82,6 +91,7 @@ impl Cache {
         let (next, mut changes) = (Self::new(source), self.await_changes());
         *next.await_changes() = std::mem::take(&mut *changes);
         next.state().accounts.clone_from(&self.state().accounts);
+        next.state().aliases.clone_from(&self.state().aliases);
         next
     }
 
@@ -115,6 +125,7 @@ impl Cache {
         changes.note(before.as_deref(), &accounts, unusable);
         let (users, accounts) = (accounts.len(), Arc::new(accounts));
         let new = State {
+            aliases: Aliases::of(&accounts),
             accounts: Some(accounts),
             left_out,
             is_restored: false,
@@ -131,7 +142,9 @@ impl Cache {
     /// Adds, changes or removes one user.
     pub(super) fn set(&self, address: &str, account: Option<Account>) {
         let (mut changes, mut state) = (self.await_changes(), self.state());
-        let accounts = Arc::make_mut(state.accounts.get_or_insert_default());
+        let State { accounts, aliases, .. } = &mut *state;
+        let accounts = Arc::make_mut(accounts.get_or_insert_default());
+        aliases.change(address, accounts.get(address), account.as_ref());
         let old = match account {
             Some(account) => accounts.insert(address.into(), account),
             None => accounts.remove(address),

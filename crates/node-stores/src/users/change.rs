@@ -2,7 +2,10 @@
 
 use directory::Weight;
 use node_config::Mistake;
+use node_config::sections::users::account::{self, Account};
 use serde_json::{Map, Value};
+
+use super::Password;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verb {
@@ -21,6 +24,46 @@ pub(super) struct Change {
 }
 
 impl Change {
+    pub(super) fn address(&self) -> String {
+        account::address(&self.name, &self.domain)
+    }
+
+    /// The row of the user after this change, from the one before.
+    pub(super) fn applied_to(&self, mut row: Map<String, Value>) -> Map<String, Value> {
+        row.extend(
+            [("name", &self.name), ("domain", &self.domain)]
+                .map(|(key, it)| (key.into(), it.as_str().into())),
+        );
+        row.extend(self.fields.clone());
+        row.retain(|_, value| !value.is_null());
+        row
+    }
+
+    /// Adds the hashes. They are made of the login name, so a new one needs the password again.
+    pub(super) fn set_password(
+        &mut self,
+        password: Password,
+        old: Option<&Account>,
+    ) -> Result<(), String> {
+        let before = old.and_then(|it| it.login.as_deref());
+        let login = self.fields.get("login").map_or(before, Value::as_str).map(str::trim);
+        let login = login.filter(|it| !it.is_empty()).unwrap_or(&self.name);
+        let has_hash = old.is_some_and(|it| it.md5.is_some() || it.sha256.is_some());
+        let hashes = match password {
+            Password::Keep if has_hash && login != before.unwrap_or(&self.name) => {
+                return Err("another login name needs the password again: give both".into());
+            }
+            Password::Keep => vec![],
+            Password::Remove => vec![Value::Null; 2],
+            Password::Set(password) => {
+                let (md5, sha256) = account::hashes(login, &self.domain, &password);
+                vec![account::digits(md5).into(), account::digits(sha256).into()]
+            }
+        };
+        self.fields.extend(["md5", "sha256"].map(String::from).into_iter().zip(hashes));
+        Ok(())
+    }
+
     /// Behind a cut link, an edit of another field must not bring an old password back.
     pub(super) fn weight(&self) -> Weight {
         if self.fields.contains_key("md5") { Weight::Heavy } else { Weight::Plain }

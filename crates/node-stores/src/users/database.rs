@@ -19,7 +19,21 @@ use super::sqlite;
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS rehome_users (
     name text NOT NULL, domain text NOT NULL, md5 text, sha256 text, dial text,
     calls_max bigint, calls_per_minute bigint, forward text, ring text, ring_s bigint, relay text,
-    PRIMARY KEY (name, domain))";
+    numbers text, login text, PRIMARY KEY (name, domain))";
+/// The columns that a table of an older release lacks, until a change needs them.
+const ADDED: [&str; 2] = ["numbers", "login"];
+/// Gives those columns as NULL where the table does not have them.
+const OR_NULL: &str = "NATURAL LEFT JOIN \
+    (SELECT CAST(NULL AS text) AS numbers, CAST(NULL AS text) AS login) AS added";
+
+/// What is done in one transaction.
+pub(super) struct Batch {
+    pub(super) create: &'static str,
+    /// The columns that are added if they are missing.
+    pub(super) columns: Vec<&'static str>,
+    /// Each with its values, and with the error of the whole if it changes no row.
+    pub(super) statements: Vec<(String, Vec<Option<String>>, String)>,
+}
 
 pub(super) struct Database {
     /// The URL, without its options.
@@ -71,7 +85,7 @@ impl Database {
         last: Option<u64>,
         domains: &[String],
     ) -> Result<Reading, String> {
-        let built_in = format!("SELECT {COLUMNS} FROM rehome_users");
+        let built_in = format!("SELECT {COLUMNS} FROM rehome_users {OR_NULL}");
         let query = self.query.as_ref().unwrap_or(&built_in);
         match &mut self.server {
             Server::Sqlite(file) => sqlite::read(file, query, last, domains),
@@ -89,25 +103,25 @@ impl Database {
     }
 
     /// Changes the built-in table, and makes it if it is not there.
-    pub(super) fn change(&mut self, change: &Change) -> Result<(), String> {
+    pub(super) fn change(&mut self, changes: &[Change]) -> Result<(), String> {
         if self.query.is_some() {
             return Err("the users come from `users.query`: change them in your own tables".into());
         }
-        let (statement, values) = statement(change);
+        let is_needed = |column: &&str| changes.iter().any(|it| it.fields.contains_key(*column));
+        let columns = ADDED.into_iter().filter(is_needed).collect();
+        let batch =
+            Batch { create: CREATE, columns, statements: changes.iter().map(statement).collect() };
         let changed = match &mut self.server {
-            Server::Sqlite(file) => sqlite::execute(file, CREATE, &statement, &values),
-            Server::Postgres(postgres) => postgres.execute(CREATE, &statement, &values),
+            Server::Sqlite(file) => sqlite::execute(file, &batch),
+            Server::Postgres(postgres) => postgres.execute(&batch),
             Server::Ldap(_) => Err("Rehome only reads LDAP: change the users there".into()),
         };
-        match changed.map_err(|why| format!("{}: {why}", self.name))? {
-            0 => Err(change.refusal()),
-            _ => Ok(()),
-        }
+        changed.map_err(|why| format!("{}: {why}", self.name))
     }
 }
 
 /// The parameters appear in the order of their numbers, since SQLite counts them as they come.
-fn statement(change: &Change) -> (String, Vec<Option<String>>) {
+fn statement(change: &Change) -> (String, Vec<Option<String>>, String) {
     let (mut columns, mut places, mut values) = (Vec::new(), Vec::new(), Vec::new());
     for column in COLUMNS.split(", ") {
         let value = match (column, change.fields.get(column)) {
@@ -133,5 +147,5 @@ fn statement(change: &Change) -> (String, Vec<Option<String>>) {
         Verb::Update => format!("UPDATE rehome_users SET ({columns}) = ({places}) {which}"),
         Verb::Remove => format!("DELETE FROM rehome_users {which}"),
     };
-    (statement, values)
+    (statement, values, change.refusal())
 }

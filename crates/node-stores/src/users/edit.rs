@@ -1,21 +1,24 @@
-//! Changes one user in a file, and leaves its other lines and comments as they are.
+//! Changes users in a file, and leaves its other lines and comments as they are.
 //!
 //! The new text is checked, written beside the file and renamed, so a reader sees all of it or
 //! nothing. Writers take turns by a lock on the folder, since the file itself is replaced.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 
+use node_config::sections::users::account::address;
 use node_config::sections::users::entries::UsersFile;
 use serde_json::Value;
 use toml_edit::{Document, DocumentMut, InlineTable, Item, Table, TableLike, TomlError};
 
 use super::change::{Change, Verb, told};
 
-/// Makes the change. Says whether others could read the file before, and now cannot.
+/// Makes the changes, of which a removal is the only one.
+/// Says whether others could read the file before, and now cannot.
 pub(super) fn change(
     file: &UsersFile,
-    change: &Change,
+    changes: &[Change],
     domains: &[String],
 ) -> Result<bool, String> {
     let failed = |error: io::Error| {
@@ -28,16 +31,21 @@ pub(super) fn change(
     folder.lock().map_err(failed)?;
 
     let old = if file.is_absent() { String::new() } else { file.text().map_err(told)? };
-    let index = file.entries(&old).map_err(told)?.iter().position(|entry| {
-        let domain = entry.domain.as_ref().or(domains.first());
-        entry.name == change.name
-            && domain.is_some_and(|it| it.eq_ignore_ascii_case(&change.domain))
-    });
-    let new = match (change.verb, index) {
-        (Verb::Add, None) => added(&old, change),
-        (Verb::Update, Some(index)) => updated(&old, index, change),
-        (Verb::Remove, Some(index)) => removed(&old, index),
-        (Verb::Add, Some(_)) | (Verb::Update | Verb::Remove, None) => return Err(change.refusal()),
+    let entries = file.entries(&old).map_err(told)?.into_iter().enumerate().rev();
+    let indices: BTreeMap<String, usize> = entries
+        .filter_map(|(at, it)| {
+            Some((address(&it.name, it.domain.as_ref().or(domains.first())?), at))
+        })
+        .collect();
+    let placed: Vec<_> =
+        changes.iter().map(|it| (it, indices.get(&it.address()).copied())).collect();
+    if let Some((change, _)) = placed.iter().find(|(it, at)| at.is_some() == (it.verb == Verb::Add))
+    {
+        return Err(change.refusal());
+    }
+    let new = match placed[..] {
+        [(Change { verb: Verb::Remove, .. }, Some(index))] => removed(&old, index),
+        _ => edited(&old, &placed),
     };
     let mut new = new.map_err(|error| error.message().to_owned())?;
     // Without a user and without this section, the next start would let everybody register.
@@ -55,22 +63,34 @@ pub(super) fn change(
     node_base::files::atomic::write_keeping_owner(&path, &new).map_err(failed)
 }
 
-fn added(text: &str, change: &Change) -> Result<String, TomlError> {
-    let mut document: DocumentMut = text.parse()?;
-    let mut entry = InlineTable::from_iter([("name", &change.name), ("domain", &change.domain)]);
-    set(&mut entry, change);
-    if let Some(list) = document.get_mut("user").and_then(Item::as_array_mut) {
-        list.push(entry);
+/// Each change comes with the index of its entry, unless it adds one.
+fn edited(text: &str, changes: &[(&Change, Option<usize>)]) -> Result<String, TomlError> {
+    let (mut document, mut appended): (DocumentMut, _) = (text.parse()?, Vec::new());
+    for &(change, index) in changes {
+        if let Some(index) = index {
+            update(
+                document["user"][index].as_table_like_mut().expect("it was read as a user"),
+                change,
+            );
+            continue;
+        }
+        let mut entry =
+            InlineTable::from_iter([("name", &change.name), ("domain", &change.domain)]);
+        set(&mut entry, change);
+        match document.get_mut("user").and_then(Item::as_array_mut) {
+            Some(list) => list.push(entry),
+            None => appended.push(format!("[[user]]\n{}", entry.into_table())),
+        }
+    }
+    if appended.is_empty() {
         return Ok(document.to_string());
     }
-    let before = text.trim_end();
-    let gap = if before.is_empty() { "" } else { "\n\n" };
-    Ok(format!("{before}{gap}[[user]]\n{}", entry.into_table()))
+    let before = if appended.len() == changes.len() { text.into() } else { document.to_string() };
+    let gap = if before.trim_end().is_empty() { "" } else { "\n\n" };
+    Ok([before.trim_end(), gap, &appended.join("\n")].concat())
 }
 
-fn updated(text: &str, index: usize, change: &Change) -> Result<String, TomlError> {
-    let mut document: DocumentMut = text.parse()?;
-    let entry = document["user"][index].as_table_like_mut().expect("it was read as a user");
+fn update(entry: &mut dyn TableLike, change: &Change) {
     if change.fields.contains_key("md5") {
         entry.remove("password");
         entry.remove("password_file");
@@ -78,7 +98,6 @@ fn updated(text: &str, index: usize, change: &Change) -> Result<String, TomlErro
         entry.entry("domain").or_insert(toml_edit::value(&change.domain));
     }
     set(entry, change);
-    Ok(document.to_string())
 }
 
 fn set(entry: &mut dyn TableLike, change: &Change) {

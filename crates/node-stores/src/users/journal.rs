@@ -5,30 +5,29 @@
 
 use std::path::Path;
 
-use directory::{Entry, Log as _, Message, Weight};
+use directory::{Entry, Log as _, Message};
 use node_config::Config;
 use node_config::sections::users::account::Account;
 
-use super::{Manager, replicated, rows};
+use super::change::Change;
+use super::{Listing, Manager, replicated, rows};
 use crate::directory::{FILE, Store, USER};
 
 /// In place of another log: the cursor up to which the site's own file has the changes.
 const APPLIED: u64 = 0;
 
-/// Notes how a user stands after a change, if a server has made a journal in `folder`.
-pub(super) fn note(
-    folder: &Path,
-    address: &str,
-    account: Option<&Account>,
-    weight: Weight,
-) -> Result<(), String> {
+/// Notes how users stand after changes, if a server has made a journal in `folder`.
+pub(super) fn note(folder: &Path, changes: &[Change], all: &Listing) -> Result<(), String> {
     if !folder.join(FILE).exists() {
         return Ok(());
     }
-    let (key, row) = (format!("{USER}{address}"), account.map(|it| rows::row(address, it)));
     Store::open(folder)?.change(|log| {
         let is_applied = log.cursor(APPLIED)? == log.end()?;
-        log.write(&key, row.map(|it| it.to_string()), weight)?;
+        for change in changes {
+            let address = change.address();
+            let row = all.account(&address).map(|it| rows::row(&address, it).to_string());
+            log.write(&format!("{USER}{address}"), row, change.weight())?;
+        }
         if is_applied { log.set_cursor(APPLIED, log.end()?) } else { Ok(()) }
     })
 }
@@ -64,8 +63,7 @@ impl Journal {
         let mut message = self.store.offer(heard)?;
         if !message.entries.is_empty() {
             let own = Manager::of(&self.config.current())?.list()?;
-            let holds =
-                |(address, user): (&str, Option<Account>)| own.account(address) == user.as_ref();
+            let holds = |(address, user): (&str, Option<Account>)| own.has(address, user.as_ref());
             message.entries.retain(|entry| self.user(entry).is_some_and(holds));
         }
         Ok(message)

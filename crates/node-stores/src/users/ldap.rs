@@ -126,7 +126,7 @@ impl Ldap {
                     ));
                 }
                 (_, [only]) => only.as_str().into(),
-                ("dial" | "forward", values) => values.into(),
+                ("dial" | "forward" | "numbers", values) => values.into(),
                 _ => return Err(format!("`{attribute}` has several values: keep one")),
             };
             row.insert(key.clone(), value);

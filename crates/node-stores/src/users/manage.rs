@@ -1,12 +1,12 @@
 //! What `rehome users add`, `list`, `remove` and `check` do. It works on the files and the
 //! database themselves, so no server has to run. Every error is a text for the operator.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::slice::from_ref;
 
 use admission::Algorithm;
 use applications::ring::Address;
-use directory::Weight;
 use node_config::Config;
 use node_config::sections::ring::slips::Office;
 use node_config::sections::users::Users;
@@ -23,7 +23,7 @@ use crate::directory::Store;
 /// The users of a configuration. Its methods block, and must not run within an async runtime.
 pub struct Manager {
     section: Users,
-    domains: Vec<String>,
+    pub(super) domains: Vec<String>,
     database: Option<Database>,
     /// The `[[user]]` entries of a configuration that is not changed from here.
     fixed: Accounts,
@@ -83,6 +83,34 @@ impl Listing {
         self.users.get(address).map(|(account, _)| account)
     }
 
+    /// Whether a user is as given, in all that is stored of it.
+    pub(super) fn has(&self, address: &str, account: Option<&Account>) -> bool {
+        let row = |account| rows::row(address, account);
+        self.account(address).map(row) == account.map(row)
+    }
+
+    /// The conflicts over numbers and login names that these users would bring, by their position.
+    pub(super) fn conflicts_with(&self, new: &[(String, Account)]) -> Vec<(usize, String)> {
+        let positions: BTreeMap<_, _> =
+            new.iter().map(|(address, _)| address.as_str()).zip(0..).collect();
+        let others = self.users.iter().map(|(address, (account, _))| (address.as_str(), account));
+        let others: Vec<_> =
+            others.filter(|(address, _)| !positions.contains_key(address)).collect();
+        let all =
+            others.iter().copied().chain(new.iter().map(|(address, it)| (address.as_str(), it)));
+        let blamed = |(at, why): (usize, account::Unfit)| {
+            // The name of a new user may be the extension of an old one.
+            let position = match others.get(at) {
+                Some((address, it)) => {
+                    it.aliases(address).find_map(|it| positions.get(&*it).copied())?
+                }
+                None => at - others.len(),
+            };
+            Some((position, format!("{}: {}", why.what, why.remedy)))
+        };
+        account::conflicts(all).into_iter().filter_map(blamed).collect()
+    }
+
     /// The address of each user, and its value in a directory.
     #[must_use]
     pub fn rows(&self) -> Vec<(String, String)> {
@@ -107,8 +135,12 @@ impl Listing {
         let both = node_config::sections::ring::application(config)
             .zip(node_config::sections::admission::resolved(config));
         let Some((ring, rules)) = &both else { return Vec::new() };
-        let is_nobody =
-            |it: &Address| !self.users.contains_key(&account::address(&it.name, &it.domain));
+        let aliases: BTreeSet<_> =
+            self.users.iter().flat_map(|(at, (it, _))| it.aliases(at)).collect();
+        let is_nobody = |it: &Address| {
+            !self.users.contains_key(&account::address(&it.name, &it.domain))
+                && !aliases.contains(&account::number_key(&it.name, &it.domain))
+        };
         let office = Office { config, ring, rules, is_nobody: &is_nobody };
         let of_ring = office.of_ring().into_iter().map(|(key, what)| format!("ring.{key}: {what}"));
         let of_users = self.users.iter().flat_map(|(address, (account, _))| {
@@ -119,7 +151,10 @@ impl Listing {
         });
         let offered = if rules.is_md5_first { &[Algorithm::Md5] } else { &rules.algorithms[..] };
         let of_hashes = offered.iter().filter_map(|it| self.without_hash(*it));
-        let mut all = of_hashes.chain(self.without_password()).chain(of_ring).chain(of_users);
+        let users = self.users.iter().map(|(address, (account, _))| (address.as_str(), account));
+        let shared = account::conflicts(users).into_iter().map(|(_, why)| why.what);
+        let mut all =
+            of_hashes.chain(self.without_password()).chain(shared).chain(of_ring).chain(of_users);
         let mut told: Vec<String> = all.by_ref().take(MISTAKES_MAX).collect();
         told.extend(Some(all.count()).filter(|it| *it > 0).map(|more| format!("and {more} more")));
         told
@@ -226,7 +261,8 @@ impl Manager {
         let who = self.change_of(Verb::Update, user);
         let found = self.list()?.users.remove(&account::address(&who.name, &who.domain));
         let (account, _) = found.ok_or_else(|| who.refusal())?;
-        let (md5, sha256) = account::hashes(&who.name, &who.domain, password);
+        let (md5, sha256) =
+            account::hashes(account.login.as_ref().unwrap_or(&who.name), &who.domain, password);
         let fits = [account.md5.map(|it| it == md5), account.sha256.map(|it| it == sha256)];
         Ok(fits.contains(&Some(true)) && !fits.contains(&Some(false)))
     }
@@ -241,39 +277,36 @@ impl Manager {
         password: impl FnOnce() -> Result<Password, String>,
     ) -> Result<Written, String> {
         let mut change = self.change_of(if exists { Verb::Update } else { Verb::Add }, user);
-        let mut row = fields.clone();
-        row.extend([("name".into(), json!(change.name)), ("domain".into(), json!(change.domain))]);
-        rows::account(row, &self.domains)?;
         change.fields = fields;
-        let hashes = match password()? {
-            Password::Keep => vec![],
-            Password::Remove => vec![Value::Null; 2],
-            Password::Set(password) => {
-                let (md5, sha256) = account::hashes(&change.name, &change.domain, &password);
-                vec![account::digits(md5).into(), account::digits(sha256).into()]
-            }
+        let new = rows::account(change.applied_to(Map::new()), &self.domains)?;
+        let has_aliases = new.1.aliases(&new.0).next().is_some();
+        // The first user makes the table, so a new one needs no listing.
+        let known = match self.read((!has_aliases).then_some(&new.0)) {
+            Err(_) if !exists => Listing::default(),
+            known => known?,
         };
-        change.fields.extend(["md5", "sha256"].map(String::from).into_iter().zip(hashes));
+        if let Some((_, why)) = known.conflicts_with(from_ref(&new)).pop() {
+            return Err(why);
+        }
+        change.set_password(password()?, known.account(&new.0).filter(|_| exists))?;
         if exists && change.fields.is_empty() {
             return Err("nothing would change: give an option such as --ask-password".into());
         }
         let written = self.write(&change)?;
-        self.tell_other_sites(written, change.weight())
+        self.tell_other_sites(&[change]).map(|()| written)
     }
 
-    fn tell_other_sites(&mut self, written: Written, weight: Weight) -> Result<Written, String> {
-        let Some(folder) = self.journal.clone() else { return Ok(written) };
-        let user = &written.user;
-        let noted =
-            self.list().and_then(|all| journal::note(&folder, user, all.account(user), weight));
-        noted.map_err(|why| format!("{user} was changed here, but not for other sites: {why}"))?;
-        Ok(written)
+    pub(super) fn tell_other_sites(&mut self, changes: &[Change]) -> Result<(), String> {
+        let Some(folder) = self.journal.clone() else { return Ok(()) };
+        let noted = self.list().and_then(|all| journal::note(&folder, changes, &all));
+        noted.map_err(|why| format!("the change was made here, but not for other sites: {why}"))
     }
 
     /// Makes a user what another site has made it.
     pub(super) fn adopt(&mut self, address: &str, account: Option<&Account>) -> Result<(), String> {
-        let own = self.list()?.account(address).cloned();
-        if own.as_ref() == account || self.fixed.contains_key(address) {
+        let all = self.list()?;
+        let own = all.account(address);
+        if all.has(address, account) || self.fixed.contains_key(address) {
             return Ok(());
         }
         let Some(account) = account else { return self.remove_here(address).map(drop) };
@@ -287,12 +320,12 @@ impl Manager {
     /// Removes a user, also from the file or table if the configuration had the same user.
     pub fn remove(&mut self, user: &str) -> Result<Written, String> {
         let written = self.remove_here(user)?;
-        self.tell_other_sites(written, Weight::Plain)
+        self.tell_other_sites(&[self.change_of(Verb::Remove, user)]).map(|()| written)
     }
 
     fn remove_here(&mut self, user: &str) -> Result<Written, String> {
         let change = self.change_of(Verb::Remove, user);
-        let was_inline = self.is_inline(&change)?;
+        let was_inline = self.are_inline(from_ref(&change))?;
         let written = self.write(&change)?;
         if was_inline && self.list().is_ok_and(|all| all.users.contains_key(&written.user)) {
             return self.write(&change);
@@ -300,7 +333,7 @@ impl Manager {
         Ok(written)
     }
 
-    fn change_of(&self, verb: Verb, user: &str) -> Change {
+    pub(super) fn change_of(&self, verb: Verb, user: &str) -> Change {
         let user = user.strip_prefix("sip:").unwrap_or(user);
         let first = self.domains.first().map_or("", String::as_str);
         let (name, domain) = user.split_once('@').unwrap_or((user, ""));
@@ -309,36 +342,48 @@ impl Manager {
         Change { verb, name, domain, fields: Map::new() }
     }
 
-    fn is_inline(&self, change: &Change) -> Result<bool, String> {
-        let address = account::address(&change.name, &change.domain);
-        if self.fixed.contains_key(&address) {
+    /// Whether the users are in the configuration. Two places cannot be changed as one.
+    pub(super) fn are_inline(&self, changes: &[Change]) -> Result<bool, String> {
+        let addresses = || changes.iter().map(Change::address);
+        if let Some(address) = addresses().find(|it| self.fixed.contains_key(it)) {
             return Err(format!("{address} is a [[user]]: change the file, and `rehome apply` it"));
         }
         let Some(file) = self.section.files().find(|file| file.is_configuration) else {
             return Ok(false);
         };
-        Ok(file.read(&self.domains).map_err(told)?.contains_key(&address))
+        let inline = file.read(&self.domains).map_err(told)?;
+        let Some(first) = addresses().find(|it| inline.contains_key(it)) else { return Ok(false) };
+        let has_store =
+            self.section.file.is_some() || self.database.is_some() || self.replicated.is_some();
+        match has_store && !addresses().all(|it| inline.contains_key(&it)) {
+            true => Err(format!("{first} is a [[user]], and others are not: change it by itself")),
+            false => Ok(true),
+        }
+    }
+
+    fn write(&mut self, change: &Change) -> Result<Written, String> {
+        self.write_all(from_ref(change))
     }
 
     /// A user of the configuration is changed there. A new one goes there only if there is neither
     /// a file nor a database.
-    fn write(&mut self, change: &Change) -> Result<Written, String> {
-        let user = account::address(&change.name, &change.domain);
-        let file = match (self.is_inline(change)?, &mut self.database) {
+    pub(super) fn write_all(&mut self, changes: &[Change]) -> Result<Written, String> {
+        let user = changes.first().map(Change::address).unwrap_or_default();
+        let file = match (self.are_inline(changes)?, &mut self.database) {
             (true, _) => self.section.files().next(),
             (false, None) if let Some(store) = &self.replicated => {
-                replicated::change(store, change)?;
+                replicated::change(store, changes)?;
                 return Ok(Written { user, source: replicated::NAME.into(), was_public: false });
             }
             (false, None) => self.section.files().last(),
             (false, Some(database)) => {
-                database.change(change)?;
+                database.change(changes)?;
                 return Ok(Written { user, source: database.name.clone(), was_public: false });
             }
         };
         let file =
             file.ok_or("this configuration is not changed from here: add `file` to [users]")?;
-        let was_public = edit::change(&file, change, &self.domains)?;
+        let was_public = edit::change(&file, changes, &self.domains)?;
         Ok(Written { user, source: file.path.display().to_string(), was_public })
     }
 }

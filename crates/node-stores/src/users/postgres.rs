@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout};
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Column, Config};
 
+use super::database::Batch;
 use super::rows::{self, Reading, Rows, WAIT_MAX};
 use crate::database::postgres::servers::{Access, Driver, Servers};
 
@@ -85,24 +86,35 @@ impl Postgres {
         })
     }
 
-    /// Runs `create` if the table is missing, and then `statement`; counts the changed rows.
-    pub(super) fn execute(
-        &mut self,
-        create: &str,
-        statement: &str,
-        values: &[Option<String>],
-    ) -> Result<u64, String> {
-        // A role that may not create tables can work with one that exists.
+    pub(super) fn execute(&mut self, batch: &Batch) -> Result<(), String> {
+        // A role that may not create or alter tables can work with one that has all it needs.
+        let added = batch.columns.iter().map(|column| {
+            format!(
+                "IF NOT EXISTS (SELECT FROM pg_attribute
+                    WHERE attrelid = to_regclass('rehome_users') AND attname = '{column}')
+                THEN ALTER TABLE rehome_users ADD IF NOT EXISTS {column} text; END IF;"
+            )
+        });
+        let (create, added) = (batch.create, added.collect::<String>());
         let create = format!(
             "DO $$ BEGIN IF to_regclass('rehome_users') IS NULL THEN
                 PERFORM pg_advisory_xact_lock(hashtext('rehome_users')); {create};
-            END IF; END $$"
+            END IF; {added} END $$"
         );
-        let values: Vec<_> =
-            values.iter().map(|value| (value as &(dyn ToSql + Sync), Type::TEXT)).collect();
         self.transact(Access::Write, "", async |client| {
             client.batch_execute(&create).await?;
-            Ok(client.query_typed(&format!("{statement} RETURNING 1"), &values).await?.len() as u64)
+            for (statement, values, refusal) in &batch.statements {
+                let values: Vec<_> =
+                    values.iter().map(|value| (value as &(dyn ToSql + Sync), Type::TEXT)).collect();
+                if client
+                    .query_typed(&format!("{statement} RETURNING 1"), &values)
+                    .await?
+                    .is_empty()
+                {
+                    return Err(refusal.as_str().into());
+                }
+            }
+            Ok(())
         })
     }
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use directory::Log as _;
-use node_config::sections::users::account::{self, Account};
-use serde_json::{Map, Value, json};
+use node_config::sections::users::account::Account;
+use serde_json::{Map, Value};
 
 use super::cache::Cache;
 use super::change::{Change, Verb};
@@ -36,22 +36,25 @@ pub(super) fn read(store: &Store, only: Option<&str>, domains: &[String]) -> Res
     Ok(rows)
 }
 
-/// The user is read and written in one transaction, so that an edit undoes no removal.
-pub(super) fn change(store: &Store, change: &Change) -> Result<(), String> {
-    let key = format!("{USER}{}", account::address(&change.name, &change.domain));
-    let is_done = store.change(|log| {
-        let old = log.get(&key)?.and_then(|entry| entry.value);
-        if old.is_some() == (change.verb == Verb::Add) {
-            return Ok(false);
+/// The users are read and written in one transaction, so that an edit undoes no removal.
+pub(super) fn change(store: &Store, changes: &[Change]) -> Result<(), String> {
+    store.change(|log| {
+        let mut entries = Vec::new();
+        for change in changes {
+            let key = format!("{USER}{}", change.address());
+            let old = log.get(&key)?.and_then(|entry| entry.value);
+            if old.is_some() == (change.verb == Verb::Add) {
+                return Ok(Err(change.refusal()));
+            }
+            let row = Value::from(change.applied_to(fields(&old.unwrap_or_default())));
+            entries.push((
+                key,
+                (change.verb != Verb::Remove).then(|| row.to_string()),
+                change.weight(),
+            ));
         }
-        let mut row = fields(&old.unwrap_or_default());
-        row.extend([("name".into(), json!(change.name)), ("domain".into(), json!(change.domain))]);
-        row.extend(change.fields.clone());
-        row.retain(|_, value| !value.is_null());
-        let value = (change.verb != Verb::Remove).then(|| Value::from(row).to_string());
-        log.write(&key, value, change.weight()).map(|()| true)
-    });
-    if is_done? { Ok(()) } else { Err(change.refusal()) }
+        entries.into_iter().try_for_each(|(key, row, weight)| log.write(&key, row, weight)).map(Ok)
+    })?
 }
 
 /// Reads all users, and follows their changes.
@@ -92,7 +95,7 @@ mod tests {
         let make = |at, verb, name: &str, row| {
             change(
                 at,
-                &Change { verb, name: name.into(), domain: "x".into(), fields: fields(row) },
+                &[Change { verb, name: name.into(), domain: "x".into(), fields: fields(row) }],
             )
             .unwrap();
         };

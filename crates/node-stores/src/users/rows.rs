@@ -17,8 +17,8 @@ pub(super) const ROWS_MAX: u64 = 2_000_000;
 /// A database gets so long for one reading or one change.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(30);
 /// The columns of the built-in table. A query may also give `password`.
-pub(super) const COLUMNS: &str =
-    "name, domain, md5, sha256, dial, calls_max, calls_per_minute, forward, ring, ring_s, relay";
+pub(super) const COLUMNS: &str = "name, domain, md5, sha256, dial, calls_max, calls_per_minute, \
+                                  forward, ring, ring_s, relay, numbers, login";
 
 /// The checksum of all rows, and the rows if it differs from the one before.
 pub(super) type Reading = (u64, Option<Rows>);
@@ -126,10 +126,10 @@ fn as_in_a_file(column: &str, value: Value) -> Value {
         "calls_max" | "calls_per_minute" | "ring_s" => {
             trimmed.parse::<u32>().map_or_else(|_| trimmed.into(), Value::from)
         }
-        "dial" | "forward" if trimmed.starts_with('[') => {
+        "dial" | "forward" | "numbers" if trimmed.starts_with('[') => {
             serde_json::from_str(trimmed).unwrap_or_else(|_| trimmed.into())
         }
-        "dial" | "forward" => {
+        "dial" | "forward" | "numbers" => {
             trimmed.split(',').map(str::trim).filter(|part| !part.is_empty()).collect()
         }
         _ => trimmed.into(),

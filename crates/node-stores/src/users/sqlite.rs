@@ -10,6 +10,7 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags, params_from_iter};
 use serde_json::{Map, Value};
 
+use super::database::Batch;
 use super::rows::{self, Reading, Rows, WAIT_MAX};
 
 pub(super) fn read(
@@ -76,13 +77,7 @@ fn json(value: ValueRef<'_>) -> Value {
     }
 }
 
-/// Runs `create` and then `statement`; says how many rows that changed.
-pub(super) fn execute(
-    file: &Path,
-    create: &str,
-    statement: &str,
-    values: &[Option<String>],
-) -> Result<u64, String> {
+pub(super) fn execute(file: &Path, batch: &Batch) -> Result<(), String> {
     if let Some(error) = node_base::files::private::create_for_owner(file).err()
         && error.kind() != ErrorKind::AlreadyExists
     {
@@ -90,9 +85,18 @@ pub(super) fn execute(
     }
     let changed = Connection::open(file).and_then(|connection| {
         connection.busy_timeout(WAIT_MAX)?;
-        connection.execute_batch(&format!("BEGIN IMMEDIATE; {create}"))?;
-        let changed = connection.execute(statement, params_from_iter(values))?;
-        connection.execute_batch("COMMIT").map(|()| changed as u64)
+        connection.execute_batch(&format!("BEGIN IMMEDIATE; {}", batch.create))?;
+        for column in &batch.columns {
+            if connection.prepare(&format!("SELECT {column} FROM rehome_users")).is_err() {
+                connection.execute_batch(&format!("ALTER TABLE rehome_users ADD {column} text"))?;
+            }
+        }
+        for (statement, values, refusal) in &batch.statements {
+            if connection.execute(statement, params_from_iter(values))? == 0 {
+                return Ok(Err(refusal.clone()));
+            }
+        }
+        connection.execute_batch("COMMIT").map(Ok)
     });
-    changed.map_err(|error| error.to_string())
+    changed.map_err(|error| error.to_string())?
 }

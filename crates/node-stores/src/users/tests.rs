@@ -2,6 +2,8 @@
 
 mod databases;
 mod files;
+mod import;
+mod numbers;
 mod revoked;
 
 use std::path::PathBuf;

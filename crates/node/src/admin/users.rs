@@ -126,7 +126,10 @@ fn line(user: Value) -> UserLine {
 fn fields(settings: &UserSettings) -> Map<String, Value> {
     let mut fields = json!(settings).as_object().cloned().unwrap_or_default();
     for (key, value) in &mut fields {
-        if value.as_array().is_some_and(Vec::is_empty) || (key == "ring" && *value == "all") {
+        if value.as_array().is_some_and(Vec::is_empty)
+            || *value == ""
+            || (key == "ring" && *value == "all")
+        {
             *value = Value::Null;
         }
     }

@@ -18,6 +18,22 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  rehome users list --config office.toml\n  \
         rehome users list --config office.toml --json")]
     List(Common),
+    /// Adds and changes the users of a CSV file: all of them, or none.
+    #[command(after_help = "The first line names the columns, such as name,password,numbers.\n\n\
+        Examples:\n  rehome users import staff.csv --config office.toml --dry-run\n  \
+        rehome users import staff.csv --config office.toml")]
+    Import {
+        /// The file, as a spreadsheet has saved it.
+        file: PathBuf,
+        /// Says what would change, and changes nothing.
+        #[arg(long)]
+        dry_run: bool,
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Prints all users as CSV, without their passwords.
+    #[command(after_help = "Examples:\n  rehome users export --config office.toml > staff.csv")]
+    Export(Common),
     /// Removes a user. Calls that have begun go on.
     #[command(after_help = "Examples:\n  rehome users remove carol --config office.toml")]
     Remove {
@@ -76,12 +92,19 @@ pub(crate) struct Add {
     pub(super) fields: Fields,
     /// Takes keys out of the entry, so that their defaults count again.
     #[arg(long, requires = "change", value_name = "KEYS", value_delimiter = ',', value_parser =
-        ["dial", "calls_max", "calls_per_minute", "forward", "ring", "ring_s", "relay"])]
+        ["dial", "calls_max", "calls_per_minute", "forward", "ring", "ring_s", "relay", "numbers",
+         "login"])]
     pub(super) unset: Vec<String>,
 }
 
 #[derive(Debug, Args, Serialize)]
 pub(super) struct Fields {
+    /// The user's extensions, and public numbers with +. Calls show the first public one.
+    #[arg(long, value_name = "NUMBERS", value_delimiter = ',')]
+    numbers: Option<Vec<String>>,
+    /// What phones log in with, if that is not the name.
+    #[arg(long, value_name = "NAME")]
+    login: Option<String>,
     /// Beginnings of the numbers that the user may dial beside `home_prefixes`.
     #[arg(long, value_name = "PREFIXES", value_delimiter = ',')]
     dial: Option<Vec<String>>,

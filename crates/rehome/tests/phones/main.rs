@@ -38,6 +38,7 @@ mod lamps;
 mod network;
 mod office;
 mod phone;
+mod reception;
 mod relayed;
 mod scenarios;
 #[allow(dead_code, reason = "the tests in `e2e` use the rest of it")]

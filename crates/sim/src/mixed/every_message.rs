@@ -3,6 +3,7 @@
 //! The messages are those of phones, programs and that site, its batches included. Nothing is
 //! excused here: each run must give its phones the same news as the run without a fault.
 
+mod anchored;
 mod flows;
 mod play;
 mod posts;
@@ -11,6 +12,7 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
+pub use anchored::Move;
 pub use flows::Flow;
 
 use super::actor::Cast;

@@ -88,6 +88,10 @@ pub(super) struct Line {
     pub(super) state: State,
     pub(super) news: Vec<News>,
     pub(super) dialog: Option<Dialog>,
+    /// Its offers and answers, where they have to be told from those of other lines.
+    pub(super) sdp: Option<Bytes>,
+    /// The status and the Contact with which it refuses each call.
+    pub(super) refusal: Option<(StatusCode, String)>,
     /// The INVITE that rings here, and when it is answered.
     ringing: Option<(Request, Option<Duration>)>,
     /// Its reliable 180, and when that is repeated. It answers only after the PRACK.
@@ -109,6 +113,8 @@ impl Line {
             state: State::Idle,
             news: Vec::new(),
             dialog: None,
+            sdp: None,
+            refusal: None,
             ringing: None,
             reliable: None,
             remote_cseq: None,
@@ -175,6 +181,9 @@ impl Line {
         }
         if let Some(challenge) = challenge {
             log_in(&mut request, challenge, &self.agent.name);
+        }
+        if let Some(sdp) = self.sdp.clone().filter(|_| !request.body.is_empty()) {
+            request.body = sdp;
         }
         self.agent.ask(now, &request);
     }
@@ -311,6 +320,11 @@ impl Line {
     }
 
     fn ring(&mut self, now: Duration, invite: Request) {
+        if let Some((status, contact)) = &self.refusal {
+            let mut refusal = self.agent.answer(&invite, *status);
+            refusal.headers.set(HeaderName::Contact, contact.clone());
+            return self.agent.respond(now, &invite, &refusal);
+        }
         self.state = State::Ringing;
         self.dialog = Some(Dialog::incoming(&invite, &self.agent.tag()));
         let mut ringing = self.agent.answer(&invite, StatusCode::RINGING);
@@ -385,6 +399,10 @@ impl Line {
                 ip = self.agent.local.ip()
             )
             .into();
+        }
+        if let Some(sdp) = self.sdp.clone().filter(|_| is_refreshed) {
+            response.headers.set(HeaderName::ContentType, "application/sdp");
+            response.body = sdp;
         }
         self.agent.respond(now, request, &response);
     }

@@ -9,8 +9,11 @@ use std::sync::Arc;
 
 use admission::{Bounds, Hashes, Name, Peers, TrustedPeer, User};
 use applications::b2bua::{self, B2bua, Match, Route};
+use applications::lamp::Shown;
+use applications::lines::Lines;
 use applications::registrar::{self, Registrar};
 use applications::ring::Ring;
+use applications::transfer::Transfer;
 use balancer::{FAILOVER_AFTER, Timers};
 use call::Setting;
 use call::media::{MediaSetting, RouteMedia};
@@ -37,6 +40,12 @@ pub(super) const RING_S: u32 = 4;
 pub(super) struct Setup {
     /// Who may call without a login.
     pub(super) peers: Vec<IpAddr>,
+    /// Where the calls of the first trunk come from.
+    pub(super) carrier: Vec<SocketAddr>,
+    /// In place of [`RING_S`].
+    pub(super) ring_s: Option<u32>,
+    /// What calls show in `dialog`; pick-up needs it.
+    pub(super) shown: Option<Shown>,
     /// The next hop for each beginning of a number.
     pub(super) routes: Vec<(String, SocketAddr)>,
     /// The same where the next hop is a group or a host name.
@@ -127,7 +136,14 @@ impl Setup {
             let routed =
                 self.routes.iter().map(|(prefix, _)| prefix.clone()).chain(named).collect();
             let ring = Ring { domains, host: EDGE.ip().to_string(), routed, ..Ring::default() };
-            setting.chain.push(Ring { ring_s: RING_S, ..ring }.deployed());
+            let lines =
+                |shown| Lines { shown, pickup: Some("**".into()), domains: ring.domains.clone() };
+            setting.chain.extend(self.shown.map(lines).map(Deployed::of));
+            setting.chain.push(
+                Ring { ring_s: self.ring_s.unwrap_or(RING_S), shown: self.shown, ..ring }
+                    .deployed(),
+            );
+            setting.chain.push(Deployed::of(Transfer { has_relays: self.relays.is_some() }));
         }
         bug.iter().for_each(|bug| bug.in_setting(site, &mut setting));
         setting
@@ -145,7 +161,11 @@ impl Setup {
 
     /// What a process tells its host of the trunks.
     pub(super) fn trunks(&self) -> host::Input {
-        let names = self.trunks.iter().map(|trunk| trunk.name.clone());
+        let names = self
+            .trunks
+            .iter()
+            .filter(|trunk| trunk.register.is_some())
+            .map(|trunk| trunk.name.clone());
         host::Input::Trunks(
             names.map(|name| host::Trunk { name, registers: true, edition: 1 }).collect(),
         )
@@ -166,10 +186,13 @@ impl Setup {
         let networks = self.peers.iter().filter_map(|ip| ip.to_string().parse().ok()).collect();
         let dial = Some(vec!["*".into()]);
         let peer = TrustedPeer { name: "pbx".into(), networks, dial, ..TrustedPeer::default() };
+        let networks = self.carrier.iter().filter_map(|it| it.to_string().parse().ok()).collect();
+        let name = self.trunks.first().map(|trunk| trunk.name.clone()).unwrap_or_default();
+        let carrier = TrustedPeer { name, networks, ..TrustedPeer::default() };
         admission::Config {
             domains: vec![DOMAIN.to_owned()],
             edge: Some(Host::Ip(EDGE.ip())),
-            peers: Peers(vec![peer]),
+            peers: Peers(vec![peer, carrier]),
             ..admission::Config::default()
         }
     }
@@ -183,6 +206,7 @@ impl Setup {
                 hashes: Hashes::of(name, domain, PASSWORD),
                 bounds: Bounds::default(),
                 dial: vec!["*".into()],
+                ..User::default()
             })
         })
     }

@@ -37,7 +37,7 @@ pub(super) fn cast(cast: &mut Cast<'_>) {
 
 /// What the sites know of the account.
 #[derive(Debug)]
-struct Account(IpAddr);
+pub(super) struct Account(pub(super) IpAddr);
 
 impl call::trunk::Carrier for Account {
     fn is_at(&self, address: SocketAddr) -> bool {
@@ -87,6 +87,7 @@ impl Carrier {
             register: Some(Register { expires_s: EXPIRES_S, is_bulk: false, ping_every }),
             caller: CallerProfile::default(),
             number: Some("+4930123450".into()),
+            format: None,
             numbers: Default::default(),
         });
         let (one, other) = (cast.moment(), cast.moment());

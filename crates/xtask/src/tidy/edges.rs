@@ -135,6 +135,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node-stores",
         &[
+            "telephone",
             "directory",
             "vocab",
             "replica",
@@ -292,6 +293,7 @@ const CORES_MAY_NAME: &[&str] = &[
     "md-5",
     "quick-xml",
     "memchr",
+    "percent-encoding",
     "prost",
     "serde",
     "serde_json",

@@ -70,9 +70,15 @@ class Call(Generic[State]):
         """Calls `to` as a new leg. Without an answer within `ring` seconds it fails with 408."""
         self.actions.append({"type": "dial", "leg": leg, "to": _target(to), "ring_ms": _ms(ring)})
 
-    def link(self, one: str, other: str) -> None:
-        """Lets two legs talk. Of many that ring, the first one to answer wins."""
-        self.actions.append({"type": "link", "one": one, "other": other})
+    def link(self, one: str, other: str, *, keep: Iterable[str] = ()) -> None:
+        """Lets two legs talk. Of many that ring, the first one to answer wins.
+
+        The legs in `keep` outlive the other one.
+        """
+        if kept := [keep] if isinstance(keep, str) else list(keep):
+            self.actions.append({"type": "link", "one": one, "other": other, "keep": kept})
+        else:
+            self.actions.append({"type": "link", "one": one, "other": other})
 
     def answer(
         self, leg: str, status: int, *, reason: str = "", headers: Headers = (), text: str = ""

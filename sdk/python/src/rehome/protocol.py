@@ -132,6 +132,8 @@ class LinkAction(TypedDict):
     """The name of a leg."""
     other: str
     """The name of another leg."""
+    keep: NotRequired[list[str]]
+    """Those of the two that outlive the other one."""
 
 
 class AnswerAction(TypedDict):

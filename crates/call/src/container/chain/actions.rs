@@ -17,8 +17,10 @@ use crate::io::valid::{self, at_most};
 use crate::message::fields::kept_request;
 use crate::message::header_rules::{Edit, own_contact};
 use crate::roles::third_party;
-use crate::state::chain::{End, Member, OpenKind, Sent, To, Waiting};
+use crate::state::call::Call;
+use crate::state::chain::{Applications, End, Member, OpenKind, Sent, To, Waiting};
 use crate::state::client_transaction::Purpose;
+use crate::state::crossing::Crossing;
 use crate::state::media::Kind;
 
 /// Phones of one record whose legs applications steer: a caller, and all contacts of a user.
@@ -56,6 +58,33 @@ fn too_late(what: &str) -> Refused {
     Refused::new(RefusedKind::TooLate, format!("{what} meanwhile"))
 }
 
+fn request_of(call: &Call, server_tx: Option<u16>) -> Result<(u16, Request), Refused> {
+    let server_tx = server_tx.and_then(|id| call.local.server_tx(id));
+    let kept = server_tx.and_then(|it| Some((it.id, kept_request(it.request.as_ref()?)?)));
+    kept.ok_or_else(|| too_late("the request was answered or given up"))
+}
+
+impl Applications {
+    fn charge_to(
+        &mut self,
+        at: usize,
+        payer: &str,
+        crossing: &mut Crossing,
+    ) -> Result<(), Refused> {
+        valid::name(payer)?;
+        let payer = Bytes::from(payer.to_owned());
+        let has_caller = self.member(at).first.is_some();
+        let leg = self.cdr_leg(at, crossing);
+        match leg.and_then(|leg| crossing.leg_mut(leg)?.cdr.as_mut()) {
+            Some(cdr) => cdr.payer = payer.clone(),
+            None if has_caller => return Err(too_late("the accounting record was written")),
+            None => {}
+        }
+        self.member(at).payer = payer;
+        Ok(())
+    }
+}
+
 impl Container for Hearing<'_, '_, '_> {
     fn act(&mut self, action: Action) -> Result<(), Refused> {
         self.is_acting = true;
@@ -66,7 +95,11 @@ impl Container for Hearing<'_, '_, '_> {
 
     fn replacing(&self, leg: &str) -> Option<Target> {
         let step = &*self.chain.step;
-        step.call.replacing(*self.chain.all.phones(self.at, leg).first()?, &step.env.setting.secret)
+        step.call.replacing(*self.chain.all.phones(self.at, leg).first()?, step.env.setting)
+    }
+
+    fn redirection(&self) -> Option<String> {
+        Some(String::from_utf8_lossy(self.chain.step.redirection.as_ref()?).into())
     }
 }
 
@@ -83,7 +116,14 @@ impl Hearing<'_, '_, '_> {
                 self.chain.all.member(at).next_uri = valid::uri(&uri)?.as_bytes().clone();
             }
             Action::Dial { leg, to, ring_ms } => self.dial(leg, &to, ring_ms)?,
-            Action::Link { one, other } => self.link(one, other)?,
+            Action::Link { one, other, keep } => {
+                if let Some(wrong) = keep.iter().find(|leg| **leg != one && **leg != other) {
+                    let reason = format!("`keep` names {wrong:?}, which is no leg of this link");
+                    return Err(Refused::new(RefusedKind::Invalid, reason));
+                }
+                self.link(one.clone(), other.clone())?;
+                self.chain.all.member(at).keep_of([one, other], &keep);
+            }
             Action::Answer { leg, reply } => self.answer(&leg, &reply)?,
             Action::DropLeg { leg } => {
                 // A leg that has ended meanwhile is as the application wants it.
@@ -127,7 +167,9 @@ impl Hearing<'_, '_, '_> {
                     &mut self.chain.step.effects,
                 )?;
             }
-            Action::ChargeTo { payer } => self.charge_to(&payer)?,
+            Action::ChargeTo { payer } => {
+                self.chain.all.charge_to(at, &payer, &mut self.chain.step.call.crossing)?;
+            }
             Action::Relay { when } => self.relay(when),
             Action::Play { leg, sound } => self.verb(Kind::Play, leg, sound, (0, 0))?,
             Action::Collect { leg, digits, end, within_ms } => {
@@ -207,13 +249,10 @@ impl Hearing<'_, '_, '_> {
         let server_tx = self.waiting_caller()?;
         let first = self.chain.all.members[self.at].first.as_ref();
         let kept = first.and_then(|first| kept_request(&first.answered));
-        kept.map_or_else(|| self.request_of(Some(server_tx)), |request| Ok((server_tx, request)))
-    }
-
-    fn request_of(&self, server_tx: Option<u16>) -> Result<(u16, Request), Refused> {
-        let server_tx = server_tx.and_then(|id| self.chain.step.call.local.server_tx(id));
-        let kept = server_tx.and_then(|it| Some((it.id, kept_request(it.request.as_ref()?)?)));
-        kept.ok_or_else(|| too_late("the request was answered or given up"))
+        kept.map_or_else(
+            || request_of(self.chain.step.call, Some(server_tx)),
+            |request| Ok((server_tx, request)),
+        )
     }
 
     pub(super) fn hears(&self, kind: EventKind, word: &str) -> Result<(), Refused> {
@@ -270,7 +309,9 @@ impl Hearing<'_, '_, '_> {
 
     fn dial(&mut self, leg: String, to: &Target, ring_ms: u64) -> Result<(), Refused> {
         valid::leg(&leg)?;
-        let plan = Plan::Dial(Box::new(valid::callee(to)?));
+        let plan = Plan::Dial(Box::new(
+            self.chain.all.members[self.at].callee(to, self.chain.step.env.setting)?,
+        ));
         let until = self.chain.step.env.now + valid::time(ring_ms)?.max(TIMER_MIN);
         self.has_room_for(1)?;
         self.plan(End::calling(&leg, To::Planned, Some(until)), plan)?;
@@ -321,7 +362,7 @@ impl Hearing<'_, '_, '_> {
     pub(super) fn answer(&mut self, name: &str, reply: &Reply) -> Result<(), Refused> {
         let at = self.at;
         if matches!(&self.event.event, Happened::Request { leg, .. } if leg == name) {
-            let (server_tx, request) = self.request_of(self.event.server_tx)?;
+            let (server_tx, request) = request_of(self.chain.step.call, self.event.server_tx)?;
             let answer = valid::reply(reply, true)?;
             if answer.status.is_provisional() {
                 return not_now("a request within a dialog takes a final answer, or is passed on");
@@ -425,20 +466,6 @@ impl Hearing<'_, '_, '_> {
         self.chain.all.member(self.at).cancel_timer(&name);
         self.chain.all.member(self.at).timers.insert(name.clone(), due);
         self.timers.push(name);
-        Ok(())
-    }
-
-    fn charge_to(&mut self, payer: &str) -> Result<(), Refused> {
-        valid::name(payer)?;
-        let payer = Bytes::from(payer.to_owned());
-        let has_caller = self.chain.all.member(self.at).first.is_some();
-        let leg = self.chain.all.cdr_leg(self.at, &self.chain.step.call.crossing);
-        match leg.and_then(|leg| self.chain.step.call.crossing.leg_mut(leg)?.cdr.as_mut()) {
-            Some(cdr) => cdr.payer = payer.clone(),
-            None if has_caller => return Err(too_late("the accounting record was written")),
-            None => {}
-        }
-        self.chain.all.member(self.at).payer = payer;
         Ok(())
     }
 }

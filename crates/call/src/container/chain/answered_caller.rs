@@ -51,7 +51,8 @@ impl Chain<'_, '_> {
             Some(Decision::BackToBack(outbound)) => {
                 let routed = Routed { route: asked.route };
                 self.step.routed = outbound.next_hop.as_ref().map(|_| routed);
-                let called = self.call_for(first, request, &outbound);
+                let caller = self.all.phones(member, interface::CALLER).first().copied();
+                let called = self.call_for((first, caller), request, &outbound);
                 self.step.routed = None;
                 if let Some(leg) = called {
                     self.all.point_next(from, To::Leg { leg });
@@ -66,7 +67,7 @@ impl Chain<'_, '_> {
 
     fn call_for(
         &mut self,
-        first: &First,
+        (first, caller): (&First, Option<u16>),
         request: &Request,
         outbound: &servlet::OutboundLeg,
     ) -> Option<u16> {
@@ -80,11 +81,11 @@ impl Chain<'_, '_> {
             (untagged(request.headers.parsed_from()?), first.forwards.checked_sub(1)?);
         let from = identity::withheld_in(request).unwrap_or(from);
         let edits = identity::asserted(Some(request), &first.edits);
-        let leg = third_party::call_without_offer(
+        let leg = third_party::call(
             self.step,
             [&outbound.target; 2],
             &way,
-            from,
+            (from, caller),
             &edits,
             forwards,
         )?;

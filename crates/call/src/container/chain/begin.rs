@@ -2,17 +2,20 @@
 //! one to a servlet.
 
 use bytes::Bytes;
+use interface::identity::Identity;
 use interface::protocol::Happened;
 use interface::{CALLER, EventKind, NEXT};
 use sip_message::{Method, Request, StatusCode, Uri};
+use vocab::Peer;
 
-use super::Chain;
+use super::{Chain, hairpin};
 use crate::container::identity;
 use crate::io::outside::{CallId, Notice, NoticeKind};
 use crate::io::valid;
 use crate::message::answer::Answer;
 use crate::message::fields::{MAX_FORWARDS, kept_request};
 use crate::message::header_rules;
+use crate::outgoing::hairpin::REPLACES;
 use crate::outgoing::stir_shaken;
 use crate::setting::extensions::unsupported;
 use crate::setting::{NO_SERVLET, Setting, number_of};
@@ -41,7 +44,7 @@ impl Chain<'_, '_> {
         let Some(served) = self.step.call.local.server_tx_mut(server_tx) else { return };
         served.request = Some(request.print());
         let seed = setting.secret.authenticate(&[b"call", &branch, &served.cseq.to_be_bytes()]);
-        let origin = origin_of(seed);
+        let (origin, is_hairpin) = (origin_of(seed), served.peer().is_some_and(Peer::is_hairpin));
         let mut from = To::Request;
         if request.method == Method::Invite {
             let leg = self.step.open_caller(server_tx, request);
@@ -55,7 +58,13 @@ impl Chain<'_, '_> {
             leg.cdr.get_or_insert_default().origin = Some(origin);
             from = To::Leg { leg: leg.id };
         }
-        let rest = setting.takers(&request.method).map(|it| it.name.clone().into()).collect();
+        let mut rest = setting.takers(&request.method).map(|it| it.name.clone().into()).collect();
+        if is_hairpin && let Some(identity) = Identity::of(&request.headers) {
+            if let (To::Leg { leg }, Some(REPLACES)) = (from, identity.dialled_by.as_deref()) {
+                return self.take_replaces(server_tx, leg, &request.uri);
+            }
+            hairpin::skip_applications(&mut rest, &identity, setting);
+        }
         let aimed_at = self.step.aimed_at.clone();
         let forwards = request.headers.max_forwards().ok().flatten().unwrap_or(MAX_FORWARDS);
         let first = First { server_tx, rest, aimed_at, forwards, ..First::default() };

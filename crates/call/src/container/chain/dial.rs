@@ -54,7 +54,14 @@ impl Chain<'_, '_> {
             return;
         }
         let begun = match plan {
-            Plan::Dial(callee) => self.dial(at, name, &callee),
+            Plan::Dial(callee) => {
+                self.step.dials_as = self.all.members[at]
+                    .identity_for(&callee, self.step.call, self.step.env.setting)
+                    .map(Box::new);
+                let begun = self.dial(at, name, &callee);
+                self.step.dials_as = None;
+                begun
+            }
             Plan::Next { leaves } => self.pass_on(at, leaves),
             Plan::Proxy { to, stay } => self.proxy(at, to, stay),
         };
@@ -105,11 +112,11 @@ impl Chain<'_, '_> {
                 first.and_then(|first| first.request(&self.step.call.local, self.step.env.setting));
             let mut edits = identity::asserted(first.as_ref(), &edits);
             edits.extend(replacing(callee));
-            third_party::call_without_offer(
+            third_party::call(
                 self.step,
                 [uri, &callee.called],
                 &callee.way,
-                from,
+                (from, phone),
                 &edits,
                 forwards,
             )?

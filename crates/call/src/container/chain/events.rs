@@ -150,7 +150,10 @@ impl<'s, 'a> Chain<'s, 'a> {
         server_tx: u16,
         request: &Request,
     ) {
-        let Some((at, leg)) = to else { return third_party::relay(self.step, server_tx, request) };
+        let Some((at, leg)) = to else {
+            let taken = self.take_refer(server_tx, request);
+            return taken.unwrap_or_else(|| third_party::relay(self.step, server_tx, request));
+        };
         if !self.all.wants(at, EventKind::Request, self.step.env.setting) {
             return self.carry_request(self.all.beyond(at, &leg), server_tx, request);
         }

@@ -131,7 +131,8 @@ impl Chain<'_, '_> {
         self.all.member(at).remove(name);
         self.all.queue(at, Happened::Ended { leg: name.into(), why }, &self.step.env);
         for partner in partners {
-            if self.all.member(at).partners(&partner).is_empty() {
+            let member = self.all.member(at);
+            if member.partners(&partner).is_empty() && !member.keeps(&partner) {
                 self.hang_up(at, &partner, mirrored(why), None);
             }
         }

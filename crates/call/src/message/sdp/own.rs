@@ -68,6 +68,11 @@ pub(crate) fn on_hold(sdp: &[u8]) -> Bytes {
     joined(held.into_iter().chain([INACTIVE]))
 }
 
+/// The description with all streams in both directions.
+pub(crate) fn resumed(sdp: &[u8]) -> Bytes {
+    joined(lines(sdp).filter(|line| Line(line).direction().is_none()))
+}
+
 pub(crate) fn is_on_hold(sdp: &[u8]) -> bool {
     Sdp(sdp).has("inactive")
 }

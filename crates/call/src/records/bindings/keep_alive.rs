@@ -30,6 +30,8 @@ const AGAIN_AFTER: Duration = Duration::from_secs(4);
 /// How this phone is pinged, if it is.
 pub(super) fn of(kept: &Binding, setting: &Setting) -> Option<KeepAlive> {
     let is_for_it = |pings: &KeepAlive| match kept.connected {
+        // An app that is woken by a push closes its connection, and must not count as silent.
+        _ if flow::is_woken_by_push(&kept.phone.contact) => false,
         // Only a request shows that a connection is gone.
         Some(_) => pings.asks,
         None => pings.is_for_all || kept.is_at_source,

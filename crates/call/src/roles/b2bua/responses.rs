@@ -9,7 +9,7 @@ use crate::dialog::Dialog;
 use crate::dialog::leg::LegState;
 use crate::message::answer::Answer;
 use crate::message::contact;
-use crate::message::fields::{forms_dialog, kept_request, to_tag};
+use crate::message::fields::{forms_dialog, kept_request, lacks_refer, to_tag};
 use crate::message::routing::reversed_routes;
 use crate::setting::{Env, number_of};
 use crate::state::client_transaction::{ClientTransaction, Purpose};
@@ -144,6 +144,7 @@ impl Crossing {
         let allows_update = response.headers.has_option_tag(&HeaderName::Allow, "UPDATE");
         let leg = self.leg_mut(callee)?;
         leg.is_update_allowed |= allows_update;
+        leg.lacks_refer |= env.setting.moves_calls() && lacks_refer(&response.headers);
         let known = leg.dialogs.iter().position(|dialog| dialog.remote_tag.as_ref() == Some(&tag));
         let unused = leg.dialogs.iter().position(|dialog| dialog.remote_tag.is_none());
         let at = match known.or(unused) {

@@ -169,6 +169,7 @@ impl Office {
             setting.unpoliced = unpoliced.map(|name| Method::parse(name.as_bytes()));
             setting.chain = vec![Deployed::of(Exchange)];
             setting.trunks = vec![Trunk {
+                format: None,
                 name: "carrier".into(),
                 account: "sip:acme@carrier.test".parse().expect("a URI"),
                 has_password: false,
@@ -190,7 +191,8 @@ impl Office {
         let challenge = self.world.sent.pop_if(|(_, it)| is_challenge(it));
         let user = USERS.into_iter().find(|(at, ..)| *at == end.at);
         if let Some(((_, challenge), (_, name, domain))) = challenge.zip(user) {
-            let user = User { hashes: Hashes::of(name, domain, "secret"), ..User::default() };
+            let hashes = Hashes::of(name, domain, "secret");
+            let user = User { name: name.into(), domain: domain.into(), hashes, ..User::default() };
             let known = Name { name: name.into(), domain: domain.into() };
             self.world.input(1, Input::Is(known, Some(user.into())));
             let line = challenge.headers().get(&HeaderName::ProxyAuthenticate).expect("it has one");

@@ -24,6 +24,10 @@ pub(super) fn check(config: &Resolved, findings: &mut Findings<'_>) {
         let number = index.to_string();
         let path = |key| ["trunk", number.as_str(), key];
         let mut wrong = |key, what, remedy| findings.mistake(&path(key), what, remedy);
+        if trunk.format.is_some() && !config.plan.has_country() {
+            let remedy = "add a line like `country = \"DE\"` at the top of the file";
+            wrong("format", "numbers cannot be converted without a country".into(), remedy);
+        }
         let mut others = (config.trunk[..index].iter().map(|it| &it.name))
             .chain(config.next_hops.iter().map(|it| &it.name))
             .chain(config.peer.iter().map(|it| &it.name));

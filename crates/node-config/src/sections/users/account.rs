@@ -1,13 +1,14 @@
 //! A user as an engine keeps it: checked, and with digest hashes in the place of the password
 //! (RFC 7616 §3.4.2). The realm of a user is the domain, in lower case.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use interface::Relay;
 use md5::Md5;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use sip_message::Uri;
+use telephone::{Number, Plan};
 
 use super::{Ringing, User};
 use crate::secrets::Secret;
@@ -16,6 +17,9 @@ use crate::sections::country::{tidy_target, why_no_number};
 const NAME_BYTES_MAX: usize = 64;
 const DIAL_MAX: usize = 256;
 const PREFIX_BYTES_MAX: usize = 100;
+const NUMBERS_MAX: usize = 1_000;
+/// A longer number without `+` is taken for a public one that has lost it.
+const EXTENSION_KEYS_MAX: usize = 6;
 const FORWARD_MAX: usize = 8;
 const TARGET_BYTES_MAX: usize = 256;
 const RING_S_MAX: u32 = 3_600;
@@ -32,6 +36,15 @@ pub struct Account {
     /// HA1 by SHA-256.
     #[serde(skip)]
     pub sha256: Option<[u8; 32]>,
+    /// HA1 by MD5 for the login name `name@domain`, where the password is given in plain text.
+    #[serde(skip)]
+    pub md5_with_domain: Option<[u8; 16]>,
+    /// What phones log in with, if that is not the name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login: Option<String>,
+    /// The numbers that the user owns.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub numbers: Vec<String>,
     /// The destinations that the user may call.
     pub dial: Vec<String>,
     /// Calls at a time, if not as in `[users]`.
@@ -46,6 +59,43 @@ pub struct Account {
     pub ring_s: Option<u32>,
     /// When the user's media passes a relay.
     pub relay: Option<Relay>,
+}
+
+impl Account {
+    /// The keys besides its address by which this user is found. No two users may share one.
+    pub fn aliases<'a>(&'a self, own: &'a str) -> impl Iterator<Item = String> + 'a {
+        let domain = own.rsplit('@').next().unwrap_or_default();
+        let login = self.login.iter().map(|login| address(login, domain));
+        let numbers = self.numbers.iter().map(|number| number_key(number, domain));
+        numbers.chain(login).filter(move |key| key != own)
+    }
+}
+
+/// A public number has one owner among all domains, and an extension one in each.
+pub fn number_key(number: &str, domain: &str) -> String {
+    if number.starts_with('+') { number.into() } else { address(number, domain) }
+}
+
+/// The users that claim what belongs to an earlier one, each by its position, with the reason.
+pub fn conflicts<'a>(
+    all: impl Iterator<Item = (&'a str, &'a Account)> + Clone,
+) -> Vec<(usize, Unfit)> {
+    let names: HashSet<&str> = all.clone().map(|(address, _)| address).collect();
+    let (mut owners, mut found) = (HashMap::new(), Vec::new());
+    for (index, (address, account)) in all.enumerate() {
+        for alias in account.aliases(address) {
+            let named = names.get(alias.as_str()).copied();
+            let owner = *owners.entry(alias.clone()).or_insert(named.unwrap_or(address));
+            if owner != address {
+                let what = format!("{alias} belongs to both {owner} and {address}");
+                found.push((
+                    index,
+                    Unfit { key: "name", what, remedy: "leave it to one of them".into() },
+                ));
+            }
+        }
+    }
+    found
 }
 
 /// Why an entry cannot be used.
@@ -97,16 +147,23 @@ impl User {
             );
         }
         self.check_calls()?;
-        let (md5, sha256) = match self.plain_password()? {
-            Some(password) => Some(hashes(&self.name, domain, &password)).unzip(),
+        self.check_aliases()?;
+        let (password, login) = (self.plain_password()?, self.login.as_ref().unwrap_or(&self.name));
+        let (md5, sha256) = match &password {
+            Some(password) => Some(hashes(login, domain, password)).unzip(),
             None => (hash("md5", self.md5.as_ref())?, hash("sha256", self.sha256.as_ref())?),
         };
         let address = address(&self.name, domain);
+        let password = password.filter(|_| self.login.is_none());
+        let md5_with_domain = password.map(|password| hashes(&address, domain, &password).0);
         let Self { dial, calls_max, calls_per_minute, forward, ring, ring_s, relay, .. } = self;
         let ring = ring.unwrap_or_default();
         let account = Account {
             md5,
             sha256,
+            md5_with_domain,
+            login: self.login,
+            numbers: self.numbers,
             dial,
             calls_max,
             calls_per_minute,
@@ -121,6 +178,11 @@ impl User {
     /// Removes what people write between the digits. What cannot be read is left for the check.
     pub(crate) fn tidy_numbers(&mut self) {
         self.forward.iter_mut().for_each(tidy_target);
+        for text in &mut self.numbers {
+            if let Ok(number) = Number::typed(text, Plan::default()) {
+                *text = number.canonical().into_owned();
+            }
+        }
         for text in &mut self.dial {
             if let Ok(plain) = admission::read_destination(text) {
                 *text = plain;
@@ -153,10 +215,32 @@ impl User {
         Ok(Some(password))
     }
 
+    fn check_aliases(&self) -> Result<(), Unfit> {
+        if let Some(login) = self.login.as_ref().filter(|it| !it.splitn(2, '@').all(is_name)) {
+            let remedy = "use letters, digits and + - _ . ! ~ * ' ( ), and at most one @";
+            return unfit("login", format!("{login:?} is no login name"), remedy);
+        }
+        for number in &self.numbers {
+            let cause = match (Number::typed(number, Plan::default()), number.strip_prefix('+')) {
+                (Err(cause), _) => cause.to_string(),
+                (_, Some(digits)) if !(1..=20).contains(&digits.len()) => {
+                    "its length is wrong".into()
+                }
+                (_, None) if number.len() > EXTENSION_KEYS_MAX => "it has no country code".into(),
+                _ => continue,
+            };
+            let remedy = "write it like \"+4930123456\", or an extension of up to 6 digits";
+            return unfit("numbers", format!("{number:?} is no number of a user: {cause}"), remedy);
+        }
+        Ok(())
+    }
+
     fn check_calls(&self) -> Result<(), Unfit> {
-        for (key, list, max) in
-            [("dial", &self.dial, DIAL_MAX), ("forward", &self.forward, FORWARD_MAX)]
-        {
+        for (key, list, max) in [
+            ("dial", &self.dial, DIAL_MAX),
+            ("forward", &self.forward, FORWARD_MAX),
+            ("numbers", &self.numbers, NUMBERS_MAX),
+        ] {
             if list.len() > max {
                 return unfit(key, format!("`{key}` has more than {max} entries"), "remove some");
             }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use super::User;
-use super::account::{Accounts, Unfit};
+use super::account::{Accounts, Unfit, conflicts};
 use crate::mistake::{Lines, Mistake};
 use crate::source;
 
@@ -102,16 +102,22 @@ impl UsersFile {
 /// The users of these entries, or the first that are unfit, each with its index.
 pub fn accounts(entries: Vec<User>, domains: &[String]) -> Result<Accounts, Vec<(usize, Unfit)>> {
     let (mut accounts, mut unfit) = (Accounts::with_capacity(entries.len()), Vec::new());
+    let mut order = Vec::new();
     for (index, entry) in entries.into_iter().enumerate() {
         match entry.account(domains) {
             Ok((address, _)) if accounts.contains_key(&address) => {
                 let what = format!("{address} has two entries");
                 unfit.push((index, Unfit { key: "name", what, remedy: "keep one of them".into() }));
             }
-            Ok((address, account)) => drop(accounts.insert(address, account)),
+            Ok((address, account)) => {
+                order.push((index, address.clone()));
+                accounts.insert(address, account);
+            }
             Err(why) => unfit.push((index, why)),
         }
         unfit.truncate(MISTAKES_MAX);
     }
+    let conflicts = conflicts(order.iter().map(|(_, it)| (it.as_str(), &accounts[it])));
+    unfit.extend(conflicts.into_iter().take(MISTAKES_MAX).map(|(at, why)| (order[at].0, why)));
     if unfit.is_empty() { Ok(accounts) } else { Err(unfit) }
 }

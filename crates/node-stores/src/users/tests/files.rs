@@ -35,7 +35,7 @@ fn users_of_the_configuration_need_no_restart_either() {
     let mut directory = office.open();
     office.write("ann", "second\r\n");
     let second = Some(account::hashes("ann", "a.example", "second").0);
-    wait(|| matches!(directory.find("ann", "a.example"), Found::User(ann) if ann.md5 == second));
+    wait(|| matches!(directory.find("ann", "a.example"), Found::User(_, ann) if ann.md5 == second));
     let password = || Ok(Password::Set("third".into()));
     office.manager().put("ann", true, Default::default(), password).expect("ann exists");
     assert_eq!(office.manager().has_password("ann", "third"), Ok(true));

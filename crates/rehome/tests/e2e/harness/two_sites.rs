@@ -147,7 +147,7 @@ impl TwoSites {
     }
 }
 
-/// Starts a site of role `all`.
+/// Starts a site of role `all`. `sip` may begin with the key `country`.
 pub(crate) fn whole_site(
     stage: &Stage,
     id: u16,
@@ -155,8 +155,10 @@ pub(crate) fn whole_site(
     sip: &str,
     sites: &str,
 ) -> Node {
+    let (top, sip) =
+        sip.split_at(if sip.starts_with("country") { sip.find('[').unwrap_or(0) } else { 0 });
     let data = stage.subfolder(&format!("data{id}"));
-    let text = config::head("all", id, Some(&data), admin) + sip + sites;
+    let text = [top, &config::head("all", id, Some(&data), admin), sip, sites].concat();
     Node::start(stage, &format!("site{id}"), &text, admin)
 }
 

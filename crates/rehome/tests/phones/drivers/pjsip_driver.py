@@ -80,6 +80,7 @@ class Phone(pj.Account):
         super().__init__()
         self.calls = []
         self.domain = settings["domain"]
+        self.forward = settings.get("forward")
         config = pj.AccountConfig()
         config.idUri = f"sip:{settings['user']}@{self.domain}"
         config.sipConfig.proxies.append(f"sip:{settings['proxy']};lr")
@@ -119,6 +120,13 @@ class Phone(pj.Account):
 
     def onIncomingCall(self, prm):
         call = PhoneCall(self, prm.callId)
+        if self.forward:
+            moved, contact = pj.CallOpParam(), pj.SipHeader()
+            moved.statusCode = pj.PJSIP_SC_MOVED_TEMPORARILY
+            contact.hName, contact.hValue = "Contact", f"<{self.uri(self.forward)}>"
+            moved.txOption.headers.append(contact)
+            call.answer(moved)
+            return
         ringing = pj.CallOpParam()
         ringing.statusCode = pj.PJSIP_SC_RINGING
         call.answer(ringing)

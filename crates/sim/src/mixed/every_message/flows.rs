@@ -5,6 +5,7 @@ use std::time::Duration;
 use interface::host::Deployed;
 use interface::{Application, Begin, Call, NoSettings, Refused, Request};
 
+use super::anchored::{Move, Office};
 use super::play::{Play, Step};
 use super::posts;
 use crate::mixed::actor::{Cast, Seat};
@@ -42,11 +43,13 @@ pub enum Flow {
     Subscribe,
     /// A program posts events to an application.
     Post,
+    /// Rehome moves the call of a trunk.
+    Trunk(Move),
 }
 
 impl Flow {
     /// Each one.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 22] = [
         Self::Plain,
         Self::Tcp,
         Self::Fork,
@@ -60,6 +63,15 @@ impl Flow {
         Self::Register,
         Self::Subscribe,
         Self::Post,
+        Self::Trunk(Move::Blind),
+        Self::Trunk(Move::Twice),
+        Self::Trunk(Move::Outbound),
+        Self::Trunk(Move::Attended),
+        Self::Trunk(Move::AttendedOutside),
+        Self::Trunk(Move::Refused),
+        Self::Trunk(Move::Recalled),
+        Self::Trunk(Move::PickUp),
+        Self::Trunk(Move::ForwardKey),
     ];
 
     pub(super) fn cast(self, cast: &mut Cast<'_>) {
@@ -68,6 +80,7 @@ impl Flow {
                 watchers::cast_at(cast, [15, 1].map(|it| OPENING + Duration::from_secs(it)).into());
             }
             Self::Post => posts::cast(cast),
+            Self::Trunk(it) => cast.add(|cast, seat| Office::new(it, cast, seat)),
             _ => cast.add(|cast, seat| self.play(cast, seat)),
         }
         if self == Self::Tcp {

@@ -110,3 +110,21 @@ fn an_application_answers_a_call_itself() {
     assert_eq!(stage.sends("alice", Bye), "200>alice");
     assert_eq!(stage.account(), "sip:alice@example.com sip:bob@example.com  caller");
 }
+
+#[test]
+fn a_kept_leg_outlives_its_partner_if_it_is_then_held() {
+    for holds in [true, false] {
+        let (mut stage, mut linked) = (Stage::called(&["a"]), link("caller", "bob"));
+        linked["keep"] = json!(["caller"]);
+        stage.hears("a", "begin", &[dial("bob"), linked]);
+        stage.responds("bob", Method::Invite, 200);
+        stage.sends("alice", Method::Ack);
+        stage.hears("a", "answered bob", &[]);
+        stage.take_over();
+        stage.hears("a", "taken_over", &[]);
+        assert_eq!(stage.sends("bob", Method::Bye), "200>bob INVITE>alice");
+        stage.responds("alice", Method::Invite, 200);
+        let sent = stage.hears("a", "ended bob hung_up", holds.then(|| just("hold")).as_slice());
+        assert_eq!(sent, if holds { "" } else { "BYE>alice" });
+    }
+}

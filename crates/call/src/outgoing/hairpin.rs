@@ -1,0 +1,38 @@
+//! The stage for a first INVITE to another call of Rehome (decision 50). It writes who the INVITE
+//! is admitted as. Admission refuses what comes through the hairpin without that.
+
+use interface::identity::Identity;
+use sip_message::HeaderName;
+use vocab::HAIRPIN;
+
+use crate::message::routing::Outgoing;
+use crate::query::named_dialog::through_hairpin;
+use crate::state::crossing::Crossing;
+
+/// In place of the application that has dialled: the INVITE replaces the partner of a leg.
+pub(crate) const REPLACES: &str = "rehome.replaces";
+
+pub(super) fn prepare(
+    crossing: &mut Crossing,
+    leg: u16,
+    dials_as: &mut Option<Box<Identity>>,
+    outgoing: &mut Outgoing,
+) -> Option<()> {
+    let Outgoing { request, to } = outgoing;
+    if *to != HAIRPIN.into() {
+        return None;
+    }
+    let dialog = &mut crossing.leg_mut(leg)?.dialogs[0];
+    (dialog.at, dialog.routes) = (Some(HAIRPIN), Vec::new());
+    request.headers.remove(&HeaderName::Route);
+    if let Some(identity) = dials_as.take() {
+        identity.write(&mut request.headers);
+    } else if Identity::of(&request.headers).is_none() {
+        request.uri = through_hairpin(&request.headers)?;
+        request.headers.remove(&HeaderName::Replaces);
+        request.headers.remove(&HeaderName::Require);
+        let dialled_by = Some(REPLACES.into());
+        Identity { dialled_by, is_barred: true, ..Identity::default() }.write(&mut request.headers);
+    }
+    Some(())
+}

@@ -1,0 +1,102 @@
+//! `rehome users import`: adds and changes the users of a spreadsheet, all of them or none.
+
+mod cells;
+mod sheet;
+
+use std::collections::BTreeMap;
+
+use node_config::sections::users::account::Account;
+use serde::Serialize;
+use serde_json::{Map, Value};
+use telephone::Plan;
+
+use super::change::{Change, Verb};
+use super::{Listing, Manager, Password, rows};
+pub use sheet::Sheet;
+
+/// What an import does. With any mistake it does nothing.
+#[derive(Debug, Default, Serialize)]
+pub struct Imported {
+    /// The addresses of the new users.
+    pub added: Vec<String>,
+    /// Those of the users who were different.
+    pub changed: Vec<String>,
+    /// How many were as the sheet says.
+    pub unchanged: usize,
+    /// How many of the new ones cannot log in.
+    pub without_password: usize,
+    /// Each with its line.
+    pub mistakes: Vec<(u64, String)>,
+}
+
+impl Manager {
+    /// An empty cell takes its key away, but for a password. Users whom the sheet lacks stay.
+    pub fn import(
+        &mut self,
+        sheet: &Sheet,
+        plan: Plan,
+        is_dry_run: bool,
+    ) -> Result<Imported, String> {
+        // PostgreSQL has no table before its first user.
+        let known = match self.list() {
+            Err(why) if why.contains("\"rehome_users\" does not exist") => Listing::default(),
+            known => known?,
+        };
+        let mut done = Imported { mistakes: sheet.mistakes.clone(), ..Imported::default() };
+        let (mut changes, mut users, mut lines) = (Vec::new(), Vec::new(), BTreeMap::new());
+        for (line, cells) in &sheet.rows {
+            let read = cells::fields(cells, plan).and_then(|it| self.change_by(it, &known));
+            let Ok((change, account)) = read.map_err(|why| done.mistakes.push((*line, why))) else {
+                continue;
+            };
+            let address = change.address();
+            if let Some(other) = lines.insert(address.clone(), *line) {
+                let remedy = "keep one, with all its numbers in one cell";
+                done.mistakes.push((*line, format!("{address} is also in line {other}: {remedy}")));
+            } else if known.has(&address, Some(&account)) {
+                done.unchanged += 1;
+            } else {
+                let is_new = change.verb == Verb::Add;
+                let has_hash = account.md5.is_some() || account.sha256.is_some();
+                done.without_password += usize::from(is_new && !has_hash);
+                (if is_new { &mut done.added } else { &mut done.changed }).push(address.clone());
+                changes.push(change);
+                users.push((address, account));
+            }
+        }
+        let conflicts = known.conflicts_with(&users).into_iter();
+        done.mistakes.extend(conflicts.map(|(at, why)| (lines[&users[at].0], why)));
+        done.mistakes.sort();
+        self.are_inline(&changes)?;
+        if done.mistakes.is_empty() && !is_dry_run && !changes.is_empty() {
+            self.write_all(&changes)?;
+            self.tell_other_sites(&changes)?;
+        }
+        Ok(done)
+    }
+
+    /// The change that a row asks for, and the user after it.
+    fn change_by(
+        &self,
+        mut fields: Map<String, Value>,
+        known: &Listing,
+    ) -> Result<(Change, Account), String> {
+        let mut take = |key| fields.remove(key).and_then(|it| it.as_str().map(String::from));
+        let name = take("name").ok_or("the name is empty: fill it in, or delete the line")?;
+        let domain = take("domain").filter(|_| !name.contains('@'));
+        let user = domain.map_or(name.clone(), |domain| format!("{name}@{domain}"));
+        let (password, hashes) = (take("password"), ["md5", "sha256"].map(|key| (key, take(key))));
+        let mut change = Change { fields, ..self.change_of(Verb::Add, &user) };
+        let old = known.account(&change.address());
+        change.verb = if old.is_some() { Verb::Update } else { Verb::Add };
+        if password.is_none() && hashes.iter().any(|(_, hash)| hash.is_some()) {
+            change.fields.extend(hashes.map(|(key, hash)| (key.into(), hash.into())));
+        } else {
+            change.set_password(password.map_or(Password::Keep, Password::Set), old)?;
+        }
+        let row = old.and_then(|it| rows::row(&change.address(), it).as_object().cloned());
+        let (_, account) =
+            rows::account(change.applied_to(row.unwrap_or_default()), &self.domains)?;
+        Ok((change, account))
+    }
+}

@@ -1,0 +1,57 @@
+//! Spreadsheets go into each kind of store as a whole, or not at all.
+
+use super::*;
+
+const STAFF: &str = "name,password,numbers\nzoë,sesame,\"+49 30 123456, 11\"\n102,open,\n";
+
+pub(super) fn import(office: &Office, bytes: impl AsRef<[u8]>, is_dry_run: bool) -> Imported {
+    let (sheet, plan) = (Sheet::read(bytes.as_ref()).unwrap(), telephone::Plan::of("DE").unwrap());
+    office.manager().import(&sheet, plan, is_dry_run).unwrap()
+}
+
+#[test]
+fn each_way_of_saving_a_sheet_gives_the_same_users() {
+    let office = Office::new("import-forms", "users.file = 'FOLDER/users.toml'");
+    assert_eq!(import(&office, STAFF, false).added, ["zoë@a.example", "102@a.example"]);
+    let tabs = "Name\tPassword\tNumbers\r\nzoë\tsesame\t030 123456; 11\r\n102\topen\r\n";
+    let wide = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+    for form in [
+        format!("\u{feff}{STAFF},,\n").into_bytes(),
+        wide(&format!("\u{feff}{tabs}")),
+        wide(tabs),
+        b"sep=;\nStaff;;\n\nName;Extension;DID;Number\nZ;zo\xeb;4930123456;11,0\nB;102.0;;".into(),
+        "user,numbers\rzoë@a.example,\"'+4930123456, 11\"\r=\"102\",".into(),
+    ] {
+        let done = import(&office, &form, false);
+        assert_eq!(done.unchanged, 2, "{}: {done:?}", String::from_utf8_lossy(&form));
+    }
+}
+
+#[test]
+fn one_mistake_names_its_line_and_changes_nothing() {
+    for store in ["users = {}", "users.file = 'FOLDER/users.toml'", "users.url = 'sqlite:FOLDER/u'"]
+    {
+        let office = Office::new("import-mistakes", store);
+        let count = || office.manager().list().unwrap().users().len();
+        for (line, cause) in [
+            ("bob,x,4.93E+10", "has lost digits"),
+            ("bob,x,30123457", "may have lost its +"),
+            ("bob,x,\"4,930,123,457\"", "one number or several"),
+            ("bob,x,030123456", "belongs to both zoë@a.example and bob@a.example"),
+            ("bob,x,102", "belongs to both"),
+            ("102,x,", "is also in line 3"),
+            (",x,12", "the name is empty"),
+            ("bob,x,12,13", "more cells"),
+            ("bob@c.example,x,", "is not served here"),
+        ] {
+            let mistakes = import(&office, format!("{STAFF}\n{line}\n"), false).mistakes;
+            assert!(matches!(&mistakes[..], [(5, why)] if why.contains(cause)), "{mistakes:?}");
+        }
+        assert_eq!((import(&office, STAFF, true).added.len(), count()), (2, 0));
+        import(&office, STAFF, false);
+        let swap = import(&office, "name,numbers\n102,11\nzoë,\nbob,12\n", false);
+        assert_eq!((swap.changed.len(), swap.without_password, count()), (2, 1, 3), "{swap:?}");
+        assert!(office.manager().has_password("zoë", "sesame").unwrap());
+        assert_eq!(import(&office, "name\n12\n", false).mistakes.len(), 1);
+    }
+}

@@ -1,0 +1,63 @@
+//! A number or a login name has one owner, wherever it is written.
+
+use test_support::servers::postgres::Postgres;
+
+use super::import::import;
+use super::*;
+
+fn owner(directory: &mut Directory, name: &str, domain: &str) -> String {
+    match directory.find(name, domain) {
+        Found::User(address, _) => address,
+        Found::Nobody | Found::NotYet => String::new(),
+    }
+}
+
+#[test]
+fn a_public_number_is_found_from_each_domain_and_an_extension_from_its_own() {
+    let users = "country = 'DE'\nring.numbers = { '+4930111111' = 'al', '12' = 'al' }\nuser = [
+        { name = 'al', numbers = ['11'], login = 'x7' },
+        { name = 'al', domain = 'b.example', numbers = ['+49 40 222222'] }]";
+    let office = Office::new("owners", users);
+    let (mut directory, a, b) = (office.open(), "al@a.example", "al@b.example");
+    for (name, owners) in [
+        ("030111111", [a, a]),
+        ("040222222", [b, b]),
+        ("11", [a, ""]),
+        ("12", [a, b]),
+        ("x7", [a, ""]),
+        (a, [a, ""]),
+    ] {
+        let found = ["a.example", "b.example"].map(|domain| owner(&mut directory, name, domain));
+        assert_eq!(found, owners, "{name}");
+    }
+}
+
+/// The table is made by `execute` as an older release has it.
+fn an_old_table_gets_the_new_columns(office: &Office, execute: impl Fn(&str)) {
+    office.add("old").unwrap();
+    execute("ALTER TABLE rehome_users DROP numbers; ALTER TABLE rehome_users DROP login");
+    assert!(office.manager().has_password("old", "open sesame").unwrap());
+    let refusal = office.change("old", json!({ "login": "x7" })).unwrap_err();
+    assert!(refusal.contains("needs the password again"), "{refusal}");
+    assert_eq!(import(office, "name,numbers,login,password\nold,11,x7,new\n", false).mistakes, []);
+    assert!(office.manager().has_password("old", "new").unwrap());
+    assert_eq!(owner(&mut office.open(), "11", "a.example"), "old@a.example");
+    assert!(office.add("11").unwrap_err().contains("belongs to both"));
+}
+
+#[test]
+fn an_old_table_in_sqlite_gets_the_new_columns() {
+    let office = Office::new("old-table", "users.url = 'sqlite:FOLDER/u'");
+    an_old_table_gets_the_new_columns(&office, |sql| {
+        rusqlite::Connection::open(office.path("u")).unwrap().execute_batch(sql).unwrap();
+    });
+}
+
+#[test]
+fn an_old_table_in_postgresql_gets_the_new_columns() {
+    let office = Office::new("old-postgres", "");
+    let server = Postgres::start(office.0.path());
+    office.configure(&format!("users.url = '{}'", server.url()));
+    assert_eq!(import(&office, "name\nfirst\n", false).added.len(), 1);
+    an_old_table_gets_the_new_columns(&office, |sql| drop(server.query(sql).unwrap()));
+}

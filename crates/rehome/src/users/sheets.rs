@@ -1,0 +1,73 @@
+//! `rehome users import` and `export`.
+
+use std::io::Read as _;
+use std::path::Path;
+
+use node_config::Config;
+use node_stores::users::{Imported, Manager, Sheet};
+use serde_json::{Value, json};
+
+use super::Report;
+
+const FILE_BYTES_MAX: u64 = 256 << 20;
+/// Names and mistakes that are printed. `--json` has all.
+const SHOWN_MAX: usize = 20;
+const EXPORTED: [&str; 10] = [
+    "user",
+    "numbers",
+    "login",
+    "forward",
+    "dial",
+    "ring",
+    "ring_s",
+    "relay",
+    "calls_max",
+    "calls_per_minute",
+];
+
+pub(super) fn import(
+    file: &Path,
+    is_dry_run: bool,
+    config: &Config,
+    users: &mut Manager,
+) -> Result<Report, String> {
+    let (name, mut bytes) = (file.display(), Vec::new());
+    std::fs::File::open(file)
+        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
+        .map_err(|error| format!("cannot read {name}: {error}"))?;
+    if bytes.len() as u64 > FILE_BYTES_MAX {
+        return Err(format!("{name} has more than 256 MiB: import it in parts"));
+    }
+    let sheet = Sheet::read(&bytes).map_err(|why| format!("{name}: {why}"))?;
+    let done = users.import(&sheet, config.plan, is_dry_run)?;
+    let Imported { added, changed, unchanged, without_password, mistakes } = &done;
+    let mut lines: Vec<_> =
+        sheet.ignored.iter().map(|it| format!("warning: the column {it:?} is not read")).collect();
+    lines
+        .extend(mistakes.iter().take(SHOWN_MAX).map(|(line, why)| format!("{name}:{line}: {why}")));
+    if mistakes.is_empty() {
+        for (what, all) in [("added", added), ("changed", changed)] {
+            let more = if all.len() > SHOWN_MAX { " ..." } else { "" };
+            let first = all[..all.len().min(SHOWN_MAX)].join(" ");
+            lines.push(format!("{what}: {}  {first}{more}", all.len()).trim_end().into());
+        }
+        lines.push(format!("unchanged: {unchanged}"));
+        if *without_password > 0 {
+            lines.push(format!("warning: new users without a password: {without_password}"));
+        }
+        lines.extend(is_dry_run.then(|| "This was a dry run: nothing was changed.".into()));
+    } else {
+        lines.push(format!("mistakes: {}; nothing was changed", mistakes.len()));
+    }
+    let (mut json, is_good) = (json!(done), mistakes.is_empty());
+    json["mistakes"] =
+        mistakes.iter().map(|(line, why)| json!({ "line": line, "what": why })).collect();
+    (json["ignored"], json["written"]) = (json!(sheet.ignored), json!(is_good && !is_dry_run));
+    Ok(Report { text: lines.join("\n"), json, is_good })
+}
+
+pub(super) fn export(users: Vec<Value>) -> Report {
+    let rows = users.iter().map(|user| cli::sheet::row(&EXPORTED, user));
+    let text: String = std::iter::once(cli::sheet::titles(&EXPORTED)).chain(rows).collect();
+    Report { text: text.trim_end().into(), json: json!({ "users": users }), is_good: true }
+}
