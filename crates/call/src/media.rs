@@ -76,6 +76,11 @@ impl Media<'_> {
         for doing in self.sound.doings.iter_mut().filter(|doing| doing.kind == Kind::Collect) {
             doing.until = None;
         }
+        // This site may reach a relay that the former one has tried in vain.
+        self.sound.without_until = None;
+        for phone in &mut self.sound.phones {
+            (phone.again_at, phone.tries) = (None, phone.tries.min(1));
+        }
         self.check_sessions();
     }
 
