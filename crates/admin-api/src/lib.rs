@@ -15,6 +15,7 @@ pub mod connections;
 pub mod directory;
 mod end;
 pub mod health;
+mod history;
 pub mod next_hop;
 mod numbers;
 pub mod overview;
@@ -52,6 +53,7 @@ pub use connections::{ConnectionsStatus, ListenerStatus};
 pub use directory::DirectoryStatus;
 pub use end::{EndKind, EndOrder, EndReply};
 pub use health::{HealthState, Observation, ProbedSite, SiteHealth, Step, WitnessStatus};
+pub use history::{Attempt, HistoryReply, SipLine, Tried};
 pub use next_hop::{HopState, NextHop};
 pub use numbers::{Census, Need, Process, Takeover};
 pub use overview::{Finding, Level, Overview, ProcessOverview, SiteNumbers, SiteOverview, Work};
@@ -108,6 +110,8 @@ pub const ROUTES: &[(&str, &str)] = &[
     ("get", "/v1/calls"),
     ("get", "/v1/calls/{key}"),
     ("post", "/v1/calls/{key}/round-trip"),
+    ("get", "/v1/history"),
+    ("get", "/v1/trace"),
     ("get", "/v1/cdrs"),
     ("post", "/v1/cdrs/ranks"),
     ("get", "/v1/registrations"),

@@ -147,6 +147,10 @@ fn the_schemas_of_orders_have_the_fields_of_the_types() {
 
 #[test]
 fn the_schemas_of_numbers_have_the_fields_of_the_types() {
+    check("HistoryReply", &HistoryReply::default());
+    check("Attempt", &Attempt::default());
+    check("Tried", &Tried::default());
+    check("SipLine", &SipLine::default());
     check("CdrsReply", &CdrsReply::default());
     check("CdrLine", &CdrLine::default());
     check("CdrIds", &CdrIds::default());

@@ -1,16 +1,17 @@
 //! The commands for operators: their arguments, what they ask for, and what they print.
 
 mod applications;
+mod calls;
 pub(crate) mod cdrs;
 mod end;
 pub(crate) mod partitions;
 pub(crate) mod quarantine;
 mod registered;
 mod resources;
-mod search;
 mod statistics;
 pub(crate) mod steer;
 mod tell;
+mod trace;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -36,6 +37,7 @@ use resources::ResourcesArguments;
 use statistics::StatisticsArguments;
 use steer::{EvacuateArguments, ReplicationCommand, ReturnCommand};
 use tell::TellArguments;
+use trace::TraceArguments;
 use watch::WatchArguments;
 
 /// Which node, and for whom to print.
@@ -83,7 +85,7 @@ pub enum Command {
     #[command(after_help = "Examples:\n  rehome resources\n  rehome resources firmware --wait\n  \
         rehome resources presence:bob@example.com --json")]
     Resources(ResourcesArguments),
-    /// The calls that a node holds, or one call's whole story.
+    /// Calls that go on, recent ones and refused logins, or one call's whole story.
     #[command(after_help = "Examples:\n  rehome calls --limit 20\n  \
         rehome calls --number 4711\n  rehome calls --marked\n  \
         rehome calls 2f1c0a9b8d7e6f504132a3b4c5d6e7f8")]
@@ -99,6 +101,9 @@ pub enum Command {
         /// Only calls whose newest state has yet to cross: those at risk, and those in set-up.
         #[arg(long)]
         marked: bool,
+        /// Lists every record that the node holds, also registrations and subscriptions.
+        #[arg(long, conflicts_with_all = ["key", "number"])]
+        records: bool,
         /// Only calls in which this is a part of a party's number or name, or the caller's Call-ID.
         #[arg(long, conflicts_with_all = ["key", "marked"])]
         number: Option<String>,
@@ -106,6 +111,12 @@ pub enum Command {
         #[command(flatten)]
         target: Target,
     },
+    /// The SIP messages of a user, number or trunk as a ladder: recent ones, and then live.
+    ///
+    /// Times are in UTC. Digests, keys of SRTP and private bodies are masked.
+    #[command(after_help = "Examples:\n  rehome trace alice\n  \
+        rehome trace 0170123456 --last 1h --once --pcap call.pcap\n  rehome trace carrier --full")]
+    Trace(TraceArguments),
     /// The CDR of each call that has ended, once, from all sites that answer.
     ///
     /// Ask a balancer, or name the engines of all sites. Those that do not answer are named on
@@ -324,16 +335,18 @@ pub(crate) fn run(command: &Command) -> Result<String, ClientError> {
         Command::Calls { key: Some(key), target, .. } => {
             target.get::<CallStory>(&format!("/v1/calls/{key}"), print::call)
         }
-        Command::Calls { key: None, limit, cursor, marked, number, target } => {
+        Command::Calls { key: None, limit, cursor, marked, records, number, target } => {
+            let (is_raw, recent) = (*marked || *records, cursor.is_none().then_some(*limit));
             let cursor = cursor.as_ref().map_or_else(String::new, |at| format!("&cursor={at}"));
             let marked = if *marked { "&marked=true" } else { "" };
             let path = format!("/v1/calls?limit={limit}{cursor}{marked}");
-            match number {
-                Some(number) => search::run(&path, number, target),
-                None => target.get::<CallsReply>(&path, print::calls),
+            match is_raw {
+                false => calls::run(&path, recent, number.as_deref(), target),
+                true => target.get::<CallsReply>(&path, print::calls),
             }
         }
         Command::Applications(arguments) => applications::run(arguments),
+        Command::Trace(arguments) => trace::run(arguments),
         Command::End(arguments) => end::run(arguments),
         Command::Tell(arguments) => tell::run(arguments),
         Command::Quarantine(command) => quarantine::run(command),

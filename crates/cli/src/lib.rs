@@ -9,6 +9,7 @@ pub mod client;
 mod command;
 pub mod demo;
 mod local;
+mod pcap;
 mod print;
 mod progress;
 pub mod sheet;

@@ -3,6 +3,7 @@
 pub(crate) mod applications;
 mod connections;
 mod health;
+pub(crate) mod history;
 mod next_hops;
 pub(crate) mod numbers;
 pub(crate) mod overview;

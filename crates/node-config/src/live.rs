@@ -71,6 +71,7 @@ pub(crate) fn concerns(running: &Config, new: &Config, key: &[&str]) -> bool {
             running.users.is_some() != new.users.is_some()
         }
         ["deployment", ..] => false,
+        ["limits", "history_mib"] => role.has_engine(),
         ["limits", "engines_max"] => role == Role::State,
         ["timers", ..] | ["limits", "gather_ms"] => role.has_engine() || role == Role::Balancer,
         ["limits", name] if REPLICA_LIMITS.contains(name) => role.has_tier(),

@@ -17,6 +17,7 @@ import {
   span,
   table,
 } from "./dom.js";
+import { recent } from "./recent.js";
 import { party } from "./story.js";
 
 /** Calls that each primary adds to the list at a time. Each costs a further request. */
@@ -106,6 +107,7 @@ export function calls(root, argument) {
   );
   which.ariaLabel = "Which calls";
   const list = h("div", { class: "stack" }, note("Asking…"));
+  const past = h("div", { class: "stack" });
 
   /** @type {(readers: Reader[], filter: Filter, before: Row[]) => Promise<void>} */
   async function load(readers, filter, before) {
@@ -118,7 +120,7 @@ export function calls(root, argument) {
     );
     const passed = answers.reduce((sum, it) => sum + it.answer.passed, 0);
     const empty =
-      rest.length > 0 ? "No call is among the records read so far." : "No call is found.";
+      rest.length > 0 ? "No call is among the records read so far." : "No such call goes on.";
     show(
       list,
       problems([...absent(latest), ...errors]),
@@ -140,10 +142,14 @@ export function calls(root, argument) {
     const text = search.value.trim();
     if (/^[0-9a-f]{32}$/i.test(text)) return location.assign(`#calls/${text.toLowerCase()}`);
     const readers = primaries(latest).map((it) => ({ ...it, cursor: null }));
+    // Each search has its own element, so a late answer cannot replace a newer one.
+    const place = h("div", {});
+    past.replaceChildren(place);
+    if (which.value === "") recent(text).then((it) => place.append(it));
     return load(readers, filterOf(latest, text, which.value !== ""), []);
   };
   which.onchange = reload;
-  root.append(form("search", reload, search, which, h("button", {}, "Search")), list);
+  root.append(form("search", reload, search, which, h("button", {}, "Search")), list, past);
   return (overview) => {
     latest = overview;
     if (asked === 0) reload();

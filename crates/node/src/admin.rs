@@ -9,6 +9,7 @@ mod conditions;
 pub(crate) mod conferences;
 pub(crate) mod end;
 mod forward;
+pub(crate) mod history;
 pub(crate) mod metrics;
 mod origin;
 mod overview;
@@ -16,7 +17,7 @@ mod page;
 mod remote;
 pub(crate) mod resources;
 mod roles;
-mod search;
+pub(crate) mod search;
 pub(crate) mod snmp;
 mod stream;
 mod strict;
@@ -72,6 +73,7 @@ pub(crate) enum Ask {
     Sites,
     Calls { cursor: Option<CallKey>, limit: usize, marked: bool, number: Option<String> },
     Call(CallKey),
+    History(history::Request),
     Registrations { cursor: Option<CallKey>, limit: usize },
     Resources(resources::Listing),
     Resource(Box<resources::Access>),
@@ -177,6 +179,7 @@ pub(crate) fn console(config: &Config, inside: &Inside, owner: &Owner) -> Router
         .routes()
         .route("/metrics", get(metrics).with_state((owner.clone(), inside.clone())))
         .merge(cdrs::routes(config, remotes.clone()))
+        .merge(history::routes(owner.clone(), remotes.clone()))
         .merge(remote::routes(remotes))
         .merge(users::routes(users::Users::of(config)))
 }
@@ -325,6 +328,7 @@ struct Page {
     limit: Option<usize>,
     cursor: Option<String>,
     marked: Option<bool>,
+    parties: Option<bool>,
     number: Option<String>,
 }
 
@@ -338,7 +342,12 @@ async fn calls(
     let marked = page.marked.unwrap_or_default();
     match page.number {
         Some(_) if marked => Err(Refusal::bad("give `number` or `marked`, not both".into())),
-        Some(number) => Ok(respond(search::search(&owner, cursor, limit, &number).await)),
+        Some(number) => {
+            Ok(respond(search::search(&owner, cursor, limit, &search::as_dialled(&number)?).await))
+        }
+        None if page.parties == Some(true) && !marked => {
+            Ok(respond(search::search(&owner, cursor, limit, "").await))
+        }
         None => Ok(ask(&owner, Ask::Calls { cursor, limit, marked, number: None }).await),
     }
 }

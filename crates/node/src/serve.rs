@@ -529,6 +529,7 @@ fn engine_shell(
         EngineShell::new(callbacks, id, transport, (names, responders), cdrs.transpose()?);
     shell.capture = crate::net::capture::Capture::start(config)
         .named(|| "[capture] cannot be started".into())?;
+    shell.history = admin::history::log(config);
     shell.trunks = crate::roles::site::trunks::Trunks::start(config);
     shell.has_admission = node_config::sections::admission::resolved(config).is_some();
     Ok((shell, engine_of_host(config, id, core)))

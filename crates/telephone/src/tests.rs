@@ -122,3 +122,19 @@ fn every_short_row_of_the_pieces_that_matter_passes_the_checks_of_fuzzing() {
         checks::check((0..4).map(piece).collect::<String>().as_bytes());
     }
 }
+
+#[test]
+fn a_number_is_written_in_each_format_and_read_back() {
+    use crate::Format::{Digits, International, National, Plus};
+    let dialled = |text| Number::dialled(text, Plan::of("DE").unwrap()).unwrap();
+    for (text, all) in [
+        ("030123456", ["+4930123456", "4930123456", "004930123456", "030123456"]),
+        ("+44207946", ["+44207946", "44207946", "0044207946", "0044207946"]),
+        ("112", ["112"; 4]),
+    ] {
+        for (format, written) in [Plus, Digits, International, National].into_iter().zip(all) {
+            assert_eq!(dialled(text).written(format), written);
+            assert_eq!(dialled(written).sent_as(format).canonical(), all[0]);
+        }
+    }
+}

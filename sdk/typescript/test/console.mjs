@@ -144,7 +144,7 @@ async function maintenance() {
   await go("calls");
   await page.getByRole("searchbox").fill("nobody");
   await press(page, "Search");
-  await see(page, "No call is found.");
+  await see(page, "No such call goes on.");
   await page.getByRole("searchbox").fill("caller");
   // The list stands still, and the calls that have just come back may not be copied yet.
   const until = Date.now() + 60_000;

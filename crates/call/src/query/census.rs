@@ -134,7 +134,8 @@ impl Call {
         let dialled = crossing.legs.iter().filter_map(|leg| Some(&leg.cdr.as_ref()?.dialled));
         let mut addresses = pairs.iter().flatten().copied().chain(targets).chain(dialled);
         let call_ids = crossing.legs.iter().filter_map(|leg| leg.call_id.as_ref());
-        let is_found = addresses.any(|it| uri_of(it).is_some_and(|uri| has_user(&uri, number)))
+        let is_found = number.is_empty()
+            || addresses.any(|it| uri_of(it).is_some_and(|uri| has_user(&uri, number)))
             || call_ids.chain(accounts().map(|it| &it.call_id)).any(|id| id == number.as_bytes());
         let [from, to] = pairs
             .first()

@@ -3,9 +3,7 @@
 
 use std::fmt::Write;
 
-use admin_api::{
-    Answers, CallsReply, Census, CrossingLag, Need, SitesReply, StatusReply, Takeover,
-};
+use admin_api::{Answers, Census, CrossingLag, Need, SitesReply, StatusReply, Takeover};
 
 use super::{Lines, joined, span};
 
@@ -98,31 +96,6 @@ fn size(bytes: u64) -> String {
     }
 }
 
-/// The calls that a search has found, and where it could not look.
-pub(crate) fn found(found: &CallsReply) -> String {
-    let mut text = String::new();
-    for call in &found.calls {
-        let [from, to] =
-            [&call.from, &call.to].map(|it| it.as_deref().unwrap_or("?").escape_debug());
-        let phase = call.phase.as_deref().unwrap_or("dormant");
-        let _ = writeln!(text, "{}  home {}  {phase:<8} {from} -> {to}", call.key, call.home);
-    }
-    if found.calls.is_empty() {
-        text.push_str("no call with that number was found\n");
-    }
-    if found.not_searched > 0 {
-        let _ = writeln!(text, "not searched: {} records in the database", found.not_searched);
-    }
-    if found.partitions > 1 {
-        let others = found.partitions - 1;
-        let _ = writeln!(text, "not searched: {others} other partitions; see `rehome partitions`");
-    }
-    if let Some(next) = &found.next {
-        let _ = writeln!(text, "more: --cursor {next}");
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -141,15 +114,5 @@ mod tests {
         let told = "site 2 COULD NOT carry both: 3221 MB of memory, and it has 2147 MB; it has no \
                     engine";
         assert_eq!(takeover(&short), told);
-    }
-
-    #[test]
-    fn a_search_says_where_it_could_not_look_and_steers_no_terminal() {
-        let from = Some("sip:\x1b[2J@a".into());
-        let calls = vec![admin_api::CallLine { from, ..Default::default() }];
-        let text = found(&CallsReply { calls, next: None, not_searched: 3, partitions: 2 });
-        for part in [r"sip:\u{1b}[2J@a -> ?", "3 records in the database", "1 other partitions"] {
-            assert!(text.contains(part), "{part:?} is not in\n{text}");
-        }
     }
 }

@@ -34,6 +34,8 @@ pub struct Limits {
     pub drain_s: Option<u32>,
     /// For how long a busy engine or balancer lets datagrams gather between two turns.
     pub gather_ms: Option<u8>,
+    /// The memory of an engine for its recent SIP messages, in MiB.
+    pub history_mib: Option<u8>,
     /// Engines that may be linked to a state process.
     pub engines_max: Option<usize>,
     /// Bytes that may wait for a slow link before it is broken.

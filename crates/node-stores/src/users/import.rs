@@ -14,6 +14,8 @@ use super::change::{Change, Verb};
 use super::{Listing, Manager, Password, rows};
 pub use sheet::Sheet;
 
+const SUM_ROWS: [&str; 3] = ["total", "sum", "summe"];
+
 /// What an import does. With any mistake it does nothing.
 #[derive(Debug, Default, Serialize)]
 pub struct Imported {
@@ -89,6 +91,9 @@ impl Manager {
         let mut change = Change { fields, ..self.change_of(Verb::Add, &user) };
         let old = known.account(&change.address());
         change.verb = if old.is_some() { Verb::Update } else { Verb::Add };
+        if old.is_none() && password.is_none() && SUM_ROWS.contains(&name.to_lowercase().as_str()) {
+            return Err(format!("{name:?} looks like a row of sums: delete the line"));
+        }
         if password.is_none() && hashes.iter().any(|(_, hash)| hash.is_some()) {
             change.fields.extend(hashes.map(|(key, hash)| (key.into(), hash.into())));
         } else {

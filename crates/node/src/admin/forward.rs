@@ -63,6 +63,11 @@ impl Forwarder {
             }
             Some("sites") if uri.query() == Some("of=site") => (Role::has_tier, true),
             Some("sites") if self.role == Role::Witness => (is_balancer, false),
+            Some("history" | "trace")
+                if !uri.query().is_some_and(|it| it.contains(super::history::LOCAL)) =>
+            {
+                (is_balancer, false)
+            }
             Some("route") => (is_balancer, false),
             Some("resources") if route == "resources" => (Role::has_tier, false),
             Some("calls" | "registrations") => (Role::has_tier, false),

@@ -31,6 +31,7 @@ const READ: &[&str] = &[
     "calls",
     "cdrs",
     "conferences",
+    "history",
     "openapi.json",
     "overview",
     "partitions",

@@ -19,10 +19,9 @@ pub(super) async fn search(
     limit: usize,
     number: &str,
 ) -> Answer {
-    let number = as_dialled(number)?;
     let (began, mut all) = (Instant::now(), CallsReply::default());
     loop {
-        let (limit, number) = (limit - all.calls.len(), Some(number.clone()));
+        let (limit, number) = (limit - all.calls.len(), Some(number.to_owned()));
         let ask = Ask::Calls { cursor, limit, marked: false, number };
         let step: CallsReply = answer_to(owner, ask).await?.read()?;
         let is_full = step.calls.len() >= limit;
@@ -37,7 +36,7 @@ pub(super) async fn search(
 }
 
 /// A phone number without what people write between its digits; any other text as it is.
-fn as_dialled(number: &str) -> Result<String, Refusal> {
+pub(super) fn as_dialled(number: &str) -> Result<String, Refusal> {
     let text = telephone::trim(number);
     // Digits with dots are an address, as in many Call-IDs.
     let number = match Number::typed(text, Plan::default()) {
@@ -52,6 +51,15 @@ fn as_dialled(number: &str) -> Result<String, Refusal> {
     Ok(number)
 }
 
+/// The part of a number that all its spellings have. A few digits are sought as they are, because
+/// their leading zero may lie in the middle of a number.
+pub(crate) fn in_every_spelling(text: &str, plan: Plan) -> &str {
+    const DIGITS_MIN: usize = 6;
+    let number = Number::dialled(text, plan).filter(|number| number.keys() == text);
+    let digits = number.map(|number| number.significant().len()).filter(|it| *it >= DIGITS_MIN);
+    digits.map_or(text, |digits| &text[text.len() - digits..])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -64,6 +72,13 @@ mod tests {
         assert_eq!(sought("192.0.2.1").as_deref(), Some("192.0.2.1"));
         assert_eq!(sought(" front-desk ").as_deref(), Some("front-desk"));
         assert_eq!([sought(" - "), sought(&"1".repeat(257))], [None, None]);
+    }
+
+    #[test]
+    fn a_whole_number_is_sought_by_what_its_spellings_share() {
+        let sought = ["+49304711", "0304711", "0044207946", "0815", "bob"];
+        let sought = sought.map(|text| in_every_spelling(text, Plan::of("DE").unwrap()));
+        assert_eq!(sought, ["304711", "304711", "44207946", "0815", "bob"]);
     }
 
     /// The owner has a call in every second step, and one record in the database in each.

@@ -258,7 +258,7 @@ impl BalancerShell {
             Ask::Route => Body::json(&self.route(now)),
             Ask::SetRoute(order) => self.set_route(now, order),
             Ask::End(_) => Err(Refusal::wrong_role("a balancer ends nothing; ask an engine")),
-            Ask::Applications | Ask::Tell(_) => {
+            Ask::Applications | Ask::Tell(_) | Ask::History(_) => {
                 Err(Refusal::wrong_role("a balancer runs no applications; ask an engine"))
             }
             Ask::Partitions

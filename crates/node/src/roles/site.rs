@@ -101,6 +101,7 @@ pub(crate) struct EngineShell {
     pub(crate) cdrs: Option<CdrFiles>,
     /// Who gets a copy of each SIP message.
     pub(crate) capture: Option<Capture>,
+    pub(crate) history: history::Log,
     pub(crate) transmitted: u64,
     pub(crate) refusals: RefusalLog,
 }
@@ -123,6 +124,7 @@ impl EngineShell {
             cdrs,
             has_admission: false,
             capture: None,
+            history: history::Log::default(),
             trunks: Trunks::default(),
             transmitted: 0,
             refusals: RefusalLog::default(),
@@ -233,10 +235,11 @@ impl Site {
     fn read(&mut self, now: Instant) -> usize {
         let Some(shell) = &mut self.engine else { return 0 };
         let (came_at, backlog) = (self.backlog.came_at(now), &mut self.backlog);
-        let EngineShell { transport, capture, .. } = shell;
+        let EngineShell { transport, capture, history, .. } = shell;
         transport.receive(now, &mut self.host, |input| {
             if let engine::Input::Datagram { source, bytes, .. } = &input {
                 capture.iter().for_each(|capture| capture.came(*source, bytes));
+                history.note(crate::admin::history::now_us(), source.addr, true, bytes);
             }
             backlog.push(input, came_at);
         })

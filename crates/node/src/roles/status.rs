@@ -82,6 +82,7 @@ pub(crate) fn of_site(site: &Site, now: Instant) -> StatusReply {
         status.refusals = by_method(&core.refusals());
         status.answers = Some(numbers::answers(&core.stats().answers));
         shell.capture.iter().for_each(|capture| capture.count(&mut status.counters));
+        status.counters.insert("history_evicted".into(), shell.history.evicted);
     }
     status.counters.insert("logins_withheld".into(), node_clients::lockout::withheld());
     let keep_file = site.host.engine().and_then(|engine| engine.keep_file.as_ref());

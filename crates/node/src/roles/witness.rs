@@ -106,6 +106,7 @@ impl WitnessShell {
             | Ask::Resource(_)
             | Ask::End(_)
             | Ask::Applications
+            | Ask::History(_)
             | Ask::Tell(_)
             | Ask::Quarantine
             | Ask::Quarantined(_)

@@ -2,8 +2,10 @@
 //! wrong passwords come in a flood, and each site knows the phones that registered at the other
 //! site.
 
+mod failed_calls;
 mod flood;
 mod line;
+mod reach;
 
 use std::time::Duration;
 

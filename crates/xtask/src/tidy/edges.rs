@@ -47,6 +47,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("user-agent", &["sip-message"]),
     ("connector", &[]),
     ("directory", &[]),
+    ("history", &["admin-api", "sip-message", "vocab"]),
     (
         "deployment",
         &[
@@ -193,6 +194,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "history",
             "directory",
             "vocab",
             "sip-message",
@@ -262,6 +264,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
 /// Crates without sockets, clocks, threads or randomness.
 pub(crate) const CORES: &[&str] = &[
     "admission",
+    "history",
     "directory",
     "vocab",
     "wire",

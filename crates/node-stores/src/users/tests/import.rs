@@ -40,6 +40,7 @@ fn one_mistake_names_its_line_and_changes_nothing() {
             ("bob,x,030123456", "belongs to both zoë@a.example and bob@a.example"),
             ("bob,x,102", "belongs to both"),
             ("102,x,", "is also in line 3"),
+            ("Total,,", "a row of sums"),
             (",x,12", "the name is empty"),
             ("bob,x,12,13", "more cells"),
             ("bob@c.example,x,", "is not served here"),

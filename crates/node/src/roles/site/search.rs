@@ -5,11 +5,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use admin_api::{CallLine, CallsReply};
 use call::{Call, Parties};
-use telephone::{Number, Plan};
 use tier_protocol::Record;
 use vocab::{CallKey, Instant};
 
 use super::Site;
+use crate::admin::search::in_every_spelling;
 use crate::admin::{Answer, Body};
 
 /// Records that one step of a search looks at. Calls wait meanwhile.
@@ -49,15 +49,6 @@ impl Site {
     }
 }
 
-/// The part of a number that all its spellings have. A few digits are sought as they are, because
-/// their leading zero may lie in the middle of a number.
-fn in_every_spelling(text: &str, plan: Plan) -> &str {
-    const DIGITS_MIN: usize = 6;
-    let number = Number::dialled(text, plan).filter(|number| number.keys() == text);
-    let digits = number.map(|number| number.significant().len()).filter(|it| *it >= DIGITS_MIN);
-    digits.map_or(text, |digits| &text[text.len() - digits..])
-}
-
 fn parties(record: &Record, now: Instant, number: &str) -> Option<Parties> {
     let Record { header, crossing, local } = record;
     if !Call::may_have_party(crossing, number) {
@@ -69,16 +60,4 @@ fn parties(record: &Record, now: Instant, number: &str) -> Option<Parties> {
         decoded.ok()?.0.parties_with(number)
     }));
     found.ok().flatten()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_whole_number_is_sought_by_what_its_spellings_share() {
-        let sought = ["+49304711", "0304711", "0044207946", "0815", "bob"];
-        let sought = sought.map(|text| in_every_spelling(text, Plan::of("DE").unwrap()));
-        assert_eq!(sought, ["304711", "304711", "44207946", "0815", "bob"]);
-    }
 }

@@ -24,6 +24,7 @@ impl EngineShell {
         };
         self.refusals.note(now, to.addr, &bytes);
         self.capture.iter().for_each(|capture| capture.leaves(to, &bytes));
+        self.history.note(crate::admin::history::now_us(), to.addr, false, &bytes);
         self.transmitted += 1;
         self.transport.transmit(now, balancers, to, name, bytes);
     }

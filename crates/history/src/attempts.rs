@@ -1,0 +1,216 @@
+//! Joins messages into calls and logins. All slices of messages are in the order of time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use admin_api::{Attempt, SipLine, Tried};
+
+/// A challenge without an answer for so long has failed.
+const ANSWERED_WITHIN_US: u64 = 2_000_000;
+
+fn is_challenge(line: &SipLine) -> bool {
+    matches!(line.status, 401 | 407)
+}
+
+/// Whether [`calls`] needs this message.
+#[must_use]
+pub fn is_of_call(line: &SipLine) -> bool {
+    line.method == "INVITE" || line.method == "BYE" && line.status == 0
+}
+
+/// For each message, a name that all legs of its call share: that of their record. A registrar's
+/// 3xx names the record of a user, which many calls share.
+fn groups(lines: &[SipLine]) -> Vec<&str> {
+    let own = lines.iter().filter(|it| !is_challenge(it) && it.method != "ACK");
+    let keys: BTreeMap<_, _> = own.filter_map(|it| Some((&it.call_id, it.key.as_ref()?))).collect();
+    let calling =
+        lines.iter().filter(|it| !it.is_inbound && it.status == 0 && it.method != "NOTIFY");
+    let calling: BTreeSet<_> = calling.filter_map(|it| it.key.as_ref()).collect();
+    let key_of = |line: &SipLine| keys.get(&line.call_id).filter(|key| calling.contains(*key));
+    lines.iter().map(|line| key_of(line).map_or(line.call_id.as_str(), |key| key)).collect()
+}
+
+/// For each message, whether any leg of its call has this part of a user, `user@host`, Call-ID or
+/// peer.
+#[must_use]
+pub fn concerning(lines: &[SipLine], sought: &str) -> Vec<bool> {
+    let is_party = |party: &str| {
+        party == sought || party.split('@').next().is_some_and(|user| user.contains(sought))
+    };
+    let has = |it: &SipLine| {
+        let host = it.address.rsplit_once(':').map_or("", |(host, _)| host);
+        is_party(&it.from)
+            || is_party(&it.to)
+            || it.status == 0 && is_party(&it.subject)
+            || [&it.call_id, &it.peer, host].contains(&sought)
+    };
+    let groups = groups(lines);
+    let found: BTreeSet<_> =
+        lines.iter().zip(&groups).filter(|it| has(it.0)).map(|it| it.1).collect();
+    groups.iter().map(|group| found.contains(group)).collect()
+}
+
+/// A request outside a dialog, and the response that counts.
+#[derive(Clone, Copy)]
+struct Exchange<'a> {
+    request: &'a SipLine,
+    response: Option<&'a SipLine>,
+}
+
+/// The exchanges of this method. A request with a higher CSeq, as after a challenge, takes the
+/// place of the earlier one.
+fn exchanges<'a>(lines: impl Iterator<Item = &'a SipLine>, method: &str) -> Vec<Exchange<'a>> {
+    let mut all = BTreeMap::new();
+    for line in lines.filter(|it| it.method == method) {
+        let is_served = line.is_inbound == (line.status == 0);
+        // A response may come from another port than its request went to.
+        let host = line.address.rsplit_once(':').map(|(host, _)| host).filter(|_| !is_served);
+        let (name, new) = ((&line.call_id, host), Exchange { request: line, response: None });
+        if line.status == 0 && (!line.has_to_tag || method == "REGISTER") {
+            let known = all.entry(name).or_insert(new);
+            if known.request.cseq < line.cseq {
+                *known = new;
+            }
+        } else if let Some(known) = all.get_mut(&name)
+            && line.status != 0
+            && known.request.cseq == line.cseq
+            && (known.status() < 200 || known.status() >= 300 && line.status / 100 == 2)
+        {
+            known.response = Some(line);
+        }
+    }
+    let mut all: Vec<_> = all.into_values().collect();
+    all.sort_by_key(|it| it.request.at_us);
+    all
+}
+
+impl Exchange<'_> {
+    fn status(&self) -> u16 {
+        self.response.map_or(0, |it| it.status)
+    }
+
+    fn reason(&self) -> String {
+        let Some(response) = self.response else { return "no response".into() };
+        let cause = match (&response.cause, is_challenge(response), self.request.has_credentials) {
+            (Some(cause), ..) => cause,
+            (None, true, true) => "the name or password was not accepted",
+            (None, true, false) => "no password followed",
+            (None, false, _) => return response.subject.clone(),
+        };
+        format!("{} ({cause})", response.subject)
+    }
+
+    fn tried(&self) -> Tried {
+        let SipLine { subject, peer, .. } = self.request;
+        Tried {
+            to: subject.clone(),
+            via: peer.clone(),
+            status: self.status(),
+            reason: self.reason(),
+        }
+    }
+
+    fn attempt(&self, state: &str, reason: String) -> Attempt {
+        let SipLine { at_us, from, peer, is_inbound, .. } = self.request;
+        Attempt {
+            began_ms: at_us / 1_000,
+            from: from.clone(),
+            source: if *is_inbound { peer.clone() } else { String::new() },
+            state: state.into(),
+            status: self.status(),
+            reason,
+            ..Attempt::default()
+        }
+    }
+
+    /// The refusal, and whose it is: a leg with the same one has only been passed on.
+    fn refusal(&self, legs: &[Self]) -> String {
+        let passed = legs.iter().find(|leg| leg.status() == self.status());
+        let (by, told) = passed.map_or(("Rehome", self), |leg| (&leg.request.peer, leg));
+        format!("{by}: {} {}", told.status(), told.reason())
+    }
+}
+
+/// The requests that have credentials. Some clients answer a challenge under a new Call-ID.
+struct Proofs<'a> {
+    /// From, address and time.
+    all: BTreeSet<(&'a str, &'a str, u64)>,
+    now_us: u64,
+}
+
+impl<'a> Proofs<'a> {
+    fn among(lines: &'a [SipLine], now_us: u64) -> Self {
+        let all = lines.iter().filter(|it| it.has_credentials);
+        Self { all: all.map(|it| (&it.from[..], &it.address[..], it.at_us)).collect(), now_us }
+    }
+
+    /// Whether this is a first challenge that has been answered, or still may be.
+    fn excuse(&self, Exchange { request, response }: &Exchange<'a>) -> bool {
+        response.filter(|it| is_challenge(it) && !request.has_credentials).is_some_and(|it| {
+            let (at, until) =
+                (|us| (&request.from[..], &request.address[..], us), it.at_us + ANSWERED_WITHIN_US);
+            self.now_us < until || self.all.range(at(it.at_us)..at(until)).next().is_some()
+        })
+    }
+}
+
+/// The calls whose first INVITE is among the messages.
+#[must_use]
+pub fn calls(lines: &[SipLine], now_us: u64) -> Vec<Attempt> {
+    let mut calls = BTreeMap::<_, Vec<_>>::new();
+    for (line, group) in lines.iter().zip(groups(lines)) {
+        calls.entry(group).or_default().push(line);
+    }
+    let proofs = Proofs::among(lines, now_us);
+    calls.values().filter_map(|lines| call(lines, &proofs)).collect()
+}
+
+fn call(lines: &[&SipLine], proofs: &Proofs<'_>) -> Option<Attempt> {
+    let (callers, legs): (Vec<_>, Vec<_>) = exchanges(lines.iter().copied(), "INVITE")
+        .into_iter()
+        .partition(|it| it.request.is_inbound);
+    let answered = legs.iter().find(|it| it.status() / 100 == 2);
+    let main = callers.first().or(answered).or(legs.last())?;
+    if proofs.excuse(main) {
+        return None;
+    }
+    let mut byes = lines.iter().filter(|it| it.method == "BYE" && it.status == 0);
+    let bye = byes.clone().find(|it| it.call_id == main.request.call_id);
+    let attempt = match (main.status(), bye) {
+        (..200, _) => main.attempt("ringing", String::new()),
+        (200..300, None) => main.attempt("talking", String::new()),
+        (200..300, Some(bye)) => {
+            // An earlier BYE, such as that of a transferor, has not ended the call.
+            let near =
+                byes.find(|it| it.is_inbound && it.at_us.abs_diff(bye.at_us) < ANSWERED_WITHIN_US);
+            let ending = near.filter(|_| !bye.is_inbound).unwrap_or(bye);
+            let by = if ending.is_inbound { &ending.from } else { "Rehome" };
+            let cause = ending.cause.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+            let duration_ms = main.response.map(|it| bye.at_us.saturating_sub(it.at_us) / 1_000);
+            Attempt { duration_ms, ..main.attempt("ended", format!("{by} hung up{cause}")) }
+        }
+        (487, _) => main.attempt("cancelled", "the caller gave up".into()),
+        _ => main.attempt("failed", main.refusal(&legs)),
+    };
+    let answers = lines.iter().filter(|it| (180..300).contains(&it.status));
+    Some(Attempt {
+        key: answers.clone().chain(legs.iter().map(|it| &it.request)).find_map(|it| it.key.clone()),
+        to: if callers.is_empty() { &main.request.to } else { &main.request.subject }.clone(),
+        tried: legs.iter().map(Exchange::tried).collect(),
+        codec: answers.rev().find_map(|it| it.codec.clone()),
+        ..attempt
+    })
+}
+
+/// The phones and trunks whose last REGISTER was refused, each once for each reason.
+#[must_use]
+pub fn refused_logins(lines: &[SipLine], now_us: u64) -> Vec<Attempt> {
+    let (mut last, proofs) = (BTreeMap::new(), Proofs::among(lines, now_us));
+    for it in exchanges(lines.iter(), "REGISTER") {
+        if it.status() >= 300 && !proofs.excuse(&it) {
+            let legs = (!it.request.is_inbound).then_some(it);
+            let attempt = it.attempt("login refused", it.refusal(legs.as_slice()));
+            last.insert((&it.request.from, &it.request.peer, it.reason()), attempt);
+        }
+    }
+    last.into_values().collect()
+}

@@ -1,0 +1,105 @@
+//! Calls and logins from scripts of messages, the bounds of the log, and masking.
+
+use admin_api::SipLine;
+use vocab::{CallKey, SiteId, Token, TokenKind, TokenSecret};
+
+use super::*;
+
+const SECOND: u64 = 1_000_000;
+const LATER: u64 = 100 * SECOND;
+
+/// One message a second: `>` is received, `<` is sent. Leg `a` is the caller's, and `b` is ours.
+/// After the first line come the CSeq and any further lines.
+fn lines(script: &[&str]) -> Vec<SipLine> {
+    let secret = TokenSecret::new([1; 32]);
+    let token =
+        Token { key: CallKey([2; 16]), site: SiteId(1), kind: TokenKind::Tag, salt: 0, ordinal: 0 };
+    let tag = format!(";tag={}", secret.mint(&token));
+    let all = script.iter().zip(1..).map(|(line, second)| {
+        let (leg, rest) = (&line[1..2], &line[3..]);
+        let (first, rest) = rest.split_once('|').unwrap();
+        let (from, to) = match (leg, first.starts_with("SIP")) {
+            ("b", _) => (format!("<sip:acme@d>{tag}"), ""),
+            (_, is_response) => ("<sip:ann@d>".into(), if is_response { &tag[..] } else { "" }),
+        };
+        let text = format!("{first}\nf: {from}\nt: <sip:030@d>{to}\ni: {leg}\ncseq: {rest}\n\n");
+        let address = ([10, 0, 0, if leg == "b" { 2 } else { 1 }], 5060).into();
+        let (is_inbound, bytes) = (line.starts_with('>'), text.as_bytes().into());
+        read(&Logged { at_us: second * SECOND, address, is_inbound, bytes }, &secret)
+    });
+    all.collect()
+}
+
+const SENT_ON: [&str; 4] = [
+    ">a INVITE sip:030@d|1 INVITE",
+    "<a SIP/2.0 407 Who|1 INVITE",
+    ">a INVITE sip:030@d|2 INVITE\nProxy-Authorization: Digest",
+    "<b INVITE sip:+4930@c;pn-prid=s|1 INVITE",
+];
+
+#[test]
+fn a_call_is_told_once_with_who_refused_or_ended_it() {
+    let ok = "<a SIP/2.0 200 OK|2 INVITE\n\nm=audio 4 RTP/AVP 96 0\na=rtpmap:96 opus/48000";
+    for (rest, state, reason) in [
+        (
+            &[">b SIP/2.0 403 No Credit|1 INVITE", "<a SIP/2.0 403 No|2 INVITE"][..],
+            "failed",
+            "10.0.0.2:5060: 403 No Credit",
+        ),
+        (&["<a SIP/2.0 408 Late|2 INVITE"], "failed", "Rehome: 408 Late"),
+        (&[ok, "<a SIP/2.0 488 No|3 INVITE"], "talking", ""),
+        (&[ok, ">b BYE x|1 BYE", "<a BYE x|1 BYE"], "ended", "acme@d hung up"),
+        (&[ok, ok, "<a BYE x|1 BYE\nReason: timer"], "ended", "Rehome hung up (timer)"),
+    ] {
+        let [call] = &calls(&lines(&[&SENT_ON, rest].concat()), LATER)[..] else {
+            panic!("{rest:?}")
+        };
+        assert_eq!([&call.state, &call.reason, &call.tried[0].to], [state, reason, "+4930@c"]);
+        assert_eq!(call.duration_ms, (state == "ended").then_some(2_000));
+        assert_eq!(call.codec.as_deref(), (state != "failed").then_some("opus"));
+    }
+}
+
+#[test]
+fn a_challenge_is_a_failure_only_if_nothing_follows() {
+    let challenged = lines(&SENT_ON[..2]);
+    assert_eq!(calls(&challenged, 3 * SECOND), []);
+    assert_eq!(calls(&challenged, LATER)[0].reason, "Rehome: 407 Who (no password followed)");
+    let login = lines(&[
+        ">a REGISTER sip:d|1 REGISTER",
+        "<a SIP/2.0 401 Who|1 REGISTER",
+        ">a REGISTER sip:d|2 REGISTER",
+        "<a SIP/2.0 200 OK|2 REGISTER",
+    ]);
+    assert_eq!([2, 4].map(|seen| refused_logins(&login[..seen], LATER).len()), [1, 0]);
+}
+
+#[test]
+fn a_party_of_one_leg_finds_the_other_leg_and_no_other_call() {
+    let rest = ["<a SIP/2.0 180 Ringing|2 INVITE", ">c INVITE sip:1@d|1 INVITE"];
+    let found = concerning(&lines(&[&SENT_ON[..], &rest].concat()), "acme");
+    assert_eq!(found, [true, true, true, true, true, false]);
+}
+
+#[test]
+fn registrations_do_not_push_out_a_call() {
+    let (mut log, address) = (Log::new(8_000), ([10, 0, 0, 1], 5060).into());
+    for method in ["INVITE"].into_iter().chain(["REGISTER", "OPTIONS"].repeat(500)) {
+        log.note(1, address, true, format!("x\r\nCSeq: 1 {method}\r\n\r\n").as_bytes());
+    }
+    let kept = log.since(0);
+    assert!(kept.len() < 30 && kept.iter().any(|it| it.at_us == 1));
+    assert_eq!((log.evicted + kept.len() as u64, log.forgotten_us), (501, 0));
+}
+
+#[test]
+fn a_trace_has_no_secret() {
+    for message in [
+        "x\r\nAuthorization: Digest Response= \"SECRET\", nc=1\r\n\r\n",
+        "INVITE sip:a@b;pn-prid=SECRET SIP/2.0\r\n\r\n",
+        "x\r\nc: application/sdp\r\n\r\na=crypto:1 AES inline:SECRET|2^20\r\na=ice-pwd:SECRET\r\n",
+        "x\nContent-Type: application/dtmf-relay\n\nSECRET",
+    ] {
+        assert_eq!(masked(message.as_bytes()), message.replace("SECRET", "xxxxxx"));
+    }
+}

@@ -1,0 +1,226 @@
+//! `/v1/history` and `/v1/trace`. An engine reads its own log, away from the thread of its calls. A
+//! balancer joins the messages of all engines, because those of one call may pass several.
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use admin_api::{ErrorReply, HistoryReply, SipLine};
+use axum::Router;
+use axum::extract::{Json, Query, State};
+use axum::http::{Method, StatusCode, Uri};
+use axum::routing::get;
+use bytes::Bytes;
+use engine::next_hops::Seen;
+use futures_util::future::join_all;
+use history::{Log, Logged};
+use node_config::Config;
+use serde::Deserialize;
+use tokio::sync::{Mutex, oneshot};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::remote::{Remote, Remotes};
+use super::{Answer, Ask, Body, Owner, PAGE, PAGE_MAX, Refusal, answer_to, search};
+
+/// What a balancer adds to the query, so that the question does not come back to it.
+pub(super) const LOCAL: &str = "local=true";
+const TRACE: &str = "/v1/trace";
+const HISTORY_MIB: u8 = 8;
+/// Bytes of the messages in one engine's answer.
+const ANSWER_BYTES_MAX: usize = 2 << 20;
+const ASKED_WITHIN: Duration = Duration::from_secs(2);
+
+pub(crate) fn log(config: &Config) -> Log {
+    Log::new(usize::from(config.limits.history_mib.unwrap_or(HISTORY_MIB)) << 20)
+}
+
+pub(crate) fn now_us() -> u64 {
+    UNIX_EPOCH.elapsed().map_or(0, |it| it.as_micros() as u64)
+}
+
+#[derive(Deserialize)]
+struct Wanted {
+    number: Option<String>,
+    limit: Option<usize>,
+    last_ms: Option<u64>,
+    #[serde(default)]
+    local: bool,
+}
+
+/// Asks the owner for the messages from a time on.
+#[derive(Debug)]
+pub(crate) struct Request(u64, oneshot::Sender<Snapshot>);
+
+#[derive(Debug)]
+struct Snapshot {
+    logged: Vec<Logged>,
+    forgotten_us: u64,
+    site: u16,
+    ours: SocketAddr,
+    plan: telephone::Plan,
+    secret: vocab::TokenSecret,
+    peers: admission::Peers,
+    next_hops: BTreeMap<SocketAddr, String>,
+}
+
+impl Request {
+    pub(crate) fn answer(self, config: &Config, engine: Option<(&Log, &[Seen])>) -> Answer {
+        let (log, hops) =
+            engine.ok_or_else(|| Refusal::wrong_role("it sees no SIP; ask a balancer"))?;
+        if !log.is_on() {
+            return Err(Refusal::conflict("no history is kept: `limits.history_mib` is 0".into()));
+        }
+        let ours = config.sip.as_ref().and_then(|sip| sip.advertise.parse().ok().or(sip.listen));
+        let hops = hops.iter().filter(|it| !it.group.is_empty());
+        let _client_gone = self.1.send(Snapshot {
+            logged: log.since(self.0),
+            forgotten_us: log.forgotten_us,
+            site: config.site.id,
+            ours: ours.unwrap_or((Ipv4Addr::UNSPECIFIED, 5060).into()),
+            plan: config.plan,
+            secret: node_config::cores::secret(config),
+            peers: node_config::sections::admission::resolved(config).unwrap_or_default().peers,
+            next_hops: hops.filter_map(|it| Some((it.address?, it.group.clone()))).collect(),
+        });
+        Body::healthy()
+    }
+}
+
+impl Snapshot {
+    fn line(&self, logged: &Logged) -> SipLine {
+        let line = history::read(logged, &self.secret);
+        let peer = self.peers.at(logged.address).map(|peer| &peer.name);
+        let peer = peer.or(self.next_hops.get(&logged.address)).unwrap_or(&line.peer).clone();
+        SipLine { site: self.site, ours: self.ours.to_string(), peer, ..line }
+    }
+
+    /// The refused logins and the messages of calls, or all messages with their text.
+    fn read(mut self, sought: &str, is_trace: bool) -> HistoryReply {
+        self.logged.sort_by_key(|it| it.at_us);
+        let all: Vec<_> = self.logged.iter().map(|it| self.line(it)).collect();
+        let found = history::concerning(&all, search::in_every_spelling(sought, self.plan));
+        let all =
+            all.into_iter().zip(&self.logged).zip(found).filter_map(|(it, is)| is.then_some(it));
+        let with_text = |(line, logged): (SipLine, &Logged)| SipLine {
+            text: is_trace.then(|| history::masked(&logged.bytes)),
+            ..line
+        };
+        let (mut messages, others): (Vec<_>, Vec<_>) =
+            all.map(with_text).partition(|it| is_trace || history::is_of_call(it));
+        let mut bytes = 0;
+        let too_old = messages.iter().rposition(|it| {
+            bytes += serde_json::to_vec(it).map_or(0, |json| json.len());
+            bytes > ANSWER_BYTES_MAX
+        });
+        HistoryReply {
+            attempts: history::refused_logins(&others, now_us()),
+            messages: messages.split_off(too_old.map_or(0, |at| at + 1)),
+            since_ms: self.forgotten_us / 1_000,
+            is_cut: too_old.is_some(),
+            missing: Vec::new(),
+        }
+    }
+}
+
+struct Sources {
+    owner: Owner,
+    remotes: Arc<Remotes>,
+    /// One log is read at a time, so that questions take one core at most.
+    turn: Arc<Mutex<()>>,
+}
+
+pub(super) fn routes<S>(owner: Owner, remotes: Arc<Remotes>) -> Router<S> {
+    let sources = Arc::new(Sources { owner, remotes, turn: Arc::default() });
+    Router::new().route("/v1/history", get(answer)).route(TRACE, get(answer)).with_state(sources)
+}
+
+async fn answer(
+    State(sources): State<Arc<Sources>>,
+    uri: Uri,
+) -> Result<Json<HistoryReply>, Refusal> {
+    let Query::<Wanted>(wanted) =
+        Query::try_from_uri(&uri).map_err(|it| Refusal::bad(it.body_text()))?;
+    let sought = wanted.number.as_deref().map(search::as_dialled).transpose()?.unwrap_or_default();
+    let is_trace = uri.path() == TRACE;
+    let mut reply = match sources.remotes.is_empty() || wanted.local {
+        true => sources.ask_owner(sought, wanted.last_ms, is_trace).await?,
+        false => sources.ask_sites(&uri).await?,
+    };
+    if !is_trace && !wanted.local {
+        let messages = std::mem::take(&mut reply.messages);
+        reply.attempts.extend(apart(move || history::calls(&messages, now_us())).await?);
+    }
+    let limit = wanted.limit.unwrap_or(PAGE).clamp(1, PAGE_MAX);
+    reply.attempts.sort_by_key(|it| std::cmp::Reverse(it.began_ms));
+    reply.is_cut |= reply.attempts.len() > limit;
+    reply.attempts.truncate(limit);
+    Ok(Json(reply))
+}
+
+async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+    spawn_blocking(work).await.map_err(|error| Refusal { status: 500, error: error.to_string() })
+}
+
+impl Sources {
+    async fn ask_owner(
+        &self,
+        sought: String,
+        last_ms: Option<u64>,
+        is_trace: bool,
+    ) -> Result<HistoryReply, Refusal> {
+        let (turn, (into, snapshot)) = (self.turn.clone().lock_owned().await, oneshot::channel());
+        let since_us = last_ms.map_or(0, |ms| now_us().saturating_sub(ms.saturating_mul(1_000)));
+        answer_to(&self.owner, Ask::History(Request(since_us, into))).await?;
+        let snapshot = snapshot.await.map_err(|_| Refusal::wrong_role("it sees no SIP"))?;
+        apart(move || (snapshot.read(&sought, is_trace), turn).0).await
+    }
+
+    async fn ask_sites(&self, uri: &Uri) -> Result<HistoryReply, Refusal> {
+        let query = uri.query().unwrap_or_default().split('&').filter(|it| *it != "local=false");
+        let path = format!("{}?{}", uri.path(), query.chain([LOCAL]).collect::<Vec<_>>().join("&"));
+        let remotes: Vec<_> = self
+            .remotes
+            .iter()
+            .flat_map(|(site, all)| all.iter().map(move |it| (site, it)))
+            .collect();
+        let mut asked = Vec::new();
+        for (_, remote) in &remotes {
+            asked.push(ask_process(remote, &path));
+        }
+        let (mut all, mut has_answer) = (HistoryReply::default(), false);
+        for ((site, remote), answer) in remotes.iter().zip(join_all(asked).await) {
+            match answer {
+                Ok(Some(part)) => {
+                    all.attempts.extend(part.attempts);
+                    all.messages.extend(part.messages);
+                    all.since_ms = all.since_ms.max(part.since_ms);
+                    all.is_cut |= part.is_cut;
+                    has_answer = true;
+                }
+                Ok(None) => {}
+                Err(why) => all.missing.push(format!("site {site} at {}: {why}", remote.address)),
+            }
+        }
+        all.messages.sort_by_key(|it| it.at_us);
+        let error = match all.missing.is_empty() {
+            true => "no engine with a history is in `admin` of [[balancer.site]]".into(),
+            false => all.missing.join("; "),
+        };
+        if has_answer { Ok(all) } else { Err(Refusal { status: 502, error }) }
+    }
+}
+
+/// `None` from a process without an engine, or of an older version.
+async fn ask_process(remote: &Remote, path: &str) -> Result<Option<HistoryReply>, String> {
+    let asked = timeout(ASKED_WITHIN, remote.ask(Method::GET, path, Bytes::new())).await;
+    match asked.map_err(|_| "no answer in time")?? {
+        (StatusCode::OK, body) => serde_json::from_slice(&body).map_err(|it| it.to_string()),
+        (StatusCode::NOT_FOUND, _) => Ok(None),
+        (status, body) => {
+            Err(serde_json::from_slice::<ErrorReply>(&body)
+                .map_or(status.to_string(), |it| it.error))
+        }
+    }
+}
