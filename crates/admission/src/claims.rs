@@ -133,11 +133,12 @@ pub(crate) fn check_from(
 
 /// Writes who sent a first request into it, for peers and for its call.
 pub(crate) fn assert(headers: &mut Headers, identity: &mut Identity, with_number: Option<String>) {
-    let lines = headers.get_all(&HeaderName::Privacy);
-    let mut wishes = lines.flat_map(|line| line.split(|byte| b";,".contains(byte)));
-    identity.is_withheld =
-        !identity.is_emergency && wishes.any(|it| it.trim_ascii().eq_ignore_ascii_case(b"user"));
-    drop(wishes);
+    let asks = |wish: &[u8]| {
+        let lines = headers.get_all(&HeaderName::Privacy);
+        let mut wishes = lines.flat_map(|line| line.split(|byte| b";,".contains(byte)));
+        !identity.is_emergency && wishes.any(|it| it.trim_ascii().eq_ignore_ascii_case(wish))
+    };
+    (identity.is_withheld, identity.is_private) = (asks(b"user"), asks(b"id"));
     if identity.is_withheld {
         remove(headers, &PERSONAL);
     }

@@ -538,8 +538,10 @@ impl Job<'_> {
             return Err(Failure::ForAnother { index });
         }
         if arrival.quotas.is_empty() || arrival.request().is_none_or(|it| call.has_seen(it)) {
+            // A balancer dates a BYE by the first one of its record, which may be a transferor's.
+            let is_backdated = self.setting.accounts && !call.outlives_a_bye();
             let mut step = call.step_since(before, self.now, input, self.setting);
-            if self.setting.accounts {
+            if is_backdated {
                 crate::cdrs::backdate(&mut step.effects, arrival);
             }
             return Ok(step);

@@ -124,7 +124,9 @@ impl Exchange<'_> {
 
     /// The refusal, and whose it is: a leg with the same one has only been passed on.
     fn refusal(&self, legs: &[Self]) -> String {
-        let passed = legs.iter().find(|leg| leg.status() == self.status());
+        // RFC 3261 §16.7: a 503 is passed on as 500.
+        let as_passed = |status| if status == 503 { 500 } else { status };
+        let passed = legs.iter().find(|leg| as_passed(leg.status()) == as_passed(self.status()));
         let (by, told) = passed.map_or(("Rehome", self), |leg| (&leg.request.peer, leg));
         format!("{by}: {} {}", told.status(), told.reason())
     }

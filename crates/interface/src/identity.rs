@@ -69,6 +69,8 @@ pub struct Identity {
     pub is_barred: bool,
     /// The callee is not to see its From (RFC 3323 §5.3).
     pub is_withheld: bool,
+    /// The caller has asked that carriers do not show its number: `Privacy: id`.
+    pub is_private: bool,
 }
 
 impl Identity {
@@ -93,6 +95,7 @@ impl Identity {
                 ("proven", _) => identity.is_proven = true,
                 ("emergency", _) => identity.is_emergency = true,
                 ("barred", _) => identity.is_barred = true,
+                ("private", _) => identity.is_private = true,
                 ("withheld", _) => identity.is_withheld = true,
                 _ => {}
             }
@@ -113,6 +116,7 @@ impl Identity {
             ("proven", self.is_proven.then_some("")),
             ("emergency", self.is_emergency.then_some("")),
             ("barred", self.is_barred.then_some("")),
+            ("private", self.is_private.then_some("")),
             ("withheld", self.is_withheld.then_some("")),
         ];
         let mut value = String::with_capacity(96);

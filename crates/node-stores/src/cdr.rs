@@ -269,6 +269,9 @@ fn line(account: &Cdr, epoch: Epoch) -> String {
     let ms = |at| account.wall_ms(at);
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let known = |bytes: &[u8]| (!bytes.is_empty()).then(|| text(bytes));
+    let without_push = |uri: String| {
+        uri.split(';').filter(|it| !it.starts_with("pn-")).collect::<Vec<_>>().join(";")
+    };
     let (why, status) = match account.why {
         EndReason::Bye => ("bye", None),
         EndReason::Cancelled => ("cancelled", None),
@@ -292,7 +295,7 @@ fn line(account: &Cdr, epoch: Epoch) -> String {
         "call": known(account.call.as_bytes()),
         "payer": known(&account.payer),
         "dialled": known(&account.dialled),
-        "reached": known(&account.reached),
+        "reached": known(&account.reached).map(without_push),
         "ended_by": known(&account.ended_by),
         "referred_by": known(&account.referred_by),
     });

@@ -5,6 +5,7 @@ use sip_message::{Method, Request};
 
 use super::Known;
 use crate::dialog::leg::LegState;
+use crate::state::call::Call;
 
 impl Known<'_> {
     /// The leg that Rehome itself has to move for this request of the leg `from`. Admission writes
@@ -17,5 +18,14 @@ impl Known<'_> {
         let far = answered(answered(from)?.peer?)?;
         let is_ours = far.is_anchored() && !far.is_hairpin() && !far.is_of_servlet();
         (is_ours && self.setting.moves_calls()).then_some(far.id)
+    }
+}
+
+impl Call {
+    /// Whether a party may have hung up while the others talked on.
+    #[must_use]
+    pub fn outlives_a_bye(&self) -> bool {
+        let mut members = self.crossing.chain.members.iter();
+        members.any(|it| it.name == identity::TRANSFER || !it.kept.is_empty())
     }
 }

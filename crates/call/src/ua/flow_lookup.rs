@@ -120,7 +120,11 @@ impl Sought {
     }
 
     fn has_contact_of(&self, kept: &Binding) -> bool {
-        Uri::parse(&kept.phone.contact).is_ok_and(|it| it.equivalent(&self.contact))
+        let token = self.contact.param("pn-prid").flatten();
+        Uri::parse(&kept.phone.contact).is_ok_and(|it| {
+            it.equivalent(&self.contact)
+                || token.is_some() && it.param("pn-prid").flatten() == token
+        })
     }
 
     /// A phone without an instance comes back from the same host, with another port in its Contact.

@@ -37,8 +37,11 @@ impl Stepper<'_> {
         if let Some(identity) = headers.get(&interface::identity::HEADER) {
             let cdr = cdr.get_or_insert_default();
             cdr.identity = Admitted::from_stored(identity.clone());
+            // An attended transfer joins two calls that have their CDRs.
             cdr.is_unbilled = served.peer().is_some_and(vocab::Peer::is_hairpin)
-                && cdr.identity.get().dialled_by.as_deref() != Some(interface::identity::TRANSFER);
+                && (cdr.identity.get().dialled_by.as_deref()
+                    != Some(interface::identity::TRANSFER)
+                    || self.is_aimed);
         }
         let mut dialog = Dialog {
             remote_tag: Some(from_tag(headers)?),

@@ -4,6 +4,8 @@
 //! No edge can report the loss of the old one. So a request without a response is also sent where
 //! the same Contact is registered from the same IP address, and the dialog follows the response.
 //! The old destination is kept until then, because the binding may be the older of the two.
+//!
+//! The first INVITE to an app that a push wakes goes the same way, to any address of its token.
 
 use sip_message::{HeaderName, Request};
 use vocab::Peer;
@@ -14,7 +16,7 @@ use crate::io::outbox::Outbox;
 use crate::io::outside::{Notice, NoticeKind, Replied};
 use crate::message::destination::Destination;
 use crate::message::fields::kept_request;
-use crate::message::flow::PeerFlow;
+use crate::message::flow::{PeerFlow, is_woken_by_push};
 use crate::setting::Env;
 use crate::setting::applications::record_of;
 use crate::state::client_transaction::{ClientMachine, ClientTransaction};
@@ -27,9 +29,11 @@ use crate::transaction::invite_client::{InviteClient, State::Calling};
 /// single lost datagram costs no lookup.
 const ASKED_FROM_T1: u32 = 4;
 
-/// Whether two peers are different UDP mappings of one NAT.
-fn is_rebound(old: Peer, new: Peer) -> bool {
-    old != new && old.transport == new.transport && old.addr.ip() == new.addr.ip()
+/// Whether two peers are different UDP mappings of one phone.
+fn is_rebound(old: Peer, new: Peer, client_tx: &ClientTransaction) -> bool {
+    old != new
+        && old.transport == new.transport
+        && (old.addr.ip() == new.addr.ip() || !client_tx.is_in_dialog)
 }
 
 impl ClientTransaction {
@@ -42,7 +46,10 @@ impl ClientTransaction {
         };
         let Destination::Peer(to) = self.request().to else { return None };
         let is_overdue = repeat.interval >= env.setting.timers.t1 * ASKED_FROM_T1;
-        if !is_overdue || !self.is_in_dialog || to.transport.is_stream() {
+        if !is_overdue
+            || to.transport.is_stream()
+            || !self.is_in_dialog && !is_woken_by_push(&self.request().bytes)
+        {
             return None;
         }
         let request = kept_request(&self.request().bytes)?;
@@ -69,7 +76,7 @@ impl ClientTransaction {
         env: &Env<'_>,
         effects: &mut Outbox,
     ) -> Option<()> {
-        let (old, _) = self.unanswered(env).filter(|(old, _)| is_rebound(*old, from))?;
+        let (old, _) = self.unanswered(env).filter(|(old, _)| is_rebound(*old, from, self))?;
         self.request_mut().to = Destination::Peer(from);
         if let Some(dialog) = crossing.dialog_mut(self.leg, self.fork) {
             dialog.flow = from.flow;
@@ -92,7 +99,7 @@ impl Local {
         let mut all = self.client_txs.iter().filter_map(|it| Some((it, it.unanswered(env)?.0)));
         let (client_tx, old) = all.find(|(it, _)| it.question_id(env) == replied.id)?;
         if let Found::At(found, _) = Found::read(replied)
-            && is_rebound(old, found.peer)
+            && is_rebound(old, found.peer, client_tx)
         {
             let (to, bytes) = (Destination::Peer(found.peer), client_tx.request().bytes.clone());
             effects.push(Effect::Transmit { to, bytes });

@@ -185,6 +185,9 @@ impl Stepper<'_> {
         if status == StatusCode::CALL_DOES_NOT_EXIST || status == StatusCode::REQUEST_TIMEOUT {
             return self.end_pair(id, EndReason::Lost);
         }
+        if self.call.crossing.is_left_silent(id, status) {
+            return self.end_pair(id, EndReason::Lost);
+        }
         if status == StatusCode::REQUEST_PENDING {
             let after = match side {
                 Side::Uac => AFTER_GLARE_OWNER,
@@ -201,6 +204,14 @@ impl Stepper<'_> {
 }
 
 impl Crossing {
+    /// Whether a carrier has refused the SDP of its new partner. With a relay, the media layer
+    /// repeats the offer.
+    fn is_left_silent(&self, id: u16, status: StatusCode) -> bool {
+        let joining = self.leg(id).filter(|it| it.has_news && it.keeps_origin && it.peer.is_some());
+        joining.is_some_and(|leg| leg.needs_offer() && self.sound.is_none())
+            && matches!(status.code(), 403 | 415 | 488 | 600..)
+    }
+
     /// RFC 3264 §8: the answer to an offer counts, a refresh's too. When the peer changed something
     /// in it, the other leg's peer is offered what it says now.
     ///

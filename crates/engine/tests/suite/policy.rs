@@ -2,6 +2,7 @@
 
 mod generated;
 mod office;
+mod transfer;
 
 use std::time::Duration;
 

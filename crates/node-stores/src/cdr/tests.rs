@@ -32,7 +32,7 @@ fn account(leg: u16) -> Cdr {
         call: "c".into(),
         payer: "acme".into(),
         dialled: "sip:b@example.com".into(),
-        reached: "sip:desk@192.0.2.2".into(),
+        reached: "sip:desk@192.0.2.2;pn-prid=token".into(),
         ended_by: "callee".into(),
         referred_by: "".into(),
         identity: "".into(),

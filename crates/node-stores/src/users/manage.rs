@@ -146,7 +146,7 @@ impl Listing {
         let of_users = self.users.iter().flat_map(|(address, (account, _))| {
             let (name, domain) = address.split_once('@').unwrap_or_default();
             let user = Address { name: name.into(), domain: domain.into() };
-            let slips = office.of_user(&user, &account.forward, &account.dial);
+            let slips = office.of_user(&user, &account.forward, &account.dial, &account.numbers);
             slips.into_iter().map(move |(_, what)| format!("{address}: {what}"))
         });
         let offered = if rules.is_md5_first { &[Algorithm::Md5] } else { &rules.algorithms[..] };

@@ -84,6 +84,11 @@ impl Chain<'_, '_> {
         let leaves = (wants_to_leave || self.all.hears_nothing(at, self.step.env.setting))
             && self.all.may_leave(at, &self.step.call.crossing);
         let member = self.all.member(at);
+        // The CDR of a forwarded call needs the number, which a carrier's Contact seldom has.
+        let forwarded = member.is_built_in().then(|| member.next_uri.clone());
+        if let Some((uri, end)) = forwarded.zip(member.end_mut(NEXT)) {
+            end.uri = uri;
+        }
         member.counter = member.counter.wrapping_add(1);
         let (origin, seed) = (member.origin, member.id.wrapping_add(member.counter.into()));
         let mut from = To::Member { id: member.id };

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use interface::{CALLER, NEXT};
 use servlet::Side;
 use sip_message::{HeaderName, NameAddr, StatusCode};
+use telephone::Number;
 
 use super::Chain;
 use crate::container::identity;
@@ -46,6 +47,24 @@ fn aim(request: &mut sip_message::Request, callee: &Callee) {
     for route in &callee.way.path {
         request.headers.push(HeaderName::Route, route.clone());
     }
+}
+
+fn privacy_of(leg: &leg::Leg) -> Option<Edit> {
+    leg.identity()?.is_private.then(|| Edit { name: "Privacy".into(), value: Some("id".into()) })
+}
+
+fn shown_as(leg: &leg::Leg, env: &Env<'_>) -> Bytes {
+    leg::withheld(leg).or_else(|| with_plus(leg, env)).unwrap_or(leg.remote.clone())
+}
+
+/// The address of a trunk's caller, with the number as admission has read it from the `format`.
+fn with_plus(leg: &leg::Leg, env: &Env<'_>) -> Option<Bytes> {
+    let (format, plan) =
+        trunk::named(env.setting, leg.identity()?.peer.as_ref()?.as_bytes())?.format?;
+    let mut address = NameAddr::parse(&leg.remote).ok()?;
+    let number = Number::in_uri(&address.uri, plan)?.sent_as(format);
+    address.uri = telephone::with_number(&address.uri, &number.canonical())?;
+    Some(address.print())
 }
 
 impl Chain<'_, '_> {
@@ -100,7 +119,8 @@ impl Chain<'_, '_> {
             let shown = partners.first().map_or(CALLER, String::as_str);
             let phone = self.all.phones(at, shown).first().copied();
             let from = phone.and_then(|leg| self.step.call.crossing.leg(leg));
-            let from = from.map(|leg| leg::withheld(leg).unwrap_or(leg.remote.clone()));
+            let privacy = from.filter(|_| callee.from.is_none()).and_then(privacy_of);
+            let from = from.map(|leg| shown_as(leg, &self.step.env));
             let from = callee.from.clone().or(from);
             let from = from.unwrap_or(Bytes::from_static(ANONYMOUS));
             let forwards = member
@@ -111,6 +131,7 @@ impl Chain<'_, '_> {
             let first =
                 first.and_then(|first| first.request(&self.step.call.local, self.step.env.setting));
             let mut edits = identity::asserted(first.as_ref(), &edits);
+            edits.splice(..0, privacy);
             edits.extend(replacing(callee));
             third_party::call(
                 self.step,

@@ -191,3 +191,22 @@ fn a_udp_dialog_follows_its_phone_to_a_new_mapping_of_the_same_nat() {
         }
     }
 }
+
+#[test]
+fn an_app_that_wakes_at_another_udp_address_is_found_by_its_push_token() {
+    let (mut office, mut alice) = (Office::new(), Phone::on_udp("alice", ALICE));
+    let wake = |office: &mut Office, host, token| {
+        let mut app = Phone::on_udp("ann", ([203, 0, 113, host], 5060).into());
+        let mut request = app.register("");
+        let contact = format!("<sip:ann@{};pn-provider=fcm;pn-prid={token}>", app.peer.addr);
+        request.headers.set(sip_message::HeaderName::Contact, contact);
+        office.deliver(app.peer, request.print());
+        office.response(&app);
+        app
+    };
+    wake(&mut office, 7, "a");
+    office.dial(&mut alice, ANN);
+    let [same, other] = [(8, "a"), (9, "b")].map(|(host, token)| wake(&mut office, host, token));
+    office.after(2);
+    assert_eq!([office.heard(&same), office.heard(&other)], ["INVITE", ""]);
+}

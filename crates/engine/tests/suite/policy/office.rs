@@ -140,7 +140,7 @@ impl End {
         self.routes = ours.map(String::from).collect();
     }
 
-    fn printed(&self, method: &str, more: &str) -> String {
+    pub(super) fn printed(&self, method: &str, more: &str) -> String {
         let Self { uri, from, to, call_id, contact, via, routes, cseq, .. } = self;
         let kind = if method == "CANCEL" { "INVITE" } else { method };
         let routes: String = routes.iter().flat_map(|it| ["Route: ", it, "\n"]).collect();
@@ -162,12 +162,21 @@ pub(super) struct Office {
 impl Office {
     /// The policy stage skips the method `unpoliced`.
     pub(super) fn new(caller: CallerProfile, unpoliced: Option<&str>) -> Self {
+        Self::with(caller, unpoliced, None)
+    }
+
+    pub(super) fn with(
+        caller: CallerProfile,
+        unpoliced: Option<&str>,
+        more: Option<Deployed>,
+    ) -> Self {
         let world = crate::next_hops::world("carrier", &[&CARRIER.to_string()], |world| {
             world.guard(rules());
             let setting = &mut world.config.setting;
             setting.accounts = true;
             setting.unpoliced = unpoliced.map(|name| Method::parse(name.as_bytes()));
             setting.chain = vec![Deployed::of(Exchange)];
+            setting.chain.extend(more);
             setting.trunks = vec![Trunk {
                 format: None,
                 name: "carrier".into(),

@@ -67,7 +67,7 @@ pub(super) fn warn(
         {
             warn("password", "everybody knows the password of the example: choose another");
         }
-        for (key, what) in office.of_user(address, &user.forward, &user.dial) {
+        for (key, what) in office.of_user(address, &user.forward, &user.dial, &user.numbers) {
             warn(key, &what);
         }
     }
@@ -83,11 +83,15 @@ impl Office<'_> {
         user: &Address,
         forward: &[String],
         dial: &[String],
+        numbers: &[String],
     ) -> Vec<(&'static str, String)> {
         let mut slips = Vec::new();
         if self.rules.emergency.contains(&user.name) {
             let what = "whoever dials this user makes an emergency call: choose another name";
             slips.push(("name", what.into()));
+        }
+        for number in numbers.iter().filter(|number| self.rules.emergency.contains(number)) {
+            slips.push(("numbers", format!("{number} makes an emergency call: choose another")));
         }
         let wildcards =
             dial.iter().filter_map(|prefix| crate::sections::country::wildcard_warning(prefix));

@@ -117,6 +117,7 @@ fn what_would_fail_at_the_first_call_is_warned_of() {
         (" }]", r#", forward = ["+44201"] }]"#, "forwarded to `+44201`"),
         (" }]", " }]\nring.numbers = { 1 = 'alice', 2 = 'bbo' }", "`bbo` is no user"),
         ("alice", "112", "emergency call"),
+        (" }]", ", numbers = ['112'] }]", "emergency call"),
         ("a long password", "change-me-alice", "password of the example"),
         ("Example.com", "127.0.0.1", "192.0.2.1 as their domain"),
     ] {

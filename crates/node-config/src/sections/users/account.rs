@@ -180,7 +180,8 @@ impl User {
         self.forward.iter_mut().for_each(tidy_target);
         for text in &mut self.numbers {
             if let Ok(number) = Number::typed(text, Plan::default()) {
-                *text = number.canonical().into_owned();
+                let is_extension = number.keys().len() <= EXTENSION_KEYS_MAX;
+                *text = if is_extension { number.keys().into() } else { number.canonical().into() };
             }
         }
         for text in &mut self.dial {

@@ -15,7 +15,7 @@ fn owner(directory: &mut Directory, name: &str, domain: &str) -> String {
 #[test]
 fn a_public_number_is_found_from_each_domain_and_an_extension_from_its_own() {
     let users = "country = 'DE'\nring.numbers = { '+4930111111' = 'al', '12' = 'al' }\nuser = [
-        { name = 'al', numbers = ['11'], login = 'x7' },
+        { name = 'al', numbers = ['11', '007'], login = 'x7' },
         { name = 'al', domain = 'b.example', numbers = ['+49 40 222222'] }]";
     let office = Office::new("owners", users);
     let (mut directory, a, b) = (office.open(), "al@a.example", "al@b.example");
@@ -23,6 +23,7 @@ fn a_public_number_is_found_from_each_domain_and_an_extension_from_its_own() {
         ("030111111", [a, a]),
         ("040222222", [b, b]),
         ("11", [a, ""]),
+        ("007", [a, ""]),
         ("12", [a, b]),
         ("x7", [a, ""]),
         (a, [a, ""]),

@@ -1,0 +1,52 @@
+//! Privacy and bills of a transfer that Rehome carries out for a party without REFER.
+
+use std::time::Duration;
+
+use applications::transfer::Transfer;
+use call::trunk::CallerProfile;
+use interface::host::Deployed;
+use sip_message::{Method, Request};
+
+use super::OUTSIDE;
+use super::office::{ANN, CARRIER, End, Office, PBX, text};
+
+/// A caller that wants privacy is transferred by ann. Returns both ends, and the carrier's INVITE.
+fn transferred(target: &str) -> (Office, [End; 2], Request) {
+    let mut office =
+        Office::with(CallerProfile::Asserted, None, Some(Deployed::of(Transfer::default())));
+    let mut caller = End::calling(PBX, "sip:ann@a.test");
+    let (mut ann, _) = office.talk(&mut caller, ANN, "Privacy: id\nAllow: INVITE, ACK, BYE\n");
+    office.ask(&mut ann, "REFER", &format!("Refer-To: <{target}>\n"));
+    let invite = office.request_at(CARRIER).expect("the target is called");
+    assert_eq!(invite.method, Method::Invite);
+    office.answer(CARRIER, &invite, 200, "");
+    (office, [caller, ann], invite)
+}
+
+#[test]
+fn a_withheld_number_stays_withheld() {
+    let (.., invite) = transferred(OUTSIDE);
+    assert_eq!(text(&invite.headers, "Privacy"), "id");
+    assert!(text(&invite.headers, "From").contains("anonymous"));
+}
+
+#[test]
+fn both_calls_are_billed_until_the_last_bye_whatever_the_transferor_does() {
+    for replaces in ["", "?Replaces=x%3Bto-tag%3D1%3Bfrom-tag%3D2"] {
+        let (mut office, [mut caller, mut ann], _) = transferred(&format!("{OUTSIDE}{replaces}"));
+        let talk = Duration::from_secs(10);
+        office.ask(&mut ann, "BYE", "");
+        office.world.advance(talk);
+        let bytes = End { cseq: caller.cseq + 1, ..caller.clone() }.printed("BYE", "").into();
+        office.world.input(1, engine::Input::Delayed { bytes, by: talk });
+        office.ask(&mut caller, "BYE", "");
+        let whole = office
+            .world
+            .accounts
+            .iter()
+            .map(|it| &it.0)
+            .filter(|it| it.ended_at.since(it.begun_at) >= talk);
+        let payers: Vec<_> = whole.map(|it| it.payer.clone()).collect();
+        assert_eq!(payers, ["sip:+4969111111@far.test", "sip:ann@a.test"]);
+    }
+}
