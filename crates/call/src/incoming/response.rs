@@ -111,7 +111,11 @@ impl Stepper<'_> {
             Purpose::Relay { server_tx } if *client_tx.method() == Method::Prack => {
                 prack::on_response(self, server_tx, response);
             }
-            Purpose::Relay { server_tx } => self.on_answer_within(index, server_tx, response),
+            Purpose::Relay { server_tx } => {
+                if self.call.retry_link(index, server_tx, response.status, self.env.now).is_none() {
+                    self.on_answer_within(index, server_tx, response);
+                }
+            }
             Purpose::Refresh => self.on_refreshed(index, response),
             Purpose::Subscription => subscription::on_response(self, index, Some(response)),
             Purpose::Ending if is_2xx_to_invite && client_tx.leg == 0 => {

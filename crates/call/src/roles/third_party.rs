@@ -293,6 +293,29 @@ pub(crate) fn on_status(step: &mut Stepper<'_>, index: usize, status: StatusCode
     }
 }
 
+impl Call {
+    /// The offer of a caller who still waits has met glare. That caller has no dialog in which to
+    /// try again, so the link is undone, and [`connect`] makes it anew after a pause.
+    pub(crate) fn retry_link(
+        &mut self,
+        index: usize,
+        server_tx: u16,
+        status: StatusCode,
+        now: Instant,
+    ) -> Option<()> {
+        let served = self
+            .local
+            .server_tx(server_tx)
+            .filter(|it| it.is_invite() && status == StatusCode::REQUEST_PENDING)?;
+        self.crossing.leg_mut(served.leg?).filter(|it| it.state == LegState::Opening)?.peer = None;
+        let client_tx = &mut self.local.client_txs[index];
+        client_tx.purpose = Purpose::Own;
+        let leg = self.crossing.leg_mut(client_tx.leg)?;
+        (leg.peer, leg.glare_until) = (None, Some(now + AFTER_GLARE));
+        Some(())
+    }
+}
+
 /// Passes a request within a dialog on to the linked phone. A phone that is alone is answered here.
 pub(crate) fn relay(step: &mut Stepper<'_>, server_tx: u16, request: &Request) {
     let crossing = &step.call.crossing;

@@ -35,6 +35,11 @@ async fn server(token: Option<&str>) -> std::net::SocketAddr {
                     json!({ "version": "1", "body": interface::Body::new("text/xml", DIALOG) });
                 let reply = match ask {
                     Ask::Resource(_) => json!({ "call": state.to_string(), "repeated": false }),
+                    Ask::History(request) => {
+                        let log = history::log(&config);
+                        answer.send(request.answer(&config, Some((&log, &[])))).unwrap();
+                        continue;
+                    }
                     Ask::Tell(tell) if tell.posted.is_err() => {
                         answer.send(Err(tell.posted.unwrap_err())).unwrap();
                         continue;
